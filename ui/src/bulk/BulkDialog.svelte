@@ -3,7 +3,7 @@
   import { onMount, untrack } from "svelte";
   import ActionDialog from "../components/ActionDialog.svelte";
   import JsonField from "../components/JsonField.svelte";
-  import Notice from "../components/Notice.svelte";
+  import Banner from "../components/Banner.svelte";
   import { ApiError, send } from "../lib/api";
   import { parseJson } from "../lib/json";
   import { href, navigate } from "../lib/router.svelte";
@@ -68,10 +68,10 @@
   {#if preview}
     <PreviewSummary {preview} {target} />
   {:else if previewError}
-    <Notice tone="danger">
+    <Banner tone="danger">
       The dry run failed: {previewError}
       <button type="button" class="button small" onclick={load}>Try again</button>
-    </Notice>
+    </Banner>
   {:else}
     <p class="muted" role="status">Dry run: finding the executions…</p>
   {/if}
@@ -94,9 +94,9 @@
     <label class="row"><input type="checkbox" bind:checked={force} /> Force: end without compensation</label>
   {/if}
   {#if outcomeUnknown}
-    <Notice tone="warning">
+    <Banner tone="warning">
       The batch may have started. Check <a href={href(["batches"])}>Batches</a> first, because another try starts a second
       one.
-    </Notice>
+    </Banner>
   {/if}
 </ActionDialog>

@@ -1,5 +1,5 @@
 <script lang="ts">
-  import Notice from "../components/Notice.svelte";
+  import Banner from "../components/Banner.svelte";
   import { download } from "../lib/download";
   import { formatCount } from "../lib/format";
   import { describeFilter } from "../pages/executions/describe";
@@ -37,15 +37,15 @@
   {/if}
 </div>
 {#if preview.total > ids.length && ids.length === MAX_IDS}
-  <Notice tone="warning">
+  <Banner tone="warning">
     {executionCount(preview.total, preview.at_least)} match, but one bulk action covers only the first {formatCount(
       MAX_IDS,
     )}. The rest stay as they are. Narrow the filter, or repeat the action once these no longer match.
-  </Notice>
+  </Banner>
 {:else if preview.at_least || preview.total > ids.length}
-  <Notice tone="warning">
+  <Banner tone="warning">
     The search stopped early, so more executions may match. They stay as they are. Narrow the filter to reach them.
-  </Notice>
+  </Banner>
 {/if}
 
 <style>

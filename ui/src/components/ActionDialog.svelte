@@ -2,7 +2,7 @@
 <script lang="ts">
   import type { Snippet } from "svelte";
   import Dialog from "./Dialog.svelte";
-  import ErrorNotice from "./ErrorNotice.svelte";
+  import ErrorBanner from "./ErrorBanner.svelte";
 
   interface Props {
     title: string;
@@ -39,7 +39,7 @@
   <form onsubmit={submit}>
     <div class="dialog-body stack">{@render children()}</div>
     <div class="dialog-footer">
-      {#if error}<ErrorNotice {error} />{/if}
+      {#if error}<ErrorBanner {error} />{/if}
       <div class="row">
         <span class="muted" role="status">{busy ? "Working…" : ""}</span>
         <button type="button" class="button" disabled={busy} onclick={() => onclose()}>Close</button>

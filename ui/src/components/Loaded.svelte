@@ -1,9 +1,9 @@
-<!-- @component The data of a resource, or its placeholder or error. Stale data stays, below a notice. -->
+<!-- @component The data of a resource, or its placeholder or error. Stale data stays, below a banner. -->
 <script lang="ts" generics="T">
   import type { Snippet } from "svelte";
   import type { Resource } from "../lib/resource.svelte";
   import { formatTime } from "../lib/time.svelte";
-  import ErrorNotice from "./ErrorNotice.svelte";
+  import ErrorBanner from "./ErrorBanner.svelte";
   import Skeleton from "./Skeleton.svelte";
 
   let { resource, children }: { resource: Resource<T>; children: Snippet<[T]> } = $props();
@@ -13,12 +13,12 @@
 </script>
 
 {#if error}
-  <ErrorNotice {error} tone={hasData ? "warning" : "danger"} onretry={resource.refresh}>
+  <ErrorBanner {error} tone={hasData ? "warning" : "danger"} onretry={resource.refresh}>
     <p class="muted">
       {#if hasData && resource.updatedMs}Showing data from {formatTime(resource.updatedMs)}.{/if}
       {#if error.transient}Trying again automatically.{/if}
     </p>
-  </ErrorNotice>
+  </ErrorBanner>
 {/if}
 {#if resource.data !== undefined}
   {@render children(resource.data)}

@@ -1,7 +1,7 @@
 <!-- The graph of a workflow document. It is one tab stop, and the arrow keys move through the steps. -->
 <script lang="ts">
   import { tick, untrack } from "svelte";
-  import Notice from "../components/Notice.svelte";
+  import Banner from "../components/Banner.svelte";
   import { formatCount } from "../lib/format";
   import type { WorkflowDocument } from "./document";
   import { arrowPath, intersects, type Box } from "./geometry";
@@ -101,7 +101,7 @@
     {/snippet}
   </Viewport>
 {:else if failed}
-  <Notice tone="danger">The graph could not be loaded. Check the connection to the node, then reload the page.</Notice>
+  <Banner tone="danger">The graph could not be loaded. Check the connection to the node, then reload the page.</Banner>
 {:else}
   <p class="muted card-body" role="status">Drawing the graph…</p>
 {/if}

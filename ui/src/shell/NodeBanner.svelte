@@ -1,6 +1,6 @@
-<!-- @component A notice on every page while the node or the cluster cannot work normally. -->
+<!-- @component A banner on every page while the node or the cluster cannot work normally. -->
 <script lang="ts">
-  import Notice from "../components/Notice.svelte";
+  import Banner from "../components/Banner.svelte";
   import { get } from "../lib/api";
   import type { Health } from "../lib/health";
   import { resource, type Resource } from "../lib/resource.svelte";
@@ -19,7 +19,7 @@
   const onClusterPage = $derived(route.segments[0] === "cluster");
   const ready = $derived(!health.error && health.data?.status === "ok");
 
-  // A cluster is paused only from its start, so polling ends once it runs. The cluster page has its own notice.
+  // A cluster is paused only from its start, so polling ends once it runs. The cluster page has its own banner.
   resource(
     async (signal) => {
       const wanted = ready && !onClusterPage && canCall("getRestore");
@@ -30,18 +30,18 @@
 </script>
 
 {#if health.error?.code === "NO_LEADER"}
-  <Notice tone="warning"><strong>{HEADLINES.starting}</strong></Notice>
+  <Banner tone="warning"><strong>{HEADLINES.starting}</strong></Banner>
 {:else if health.error?.transient}
-  <Notice tone="danger"><strong>The connection to the node is lost.</strong> Reconnecting…</Notice>
+  <Banner tone="danger"><strong>The connection to the node is lost.</strong> Reconnecting…</Banner>
 {:else if health.data && (health.data.status !== "ok" || health.data.degraded)}
-  <Notice tone={health.data.status === "cut_off" ? "danger" : "warning"}>
+  <Banner tone={health.data.status === "cut_off" ? "danger" : "warning"}>
     <strong>{HEADLINES[health.data.status]}</strong>
     {#if canCall("cluster") && !onClusterPage}<a href="#/cluster">See the nodes</a>{/if}
     <p class="sentence">{health.data.reason ?? health.data.degraded}</p>
-  </Notice>
+  </Banner>
 {:else if paused}
-  <Notice tone="warning">
+  <Banner tone="warning">
     <strong>The cluster is paused after a restore.</strong> No task, timer or schedule runs.
     <a href="#/cluster">Review the restore</a>
-  </Notice>
+  </Banner>
 {/if}

@@ -1,7 +1,7 @@
 <!-- @component Asks for a credential. The page behind it, with any open form, stays as it is. -->
 <script lang="ts">
   import Dialog from "../components/Dialog.svelte";
-  import ErrorNotice from "../components/ErrorNotice.svelte";
+  import ErrorBanner from "../components/ErrorBanner.svelte";
   import { toApiError } from "../lib/errors";
   import { session, signIn, signOut, type OidcConfig } from "../lib/session.svelte";
 
@@ -63,7 +63,7 @@
         />
         <small id="token-hint">Paste an API token or a JWT. It is kept only in this browser tab.</small>
       </div>
-      {#if error}<ErrorNotice {error} />{/if}
+      {#if error}<ErrorBanner {error} />{/if}
     </div>
     <div class="dialog-footer">
       <div class="row">

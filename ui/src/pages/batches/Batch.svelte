@@ -3,7 +3,7 @@
   import ActionDialog from "../../components/ActionDialog.svelte";
   import CopyButton from "../../components/CopyButton.svelte";
   import Loaded from "../../components/Loaded.svelte";
-  import Notice from "../../components/Notice.svelte";
+  import Banner from "../../components/Banner.svelte";
   import Page from "../../components/Page.svelte";
   import Table from "../../components/Table.svelte";
   import Time from "../../components/Time.svelte";
@@ -45,7 +45,7 @@
   <Loaded resource={batch}>
     {#snippet children(data)}
       {const errors = $derived(data.errors ?? [])}
-      <Notice tone={running ? "info" : data.failed || data.stopped ? "warning" : "ok"}>
+      <Banner tone={running ? "info" : data.failed || data.stopped ? "warning" : "ok"}>
         <p>
           {#if running}
             The batch runs in the cluster, and continues if you leave this page.
@@ -57,7 +57,7 @@
             <a href={href([])}>See what still needs an operator</a>
           {/if}
         </p>
-      </Notice>
+      </Banner>
       <div class="card card-body stack">
         <BatchProgress batch={data} />
         <dl class="facts">

@@ -5,7 +5,7 @@
   import Command from "../../components/Command.svelte";
   import Empty from "../../components/Empty.svelte";
   import Loaded from "../../components/Loaded.svelte";
-  import Notice from "../../components/Notice.svelte";
+  import Banner from "../../components/Banner.svelte";
   import { get, send } from "../../lib/api";
   import { resource, type Resource } from "../../lib/resource.svelte";
   import { route, setQuery } from "../../lib/router.svelte";
@@ -58,10 +58,10 @@
   {:else}
     <Loaded resource={list}>
       {#snippet children({ backups = [], cluster, error })}
-        {#if error}<Notice tone="danger">
+        {#if error}<Banner tone="danger">
             <strong>Backups are failing.</strong>
             <p class="sentence">{error}</p>
-          </Notice>{/if}
+          </Banner>{/if}
         {#if backups.length}
           <BackupTable {backups} {cluster} {target} />
         {:else}

@@ -2,7 +2,7 @@
 <script lang="ts">
   import ActionDialog from "../../components/ActionDialog.svelte";
   import Loaded from "../../components/Loaded.svelte";
-  import Notice from "../../components/Notice.svelte";
+  import Banner from "../../components/Banner.svelte";
   import { send } from "../../lib/api";
   import { plural } from "../../lib/format";
   import { resource } from "../../lib/resource.svelte";
@@ -48,12 +48,12 @@
   <Loaded resource={dryRun}>
     {#snippet children(ids)}
       {#if ids.length}
-        <Notice tone="warning">
+        <Banner tone="warning">
           <strong>{plural(ids.length, "backup")} will be deleted permanently:</strong>
           <pre>{ids.join("\n")}</pre>
-        </Notice>
+        </Banner>
       {:else}
-        <Notice tone="info">Nothing to delete. This period needs all backups.</Notice>
+        <Banner tone="info">Nothing to delete. This period needs all backups.</Banner>
       {/if}
     {/snippet}
   </Loaded>

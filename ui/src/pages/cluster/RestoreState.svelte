@@ -1,7 +1,7 @@
 <!-- @component The state of the cluster's restore, if it had one. -->
 <script lang="ts">
   import Card from "../../components/Card.svelte";
-  import Notice from "../../components/Notice.svelte";
+  import Banner from "../../components/Banner.svelte";
   import Status from "../../components/Status.svelte";
   import Time from "../../components/Time.svelte";
   import { get } from "../../lib/api";
@@ -27,9 +27,9 @@
     {/snippet}
     <div class="card-body stack">
       {#if restore.error}
-        <Notice tone="danger"><p class="sentence">{restore.error}</p></Notice>
+        <Banner tone="danger"><p class="sentence">{restore.error}</p></Banner>
       {:else if restore.status === "PAUSED"}
-        <Notice tone="warning">No task, timer or schedule runs until an administrator resumes the cluster.</Notice>
+        <Banner tone="warning">No task, timer or schedule runs until an administrator resumes the cluster.</Banner>
       {/if}
       <dl class="facts">
         <dt>Status</dt>

@@ -2,7 +2,7 @@
 <script lang="ts">
   import ActionDialog from "../../components/ActionDialog.svelte";
   import Loaded from "../../components/Loaded.svelte";
-  import Notice from "../../components/Notice.svelte";
+  import Banner from "../../components/Banner.svelte";
   import { send } from "../../lib/api";
   import { formatCount } from "../../lib/format";
   import { resource } from "../../lib/resource.svelte";
@@ -37,9 +37,9 @@
   onconfirm={resume}
   {onclose}
 >
-  <Notice tone="warning">
+  <Banner tone="warning">
     <strong>This cannot be undone.</strong> Work done after the restore point runs again, and calls real services.
-  </Notice>
+  </Banner>
   <Loaded resource={dryRun}>
     {#snippet children(pending)}
       <dl class="facts">

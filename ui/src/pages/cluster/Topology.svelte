@@ -3,7 +3,7 @@
   import Card from "../../components/Card.svelte";
   import Figures from "../../components/Figures.svelte";
   import Loaded from "../../components/Loaded.svelte";
-  import Notice from "../../components/Notice.svelte";
+  import Banner from "../../components/Banner.svelte";
   import { get } from "../../lib/api";
   import { getHealth } from "../../lib/health";
   import { resource } from "../../lib/resource.svelte";
@@ -37,10 +37,10 @@
 
 <Figures {figures} />
 {#if cluster.data && supportedFormat > cluster.data.format}
-  <Notice tone="info">
+  <Banner tone="info">
     <strong>All nodes support format {supportedFormat}.</strong>
     Run <code>orbit cluster raise</code> to use its features. After that, the nodes cannot be rolled back.
-  </Notice>
+  </Banner>
 {/if}
 <Card title="Nodes" note={cluster.data && `Cluster ${cluster.data.cluster}`}>
   <Loaded resource={cluster}><NodeTable {nodes} stale={!!cluster.error} /></Loaded>

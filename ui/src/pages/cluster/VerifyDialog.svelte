@@ -1,8 +1,8 @@
 <!-- @component Verifies a backup. That reads all its files, so a failure is not retried automatically. -->
 <script lang="ts">
   import Dialog from "../../components/Dialog.svelte";
-  import ErrorNotice from "../../components/ErrorNotice.svelte";
-  import Notice from "../../components/Notice.svelte";
+  import ErrorBanner from "../../components/ErrorBanner.svelte";
+  import Banner from "../../components/Banner.svelte";
   import { send } from "../../lib/api";
   import { formatBytes, plural } from "../../lib/format";
   import type { Verification } from "./types";
@@ -21,19 +21,19 @@
       <p>Reading every file of the backup. A large one can take minutes.</p>
     {:then { files, bytes, problems = [], problems_total }}
       {#if problems_total}
-        <Notice tone="danger">
+        <Banner tone="danger">
           <strong>The backup is damaged.</strong> Found {plural(problems_total, "problem")}. Create a new backup.
-        </Notice>
+        </Banner>
         <ul>
           {#each problems as problem, index (index)}<li>{problem}</li>{/each}
         </ul>
       {:else}
-        <Notice tone="ok">
+        <Banner tone="ok">
           <strong>The backup is intact.</strong> Checked {plural(files, "file")} with {formatBytes(bytes)}.
-        </Notice>
+        </Banner>
       {/if}
     {:catch error}
-      <ErrorNotice {error} onretry={() => (verification = verify())} />
+      <ErrorBanner {error} onretry={() => (verification = verify())} />
     {/await}
   </div>
   <div class="dialog-footer"><div class="row"><button class="button" onclick={onclose}>Close</button></div></div>

@@ -4,7 +4,7 @@
   import CopyButton from "../../components/CopyButton.svelte";
   import Empty from "../../components/Empty.svelte";
   import Loaded from "../../components/Loaded.svelte";
-  import Notice from "../../components/Notice.svelte";
+  import Banner from "../../components/Banner.svelte";
   import Page from "../../components/Page.svelte";
   import Status from "../../components/Status.svelte";
   import { href } from "../../lib/router.svelte";
@@ -32,19 +32,19 @@
   {#if !run.missing}
     <Loaded resource={run.source}>
       {#if !run.isLatest}
-        <Notice tone="neutral">
+        <Banner tone="neutral">
           <p>
             This is run {run.number} of {run.explanation.latest_run}.
             <a href={href(["executions", id])}>Follow the latest run</a>
           </p>
-        </Notice>
+        </Banner>
       {/if}
     </Loaded>
   {:else if run.source.data}
-    <Notice tone="warning">
+    <Banner tone="warning">
       This {run.isLatest ? "execution" : "run"} has been deleted, or its retention period has ended. The page shows its last
       known state.
-    </Notice>
+    </Banner>
   {:else}
     <div class="card">
       <Empty title={run.pinned ? `Run ${run.pinned} not found` : "Execution not found"}>

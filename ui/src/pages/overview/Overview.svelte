@@ -3,7 +3,7 @@
   import BulkDialog from "../../bulk/BulkDialog.svelte";
   import type { BulkRequest } from "../../bulk/preview";
   import Loaded from "../../components/Loaded.svelte";
-  import Notice from "../../components/Notice.svelte";
+  import Banner from "../../components/Banner.svelte";
   import Page from "../../components/Page.svelte";
   import { get } from "../../lib/api";
   import { formatCount } from "../../lib/format";
@@ -78,20 +78,20 @@
     {#snippet children({ problems, stuck, unfinished, isEmpty })}
       {const unreachable = $derived(problems.unreachable_nodes ?? [])}
       {#if unreachable.length > 0}
-        <Notice tone="warning">
+        <Banner tone="warning">
           <p>
             <strong>{unreachable.length === 1 ? "Node" : "Nodes"} {unreachable.join(", ")} did not respond.</strong>
             Workers that are connected there are unknown, so “No worker” may count too many.
             {#if can("inspect")}<a href={href(["cluster"])}>Check the cluster</a>{/if}
           </p>
-        </Notice>
+        </Banner>
       {/if}
       {#if groups.some((group) => group.at_least)}
-        <Notice tone="warning">
+        <Banner tone="warning">
           <strong>Counting stopped early.</strong> Counts with a + are lower bounds, and there may be more problems. {workflow
             ? ""
             : "Choose a workflow to narrow the search."}
-        </Notice>
+        </Banner>
       {/if}
       {#if isEmpty}
         <FirstSteps />
@@ -106,13 +106,13 @@
             </span>
           </p>
         {:else if isComplete(problems) && !overview.error && clusterRuns && !affected.some(isStuck)}
-          <Notice tone={affected.length > 0 ? "info" : "ok"}>
+          <Banner tone={affected.length > 0 ? "info" : "ok"}>
             <strong>
               {affected.length > 0 ? "Nothing is stuck, but there are failures." : "Nothing needs an operator."}
             </strong>
             {executionCount(unfinished.count, unfinished.at_least)}
             {unfinished.count === 1 ? "is" : "are"} unfinished.
-          </Notice>
+          </Banner>
         {/if}
         <Tiles {groups} {filterOf} />
         {#each affected as group (group.kind)}

@@ -4,7 +4,7 @@
   import Empty from "../../components/Empty.svelte";
   import Figures from "../../components/Figures.svelte";
   import Loaded from "../../components/Loaded.svelte";
-  import Notice from "../../components/Notice.svelte";
+  import Banner from "../../components/Banner.svelte";
   import Page from "../../components/Page.svelte";
   import { get } from "../../lib/api";
   import { formatCount, formatDuration, plural } from "../../lib/format";
@@ -55,17 +55,17 @@
       {const shownQueues = $derived(queues.filter(matches))}
       {const shownWorkers = $derived(workers.filter((worker) => !filter || worker.contracts?.some(matches)))}
       {#if unreachable.length}
-        <Notice tone="warning">
+        <Banner tone="warning">
           <strong>{plural(unreachable.length, "node")} did not respond ({unreachable.join(", ")}).</strong>
           Workers that are connected there are not counted.
-        </Notice>
+        </Banner>
       {/if}
       {#if unserved}
-        <Notice tone="warning">
+        <Banner tone="warning">
           <strong>{plural(unserved, "queue")} without a worker.</strong>
           Start a worker for the task and its version, and the tasks continue.
           {#if can("list")}<a href={href(["executions"], { problem: "no_worker" })}>See what waits</a>{/if}
-        </Notice>
+        </Banner>
       {/if}
       <Figures figures={figures(queues, workers)} />
       <Card title="Queues" note="Most urgent first">

@@ -1,8 +1,8 @@
 <!-- @component Runs the occurrences of a past period, after showing how many there are. -->
 <script lang="ts">
   import ActionDialog from "../../components/ActionDialog.svelte";
-  import ErrorNotice from "../../components/ErrorNotice.svelte";
-  import Notice from "../../components/Notice.svelte";
+  import ErrorBanner from "../../components/ErrorBanner.svelte";
+  import Banner from "../../components/Banner.svelte";
   import TextField from "../../components/TextField.svelte";
   import { send } from "../../lib/api";
   import { formatCount, isoTime, plural } from "../../lib/format";
@@ -51,15 +51,15 @@
     <TextField label="To" type="datetime-local" required hint="Exclusive, in {zone}" bind:value={to} />
   </div>
   {#if preview.error}
-    <ErrorNotice error={preview.error} />
+    <ErrorBanner error={preview.error} />
   {:else if times.length}
-    <Notice tone="info">
+    <Banner tone="info">
       <strong>Occurrences in this period: {formatCount(times.length, times.length === PREVIEW_MAX)}</strong>
       <p>The first is on {formatInZone(times[0], timezone)}.</p>
-    </Notice>
+    </Banner>
   {:else if from && to && !preview.loading}
-    <Notice tone="warning">
+    <Banner tone="warning">
       {toMs > fromMs ? "This period has no occurrence." : "The end must be after the start."}
-    </Notice>
+    </Banner>
   {/if}
 </ActionDialog>

@@ -1,6 +1,6 @@
 <!-- @component Times that the node has computed, in the schedule's zone, with its warnings. -->
 <script lang="ts">
-  import Notice from "../../components/Notice.svelte";
+  import Banner from "../../components/Banner.svelte";
   import Time from "../../components/Time.svelte";
   import { formatInZone } from "./labels";
   import type { Preview } from "./types";
@@ -17,7 +17,7 @@
   {/each}
 </ol>
 {#each preview.warnings ?? [] as warning, index (index)}
-  <Notice tone="warning"><p class="sentence">{warning}</p></Notice>
+  <Banner tone="warning"><p class="sentence">{warning}</p></Banner>
 {/each}
 
 <style>

@@ -1,6 +1,6 @@
 <!-- Workflows, or the versions of one, with counts of their executions. -->
 <script lang="ts">
-  import Notice from "../../components/Notice.svelte";
+  import Banner from "../../components/Banner.svelte";
   import Table from "../../components/Table.svelte";
   import { get } from "../../lib/api";
   import { formatCount } from "../../lib/format";
@@ -38,7 +38,7 @@
   }
 </script>
 
-{#if counts.error}<Notice tone="warning">The executions could not be counted. {counts.error.message}</Notice>{/if}
+{#if counts.error}<Banner tone="warning">The executions could not be counted. {counts.error.message}</Banner>{/if}
 <Table label={workflow ? "Versions" : "Workflows"}>
   <thead>
     <tr>

@@ -2,7 +2,7 @@
 <script lang="ts">
   import ActionDialog from "../../../components/ActionDialog.svelte";
   import Command from "../../../components/Command.svelte";
-  import Notice from "../../../components/Notice.svelte";
+  import Banner from "../../../components/Banner.svelte";
   import { getRun } from "../run.svelte";
   import { perform } from "./perform";
 
@@ -18,6 +18,6 @@
   <p>Open work is stopped, and compensations run. A cancelled execution cannot be redriven.</p>
   <label class="field">Reason (optional)<input bind:value={reason} /></label>
   <label class="row"><input type="checkbox" bind:checked={force} />Force: end at once, without compensation</label>
-  {#if force}<Notice tone="warning">Work that has taken effect is not undone, also in child executions.</Notice>{/if}
+  {#if force}<Banner tone="warning">Work that has taken effect is not undone, also in child executions.</Banner>{/if}
   <Command text={run.command("cancel", ...(reason ? [`--reason=${reason}`] : []), ...(force ? ["--force"] : []))} />
 </ActionDialog>

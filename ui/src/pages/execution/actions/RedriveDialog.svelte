@@ -3,7 +3,7 @@
   import ActionDialog from "../../../components/ActionDialog.svelte";
   import Command from "../../../components/Command.svelte";
   import JsonField from "../../../components/JsonField.svelte";
-  import Notice from "../../../components/Notice.svelte";
+  import Banner from "../../../components/Banner.svelte";
   import { parseJson } from "../../../lib/json";
   import { getRun } from "../run.svelte";
   import type { UnitSummary } from "../types";
@@ -45,8 +45,8 @@
       the same idempotency keys.
     </p>
   {/if}
-  {#if uncertain}<Notice tone="warning">
+  {#if uncertain}<Banner tone="warning">
       The outcome of <code>{uncertain.key}</code> is unknown. An earlier attempt may have taken effect.
-    </Notice>{/if}
+    </Banner>{/if}
   <Command text={run.command("redrive", ...flags)} />
 </ActionDialog>

@@ -1,7 +1,7 @@
 <!-- @component Saves the run's history for `orbit replay`. A second click stops the download. -->
 <script lang="ts">
   import { onDestroy } from "svelte";
-  import ErrorNotice from "../../../components/ErrorNotice.svelte";
+  import ErrorBanner from "../../../components/ErrorBanner.svelte";
   import Icon from "../../../components/Icon.svelte";
   import { getText } from "../../../lib/api";
   import { download } from "../../../lib/download";
@@ -38,7 +38,7 @@
   }
 </script>
 
-{#if error}<ErrorNotice {error} />{/if}
+{#if error}<ErrorBanner {error} />{/if}
 <button class="button" onclick={() => (request ? request.abort() : save())}>
   <Icon name="download" size={14} />{request ? `Stop download (${percent}%)` : "Download history"}
 </button>

@@ -1,8 +1,8 @@
 <!-- @component Runs a declared query or evaluates an expression. Neither changes the execution. -->
 <script lang="ts">
   import Command from "../../../components/Command.svelte";
-  import ErrorNotice from "../../../components/ErrorNotice.svelte";
-  import Notice from "../../../components/Notice.svelte";
+  import ErrorBanner from "../../../components/ErrorBanner.svelte";
+  import Banner from "../../../components/Banner.svelte";
   import Payload from "../../../components/Payload.svelte";
   import { get, send } from "../../../lib/api";
   import { canCall } from "../../../lib/session.svelte";
@@ -31,7 +31,7 @@
   }
 </script>
 
-{#if !run.isLatest}<Notice tone="info">Queries and expressions always read the latest run.</Notice>{/if}
+{#if !run.isLatest}<Banner tone="info">Queries and expressions always read the latest run.</Banner>{/if}
 <div class="card-grid">
   <div class="stack">
     {#if canCall("evaluateExpression")}
@@ -86,12 +86,12 @@
           <p class="muted">Evaluating…</p>
         {:then { value = null, omitted }}
           {#if omitted?.length}
-            <Notice tone="warning">The result is too large to return. Evaluate an expression that selects less.</Notice>
+            <Banner tone="warning">The result is too large to return. Evaluate an expression that selects less.</Banner>
           {:else}
             <Payload {value} name="result" />
           {/if}
         {:catch error}
-          <ErrorNotice {error} />
+          <ErrorBanner {error} />
         {/await}
         <Command text={request.command} />
       {:else}

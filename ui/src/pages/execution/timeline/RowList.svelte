@@ -1,7 +1,7 @@
 <!-- @component The timeline's scrolling rows. Only those in view exist, and only their units are loaded. -->
 <script lang="ts">
   import { untrack } from "svelte";
-  import ErrorNotice from "../../../components/ErrorNotice.svelte";
+  import ErrorBanner from "../../../components/ErrorBanner.svelte";
   import Icon from "../../../components/Icon.svelte";
   import { COMPENSATE } from "../keys";
   import { getRun } from "../run.svelte";
@@ -44,7 +44,7 @@
   }
 </script>
 
-{#if pages.error}<ErrorNotice error={pages.error} onretry={pages.refresh} />{/if}
+{#if pages.error}<ErrorBanner error={pages.error} onretry={pages.refresh} />{/if}
 <div
   class="scroller"
   style:--row-height="{ROW_HEIGHT}px"

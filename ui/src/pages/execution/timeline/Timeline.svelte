@@ -3,7 +3,7 @@
   import { untrack } from "svelte";
   import { SvelteSet } from "svelte/reactivity";
   import Empty from "../../../components/Empty.svelte";
-  import ErrorNotice from "../../../components/ErrorNotice.svelte";
+  import ErrorBanner from "../../../components/ErrorBanner.svelte";
   import { getRun } from "../run.svelte";
   import { selection } from "../selection.svelte";
   import type { UnitPage } from "../types";
@@ -56,7 +56,7 @@
       />
     </div>
   </div>
-  {#if matches.error}<ErrorNotice error={matches.error} onretry={matches.refresh} />{/if}
+  {#if matches.error}<ErrorBanner error={matches.error} onretry={matches.refresh} />{/if}
   {#if rowCount(entries)}
     {#key matches.data?.id}<RowList {entries} {scale} {opened} />{/key}
     <Legend />

@@ -3,7 +3,7 @@
   import type { Snippet } from "svelte";
   import Command from "../../../components/Command.svelte";
   import Loaded from "../../../components/Loaded.svelte";
-  import Notice from "../../../components/Notice.svelte";
+  import Banner from "../../../components/Banner.svelte";
   import Payload from "../../../components/Payload.svelte";
   import Status from "../../../components/Status.svelte";
   import ActionButton from "../actions/ActionButton.svelte";
@@ -63,10 +63,10 @@
           </button>{/if}
       </div>
       {#if unit.wait && unit.status !== "SUSPENDED"}<WaitDetails wait={unit.wait} />{/if}
-      {#if error}<Notice tone="danger">
+      {#if error}<Banner tone="danger">
           <strong class="mono">{error.code}</strong>
           <p class="message">{error.message}</p>
-        </Notice>{/if}
+        </Banner>{/if}
       {#if unit.outcome_unknown}<p>The work may have taken effect, although no success was reported.</p>{/if}
       {#if run.allows({ kind: "retry", unit })}
         <div class="row">

@@ -2,7 +2,7 @@
 <script lang="ts">
   import type { Snippet } from "svelte";
   import { headline, toApiError } from "../lib/errors";
-  import Notice from "./Notice.svelte";
+  import Banner from "./Banner.svelte";
 
   interface Props {
     error: unknown;
@@ -16,7 +16,7 @@
   const faults = $derived((failure.details?.faults ?? []) as { message: string; path?: string }[]);
 </script>
 
-<Notice {tone}>
+<Banner {tone}>
   {#if headline(failure)}<strong>{headline(failure)}</strong>{/if}
   <p class="sentence">
     {failure.message}
@@ -29,4 +29,4 @@
   {#snippet action()}
     {#if onretry}<button type="button" class="button small" onclick={() => onretry()}>Try again</button>{/if}
   {/snippet}
-</Notice>
+</Banner>

@@ -9,14 +9,14 @@
   let { tone = "info", action, children }: { tone?: Tone; action?: Snippet; children: Snippet } = $props();
 </script>
 
-<div class="notice" data-tone={tone} role={tone === "danger" ? "alert" : "status"}>
+<div class="banner" data-tone={tone} role={tone === "danger" ? "alert" : "status"}>
   <span><Icon name={ICONS[tone]} /></span>
   <div class="text">{@render children()}</div>
   {@render action?.()}
 </div>
 
 <style>
-  .notice {
+  .banner {
     display: flex;
     flex-wrap: wrap;
     align-items: baseline;
