@@ -8,9 +8,22 @@ export const MAX_ELEMENTS = 3000;
 /** The browser's name for `HOST`. Unlike a loopback address, it is not a secure context. */
 export const HOST_NAME = "orbit.test";
 
+const DISABLED_FEATURES = [
+  // Chromium would start these renderers for each profile, which takes almost a second of CPU time per test.
+  "WebUIOmniboxPopup,WebUIOmniboxAimPopup,WebUIOmniboxFullPopup,SpareRendererForSitePerProcess",
+  // This list replaces Playwright's, which keeps navigation predictable and the browser off the network.
+  "AvoidUnnecessaryBeforeUnloadCheckSync,AvoidCorsURLLoaderRestartOnRedirect,DestroyProfileOnBrowserClose",
+  "HttpsUpgrades,HttpsFirstBalancedModeAutoEnable,PaintHolding",
+  "AimEnabled,LensOverlay,MediaRouter,NetworkTimeServiceQuerying,OptimizationHints,PreconnectToSearch",
+].join();
+
 export function launchBrowser() {
   const executablePath = process.env.CHROMIUM_BIN ?? "/usr/bin/chromium";
-  const args = ["--no-proxy-server", `--host-resolver-rules=MAP ${HOST_NAME} ${HOST}`];
+  const args = [
+    "--no-proxy-server",
+    `--host-resolver-rules=MAP ${HOST_NAME} ${HOST}`,
+    `--disable-features=${DISABLED_FEATURES}`,
+  ];
   return chromium.launch({ executablePath, args, timeout: TIMEOUT_MS });
 }
 
