@@ -47,9 +47,14 @@ export function canCall(operationId: string): boolean {
   return session.caller?.operations?.includes(operationId) ?? false;
 }
 
-/** Checks a token with the node, and keeps it for this tab. Throws if the node refuses it. */
-export async function signIn(token: string | undefined): Promise<void> {
-  session.caller = await getUrl<Caller>("../v1/caller", { token });
+/** The caller that a token stands for. Throws if the node refuses it. */
+export function getCaller(token: string | undefined): Promise<Caller> {
+  return getUrl("../v1/caller", { token });
+}
+
+/** Starts the session of a caller, and keeps its token for this tab. */
+export function signIn(token: string | undefined, caller: Caller): void {
+  session.caller = caller;
   credential.token = token;
   writeStored("sessionStorage", "token", token);
   session.hasToken = token !== undefined;

@@ -18,7 +18,7 @@
   async function isExecution(id: string): Promise<boolean> {
     if (!can("list") || !can("read")) return can("read");
     try {
-      await get(`executions/${encodeURIComponent(id)}/runs`);
+      await get(`executions/${encodeURIComponent(id)}/runs`, { limit: 1 });
       return true;
     } catch (error) {
       // The execution's page explains any other error, and retries.

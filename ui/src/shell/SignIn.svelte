@@ -3,7 +3,7 @@
   import Dialog from "../components/Dialog.svelte";
   import ErrorBanner from "../components/ErrorBanner.svelte";
   import { toApiError } from "../lib/errors";
-  import { session, signIn, signOut, type OidcConfig } from "../lib/session.svelte";
+  import { getCaller, session, signIn, signOut, type OidcConfig } from "../lib/session.svelte";
 
   let { initialError }: { initialError?: unknown } = $props();
   let error = $derived(initialError);
@@ -27,7 +27,7 @@
   function submit(event: SubmitEvent) {
     event.preventDefault();
     const token = pasted.trim().replace(/^bearer\s+/i, "");
-    if (/^[ -~]+$/.test(token)) void attempt(() => signIn(token));
+    if (/^[ -~]+$/.test(token)) void attempt(async () => signIn(token, await getCaller(token)));
     else error = "This is not a token. A token consists of printable ASCII characters.";
   }
 

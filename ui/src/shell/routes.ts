@@ -1,12 +1,23 @@
-// The sections of the UI, with their pages.
+// The sections of the UI, with their pages. All are in one bundle, so no page waits for its code.
 
 import type { Component } from "svelte";
 import type { IconName } from "../lib/icons";
+import Batch from "../pages/batches/Batch.svelte";
+import Batches from "../pages/batches/Batches.svelte";
+import Cluster from "../pages/cluster/Cluster.svelte";
+import Execution from "../pages/execution/Execution.svelte";
+import Executions from "../pages/executions/Executions.svelte";
+import Overview from "../pages/overview/Overview.svelte";
+import Queues from "../pages/queues/Queues.svelte";
+import Schedule from "../pages/schedules/Schedule.svelte";
+import Schedules from "../pages/schedules/Schedules.svelte";
+import Workflow from "../pages/workflows/Workflow.svelte";
+import Workflows from "../pages/workflows/Workflows.svelte";
 
 export interface PageRoute {
   /** The caller needs one of these actions. */
   actions: string[];
-  load(): Promise<{ default: Component<{ id: string }> | Component<Record<string, never>> }>;
+  Content: Component<{ id: string }> | Component<Record<string, never>>;
 }
 
 interface Section {
@@ -22,47 +33,47 @@ export const SECTIONS: Section[] = [
     path: "",
     label: "Overview",
     icon: "overview",
-    index: { actions: ["list"], load: () => import("../pages/overview/Overview.svelte") },
+    index: { actions: ["list"], Content: Overview },
   },
   {
     path: "executions",
     label: "Executions",
     icon: "list",
-    index: { actions: ["list"], load: () => import("../pages/executions/Executions.svelte") },
-    detail: { actions: ["read"], load: () => import("../pages/execution/Execution.svelte") },
+    index: { actions: ["list"], Content: Executions },
+    detail: { actions: ["read"], Content: Execution },
   },
   {
     path: "workflows",
     label: "Workflows",
     icon: "workflow",
-    index: { actions: ["list"], load: () => import("../pages/workflows/Workflows.svelte") },
-    detail: { actions: ["read", "list"], load: () => import("../pages/workflows/Workflow.svelte") },
+    index: { actions: ["list"], Content: Workflows },
+    detail: { actions: ["read", "list"], Content: Workflow },
   },
   {
     path: "queues",
     label: "Queues",
     icon: "queue",
-    index: { actions: ["inspect"], load: () => import("../pages/queues/Queues.svelte") },
+    index: { actions: ["inspect"], Content: Queues },
   },
   {
     path: "schedules",
     label: "Schedules",
     icon: "calendar",
-    index: { actions: ["schedule"], load: () => import("../pages/schedules/Schedules.svelte") },
-    detail: { actions: ["schedule"], load: () => import("../pages/schedules/Schedule.svelte") },
+    index: { actions: ["schedule"], Content: Schedules },
+    detail: { actions: ["schedule"], Content: Schedule },
   },
   {
     path: "batches",
     label: "Batches",
     icon: "batch",
-    index: { actions: ["list"], load: () => import("../pages/batches/Batches.svelte") },
-    detail: { actions: ["list"], load: () => import("../pages/batches/Batch.svelte") },
+    index: { actions: ["list"], Content: Batches },
+    detail: { actions: ["list"], Content: Batch },
   },
   {
     path: "cluster",
     label: "Cluster",
     icon: "cluster",
-    index: { actions: ["inspect", "backup"], load: () => import("../pages/cluster/Cluster.svelte") },
+    index: { actions: ["inspect", "backup"], Content: Cluster },
   },
 ];
 
