@@ -22,6 +22,13 @@ uiTest("a fan-out of 10,000 is one row, which opens with its suspended units fir
     first,
     BOUNCES.map((n) => `send[${n}]`),
   );
+  // The bar of a suspended unit needs four events. A higher limit would make the node scan the rest of the run.
+  await list
+    .getByTitle("Attempt 1 · Failed · MAILBOX_FULL")
+    .nth(BOUNCES.length - 1)
+    .waitFor({ state: "attached" });
+  const reads = tab.requests.map((url) => new URL(url).searchParams).filter((query) => query.get("unit") === first[0]);
+  assert.deepEqual(new Set(reads.map((query) => query.get("limit"))), new Set(["4"]));
   await list.evaluate((element) => element.scrollIntoView({ block: "end" }));
   await tab.button("send[9999]").click();
   await tab.sees('"subscriber": 9999');

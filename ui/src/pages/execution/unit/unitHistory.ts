@@ -3,9 +3,10 @@ import type { Resource } from "../../../lib/resource.svelte";
 import type { Run } from "../run.svelte";
 import type { HistoryEvent, HistoryPage, UnitSummary } from "../types";
 import { phasesFromEvents, unitRevision, type Phase } from "./phases";
+import { unreadEvents } from "./unread";
 
 const MAX_EVENTS = 5000;
-const FINAL_EVENTS = ["StepSucceeded", "StepFailed", "StepCancelled"];
+const PAGE_SIZE = 1000;
 
 export interface UnitHistory {
   phases: Phase[];
@@ -18,20 +19,19 @@ export function watchUnitHistory(run: Run, current: () => UnitSummary): Resource
   const events: HistoryEvent[] = [];
 
   async function load(signal: AbortSignal): Promise<UnitHistory> {
-    const unit = untrack(current);
+    const [unit, lastSeq] = untrack(() => [current(), run.explanation.last_seq] as const);
     let from: number | undefined = Math.max(unit.first_seq, (events.at(-1)?.seq ?? 0) + 1);
-    while (from && events.length < MAX_EVENTS) {
-      const page: HistoryPage = await run.get("history", { unit: unit.key, from, omit_payloads: true }, signal);
+    const isBehind = () => unreadEvents(unit, events) > 0;
+    while (from && isBehind() && events.length < MAX_EVENTS) {
+      // Near the end of the run, one scan costs less than several requests.
+      const limit: number = lastSeq - from < PAGE_SIZE ? PAGE_SIZE : Math.min(PAGE_SIZE, unreadEvents(unit, events));
+      const page: HistoryPage = await run.get("history", { unit: unit.key, from, limit, omit_payloads: true }, signal);
       signal.throwIfAborted();
       events.push(...(page.events ?? []));
-      from = page.events?.some((event) => resolves(event, unit)) ? undefined : page.next;
+      from = page.next;
     }
-    return { phases: phasesFromEvents(events), truncated: from !== undefined };
+    return { phases: phasesFromEvents(events), truncated: from !== undefined && isBehind() };
   }
 
   return run.watch(load, () => unitRevision(current()));
-}
-
-function resolves(event: HistoryEvent, unit: UnitSummary): boolean {
-  return FINAL_EVENTS.includes(event.type) && event.timestamp_ms === unit.finished_at_ms;
 }
