@@ -5,6 +5,7 @@ import { after, afterEach } from "node:test";
 import { promisify } from "node:util";
 import { BIG_INTEGER, openInvoice, suspendedPayout } from "./fixture/seed.ts";
 import { startShop } from "./fixture/shop.ts";
+import { eventually } from "./support/eventually.ts";
 import { ORBIT } from "./support/node.ts";
 
 const { client, worker, uiTest, stop } = await startShop();
@@ -38,6 +39,16 @@ uiTest("a bulk cancellation affects only the selected rows", async (tab) => {
   await tab.sees("1 of 1 done");
   await client.reaches("row-2", "CANCELLED");
   assert.equal((await client.state("row-1")).status, "RUNNING");
+});
+
+uiTest("a bulk signal needs no payload", async (tab) => {
+  await client.start("subscription", "signalled");
+  await tab.open("executions?id_prefix=signalled");
+  await tab.button("Signal…").click();
+  const fields = { "Signal name": "renew", Payload: "", "Reason (required)": "Paid by phone" };
+  for (const [label, value] of Object.entries(fields)) await tab.dialog.getByLabel(label).fill(value);
+  await tab.confirm("Signal 1 execution");
+  await eventually("the second run", async () => (await client.state("signalled")).run === 2);
 });
 
 uiTest("the keyboard alone finds and redrives a suspended execution", async (tab) => {

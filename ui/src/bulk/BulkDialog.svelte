@@ -42,7 +42,7 @@
       execution_ids: ids,
       note: note.trim(),
       ...(action === "cancel" && { reason: note.trim(), force }),
-      ...(action === "signal" && { signal: signal.trim(), payload: parseJson(payload) }),
+      ...(action === "signal" && { signal: signal.trim(), payload: parseJson(payload.trim() || "{}") }),
     };
     try {
       const { batch_id } = await send<{ batch_id: string }>("POST", "executions:batch", body);
@@ -80,7 +80,7 @@
     <JsonField label="Payload" bind:text={payload} />
   {/if}
   <label class="field">
-    Reason
+    Reason (required)
     <input
       type="text"
       required
