@@ -40,6 +40,8 @@ const { node, client, uiTest, stop } = await startShop({
 const forward = `proxy_pass ${node.url}/; proxy_http_version 1.1; proxy_set_header Host $http_host;`;
 const nginx = await startNginx(`
   location /tools/orbit/ { ${forward} proxy_set_header Authorization "Bearer ${ADMIN_TOKEN}"; }
+  location = /refusing/ui/config.json { return 401; }
+  location /refusing/ { ${forward} }
   location /sso/ { ${forward} }`);
 await suspendedPayout(client, "payout-1");
 await openInvoice(client, "invoice-1");
@@ -141,6 +143,13 @@ uiTest("an expired token keeps the page and the open form", async (tab) => {
   assert.equal(await tab.page.getByLabel("Reason").inputValue(), "Issued twice");
   await tab.confirm("Cancel execution");
   await client.reaches("invoice-2", "CANCELLED");
+});
+
+uiTest("a proxy that refuses the settings is reported", async (tab) => {
+  tab.expectedFailures = /status of 401/;
+  tab.base = `${nginx.url}/refusing`;
+  await tab.open("");
+  await tab.sees("A proxy responded with HTTP 401");
 });
 
 uiTest("nginx adds the credential under a path prefix on plain HTTP, and links keep # in a key", async (tab) => {

@@ -30,14 +30,22 @@ async function startCluster(t: TestContext) {
   return [first, ...others];
 }
 
-test("the pages of an empty node say what to do next", async (t) => {
-  await Tab.use(browser, (await start(t)).url, async (tab) => {
-    tab.expectedFailures = /status of 400.*backups/;
+test("a node without a cluster, and then its empty pages, say what to do next", async (t) => {
+  const { url, client } = await start(t, new Node({}, "server"));
+  await Tab.use(browser, url, async (tab) => {
+    // A request can fail while the node changes to the full API.
+    tab.expectedFailures = /status of 400.*backups|net::ERR_.*caller/;
+    const orbit = `orbit --address ${url}`;
+    await tab.open("");
+    await tab.sees(`${orbit} init`, tab.region("This node has no cluster yet"));
+    await tab.audit();
+    await client.post("cluster/init");
+    await tab.shows("Overview");
     for (const [route, advice] of Object.entries({
-      "": "orbit deploy hello.yaml",
+      "": `${orbit} deploy hello.yaml`,
       executions: "and start it",
-      workflows: "orbit deploy workflow.yaml",
-      queues: "orbit worker exec",
+      workflows: `${orbit} deploy workflow.yaml`,
+      queues: `${orbit} worker exec`,
       schedules: "No schedules yet",
       batches: "choose an action",
       cluster: "--backup-target",

@@ -14,9 +14,15 @@ after(stop);
 /** Routes, each with texts that it must show. */
 const PAGES: Record<string, Record<string, (string | RegExp)[]>> = {
   "the overview": { "": ["11 executions are stuck", "LIMIT_EXCEEDED in payout", "RATE_LIMITED", "tax.file@1.0.0"] },
-  "the executions": { "executions?problem=stuck": ["11 executions", "payout-3", "crm-sync-2", "tax-report-1"] },
+  "the executions": {
+    "executions?problem=stuck": ["11 executions", "payout-3", "child of settlement-1", "crm-sync-2", "tax-report-1"],
+  },
   "why an execution waits": {
-    "executions/payout-1?unit=transfer": ["LIMIT_EXCEEDED", "limit_cents", "orbit redrive payout-1 --step transfer"],
+    "executions/payout-1?unit=transfer": [
+      "LIMIT_EXCEEDED",
+      "limit_cents",
+      `orbit --address ${node.url} redrive payout-1 --step transfer`,
+    ],
     "executions/crm-sync-1?unit=upsert": ["RATE_LIMITED", "Next attempt"],
     "executions/tax-report-1": [/no worker/i, "Check workers"],
     "executions/trial-1?unit=week": ["Wakes at"],
@@ -81,6 +87,15 @@ uiTest("one click leads to the deepest failed or stuck child", async (tab) => {
     await tab.sees(code, tab.region("Unit details"));
   }
   assert.equal(await tab.link("Open logs").getAttribute("href"), "https://logs.test/?id=settlement-1.pay");
+});
+
+uiTest("the parent of a stuck child does not look healthy", async (tab) => {
+  await tab.open("?workflow=settlement");
+  await tab.sees("A stuck child execution is counted");
+  await tab.audit();
+  await tab.link("settlement-1", tab.region("Latest executions")).click();
+  await tab.region("Explanation").and(tab.page.locator("[data-tone=warning]")).waitFor();
+  await tab.sees("Running", tab.page.getByRole("list", { name: "Steps and units" }));
 });
 
 uiTest("compensations are in their real order, and the timeline and the graph select in each other", async (tab) => {

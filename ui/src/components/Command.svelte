@@ -1,11 +1,14 @@
-<!-- @component A shell command that can be copied. -->
+<!-- @component Shell commands, one per line, that can be copied. -->
 <script lang="ts">
   import CopyButton from "./CopyButton.svelte";
 
   let { text }: { text: string } = $props();
 </script>
 
-<div><code>{text}</code><CopyButton {text} label="Copy command" /></div>
+<div>
+  <pre>{#each text.split("\n") as line, index (index)}<code>{line}</code>{/each}</pre>
+  <CopyButton {text} label="Copy command" />
+</div>
 
 <style>
   div {
@@ -19,11 +22,14 @@
     color: var(--text);
     text-align: left;
   }
-  code {
+  pre {
     flex: 1;
     padding: 4px 0;
     white-space: pre-wrap;
     overflow-wrap: anywhere;
+  }
+  code {
+    display: block;
   }
   code::before {
     content: "$ " / "";

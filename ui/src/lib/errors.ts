@@ -25,6 +25,11 @@ export function toApiError(error: unknown): ApiError {
   return new ApiError(0, "CLIENT", error instanceof Error ? error.message : String(error));
 }
 
+/** True if the node waits for `orbit init` or a seed. Only the message tells this from a lost quorum. */
+export function lacksCluster({ code, message }: ApiError): boolean {
+  return code === "NO_LEADER" && message.includes("no cluster yet");
+}
+
 const HEADLINES: Record<string, string> = {
   UNREACHABLE: "The node cannot be reached.",
   TIMEOUT: "The node did not respond in time.",

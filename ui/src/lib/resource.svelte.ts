@@ -74,8 +74,8 @@ class PolledResource<T> implements Resource<T> {
     if (!this.#finished || this.#hidden || session.needsSignIn) return;
     const { atMs, tookMs } = this.#finished;
     let pauseMs;
-    if (this.error?.status === 401) pauseMs = 0;
-    else if (this.error?.transient) pauseMs = RETRY_MS;
+    // A proxy can also refuse requests that do not open the sign-in dialog, so a 401 needs the pause too.
+    if (this.error?.transient || this.error?.status === 401) pauseMs = RETRY_MS;
     else if (intervalMs) pauseMs = Math.max(intervalMs, Math.min(tookMs * SLOWDOWN, MAX_SLOWDOWN_MS));
     else return;
     const timer = setTimeout(() => this.#load(), atMs + pauseMs - performance.now());

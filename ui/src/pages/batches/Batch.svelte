@@ -51,9 +51,14 @@
             The batch runs in the cluster, and continues if you leave this page.
           {:else}
             {#if data.stopped}The batch was stopped.{/if}
-            The action was applied to {executionCount(data.done)}{data.failed
-              ? `, and failed for ${formatCount(data.failed)}`
-              : ""}.
+            {#if data.failed && !data.done}
+              The action failed for {executionCount(data.failed)}.
+            {:else}
+              The action was applied to {executionCount(data.done)}{data.failed
+                ? `, and failed for ${formatCount(data.failed)}`
+                : ""}.
+            {/if}
+            {#if data.action === "redrive" && data.done}A step fails again if its cause remains.{/if}
             <a href={href([])}>See what still needs an operator</a>
           {/if}
         </p>
@@ -86,7 +91,9 @@
             <tbody>
               {#each errors as error, index (index)}
                 <tr>
-                  <td><ExecutionLink id={error.execution_id} row /></td><td class="mono">{error.code}</td><td>
+                  <td><ExecutionLink id={error.execution_id} row /></td><td class="mono">{error.code}</td><td
+                    class="sentence"
+                  >
                     {error.message}
                   </td>
                 </tr>

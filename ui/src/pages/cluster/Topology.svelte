@@ -5,6 +5,7 @@
   import Loaded from "../../components/Loaded.svelte";
   import Banner from "../../components/Banner.svelte";
   import { get } from "../../lib/api";
+  import { orbit } from "../../lib/cli";
   import { getHealth } from "../../lib/health";
   import { resource } from "../../lib/resource.svelte";
   import NodeTable from "./NodeTable.svelte";
@@ -39,7 +40,7 @@
 {#if cluster.data && supportedFormat > cluster.data.format}
   <Banner tone="info">
     <strong>All nodes support format {supportedFormat}.</strong>
-    Run <code>orbit cluster raise</code> to use its features. After that, the nodes cannot be rolled back.
+    Run <code>{orbit()} cluster raise</code> to use its features. After that, the nodes cannot be rolled back.
   </Banner>
 {/if}
 <Card title="Nodes" note={cluster.data && `Cluster ${cluster.data.cluster}`}>

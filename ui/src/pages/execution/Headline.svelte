@@ -1,6 +1,7 @@
 <!-- @component The sentence that says what the run waits for or how it ended, and what to do about it. -->
 <script lang="ts">
   import Icon from "../../components/Icon.svelte";
+  import { get } from "../../lib/api";
   import { formatCount } from "../../lib/format";
   import { href } from "../../lib/router.svelte";
   import { canCall } from "../../lib/session.svelte";
@@ -9,6 +10,7 @@
   import { hasFailed, suggestedAction, wasCompensated } from "./actions/rules";
   import { getRun } from "./run.svelte";
   import { selectUnit } from "./selection.svelte";
+  import type { Explanation } from "./types";
   import UnitList from "./unit/UnitList.svelte";
 
   const run = getRun();
@@ -17,18 +19,31 @@
     units = [],
     units_omitted = 0,
     root_cause,
-    internal_error,
-    compensation,
+
     parent_execution_id,
     parent_unit,
   } = $derived(run.explanation);
   const first = $derived(units.at(0));
   const action = $derived(suggestedAction(run.explanation));
+
+  // A parent that waits for a stuck child must not look healthy. Only the child's own explanation has its reason.
+  const awaitedId = $derived(condition(run.explanation) === "child" ? root_cause?.execution_id : undefined);
+  const awaited = run.watch(
+    async (signal) =>
+      awaitedId && condition(await get(`executions/${encodeURIComponent(awaitedId)}/explanation`, {}, signal)),
+    () => root_cause?.message,
+  );
   const style = $derived.by(() => {
-    if (internal_error) return statusStyle("internal_error");
-    if (compensation === "failed") return statusStyle("compensation_failed");
-    return statusStyle((run.summary.status === "RUNNING" && first?.wait?.reason) || run.summary.status);
+    const child = awaitedId && awaited.data && statusStyle(awaited.data);
+    return child && ["warning", "danger"].includes(child.tone) ? child : statusStyle(condition(run.explanation));
   });
+
+  /** The problem, wait reason or status that best describes a run. */
+  function condition({ summary, units, internal_error, compensation }: Explanation): string {
+    if (internal_error) return "internal_error";
+    if (compensation === "failed") return "compensation_failed";
+    return (summary.status === "RUNNING" && units?.at(0)?.wait?.reason) || summary.status;
+  }
 </script>
 
 <section aria-label="Explanation" data-tone={style.tone}>

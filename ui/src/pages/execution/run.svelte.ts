@@ -3,6 +3,7 @@
 import { createContext, untrack } from "svelte";
 import type { WorkflowDocument } from "../../graph/document";
 import { get, type Query } from "../../lib/api";
+import { orbit } from "../../lib/cli";
 import { shellQuote } from "../../lib/format";
 import { resource, type Resource } from "../../lib/resource.svelte";
 import { route } from "../../lib/router.svelte";
@@ -89,7 +90,7 @@ export class Run {
 
   /** The command line `orbit VERB ID ARGUMENTS`. */
   command(verb: string, ...args: string[]): string {
-    return ["orbit", verb, this.id, ...args].map(shellQuote).join(" ");
+    return [orbit(), ...[verb, this.id, ...args].map(shellQuote)].join(" ");
   }
 
   /** The command line of a verb that can read an earlier run. */

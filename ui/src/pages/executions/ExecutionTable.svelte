@@ -11,12 +11,13 @@
 
   interface Props {
     rows: ExecutionSummary[];
-    columns: string[];
-    oldestFirst: boolean;
+    columns?: string[];
+    /** Absent if the order is fixed. */
+    oldestFirst?: boolean;
     /** Statuses of the selected executions by id. Absent if the caller has no bulk action. */
     selection?: SvelteMap<string, string>;
   }
-  let { rows, columns, oldestFirst, selection }: Props = $props();
+  let { rows, columns = [], oldestFirst, selection }: Props = $props();
 
   const selectedHere = $derived(rows.filter((row) => selection?.has(row.execution_id)).length);
 
@@ -50,12 +51,16 @@
       <th>Execution</th><th>Status</th><th>Why</th>
       {#each columns as name (name)}<th>{name}</th>{/each}
       <th aria-sort={oldestFirst ? "ascending" : "descending"}>
-        <button
-          title={oldestFirst ? "Show newest first" : "Show oldest first"}
-          onclick={() => setQuery({ oldest_first: oldestFirst ? undefined : true, cursor: undefined })}
-        >
-          Started <span aria-hidden="true">{oldestFirst ? "↑" : "↓"}</span>
-        </button>
+        {#if oldestFirst === undefined}
+          Started
+        {:else}
+          <button
+            title={oldestFirst ? "Show newest first" : "Show oldest first"}
+            onclick={() => setQuery({ oldest_first: oldestFirst ? undefined : true, cursor: undefined })}
+          >
+            Started <span aria-hidden="true">{oldestFirst ? "↑" : "↓"}</span>
+          </button>
+        {/if}
       </th>
       <th class="number">Duration</th>
     </tr>
@@ -76,7 +81,11 @@
         {/if}
         <td class="id">
           <div><ExecutionLink {id} row /></div>
-          <small class="muted">{row.workflow} {row.version}</small>
+          <small class="muted">
+            {row.workflow}
+            {row.version}
+            {#if row.parent}· child of {row.parent.execution_id}{/if}
+          </small>
         </td>
         <td><Status status={row.status} /></td>
         <td class="why">

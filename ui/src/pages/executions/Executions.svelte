@@ -75,7 +75,11 @@
         <div class="row" role="group" aria-label="Bulk actions">
           <span class="muted">{selection.size > 0 ? "Selected:" : "All matches:"}</span>
           {#each actions as action (action)}
-            <button class={["button small", { danger: ACTIONS[action].danger }]} onclick={() => begin(action)}>
+            <button
+              class={["button small", { danger: ACTIONS[action].danger }]}
+              title={ACTIONS[action].effect}
+              onclick={() => begin(action)}
+            >
               {ACTIONS[action].label}…
             </button>
           {/each}

@@ -18,6 +18,7 @@ export interface ExecutionSummary {
   finished_at_ms?: number;
   attributes?: Record<string, Json>;
   error?: { code: string; message: string };
+  parent?: { execution_id: string };
   problems?: Problem[];
 }
 

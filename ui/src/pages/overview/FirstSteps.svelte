@@ -2,6 +2,7 @@
 <script lang="ts">
   import Command from "../../components/Command.svelte";
   import Status from "../../components/Status.svelte";
+  import { orbit } from "../../lib/cli";
   import { shellQuote } from "../../lib/format";
   import { resource } from "../../lib/resource.svelte";
   import { href } from "../../lib/router.svelte";
@@ -25,14 +26,16 @@
         <p class="muted"><code>{first.name}</code> is deployed.</p>
       {:else}
         <p class="muted">A workflow is a YAML document that lists steps. This one has a single task.</p>
-        <Command text={`echo ${shellQuote(SAMPLE)} > hello.yaml\norbit deploy hello.yaml`} />
+        <Command text={`echo ${shellQuote(SAMPLE)} > hello.yaml\n${orbit()} deploy hello.yaml`} />
       {/if}
     </li>
     {#if task}
       <li>
         <h3>Start a worker</h3>
         <p class="muted">Workers run the tasks. Any command that reads and writes JSON can be one.</p>
-        <Command text="orbit worker exec --task {shellQuote(task)} -- {task === 'greet' ? 'cat' : 'YOUR_COMMAND'}" />
+        <Command
+          text="{orbit()} worker exec --task {shellQuote(task)} -- {task === 'greet' ? 'cat' : 'YOUR_COMMAND'}"
+        />
       </li>
     {/if}
     <li>
@@ -41,7 +44,7 @@
         Use the form on the <a href={href(first ? ["workflows", first.name] : ["workflows"])}>workflow's page</a>, or
         the command line.
       </p>
-      <Command text="orbit start {first?.name ?? 'hello'} --wait" />
+      <Command text="{orbit()} start {first?.name ?? 'hello'} --wait" />
     </li>
   </ol>
 </section>

@@ -1,6 +1,7 @@
 <!-- Says which worker to start for a task. -->
 <script lang="ts">
   import Command from "../../components/Command.svelte";
+  import { orbit } from "../../lib/cli";
   import { shellQuote } from "../../lib/format";
   import type { Queue } from "./types";
 
@@ -15,7 +16,7 @@
   {const contract = $derived(contract_version ? `${task}@${contract_version}` : task)}
   {const runtime = $derived(language ? ` --runtime ${shellQuote(language)}` : "")}
   <p><strong>Start your {language} worker for <code>{contract}</code></strong>, or serve the task with a command:</p>
-  <Command text="orbit worker exec --task {shellQuote(contract)}{runtime} -- YOUR_COMMAND" />
+  <Command text="{orbit()} worker exec --task {shellQuote(contract)}{runtime} -- YOUR_COMMAND" />
 {/each}
 
 <style>

@@ -13,6 +13,7 @@
   import type { Filter } from "../executions/filter";
   import { loadWorkflows } from "../workflows/load";
   import FirstSteps from "./FirstSteps.svelte";
+  import Latest from "./Latest.svelte";
   import { loadOverview } from "./load";
   import ProblemCard from "./ProblemCard.svelte";
   import Tiles from "./Tiles.svelte";
@@ -20,7 +21,7 @@
   import type { Cluster, Queue } from "./types";
 
   const PERIODS = [
-    { id: "", label: "All retained failures" },
+    { id: "", label: "Failures of any age" },
     { id: "7d", label: "Failures started in the last 7 days", ms: 7 * 86_400_000 },
     { id: "24h", label: "Failures started in the last 24 hours", ms: 86_400_000 },
   ];
@@ -75,7 +76,7 @@
     {/if}
   {/snippet}
   <Loaded resource={overview}>
-    {#snippet children({ problems, stuck, unfinished, isEmpty })}
+    {#snippet children({ scope, problems, stuck, unfinished, latest, isEmpty })}
       {const unreachable = $derived(problems.unreachable_nodes ?? [])}
       {#if unreachable.length > 0}
         <Banner tone="warning">
@@ -106,12 +107,25 @@
             </span>
           </p>
         {:else if isComplete(problems) && !overview.error && clusterRuns && !affected.some(isStuck)}
-          <Banner tone={affected.length > 0 ? "info" : "ok"}>
+          <!-- The problems of a child are not those of its parent, so one workflow's counts cannot rule them out. -->
+          {const mayWait = $derived(scope.workflow && unfinished.count > 0)}
+          <Banner tone={affected.length > 0 || mayWait ? "info" : "ok"}>
             <strong>
-              {affected.length > 0 ? "Nothing is stuck, but there are failures." : "Nothing needs an operator."}
+              {affected.length > 0 ? "Nothing is stuck, but there are failures" : "Nothing needs an operator"}{mayWait
+                ? ` in ${scope.workflow} itself`
+                : ""}.
             </strong>
             {executionCount(unfinished.count, unfinished.at_least)}
             {unfinished.count === 1 ? "is" : "are"} unfinished.
+            {#if mayWait}
+              <p>
+                A stuck child execution is counted under its own workflow, although its parent waits too. <a
+                  href={href([])}
+                >
+                  Check all workflows
+                </a>
+              </p>
+            {/if}
           </Banner>
         {/if}
         <Tiles {groups} {filterOf} />
@@ -122,6 +136,8 @@
             queues={queues.data?.queues ?? []}
             onaction={(next) => (request = next)}
           />
+        {:else}
+          {#if latest.length > 0}<Latest rows={latest} {scope} />{/if}
         {/each}
       {/if}
     {/snippet}

@@ -57,7 +57,10 @@
     </div>
     <div class="row">
       {#each actions as action (action)}
-        <button class={["button", { primary: action === remedy?.fix }]} onclick={() => begin(action, { filter })}>
+        <button
+          class={["button", { primary: action === remedy?.fix, danger: ACTIONS[action].danger }]}
+          onclick={() => begin(action, { filter })}
+        >
           {ACTIONS[action].label} all…
         </button>
       {/each}
@@ -74,12 +77,16 @@
           <a href={href(["executions"], target.filter)} data-row><strong>{title}</strong></a>
           <p>
             {problem.message}
-            <span class="muted">Example: <ExecutionLink id={cause.execution_id} unit={problem.unit} /></span>
+            <span class="muted">· Example: <ExecutionLink id={cause.execution_id} unit={problem.unit} /></span>
           </p>
           {#if group.kind === "no_worker" && problem.task_name}<MissingWorker task={problem.task_name} {queues} />{/if}
         </div>
-        {#if actions.length > 0}
-          <button class="button small" onclick={() => begin(actions[0], target)}>
+        <!-- For the only cause, this would repeat the button above. -->
+        {#if actions.length > 0 && cause.count < group.count}
+          <button
+            class={["button small", { danger: ACTIONS[actions[0]].danger }]}
+            onclick={() => begin(actions[0], target)}
+          >
             {ACTIONS[actions[0]].label}
             {formatCount(cause.count, group.at_least)}…<span class="visually-hidden">({title})</span>
           </button>

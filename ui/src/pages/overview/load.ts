@@ -3,6 +3,8 @@ import type { Filter } from "../executions/filter";
 import type { Count, ExecutionPage } from "../executions/types";
 import type { Problems } from "./types";
 
+const LATEST = 8;
+
 export async function loadOverview(workflow: string | undefined, periodMs: number | undefined, signal: AbortSignal) {
   const scope: Filter = workflow ? { workflow } : {};
   const failedSinceMs = periodMs && Date.now() - periodMs;
@@ -11,8 +13,9 @@ export async function loadOverview(workflow: string | undefined, periodMs: numbe
     // An execution can be in several groups, so their sum would be too high.
     get<Count>("executions:count", { ...scope, problem: "stuck" }, signal),
     get<Count>("executions:count", { ...scope, statuses: "RUNNING,PAUSED" }, signal),
-    get<ExecutionPage>("executions", { limit: 1 }, signal),
+    get<ExecutionPage>("executions", { ...scope, limit: LATEST }, signal),
   ]);
-  const isEmpty = !newest.executions?.length && !newest.next_cursor;
-  return { scope, failedSinceMs, problems, stuck, unfinished, isEmpty };
+  const latest = newest.executions ?? [];
+  const isEmpty = !workflow && !latest.length && !newest.next_cursor;
+  return { scope, failedSinceMs, problems, stuck, unfinished, latest, isEmpty };
 }

@@ -7,6 +7,7 @@
   import Banner from "../../components/Banner.svelte";
   import Page from "../../components/Page.svelte";
   import { get } from "../../lib/api";
+  import { orbit } from "../../lib/cli";
   import { formatCount, formatDuration, plural } from "../../lib/format";
   import { resource } from "../../lib/resource.svelte";
   import { href, route, setQuery } from "../../lib/router.svelte";
@@ -83,7 +84,7 @@
         {:else}
           <Empty title={filter ? "No worker on this node has a matching task" : "No workers on this node"}>
             <p>Write a worker with an SDK, or run any program as one:</p>
-            <Command text="orbit worker exec --task TASK -- PROGRAM" />
+            <Command text="{orbit()} worker exec --task TASK -- PROGRAM" />
           </Empty>
         {/if}
       </Card>

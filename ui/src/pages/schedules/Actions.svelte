@@ -3,6 +3,7 @@
   import ActionDialog from "../../components/ActionDialog.svelte";
   import Command from "../../components/Command.svelte";
   import { send } from "../../lib/api";
+  import { orbit } from "../../lib/cli";
   import { shellQuote } from "../../lib/format";
   import { href, navigate } from "../../lib/router.svelte";
   import { canCall } from "../../lib/session.svelte";
@@ -68,6 +69,6 @@
     {onclose}
   >
     <p>{EFFECTS[open]}</p>
-    <Command text="orbit schedule {open} {shellQuote(id)}" />
+    <Command text="{orbit()} schedule {open} {shellQuote(id)}" />
   </ActionDialog>
 {/if}

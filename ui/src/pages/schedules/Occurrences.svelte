@@ -7,7 +7,7 @@
   import Time from "../../components/Time.svelte";
   import { href } from "../../lib/router.svelte";
   import { can } from "../../lib/session.svelte";
-  import ExecutionLink from "./ExecutionLink.svelte";
+  import ExecutionLink from "../executions/ExecutionLink.svelte";
   import { CAUSES, formatInZone } from "./labels";
   import type { Schedule } from "./types";
 
@@ -21,7 +21,7 @@
   <Card title="In progress" note={blocks ? "Occurrences are skipped while an execution runs" : undefined}>
     <dl class="card-body facts">
       {#each running as id (id)}<dt>Running</dt>
-        <dd><ExecutionLink {id} /></dd>{/each}
+        <dd><ExecutionLink {id} row /></dd>{/each}
       {#each backlog as period, index (index)}
         <dt>{CAUSES[period.cause]}</dt>
         <dd>{time(period.from_ms)} to {time(period.to_ms)}</dd>
@@ -54,7 +54,7 @@
             <td>{CAUSES[occurrence.cause] ?? occurrence.cause}</td>
             <td>
               {#if occurrence.execution_id && occurrence.outcome !== "START_FAILED"}
-                <div class="nowrap"><ExecutionLink id={occurrence.execution_id} /></div>
+                <div class="nowrap"><ExecutionLink id={occurrence.execution_id} row /></div>
               {/if}
               <p class="muted sentence">{occurrence.message ?? occurrence.reason}</p>
             </td>

@@ -55,8 +55,10 @@
           {#snippet children(data)}
             <div class="card-body stack">
               <p class="muted">
-                {executionCount(data?.executions ?? 0, data?.at_least)} unfinished in this version. {#if data?.at_least}Counting
-                  stopped early, so other steps may have some too.{/if}
+                Unfinished in this version: {executionCount(data?.executions ?? 0, data?.at_least)}.
+                {#if data?.at_least}
+                  Counting stopped early, so other steps may have some too.
+                {/if}
               </p>
               {#each steps.slice(0, LISTED_STEPS) as count (count.step)}
                 <div class="row spread">

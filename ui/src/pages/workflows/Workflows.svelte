@@ -3,6 +3,7 @@
   import Empty from "../../components/Empty.svelte";
   import Loaded from "../../components/Loaded.svelte";
   import Page from "../../components/Page.svelte";
+  import { orbit } from "../../lib/cli";
   import { resource } from "../../lib/resource.svelte";
   import { route, setQuery } from "../../lib/router.svelte";
   import { can } from "../../lib/session.svelte";
@@ -40,7 +41,7 @@
         {:else}
           <Empty title="No workflows yet">
             <p>Deploy a workflow document, and it appears here.</p>
-            <Command text="orbit deploy workflow.yaml" />
+            <Command text="{orbit()} deploy workflow.yaml" />
           </Empty>
         {/if}
       {/snippet}

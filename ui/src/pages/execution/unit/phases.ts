@@ -1,5 +1,6 @@
 // The periods of a unit's life: queued, attempt, back-off and so on.
 
+import { unitStatus } from "../steps";
 import type { Failure, HistoryEvent, UnitSummary } from "../types";
 
 export interface Phase {
@@ -67,7 +68,9 @@ function startedPhase({
 }
 
 /** The phases that are known without the unit's events. They are complete unless `needsEvents` says otherwise. */
-export function phasesFromSummary({ status, started_at_ms, dispatched_at_ms, finished_at_ms }: UnitSummary): Phase[] {
+export function phasesFromSummary(unit: UnitSummary): Phase[] {
+  const { started_at_ms, dispatched_at_ms, finished_at_ms } = unit;
+  const status = unit.child_execution_id ? unitStatus(unit) : unit.status;
   const last = { status, fromMs: dispatched_at_ms ?? started_at_ms, toMs: finished_at_ms };
   return dispatched_at_ms ? [{ status: "SCHEDULED", fromMs: started_at_ms, toMs: dispatched_at_ms }, last] : [last];
 }
