@@ -17,6 +17,8 @@ fn files_need_no_credential_but_keep_the_host_and_origin_checks() {
     let policy = &page.headers["content-security-policy"];
     assert!(policy.ends_with("frame-ancestors 'none'; connect-src 'self' https://id.example"), "{policy}");
     assert_eq!(get("/ui").send(node.http).headers["location"], "ui/");
+    assert_eq!(get("/").header("upgrade-insecure-requests", "1").send(node.http).headers["location"], "ui/");
+    assert_eq!(get("/").send(node.http).status, get("/unknown").send(node.http).status);
     let (version, trace_url) = (env!("CARGO_PKG_VERSION"), "https://t.example/{trace_id}");
     let settings = json!({"version": version, "authentication": true, "trace_url": trace_url});
     assert_eq!(get("/ui/config.json").send(node.http).json(), settings);

@@ -5,11 +5,12 @@ use std::sync::{Arc, OnceLock};
 
 use axum::Router;
 use axum::extract::Request;
-use axum::http::{HeaderValue, StatusCode, header};
+use axum::http::{HeaderValue, Method, StatusCode, header};
 use axum::response::{IntoResponse, Redirect, Response};
-use axum::routing::get;
+use axum::routing::{any, get};
 use bytes::Bytes;
 use serde_json::json;
+use tower::ServiceExt;
 
 use super::compression::Encoding;
 use super::response::{self, error_response};
@@ -48,7 +49,17 @@ pub(crate) fn mount(api: Router, config: &NodeConfig) -> Router {
         files: files.map(|(name, plain)| (name, File { plain, gzipped: OnceLock::new() })).collect(),
     });
     let serve = get(async move |request: Request| site.serve(&request).unwrap_or_else(|error| error_response(&error)));
-    api.route("/ui", serve.clone()).route("/ui/", serve.clone()).route("/ui/{*file}", serve)
+    let router = api.clone().route("/", any(move |request| root(api, request)));
+    router.route("/ui", serve.clone()).route("/ui/", serve.clone()).route("/ui/{*file}", serve)
+}
+
+/// Sends a browser that opens the node's address to the UI. Programs get the API's response for an unknown route.
+async fn root(api: Router, request: Request) -> Response {
+    // Browsers send this header when they navigate.
+    if request.method() == Method::GET && request.headers().contains_key(header::UPGRADE_INSECURE_REQUESTS) {
+        return Redirect::temporary("ui/").into_response();
+    }
+    api.oneshot(request).await.into_response()
 }
 
 /// The settings that the UI needs before sign-in.
