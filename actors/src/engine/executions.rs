@@ -23,6 +23,9 @@ use crate::routing::Router;
 use crate::schedule::timing::TIME_MAX_MS;
 use crate::storage::read::{Page, fit_runs};
 
+/// A wait confirms the leadership after this long at the latest, so that a node without a quorum fails it early.
+const UNCONFIRMED_WAIT_MAX: Duration = Duration::from_secs(1);
+
 impl<E: Environment> Engine<E> {
     /// Starts an execution. Idempotent if the request has an id.
     ///
@@ -209,9 +212,10 @@ impl<E: Environment> Engine<E> {
     pub async fn wait(&self, id: &str, timeout: Duration) -> Result<ExecutionState> {
         let until = Instant::now() + timeout;
         let key: Arc<str> = Arc::from(id);
+        let mut wake_at = until.min(Instant::now() + UNCONFIRMED_WAIT_MAX);
         loop {
             let shard = self.shard(id)?;
-            match shard.wait_for_end(&key, until).await {
+            match shard.wait_for_end(&key, std::mem::replace(&mut wake_at, until)).await {
                 Ok(Some(state)) => return Ok(state),
                 // A deposed leader may not know the execution, so the linearizable read below decides.
                 Ok(None) | Err(Error { code: Code::NotFound | Code::NoLeader, .. }) => {}
