@@ -8,6 +8,7 @@ use std::fmt;
 use std::time::Duration;
 
 use bytes::Bytes;
+use orbit_raft::failpoint::{self, Failpoint};
 use orbit_raft::network::{CallError, Caller};
 use orbit_raft::state_store::PartOutcome;
 use orbit_raft::{Applied, Environment, Group, Leadership, NodeId, Part, PeerAddress, ProposeError, ReadError};
@@ -113,7 +114,8 @@ impl<E: Environment> PeerClient<E> {
     pub(crate) async fn read_index(&self, group: &Group<E>, query: Option<LeaderQuery<'_>>) -> Result<LeaderInfo> {
         let until = Instant::now() + self.leader_timeout;
         loop {
-            let local = match self.remote_leader(group) {
+            let local = match self.remote_leader(group).filter(|_| !failpoint::is_active(Failpoint::ReadWithoutAsking))
+            {
                 None => group.read_index().await,
                 leader => Err(ReadError::NotLeader { leader }),
             };

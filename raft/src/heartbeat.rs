@@ -22,7 +22,7 @@ use crate::group::Group;
 use crate::node::Environment;
 use crate::types::GroupId;
 
-type Groups<E> = Mutex<BTreeMap<GroupId, Group<E>>>;
+pub(crate) type Groups<E> = Mutex<BTreeMap<GroupId, Group<E>>>;
 
 /// Records that a follower has heard from its leader.
 #[derive(Debug, Clone, Default)]

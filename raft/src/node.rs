@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::future::Future;
 use std::marker::PhantomData;
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError, Weak};
 use std::time::Duration;
 
 use openraft::{AsyncRuntime, ConfigError};
@@ -17,7 +17,7 @@ use crate::disk::{Disk, FatalHook, StateDisk};
 use crate::format_gate::{FormatGate, FormatGateCell};
 use crate::group::{Group, Inner, Raft};
 use crate::group_watch;
-use crate::heartbeat::{self, LeaderContact};
+use crate::heartbeat::{self, Groups, LeaderContact};
 use crate::identity::Identity;
 use crate::log_retention::{ArchivePin, LogRetention, SnapshotTransfers};
 use crate::log_store::{self, Inconsistent, Log, check};
@@ -37,6 +37,8 @@ use crate::types::GroupId;
 
 /// Time limit for closing the databases after the groups have stopped.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(10);
+/// Interval between calls of [`Disk::reclaim_space`].
+const RECLAIM_INTERVAL: Duration = Duration::from_secs(30);
 
 /// A node's runtime, disks, transport and clock. Production uses tokio, RocksDB, gRPC and the system clocks.
 pub trait Environment: Sized + Send + Sync + 'static {
@@ -139,6 +141,7 @@ pub struct RaftNode<E: Environment> {
     clocks: PeerClocks,
     gate: FormatGateCell,
     archive_pin: OnceLock<ArchivePin>,
+    metadata_group: OnceLock<GroupId>,
     stale: watch::Sender<Option<String>>,
     fatal: FatalHook,
     groups: Arc<Mutex<BTreeMap<GroupId, Group<E>>>>,
@@ -205,6 +208,7 @@ impl<E: Environment> RaftNode<E> {
         let server = Arc::new(PeerServer::new(hello, state.clone(), identities, gate.clone(), clocks.clone()));
         let groups = Arc::default();
         drop(E::Runtime::spawn(heartbeat::beat::<E>(Arc::downgrade(&groups), settings.heartbeat)));
+        drop(E::Runtime::spawn(reclaim_space::<E>(Arc::downgrade(&groups))));
         Ok(RaftNode {
             identity,
             settings,
@@ -215,6 +219,7 @@ impl<E: Environment> RaftNode<E> {
             clocks,
             gate,
             archive_pin: OnceLock::new(),
+            metadata_group: OnceLock::new(),
             stale,
             fatal,
             groups,
@@ -255,6 +260,14 @@ impl<E: Environment> RaftNode<E> {
         self.archive_pin.get_or_init(|| pin);
     }
 
+    /// Names the group that holds the cluster's metadata. Call it once, before opening that group. Its followers learn
+    /// of commits at once, because they read it without ReadIndex. Its log is not compressed, so that any version can
+    /// read the cluster format from it.
+    #[doc(hidden)]
+    pub fn set_metadata_group(&self, id: GroupId) {
+        self.metadata_group.get_or_init(|| id);
+    }
+
     /// Watches for a peer's report that this node's data is stale. The value is the reason. After such a report, the
     /// node must stop.
     pub fn stale(&self) -> watch::Receiver<Option<String>> {
@@ -281,7 +294,8 @@ impl<E: Environment> RaftNode<E> {
         if self.group(id).is_some() {
             return Err(Error::AlreadyOpen(id));
         }
-        let log = self.log.group(id)?.with_gate(self.gate.clone());
+        let (log, is_metadata) = (self.log.group(id)?, self.metadata_group.get() == Some(&id));
+        let log = if is_metadata { log } else { log.with_gate(self.gate.clone()) };
         let (record, installed) = self.state.read(|view| {
             let reader = Reader::new(id, view);
             Ok::<_, state_store::Error>((reader.record()?, reader.installed()?))
@@ -296,7 +310,13 @@ impl<E: Environment> RaftNode<E> {
         let pin = self.archive_pin.get().cloned();
         let retention = LogRetention::<E>::new(log.clone(), Arc::clone(&transfers), pin, self.settings.clone());
         let (peers, awaited) = (Arc::clone(&self.peers), AwaitedCommits::default());
-        let clients = Clients { group: id, peers, transfers, awaited: awaited.clone(), _disk: PhantomData };
+        let clients = Clients {
+            group: id,
+            peers,
+            transfers,
+            awaited: (!is_metadata).then(|| awaited.clone()),
+            _disk: PhantomData,
+        };
         let config = Arc::new(self.settings.consensus()?);
         let raft = Raft::<E>::new(self.identity.node, config, clients, log.clone(), machine).await;
         let raft = raft.map_err(|e| Error::Group { group: id, reason: e.to_string() })?;
@@ -360,5 +380,23 @@ impl<E: Environment> RaftNode<E> {
             state_closed.await;
         };
         E::Runtime::timeout(CLOSE_TIMEOUT, closed).await.map_err(|_| StillOpen)
+    }
+}
+
+/// Reclaims space in both databases until the groups are dropped.
+async fn reclaim_space<E: Environment>(groups: Weak<Groups<E>>) {
+    loop {
+        E::Runtime::sleep(RECLAIM_INTERVAL).await;
+        let Some(groups) = groups.upgrade() else { return };
+        // Take the databases from a group, so that this task does not keep them open while it sleeps.
+        let Some(group) = groups.lock().unwrap_or_else(PoisonError::into_inner).values().next().cloned() else {
+            continue;
+        };
+        let (log, state) = (group.inner().log.disk().clone(), group.inner().state.clone());
+        E::spawn_blocking(move || {
+            log.reclaim_space();
+            state.reclaim_space();
+        })
+        .await;
     }
 }

@@ -121,7 +121,7 @@ impl<E: Environment> Group<E> {
             Some(index) => index,
             None => self.read_index().await?.index,
         };
-        self.announce_commit(follower, index);
+        self.send_commit_notice(follower, index);
         Ok(index)
     }
 
@@ -144,7 +144,7 @@ impl<E: Environment> Group<E> {
     }
 
     /// Tells `follower` without delay that `index` is committed, because a read there waits for it.
-    pub fn announce_commit(&self, follower: NodeId, index: u64) {
+    pub fn send_commit_notice(&self, follower: NodeId, index: u64) {
         self.inner().awaited.send_if_modified(|awaited| {
             let highest = awaited.entry(follower).or_default();
             std::mem::replace(highest, index.max(*highest)) < index

@@ -37,7 +37,7 @@ fn commit_notice_is_delayed_unless_a_read_waits_for_it() {
     for seed in 1..=5 {
         let (mut run, leader, [reader, other]) = cluster(seed);
         let index = commit(&mut run, leader, "row");
-        run.group(leader).announce_commit(node_id(reader), index);
+        run.group(leader).send_commit_notice(node_id(reader), index);
         run.step(25);
         assert!(get(&run.group(reader), "row").is_some(), "seed {seed}");
         delayed += usize::from(get(&run.group(other), "row").is_none());

@@ -82,7 +82,7 @@ impl<E: Environment> ShardClient<E> {
         let Some(index) = wait_as_leader(&self.local, &id, &wanted, Instant::now() + wait).await? else {
             return Ok(answer::What::Done(node::Done {}));
         };
-        self.group().announce_commit(from, index);
+        self.group().send_commit_notice(from, index);
         Ok(answer::What::ReadIndex(node::ReadIndexAnswer { index, ..Default::default() }))
     }
 }

@@ -80,6 +80,10 @@ pub trait Disk: View + Clone + Send + Sync + 'static {
         Ok(size_bytes)
     }
 
+    /// Starts reclaiming the space of deleted rows. A node calls this periodically, on a thread that may block.
+    #[doc(hidden)]
+    fn reclaim_space(&self) {}
+
     /// The last row of a range.
     fn last(&self, range: &KeyRange) -> Result<Option<(Vec<u8>, Bytes)>, Error>;
 

@@ -2,7 +2,6 @@
 
 use std::fmt;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, PoisonError, RwLock};
 
 use bytes::Bytes;
@@ -14,16 +13,13 @@ use tokio::sync::watch;
 
 use super::blocking::{block_in_place, spawn_blocking};
 use super::recovery::{self, SyncMarker};
-use super::rocks_blobs::BlobCollector;
+use super::rocks_blobs::{AGE_SECONDS_MIN, BlobReclaimer};
 use super::rocks_held::RocksHeld;
 use super::rocks_image::{RocksFrozen, SstFile, SstWriter};
 use super::rocks_options::{options, size_thread_pools};
 use super::rocks_read::{SnapshotView, bounded, get, read_error};
 use super::{Batch, Disk, Error, KeyRange, Op, StateDisk, View, Visit};
 use crate::options::StorageOptions;
-
-/// The garbage in blob files is checked after this many written bytes.
-const GARBAGE_CHECK_BYTES: usize = 8 << 20;
 
 /// The purpose of a database, which selects its tuning.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -55,9 +51,7 @@ struct Inner {
     /// Locked for writing while a snapshot is ingested. Ingestion blocks writes without RocksDB reporting a stall, so
     /// writers check this lock to find out whether they would block.
     ingestion: RwLock<()>,
-    blobs: BlobCollector,
-    /// Bytes written since the last check of the garbage in blob files.
-    unchecked_bytes: AtomicUsize,
+    blobs: BlobReclaimer,
     /// Directory for incoming and outgoing images. Files left by a crash are never reused.
     scratch: PathBuf,
     /// Dropped after `db` (fields drop in order), which tells the receivers that the files are closed.
@@ -105,8 +99,7 @@ impl RocksDisk {
                 role,
                 marker,
                 ingestion: RwLock::default(),
-                blobs: BlobCollector::default(),
-                unchecked_bytes: AtomicUsize::new(0),
+                blobs: BlobReclaimer::default(),
                 scratch,
                 closed: watch::Sender::new(()),
             }),
@@ -121,6 +114,16 @@ impl RocksDisk {
 
     pub(super) fn db(&self) -> &DB {
         &self.inner.db
+    }
+
+    pub(super) fn role(&self) -> RocksRole {
+        self.inner.role
+    }
+
+    pub(super) fn set_options(&self, options: &[(&str, &str)]) -> Result<(), rocksdb::Error> {
+        // Like an ingestion, this blocks writes while it syncs a file.
+        let _exclusive = self.inner.ingestion.write().unwrap_or_else(PoisonError::into_inner);
+        self.db().set_options(options)
     }
 
     pub(super) fn scratch(&self) -> &Path {
@@ -147,10 +150,6 @@ impl RocksDisk {
     /// Writes on the calling thread. During a write stall, it waits in `block_in_place`.
     fn write_with(&self, batch: &Batch, mut options: WriteOptions) -> Result<(), Error> {
         let failed = |e| Error::failed("writing to the store", e);
-        if self.inner.unchecked_bytes.fetch_add(batch.size_bytes(), Ordering::Relaxed) >= GARBAGE_CHECK_BYTES {
-            self.inner.unchecked_bytes.store(0, Ordering::Relaxed);
-            block_in_place(|| self.inner.blobs.adjust(self.db()));
-        }
         options.set_no_slowdown(true);
         if let Ok(_no_ingestion) = self.inner.ingestion.try_read() {
             match self.inner.db.write_opt(write_batch(batch), &options) {
@@ -222,6 +221,12 @@ impl Disk for RocksDisk {
     /// Estimates the size from table files only. Values in memtables and blob files are not counted.
     fn size_bytes(&self, range: &KeyRange) -> Result<u64, Error> {
         Ok(self.inner.db.get_approximate_sizes(&[Range::new(&range.from, &range.to)]).into_iter().sum())
+    }
+
+    fn reclaim_space(&self) {
+        if let Err(error) = self.inner.blobs.run(self, AGE_SECONDS_MIN) {
+            tracing::warn!(%error, "failed to reclaim the space of deleted values");
+        }
     }
 
     fn last(&self, range: &KeyRange) -> Result<Option<(Vec<u8>, Bytes)>, Error> {

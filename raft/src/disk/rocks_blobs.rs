@@ -1,38 +1,56 @@
-//! Garbage collection of blob files.
+//! Reclaims the space of deleted values in blob files.
 //!
-//! A blob file is deleted once none of its values is live. That is the usual case, because log entries and payloads are
-//! deleted roughly in the order of their writes. But one entry of an idle group, or one long execution, keeps its whole
-//! file. RocksDB can move such values during compactions, but then rewrites the oldest files even if they hold no
-//! garbage. Its collector is therefore enabled only while there is much garbage.
+//! A value becomes garbage when a compaction drops its key. RocksDB schedules compactions by the size of table files
+//! alone, so a few deletions could hold gigabytes for days. If the state consists mostly of blob files, its table files
+//! are therefore compacted by age as well.
+//!
+//! A blob file is deleted once all its values are garbage. One entry of an idle group, or one long execution, keeps its
+//! whole file. RocksDB's collector moves such values, but it rewrites the oldest files even if they hold no garbage. It
+//! is therefore enabled only while there is much garbage.
 
-use std::sync::{Mutex, PoisonError};
+use std::sync::atomic::{AtomicBool, Ordering};
 
-use rocksdb::DB;
+use super::{RocksDisk, RocksRole};
 
-/// Less garbage than this is left alone.
-const GARBAGE_BYTES_MIN: u64 = 64 << 20;
+/// Minimum age at which a table file is compacted, in seconds.
+pub(super) const AGE_SECONDS_MIN: u64 = 60;
+/// RocksDB's default for that age.
+const AGE_SECONDS_DEFAULT: u64 = 30 * 24 * 3_600;
+/// Less space than this is not worth reclaiming.
+const BYTES_MIN: u64 = 64 << 20;
+/// Maximum number of blob files that one compaction rewrites. This bounds the free space that it needs.
+const COLLECTED_FILES_MAX: f64 = 16.0;
 
 #[derive(Debug, Default)]
-pub(super) struct BlobCollector {
-    is_enabled: Mutex<bool>,
+pub(super) struct BlobReclaimer {
+    /// True if the options differ from those that the database was opened with.
+    is_active: AtomicBool,
 }
 
-impl BlobCollector {
-    /// Enables the collector while over a third of the bytes in blob files are garbage. A change writes a file.
-    pub(super) fn adjust(&self, db: &DB) {
-        let property = |name| db.property_int_value(name).ok().flatten().unwrap_or(0);
-        let mut is_enabled = self.is_enabled.lock().unwrap_or_else(PoisonError::into_inner);
-        let garbage = property("rocksdb.live-blob-file-garbage-size");
-        let is_needed = garbage > GARBAGE_BYTES_MIN.max(property("rocksdb.live-blob-file-size") / 3);
-        if is_needed == *is_enabled {
-            return;
+impl BlobReclaimer {
+    /// Sets the compaction options. That also makes an idle database start the compactions that are due.
+    pub(super) fn run(&self, disk: &RocksDisk, age_seconds_min: u64) -> Result<(), rocksdb::Error> {
+        let property = |name| disk.db().property_int_value(name).map(Option::unwrap_or_default);
+        let (blobs, tables) = (property("rocksdb.live-blob-file-size")?, property("rocksdb.live-sst-files-size")?);
+        let compacts = disk.role() == RocksRole::State && blobs > tables.max(BYTES_MIN);
+        let collects = property("rocksdb.live-blob-file-garbage-size")? > BYTES_MIN.max(blobs / 3);
+        let was_active = self.is_active.swap(compacts || collects, Ordering::Relaxed);
+        if !(was_active || compacts || collects) {
+            return Ok(());
         }
-        // The threshold starts compactions that only collect garbage.
-        let enable = ("enable_blob_garbage_collection", if is_needed { "true" } else { "false" });
-        match db.set_options(&[enable, ("blob_garbage_collection_force_threshold", "0.5")]) {
-            Ok(()) => *is_enabled = is_needed,
-            Err(error) => tracing::warn!(%error, "failed to configure the garbage collection of blob files"),
+        if compacts {
+            disk.db().flush()?;
         }
+        // At this age, the compactions rewrite about 1 MiB of table files per second.
+        let age = age_seconds_min.max(tables >> 20);
+        let cutoff = (COLLECTED_FILES_MAX / property("rocksdb.num-blob-files")?.max(1) as f64).min(0.5);
+        disk.set_options(&[
+            ("ttl", &if compacts { age } else { AGE_SECONDS_DEFAULT }.to_string()),
+            // Unlike `ttl`, this includes the files of the last level.
+            ("periodic_compaction_seconds", &if collects { age } else { 0 }.to_string()),
+            ("enable_blob_garbage_collection", &collects.to_string()),
+            ("blob_garbage_collection_age_cutoff", &cutoff.to_string()),
+        ])
     }
 }
 
@@ -43,12 +61,14 @@ mod tests {
 
     use rocksdb::{BottommostLevelCompaction, CompactOptions};
 
-    use crate::disk::{Batch, Disk, Error, KeyRange, RocksDisk, RocksRole, View};
+    use super::{BYTES_MIN, BlobReclaimer};
+    use crate::disk::{Batch, Disk, Error, KeyRange, RocksDisk, RocksRole, StateDisk, View};
 
     /// Writes a small row `[0, number]` and a row `[1, number]` of 8 MiB to one blob file, and compacts everything.
     fn write_file(disk: &RocksDisk, number: u8) {
+        disk.db().set_options(&[("blob_compression_type", "kNoCompression")]).unwrap();
         let mut batch = Batch::default();
-        batch.put(vec![0, number], vec![number; 1_000]);
+        batch.put(vec![0, number], vec![number; 20_000]);
         batch.put(vec![1, number], vec![number; 8 << 20]);
         disk.write(batch).unwrap();
         compact(disk);
@@ -66,26 +86,34 @@ mod tests {
     }
 
     #[test]
-    fn blob_files_are_rewritten_only_if_they_hold_much_garbage() {
+    fn compactions_do_not_rewrite_live_blob_files() {
         let dir = tempfile::tempdir().unwrap();
-        let disk = RocksDisk::create(dir.path(), RocksRole::Log).unwrap();
-        let mut written = BTreeSet::new();
-        for number in 0..10 {
-            write_file(&disk, number);
-            written.extend(blob_files(dir.path()));
-        }
-        assert_eq!(written.len(), 10);
-
-        let mut batch = Batch::default();
-        batch.delete_range(KeyRange::prefix(&[1]));
-        disk.write(batch).unwrap();
+        let disk = RocksDisk::create(dir.path(), RocksRole::State).unwrap();
+        (0..10).for_each(|number| write_file(&disk, number));
+        let written = blob_files(dir.path());
+        disk.reclaim_space();
         compact(&disk);
-        let garbage_mib =
-            || disk.db().property_int_value("rocksdb.live-blob-file-garbage-size").unwrap().unwrap() >> 20;
-        assert_eq!(garbage_mib(), 80, "each small row keeps its file");
-        (10..12).for_each(|number| write_file(&disk, number));
-        assert!(garbage_mib() <= 64, "{} MiB", garbage_mib());
-        (0..12).for_each(|number| assert_eq!(disk.get(&[0, number]).unwrap().unwrap(), vec![number; 1_000]));
+        assert_eq!((written.len(), blob_files(dir.path())), (10, written));
+    }
+
+    #[test]
+    fn idle_store_reclaims_deleted_values_that_share_files_with_live_ones() {
+        let dir = tempfile::tempdir().unwrap();
+        let disk = RocksDisk::create(dir.path(), RocksRole::State).unwrap();
+        (0..16).for_each(|number| write_file(&disk, number));
+        // The four oldest files stay live, and each other file keeps its small row.
+        let mut batch = Batch::default();
+        batch.delete_range(KeyRange { from: vec![1, 4], to: vec![2] });
+        disk.write_replayable(batch).unwrap();
+        let reclaimer = BlobReclaimer::default();
+        // RocksDB reads the system clock and has no event for the end of a compaction, so poll.
+        let is_reclaimed = (0..1_200).any(|_| {
+            reclaimer.run(&disk, 1).unwrap();
+            std::thread::park_timeout(std::time::Duration::from_millis(100));
+            disk.db().property_int_value("rocksdb.live-blob-file-size").unwrap() < Some((33 << 20) + BYTES_MIN)
+        });
+        assert!(is_reclaimed);
+        (0..16).for_each(|number| assert_eq!(disk.get(&[0, number]).unwrap().unwrap(), vec![number; 20_000]));
     }
 
     #[test]

@@ -74,6 +74,10 @@ impl<D: Disk> GroupLog<D> {
         self.shared.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    pub(crate) fn disk(&self) -> &D {
+        &self.disk
+    }
+
     pub(crate) fn last(&self) -> Option<RaftLogId> {
         self.lock().tail.last()
     }

@@ -20,7 +20,7 @@ struct Piece {
     size_bytes: u64,
 }
 
-/// The pieces at the time when the last one began. They are stored because RocksDB's estimates omit blob files.
+/// The sizes, stored whenever a new piece starts, because RocksDB's own estimates omit blob files.
 #[derive(prost::Message)]
 pub(crate) struct StoredSizes {
     #[prost(message, repeated, tag = "1")]

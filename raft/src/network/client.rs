@@ -48,7 +48,8 @@ pub(crate) struct Clients<T, D> {
     pub(crate) group: GroupId,
     pub(crate) peers: Arc<Peers<T>>,
     pub(crate) transfers: Arc<SnapshotTransfers>,
-    pub(crate) awaited: AwaitedCommits,
+    /// `None` if commit notices are never held back.
+    pub(crate) awaited: Option<AwaitedCommits>,
     pub(crate) _disk: std::marker::PhantomData<fn() -> D>,
 }
 
@@ -95,7 +96,7 @@ pub(crate) struct Client<T, D> {
     backoff_max: Duration,
     peers: Arc<Peers<T>>,
     transfers: Arc<SnapshotTransfers>,
-    pub(super) awaited: AwaitedCommits,
+    pub(super) awaited: Option<AwaitedCommits>,
     _disk: std::marker::PhantomData<fn() -> D>,
 }
 

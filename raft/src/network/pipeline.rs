@@ -140,7 +140,7 @@ where
 
     async fn notice_due(client: &Client<T, D>, announced: Option<u64>, due: Option<RT::Instant>) {
         let Some(due) = due else { return pending().await };
-        let mut awaited = client.awaited.subscribe();
+        let Some(mut awaited) = client.awaited.as_ref().map(watch::Sender::subscribe) else { return };
         tokio::select! {
             biased;
             _ = awaited.wait_for(|indexes| indexes.get(&client.target).copied() > announced) => {}
