@@ -3,7 +3,7 @@
 //! Pending timers cost only disk. A cursor advances over the rows, so each timer fires once. A new timer may sort
 //! before the cursor, where the scan would miss it. Such a timer is due or nearly due, so it is kept in memory.
 //!
-//! While the cursor lags, [short timers](ShortTimers) overtake it. Each takes the earlier timers of its execution
+//! While the cursor lags, [short timers](ShortTimers) overtake it. Each takes the other due timers of its execution
 //! along, so that one execution's timers stay in order.
 
 use std::collections::BTreeSet;
@@ -195,7 +195,7 @@ impl Timers {
             let (timers, room) = (of_run(&short), limit - due.len());
             self.with(|armed| {
                 let is_current = armed.scan_id == scan_id;
-                let claimed = timers.range(..=&short).filter(|timer| armed.claim(timer)).take(room);
+                let claimed = timers.iter().filter(|timer| timer.due_ms <= now_ms && armed.claim(timer)).take(room);
                 is_current.then(|| due.extend(claimed.cloned()))
             })?;
             if due.len() == limit {
@@ -315,11 +315,11 @@ mod tests {
     }
 
     #[test]
-    fn a_short_timer_overtakes_a_backlog_with_the_earlier_timers_of_its_run() {
+    fn a_short_timer_overtakes_a_backlog_with_the_due_timers_of_its_run() {
         let (timers, stored) = backlog();
         assert!(overtake(&timers, 20, 5, &[15]).is_empty(), "the cursor does not lag yet");
-        assert_eq!(overtake(&timers, 500, 5, &[3, 12, 15, 18]), [12, 15]);
-        assert_eq!(take(&timers, 500, &stored, || {}), Some(vec![11, 13, 14, 16, 17, 18, 19]));
+        assert_eq!(overtake(&timers, 500, 5, &[3, 12, 15, 18, 600]), [12, 15, 18]);
+        assert_eq!(take(&timers, 500, &stored, || {}), Some(vec![11, 13, 14, 16, 17, 19]));
     }
 
     #[test]

@@ -71,7 +71,7 @@ pub(crate) async fn run<E: Environment>(context: Arc<Context<E>>, shard: ActorRe
     }
 }
 
-/// Takes up to `limit` due timers. At least half of the places go to the oldest ones, so that they cannot starve.
+/// Takes up to `limit` due timers. At least half of the chunk goes to the oldest ones, so that they cannot starve.
 fn take_chunk<E: Environment>(context: &Context<E>, now_ms: u64, limit: usize) -> Option<Vec<Timer>> {
     let of_run = |timer: &Timer| timers_of_run(context, &timer.unit).unwrap_or_default();
     let mut due = context.timers.take_overtaking(now_ms, limit / 2, of_run)?;
@@ -81,7 +81,7 @@ fn take_chunk<E: Environment>(context: &Context<E>, now_ms: u64, limit: usize) -
 
 /// All timers of a unit's run. `None` if the run is too large or unreadable, which leaves its timers to the cursor.
 fn timers_of_run<E: Environment>(context: &Context<E>, unit: &UnitRef) -> Option<BTreeSet<Timer>> {
-    let rows = RunRows::shared(context.group.clone(), Arc::clone(&unit.execution_id), unit.run);
+    let rows = RunRows::outline(context.group.clone(), Arc::clone(&unit.execution_id), unit.run);
     let state = Execution::asleep(&rows).ok()??;
     if state.head.seq > OVERTAKING_EVENTS_MAX || state.head.history_bytes > OVERTAKING_BYTES_MAX {
         return None;
