@@ -125,7 +125,7 @@ impl<E: Environment> Group<E> {
         Ok(index)
     }
 
-    /// The commit index, if this node leads in `term`, has committed an entry in it, and forms a quorum with `follower`.
+    /// The commit index, if this node leads in `term`, has committed an entry in it, and is a quorum with `follower`.
     async fn committed_if_quorum_with(&self, follower: NodeId, term: Option<Term>) -> Option<u64> {
         let (Term(term), (reply, index)) = (term?, oneshot::channel());
         let asked = self.raft().external_request(move |state| {

@@ -41,7 +41,9 @@ pub(crate) async fn open<E: Environment>(
         return Err(Error::new(Code::InvalidRequest, message));
     }
     node.set_format_gate(Arc::new(formats.clone()));
-    node.set_metadata_group(META);
+    if let Some(meta) = GroupId::new(META) {
+        node.set_metadata_group(meta);
+    }
     validate_data(node, settings)?;
     let meta = open_group(node, META).await?;
     // Validate again: after a crash, the rows may have been missing until the log was replayed.

@@ -53,7 +53,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn value_round_trips_and_never_grows(piece in prop::collection::vec(any::<u8>(), 0..200), times in 1..40_usize) {
+        fn value_round_trips_and_shrinks(piece in prop::collection::vec(any::<u8>(), 0..200), times in 1..40_usize) {
             let value = Bytes::from([vec![1], piece.repeat(times)].concat());
             let stored = compress(value.clone());
             let limit = if piece.len() > 20 && times > 10 { value.len() / 2 } else { value.len() };
