@@ -105,6 +105,7 @@ async fn probe<RT: Runtime, D: StateDisk>(raft: &RaftOf<RT, D>) -> Outcome {
 
 /// The end of a leader's log at the time when a read began.
 #[derive(Debug, Clone, Copy)]
+#[doc(hidden)]
 pub struct ReadStart(LogId);
 
 #[doc(hidden)]
