@@ -48,8 +48,8 @@ def test_an_outage_that_outlasts_the_retained_log_starts_a_new_backup(sandbox, s
     post(node, "/v1/workflows", {"name": "instant", "version": "1.0.0", "steps": [{"id": "one", "compute": "1"}]})
     backup = create(node)
     s3.is_down = True
-    # The log has each input twice, so this exceeds the 512 MiB that are retained.
-    for _ in range(160):
+    # The log has each input once. Together they exceed the 512 MiB that are retained.
+    for _ in range(320):
         post(node, "/v1/executions", {"workflow": "instant", "execution_id": "e", "input": {"text": "x" * 2_000_000}})
         assert invoke(node, "delete", "e").returncode == 0
     s3.is_down = False
