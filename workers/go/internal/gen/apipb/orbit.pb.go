@@ -377,6 +377,7 @@ type WorkflowSummary struct {
 	DefinitionHash string                 `protobuf:"bytes,4,opt,name=definition_hash,json=definitionHash,proto3" json:"definition_hash,omitempty"`
 	Steps          []string               `protobuf:"bytes,5,rep,name=steps,proto3" json:"steps,omitempty"`
 	Tasks          []string               `protobuf:"bytes,6,rep,name=tasks,proto3" json:"tasks,omitempty"`
+	WithdrawnAtMs  *uint64                `protobuf:"varint,7,opt,name=withdrawn_at_ms,json=withdrawnAtMs,proto3,oneof" json:"withdrawn_at_ms,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -451,6 +452,13 @@ func (x *WorkflowSummary) GetTasks() []string {
 		return x.Tasks
 	}
 	return nil
+}
+
+func (x *WorkflowSummary) GetWithdrawnAtMs() uint64 {
+	if x != nil && x.WithdrawnAtMs != nil {
+		return *x.WithdrawnAtMs
+	}
+	return 0
 }
 
 type GetWorkflowRequest struct {
@@ -1367,6 +1375,7 @@ type GetHistoryResponse struct {
 	Run           uint32                 `protobuf:"varint,2,opt,name=run,proto3" json:"run,omitempty"`
 	Events        [][]byte               `protobuf:"bytes,3,rep,name=events,proto3" json:"events,omitempty"`
 	Next          *uint64                `protobuf:"varint,4,opt,name=next,proto3,oneof" json:"next,omitempty"`
+	Annotations   []*Annotation          `protobuf:"bytes,5,rep,name=annotations,proto3" json:"annotations,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1427,6 +1436,13 @@ func (x *GetHistoryResponse) GetNext() uint64 {
 		return *x.Next
 	}
 	return 0
+}
+
+func (x *GetHistoryResponse) GetAnnotations() []*Annotation {
+	if x != nil {
+		return x.Annotations
+	}
+	return nil
 }
 
 type WaitExecutionRequest struct {
@@ -1978,13 +1994,15 @@ func (x *ResumeExecutionRequest) GetExecutionId() string {
 }
 
 type RedriveExecutionRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	ExecutionId   string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
-	Steps         []string               `protobuf:"bytes,2,rep,name=steps,proto3" json:"steps,omitempty"`
-	Action        *string                `protobuf:"bytes,3,opt,name=action,proto3,oneof" json:"action,omitempty"`
-	Output        []byte                 `protobuf:"bytes,4,opt,name=output,proto3,oneof" json:"output,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state             protoimpl.MessageState `protogen:"open.v1"`
+	ExecutionId       string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
+	Steps             []string               `protobuf:"bytes,2,rep,name=steps,proto3" json:"steps,omitempty"`
+	Action            *string                `protobuf:"bytes,3,opt,name=action,proto3,oneof" json:"action,omitempty"`
+	Output            []byte                 `protobuf:"bytes,4,opt,name=output,proto3,oneof" json:"output,omitempty"`
+	Version           *string                `protobuf:"bytes,5,opt,name=version,proto3,oneof" json:"version,omitempty"`
+	DropCompensations bool                   `protobuf:"varint,6,opt,name=drop_compensations,json=dropCompensations,proto3" json:"drop_compensations,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *RedriveExecutionRequest) Reset() {
@@ -2043,6 +2061,20 @@ func (x *RedriveExecutionRequest) GetOutput() []byte {
 		return x.Output
 	}
 	return nil
+}
+
+func (x *RedriveExecutionRequest) GetVersion() string {
+	if x != nil && x.Version != nil {
+		return *x.Version
+	}
+	return ""
+}
+
+func (x *RedriveExecutionRequest) GetDropCompensations() bool {
+	if x != nil {
+		return x.DropCompensations
+	}
+	return false
 }
 
 type DeleteExecutionRequest struct {
@@ -2258,22 +2290,25 @@ func (x *ExecutionFilter) GetIdPrefix() string {
 }
 
 type StartBatchRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Filter        *ExecutionFilter       `protobuf:"bytes,1,opt,name=filter,proto3" json:"filter,omitempty"`
-	Action        string                 `protobuf:"bytes,2,opt,name=action,proto3" json:"action,omitempty"`
-	DryRun        bool                   `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
-	Reason        *string                `protobuf:"bytes,4,opt,name=reason,proto3,oneof" json:"reason,omitempty"`
-	Force         *bool                  `protobuf:"varint,5,opt,name=force,proto3,oneof" json:"force,omitempty"`
-	Steps         []string               `protobuf:"bytes,6,rep,name=steps,proto3" json:"steps,omitempty"`
-	RedriveAction *string                `protobuf:"bytes,7,opt,name=redrive_action,json=redriveAction,proto3,oneof" json:"redrive_action,omitempty"`
-	Output        []byte                 `protobuf:"bytes,8,opt,name=output,proto3,oneof" json:"output,omitempty"`
-	Signal        *string                `protobuf:"bytes,9,opt,name=signal,proto3,oneof" json:"signal,omitempty"`
-	Payload       []byte                 `protobuf:"bytes,10,opt,name=payload,proto3,oneof" json:"payload,omitempty"`
-	ExecutionIds  []string               `protobuf:"bytes,11,rep,name=execution_ids,json=executionIds,proto3" json:"execution_ids,omitempty"`
-	ListIds       bool                   `protobuf:"varint,12,opt,name=list_ids,json=listIds,proto3" json:"list_ids,omitempty"`
-	Note          *string                `protobuf:"bytes,13,opt,name=note,proto3,oneof" json:"note,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state             protoimpl.MessageState `protogen:"open.v1"`
+	Filter            *ExecutionFilter       `protobuf:"bytes,1,opt,name=filter,proto3" json:"filter,omitempty"`
+	Action            string                 `protobuf:"bytes,2,opt,name=action,proto3" json:"action,omitempty"`
+	DryRun            bool                   `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	Reason            *string                `protobuf:"bytes,4,opt,name=reason,proto3,oneof" json:"reason,omitempty"`
+	Force             *bool                  `protobuf:"varint,5,opt,name=force,proto3,oneof" json:"force,omitempty"`
+	Steps             []string               `protobuf:"bytes,6,rep,name=steps,proto3" json:"steps,omitempty"`
+	RedriveAction     *string                `protobuf:"bytes,7,opt,name=redrive_action,json=redriveAction,proto3,oneof" json:"redrive_action,omitempty"`
+	Output            []byte                 `protobuf:"bytes,8,opt,name=output,proto3,oneof" json:"output,omitempty"`
+	Signal            *string                `protobuf:"bytes,9,opt,name=signal,proto3,oneof" json:"signal,omitempty"`
+	Payload           []byte                 `protobuf:"bytes,10,opt,name=payload,proto3,oneof" json:"payload,omitempty"`
+	ExecutionIds      []string               `protobuf:"bytes,11,rep,name=execution_ids,json=executionIds,proto3" json:"execution_ids,omitempty"`
+	ListIds           bool                   `protobuf:"varint,12,opt,name=list_ids,json=listIds,proto3" json:"list_ids,omitempty"`
+	Note              *string                `protobuf:"bytes,13,opt,name=note,proto3,oneof" json:"note,omitempty"`
+	Version           *string                `protobuf:"bytes,14,opt,name=version,proto3,oneof" json:"version,omitempty"`
+	At                *string                `protobuf:"bytes,15,opt,name=at,proto3,oneof" json:"at,omitempty"`
+	DropCompensations *bool                  `protobuf:"varint,16,opt,name=drop_compensations,json=dropCompensations,proto3,oneof" json:"drop_compensations,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *StartBatchRequest) Reset() {
@@ -2395,6 +2430,27 @@ func (x *StartBatchRequest) GetNote() string {
 		return *x.Note
 	}
 	return ""
+}
+
+func (x *StartBatchRequest) GetVersion() string {
+	if x != nil && x.Version != nil {
+		return *x.Version
+	}
+	return ""
+}
+
+func (x *StartBatchRequest) GetAt() string {
+	if x != nil && x.At != nil {
+		return *x.At
+	}
+	return ""
+}
+
+func (x *StartBatchRequest) GetDropCompensations() bool {
+	if x != nil && x.DropCompensations != nil {
+		return *x.DropCompensations
+	}
+	return false
 }
 
 type StartBatchResponse struct {
@@ -2567,6 +2623,7 @@ type Batch struct {
 	CreatedAtMs   uint64                 `protobuf:"varint,10,opt,name=created_at_ms,json=createdAtMs,proto3" json:"created_at_ms,omitempty"`
 	FinishedAtMs  *uint64                `protobuf:"varint,11,opt,name=finished_at_ms,json=finishedAtMs,proto3,oneof" json:"finished_at_ms,omitempty"`
 	Note          *string                `protobuf:"bytes,12,opt,name=note,proto3,oneof" json:"note,omitempty"`
+	Version       *string                `protobuf:"bytes,13,opt,name=version,proto3,oneof" json:"version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2681,6 +2738,13 @@ func (x *Batch) GetFinishedAtMs() uint64 {
 func (x *Batch) GetNote() string {
 	if x != nil && x.Note != nil {
 		return *x.Note
+	}
+	return ""
+}
+
+func (x *Batch) GetVersion() string {
+	if x != nil && x.Version != nil {
+		return *x.Version
 	}
 	return ""
 }
@@ -8074,6 +8138,8 @@ type Explanation struct {
 	InternalError     *Error                 `protobuf:"bytes,13,opt,name=internal_error,json=internalError,proto3" json:"internal_error,omitempty"`
 	TraceId           *string                `protobuf:"bytes,14,opt,name=trace_id,json=traceId,proto3,oneof" json:"trace_id,omitempty"`
 	AsOfMs            uint64                 `protobuf:"varint,15,opt,name=as_of_ms,json=asOfMs,proto3" json:"as_of_ms,omitempty"`
+	Annotations       []*Annotation          `protobuf:"bytes,16,rep,name=annotations,proto3" json:"annotations,omitempty"`
+	NextVersion       *string                `protobuf:"bytes,17,opt,name=next_version,json=nextVersion,proto3,oneof" json:"next_version,omitempty"`
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -8211,6 +8277,20 @@ func (x *Explanation) GetAsOfMs() uint64 {
 		return x.AsOfMs
 	}
 	return 0
+}
+
+func (x *Explanation) GetAnnotations() []*Annotation {
+	if x != nil {
+		return x.Annotations
+	}
+	return nil
+}
+
+func (x *Explanation) GetNextVersion() string {
+	if x != nil && x.NextVersion != nil {
+		return *x.NextVersion
+	}
+	return ""
 }
 
 type RootCause struct {
@@ -9393,6 +9473,1822 @@ func (x *Caller) GetOperations() []string {
 	return nil
 }
 
+type Annotation struct {
+	state              protoimpl.MessageState `protogen:"open.v1"`
+	Type               string                 `protobuf:"bytes,1,opt,name=type,proto3" json:"type,omitempty"`
+	Seq                uint64                 `protobuf:"varint,2,opt,name=seq,proto3" json:"seq,omitempty"`
+	TimestampMs        uint64                 `protobuf:"varint,3,opt,name=timestamp_ms,json=timestampMs,proto3" json:"timestamp_ms,omitempty"`
+	FromVersion        *string                `protobuf:"bytes,4,opt,name=from_version,json=fromVersion,proto3,oneof" json:"from_version,omitempty"`
+	FromDefinitionHash *string                `protobuf:"bytes,5,opt,name=from_definition_hash,json=fromDefinitionHash,proto3,oneof" json:"from_definition_hash,omitempty"`
+	Version            *string                `protobuf:"bytes,6,opt,name=version,proto3,oneof" json:"version,omitempty"`
+	DefinitionHash     *string                `protobuf:"bytes,7,opt,name=definition_hash,json=definitionHash,proto3,oneof" json:"definition_hash,omitempty"`
+	RevisedSteps       []string               `protobuf:"bytes,8,rep,name=revised_steps,json=revisedSteps,proto3" json:"revised_steps,omitempty"`
+	Message            *string                `protobuf:"bytes,9,opt,name=message,proto3,oneof" json:"message,omitempty"`
+	OriginExecutionId  *string                `protobuf:"bytes,10,opt,name=origin_execution_id,json=originExecutionId,proto3,oneof" json:"origin_execution_id,omitempty"`
+	OriginRun          *uint32                `protobuf:"varint,11,opt,name=origin_run,json=originRun,proto3,oneof" json:"origin_run,omitempty"`
+	FromStep           *string                `protobuf:"bytes,12,opt,name=from_step,json=fromStep,proto3,oneof" json:"from_step,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
+}
+
+func (x *Annotation) Reset() {
+	*x = Annotation{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[141]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Annotation) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Annotation) ProtoMessage() {}
+
+func (x *Annotation) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[141]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Annotation.ProtoReflect.Descriptor instead.
+func (*Annotation) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{141}
+}
+
+func (x *Annotation) GetType() string {
+	if x != nil {
+		return x.Type
+	}
+	return ""
+}
+
+func (x *Annotation) GetSeq() uint64 {
+	if x != nil {
+		return x.Seq
+	}
+	return 0
+}
+
+func (x *Annotation) GetTimestampMs() uint64 {
+	if x != nil {
+		return x.TimestampMs
+	}
+	return 0
+}
+
+func (x *Annotation) GetFromVersion() string {
+	if x != nil && x.FromVersion != nil {
+		return *x.FromVersion
+	}
+	return ""
+}
+
+func (x *Annotation) GetFromDefinitionHash() string {
+	if x != nil && x.FromDefinitionHash != nil {
+		return *x.FromDefinitionHash
+	}
+	return ""
+}
+
+func (x *Annotation) GetVersion() string {
+	if x != nil && x.Version != nil {
+		return *x.Version
+	}
+	return ""
+}
+
+func (x *Annotation) GetDefinitionHash() string {
+	if x != nil && x.DefinitionHash != nil {
+		return *x.DefinitionHash
+	}
+	return ""
+}
+
+func (x *Annotation) GetRevisedSteps() []string {
+	if x != nil {
+		return x.RevisedSteps
+	}
+	return nil
+}
+
+func (x *Annotation) GetMessage() string {
+	if x != nil && x.Message != nil {
+		return *x.Message
+	}
+	return ""
+}
+
+func (x *Annotation) GetOriginExecutionId() string {
+	if x != nil && x.OriginExecutionId != nil {
+		return *x.OriginExecutionId
+	}
+	return ""
+}
+
+func (x *Annotation) GetOriginRun() uint32 {
+	if x != nil && x.OriginRun != nil {
+		return *x.OriginRun
+	}
+	return 0
+}
+
+func (x *Annotation) GetFromStep() string {
+	if x != nil && x.FromStep != nil {
+		return *x.FromStep
+	}
+	return ""
+}
+
+type MigrateExecutionRequest struct {
+	state             protoimpl.MessageState `protogen:"open.v1"`
+	ExecutionId       string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
+	Version           string                 `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
+	At                *string                `protobuf:"bytes,3,opt,name=at,proto3,oneof" json:"at,omitempty"`
+	DropCompensations bool                   `protobuf:"varint,4,opt,name=drop_compensations,json=dropCompensations,proto3" json:"drop_compensations,omitempty"`
+	DryRun            bool                   `protobuf:"varint,5,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *MigrateExecutionRequest) Reset() {
+	*x = MigrateExecutionRequest{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[142]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MigrateExecutionRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MigrateExecutionRequest) ProtoMessage() {}
+
+func (x *MigrateExecutionRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[142]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MigrateExecutionRequest.ProtoReflect.Descriptor instead.
+func (*MigrateExecutionRequest) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{142}
+}
+
+func (x *MigrateExecutionRequest) GetExecutionId() string {
+	if x != nil {
+		return x.ExecutionId
+	}
+	return ""
+}
+
+func (x *MigrateExecutionRequest) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
+}
+
+func (x *MigrateExecutionRequest) GetAt() string {
+	if x != nil && x.At != nil {
+		return *x.At
+	}
+	return ""
+}
+
+func (x *MigrateExecutionRequest) GetDropCompensations() bool {
+	if x != nil {
+		return x.DropCompensations
+	}
+	return false
+}
+
+func (x *MigrateExecutionRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+type MigrateExecutionResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	ExecutionId   string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
+	Run           uint32                 `protobuf:"varint,2,opt,name=run,proto3" json:"run,omitempty"`
+	FromVersion   string                 `protobuf:"bytes,3,opt,name=from_version,json=fromVersion,proto3" json:"from_version,omitempty"`
+	Version       string                 `protobuf:"bytes,4,opt,name=version,proto3" json:"version,omitempty"`
+	Outcome       string                 `protobuf:"bytes,5,opt,name=outcome,proto3" json:"outcome,omitempty"`
+	Obstacles     []*MigrationFinding    `protobuf:"bytes,6,rep,name=obstacles,proto3" json:"obstacles,omitempty"`
+	Warnings      []*MigrationFinding    `protobuf:"bytes,7,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	Effects       []*Effect              `protobuf:"bytes,8,rep,name=effects,proto3" json:"effects,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MigrateExecutionResponse) Reset() {
+	*x = MigrateExecutionResponse{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[143]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MigrateExecutionResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MigrateExecutionResponse) ProtoMessage() {}
+
+func (x *MigrateExecutionResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[143]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MigrateExecutionResponse.ProtoReflect.Descriptor instead.
+func (*MigrateExecutionResponse) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{143}
+}
+
+func (x *MigrateExecutionResponse) GetExecutionId() string {
+	if x != nil {
+		return x.ExecutionId
+	}
+	return ""
+}
+
+func (x *MigrateExecutionResponse) GetRun() uint32 {
+	if x != nil {
+		return x.Run
+	}
+	return 0
+}
+
+func (x *MigrateExecutionResponse) GetFromVersion() string {
+	if x != nil {
+		return x.FromVersion
+	}
+	return ""
+}
+
+func (x *MigrateExecutionResponse) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
+}
+
+func (x *MigrateExecutionResponse) GetOutcome() string {
+	if x != nil {
+		return x.Outcome
+	}
+	return ""
+}
+
+func (x *MigrateExecutionResponse) GetObstacles() []*MigrationFinding {
+	if x != nil {
+		return x.Obstacles
+	}
+	return nil
+}
+
+func (x *MigrateExecutionResponse) GetWarnings() []*MigrationFinding {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
+func (x *MigrateExecutionResponse) GetEffects() []*Effect {
+	if x != nil {
+		return x.Effects
+	}
+	return nil
+}
+
+type MigrationFinding struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Step          *string                `protobuf:"bytes,1,opt,name=step,proto3,oneof" json:"step,omitempty"`
+	Message       string                 `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MigrationFinding) Reset() {
+	*x = MigrationFinding{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[144]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MigrationFinding) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MigrationFinding) ProtoMessage() {}
+
+func (x *MigrationFinding) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[144]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MigrationFinding.ProtoReflect.Descriptor instead.
+func (*MigrationFinding) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{144}
+}
+
+func (x *MigrationFinding) GetStep() string {
+	if x != nil && x.Step != nil {
+		return *x.Step
+	}
+	return ""
+}
+
+func (x *MigrationFinding) GetMessage() string {
+	if x != nil {
+		return x.Message
+	}
+	return ""
+}
+
+type CheckMigrationRequest struct {
+	state             protoimpl.MessageState `protogen:"open.v1"`
+	Filter            *ExecutionFilter       `protobuf:"bytes,1,opt,name=filter,proto3" json:"filter,omitempty"`
+	ExecutionIds      []string               `protobuf:"bytes,2,rep,name=execution_ids,json=executionIds,proto3" json:"execution_ids,omitempty"`
+	Version           string                 `protobuf:"bytes,3,opt,name=version,proto3" json:"version,omitempty"`
+	At                *string                `protobuf:"bytes,4,opt,name=at,proto3,oneof" json:"at,omitempty"`
+	DropCompensations bool                   `protobuf:"varint,5,opt,name=drop_compensations,json=dropCompensations,proto3" json:"drop_compensations,omitempty"`
+	Cursor            *string                `protobuf:"bytes,6,opt,name=cursor,proto3,oneof" json:"cursor,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *CheckMigrationRequest) Reset() {
+	*x = CheckMigrationRequest{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[145]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CheckMigrationRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CheckMigrationRequest) ProtoMessage() {}
+
+func (x *CheckMigrationRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[145]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CheckMigrationRequest.ProtoReflect.Descriptor instead.
+func (*CheckMigrationRequest) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{145}
+}
+
+func (x *CheckMigrationRequest) GetFilter() *ExecutionFilter {
+	if x != nil {
+		return x.Filter
+	}
+	return nil
+}
+
+func (x *CheckMigrationRequest) GetExecutionIds() []string {
+	if x != nil {
+		return x.ExecutionIds
+	}
+	return nil
+}
+
+func (x *CheckMigrationRequest) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
+}
+
+func (x *CheckMigrationRequest) GetAt() string {
+	if x != nil && x.At != nil {
+		return *x.At
+	}
+	return ""
+}
+
+func (x *CheckMigrationRequest) GetDropCompensations() bool {
+	if x != nil {
+		return x.DropCompensations
+	}
+	return false
+}
+
+func (x *CheckMigrationRequest) GetCursor() string {
+	if x != nil && x.Cursor != nil {
+		return *x.Cursor
+	}
+	return ""
+}
+
+type CheckMigrationResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Version       string                 `protobuf:"bytes,1,opt,name=version,proto3" json:"version,omitempty"`
+	Movable       uint64                 `protobuf:"varint,2,opt,name=movable,proto3" json:"movable,omitempty"`
+	Unchanged     uint64                 `protobuf:"varint,3,opt,name=unchanged,proto3" json:"unchanged,omitempty"`
+	Refused       uint64                 `protobuf:"varint,4,opt,name=refused,proto3" json:"refused,omitempty"`
+	Obstacles     []*FindingGroup        `protobuf:"bytes,5,rep,name=obstacles,proto3" json:"obstacles,omitempty"`
+	Warnings      []*FindingGroup        `protobuf:"bytes,6,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	NextCursor    *string                `protobuf:"bytes,7,opt,name=next_cursor,json=nextCursor,proto3,oneof" json:"next_cursor,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CheckMigrationResponse) Reset() {
+	*x = CheckMigrationResponse{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[146]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CheckMigrationResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CheckMigrationResponse) ProtoMessage() {}
+
+func (x *CheckMigrationResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[146]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CheckMigrationResponse.ProtoReflect.Descriptor instead.
+func (*CheckMigrationResponse) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{146}
+}
+
+func (x *CheckMigrationResponse) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
+}
+
+func (x *CheckMigrationResponse) GetMovable() uint64 {
+	if x != nil {
+		return x.Movable
+	}
+	return 0
+}
+
+func (x *CheckMigrationResponse) GetUnchanged() uint64 {
+	if x != nil {
+		return x.Unchanged
+	}
+	return 0
+}
+
+func (x *CheckMigrationResponse) GetRefused() uint64 {
+	if x != nil {
+		return x.Refused
+	}
+	return 0
+}
+
+func (x *CheckMigrationResponse) GetObstacles() []*FindingGroup {
+	if x != nil {
+		return x.Obstacles
+	}
+	return nil
+}
+
+func (x *CheckMigrationResponse) GetWarnings() []*FindingGroup {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
+func (x *CheckMigrationResponse) GetNextCursor() string {
+	if x != nil && x.NextCursor != nil {
+		return *x.NextCursor
+	}
+	return ""
+}
+
+type FindingGroup struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Step          *string                `protobuf:"bytes,1,opt,name=step,proto3,oneof" json:"step,omitempty"`
+	Message       string                 `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
+	Count         uint64                 `protobuf:"varint,3,opt,name=count,proto3" json:"count,omitempty"`
+	ExecutionIds  []string               `protobuf:"bytes,4,rep,name=execution_ids,json=executionIds,proto3" json:"execution_ids,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FindingGroup) Reset() {
+	*x = FindingGroup{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[147]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FindingGroup) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FindingGroup) ProtoMessage() {}
+
+func (x *FindingGroup) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[147]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FindingGroup.ProtoReflect.Descriptor instead.
+func (*FindingGroup) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{147}
+}
+
+func (x *FindingGroup) GetStep() string {
+	if x != nil && x.Step != nil {
+		return *x.Step
+	}
+	return ""
+}
+
+func (x *FindingGroup) GetMessage() string {
+	if x != nil {
+		return x.Message
+	}
+	return ""
+}
+
+func (x *FindingGroup) GetCount() uint64 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+func (x *FindingGroup) GetExecutionIds() []string {
+	if x != nil {
+		return x.ExecutionIds
+	}
+	return nil
+}
+
+type RerunExecutionRequest struct {
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	ExecutionId    string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
+	FromStep       string                 `protobuf:"bytes,2,opt,name=from_step,json=fromStep,proto3" json:"from_step,omitempty"`
+	Version        *string                `protobuf:"bytes,3,opt,name=version,proto3,oneof" json:"version,omitempty"`
+	NewExecutionId *string                `protobuf:"bytes,4,opt,name=new_execution_id,json=newExecutionId,proto3,oneof" json:"new_execution_id,omitempty"`
+	DryRun         bool                   `protobuf:"varint,5,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *RerunExecutionRequest) Reset() {
+	*x = RerunExecutionRequest{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[148]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RerunExecutionRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RerunExecutionRequest) ProtoMessage() {}
+
+func (x *RerunExecutionRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[148]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RerunExecutionRequest.ProtoReflect.Descriptor instead.
+func (*RerunExecutionRequest) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{148}
+}
+
+func (x *RerunExecutionRequest) GetExecutionId() string {
+	if x != nil {
+		return x.ExecutionId
+	}
+	return ""
+}
+
+func (x *RerunExecutionRequest) GetFromStep() string {
+	if x != nil {
+		return x.FromStep
+	}
+	return ""
+}
+
+func (x *RerunExecutionRequest) GetVersion() string {
+	if x != nil && x.Version != nil {
+		return *x.Version
+	}
+	return ""
+}
+
+func (x *RerunExecutionRequest) GetNewExecutionId() string {
+	if x != nil && x.NewExecutionId != nil {
+		return *x.NewExecutionId
+	}
+	return ""
+}
+
+func (x *RerunExecutionRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+type RerunExecutionResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	ExecutionId   string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
+	Version       string                 `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
+	Created       bool                   `protobuf:"varint,3,opt,name=created,proto3" json:"created,omitempty"`
+	KeptSteps     []string               `protobuf:"bytes,4,rep,name=kept_steps,json=keptSteps,proto3" json:"kept_steps,omitempty"`
+	RepeatedSteps []string               `protobuf:"bytes,5,rep,name=repeated_steps,json=repeatedSteps,proto3" json:"repeated_steps,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RerunExecutionResponse) Reset() {
+	*x = RerunExecutionResponse{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[149]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RerunExecutionResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RerunExecutionResponse) ProtoMessage() {}
+
+func (x *RerunExecutionResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[149]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RerunExecutionResponse.ProtoReflect.Descriptor instead.
+func (*RerunExecutionResponse) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{149}
+}
+
+func (x *RerunExecutionResponse) GetExecutionId() string {
+	if x != nil {
+		return x.ExecutionId
+	}
+	return ""
+}
+
+func (x *RerunExecutionResponse) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
+}
+
+func (x *RerunExecutionResponse) GetCreated() bool {
+	if x != nil {
+		return x.Created
+	}
+	return false
+}
+
+func (x *RerunExecutionResponse) GetKeptSteps() []string {
+	if x != nil {
+		return x.KeptSteps
+	}
+	return nil
+}
+
+func (x *RerunExecutionResponse) GetRepeatedSteps() []string {
+	if x != nil {
+		return x.RepeatedSteps
+	}
+	return nil
+}
+
+type PreviewCommandRequest struct {
+	state             protoimpl.MessageState `protogen:"open.v1"`
+	ExecutionId       string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
+	Action            string                 `protobuf:"bytes,2,opt,name=action,proto3" json:"action,omitempty"`
+	Force             *bool                  `protobuf:"varint,3,opt,name=force,proto3,oneof" json:"force,omitempty"`
+	Steps             []string               `protobuf:"bytes,4,rep,name=steps,proto3" json:"steps,omitempty"`
+	RedriveAction     *string                `protobuf:"bytes,5,opt,name=redrive_action,json=redriveAction,proto3,oneof" json:"redrive_action,omitempty"`
+	Output            []byte                 `protobuf:"bytes,6,opt,name=output,proto3,oneof" json:"output,omitempty"`
+	Version           *string                `protobuf:"bytes,7,opt,name=version,proto3,oneof" json:"version,omitempty"`
+	DropCompensations *bool                  `protobuf:"varint,8,opt,name=drop_compensations,json=dropCompensations,proto3,oneof" json:"drop_compensations,omitempty"`
+	Signal            *string                `protobuf:"bytes,9,opt,name=signal,proto3,oneof" json:"signal,omitempty"`
+	Payload           []byte                 `protobuf:"bytes,10,opt,name=payload,proto3,oneof" json:"payload,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *PreviewCommandRequest) Reset() {
+	*x = PreviewCommandRequest{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[150]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PreviewCommandRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PreviewCommandRequest) ProtoMessage() {}
+
+func (x *PreviewCommandRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[150]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PreviewCommandRequest.ProtoReflect.Descriptor instead.
+func (*PreviewCommandRequest) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{150}
+}
+
+func (x *PreviewCommandRequest) GetExecutionId() string {
+	if x != nil {
+		return x.ExecutionId
+	}
+	return ""
+}
+
+func (x *PreviewCommandRequest) GetAction() string {
+	if x != nil {
+		return x.Action
+	}
+	return ""
+}
+
+func (x *PreviewCommandRequest) GetForce() bool {
+	if x != nil && x.Force != nil {
+		return *x.Force
+	}
+	return false
+}
+
+func (x *PreviewCommandRequest) GetSteps() []string {
+	if x != nil {
+		return x.Steps
+	}
+	return nil
+}
+
+func (x *PreviewCommandRequest) GetRedriveAction() string {
+	if x != nil && x.RedriveAction != nil {
+		return *x.RedriveAction
+	}
+	return ""
+}
+
+func (x *PreviewCommandRequest) GetOutput() []byte {
+	if x != nil {
+		return x.Output
+	}
+	return nil
+}
+
+func (x *PreviewCommandRequest) GetVersion() string {
+	if x != nil && x.Version != nil {
+		return *x.Version
+	}
+	return ""
+}
+
+func (x *PreviewCommandRequest) GetDropCompensations() bool {
+	if x != nil && x.DropCompensations != nil {
+		return *x.DropCompensations
+	}
+	return false
+}
+
+func (x *PreviewCommandRequest) GetSignal() string {
+	if x != nil && x.Signal != nil {
+		return *x.Signal
+	}
+	return ""
+}
+
+func (x *PreviewCommandRequest) GetPayload() []byte {
+	if x != nil {
+		return x.Payload
+	}
+	return nil
+}
+
+type PreviewCommandResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	ExecutionId   string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
+	Run           uint32                 `protobuf:"varint,2,opt,name=run,proto3" json:"run,omitempty"`
+	Status        string                 `protobuf:"bytes,3,opt,name=status,proto3" json:"status,omitempty"`
+	Effects       []*Effect              `protobuf:"bytes,4,rep,name=effects,proto3" json:"effects,omitempty"`
+	Events        [][]byte               `protobuf:"bytes,5,rep,name=events,proto3" json:"events,omitempty"`
+	EventCount    uint64                 `protobuf:"varint,6,opt,name=event_count,json=eventCount,proto3" json:"event_count,omitempty"`
+	Truncated     bool                   `protobuf:"varint,7,opt,name=truncated,proto3" json:"truncated,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PreviewCommandResponse) Reset() {
+	*x = PreviewCommandResponse{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[151]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PreviewCommandResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PreviewCommandResponse) ProtoMessage() {}
+
+func (x *PreviewCommandResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[151]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PreviewCommandResponse.ProtoReflect.Descriptor instead.
+func (*PreviewCommandResponse) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{151}
+}
+
+func (x *PreviewCommandResponse) GetExecutionId() string {
+	if x != nil {
+		return x.ExecutionId
+	}
+	return ""
+}
+
+func (x *PreviewCommandResponse) GetRun() uint32 {
+	if x != nil {
+		return x.Run
+	}
+	return 0
+}
+
+func (x *PreviewCommandResponse) GetStatus() string {
+	if x != nil {
+		return x.Status
+	}
+	return ""
+}
+
+func (x *PreviewCommandResponse) GetEffects() []*Effect {
+	if x != nil {
+		return x.Effects
+	}
+	return nil
+}
+
+func (x *PreviewCommandResponse) GetEvents() [][]byte {
+	if x != nil {
+		return x.Events
+	}
+	return nil
+}
+
+func (x *PreviewCommandResponse) GetEventCount() uint64 {
+	if x != nil {
+		return x.EventCount
+	}
+	return 0
+}
+
+func (x *PreviewCommandResponse) GetTruncated() bool {
+	if x != nil {
+		return x.Truncated
+	}
+	return false
+}
+
+type Effect struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Kind          string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
+	Step          *string                `protobuf:"bytes,2,opt,name=step,proto3,oneof" json:"step,omitempty"`
+	Count         uint64                 `protobuf:"varint,3,opt,name=count,proto3" json:"count,omitempty"`
+	Message       string                 `protobuf:"bytes,4,opt,name=message,proto3" json:"message,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Effect) Reset() {
+	*x = Effect{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[152]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Effect) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Effect) ProtoMessage() {}
+
+func (x *Effect) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[152]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Effect.ProtoReflect.Descriptor instead.
+func (*Effect) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{152}
+}
+
+func (x *Effect) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *Effect) GetStep() string {
+	if x != nil && x.Step != nil {
+		return *x.Step
+	}
+	return ""
+}
+
+func (x *Effect) GetCount() uint64 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+func (x *Effect) GetMessage() string {
+	if x != nil {
+		return x.Message
+	}
+	return ""
+}
+
+type WithdrawWorkflowRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Version       string                 `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WithdrawWorkflowRequest) Reset() {
+	*x = WithdrawWorkflowRequest{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[153]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WithdrawWorkflowRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WithdrawWorkflowRequest) ProtoMessage() {}
+
+func (x *WithdrawWorkflowRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[153]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WithdrawWorkflowRequest.ProtoReflect.Descriptor instead.
+func (*WithdrawWorkflowRequest) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{153}
+}
+
+func (x *WithdrawWorkflowRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *WithdrawWorkflowRequest) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
+}
+
+type WithdrawWorkflowResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Version       string                 `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
+	WithdrawnAtMs uint64                 `protobuf:"varint,3,opt,name=withdrawn_at_ms,json=withdrawnAtMs,proto3" json:"withdrawn_at_ms,omitempty"`
+	Latest        *string                `protobuf:"bytes,4,opt,name=latest,proto3,oneof" json:"latest,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WithdrawWorkflowResponse) Reset() {
+	*x = WithdrawWorkflowResponse{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[154]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WithdrawWorkflowResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WithdrawWorkflowResponse) ProtoMessage() {}
+
+func (x *WithdrawWorkflowResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[154]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WithdrawWorkflowResponse.ProtoReflect.Descriptor instead.
+func (*WithdrawWorkflowResponse) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{154}
+}
+
+func (x *WithdrawWorkflowResponse) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *WithdrawWorkflowResponse) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
+}
+
+func (x *WithdrawWorkflowResponse) GetWithdrawnAtMs() uint64 {
+	if x != nil {
+		return x.WithdrawnAtMs
+	}
+	return 0
+}
+
+func (x *WithdrawWorkflowResponse) GetLatest() string {
+	if x != nil && x.Latest != nil {
+		return *x.Latest
+	}
+	return ""
+}
+
+type ReinstateWorkflowRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Version       string                 `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReinstateWorkflowRequest) Reset() {
+	*x = ReinstateWorkflowRequest{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[155]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReinstateWorkflowRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReinstateWorkflowRequest) ProtoMessage() {}
+
+func (x *ReinstateWorkflowRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[155]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReinstateWorkflowRequest.ProtoReflect.Descriptor instead.
+func (*ReinstateWorkflowRequest) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{155}
+}
+
+func (x *ReinstateWorkflowRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *ReinstateWorkflowRequest) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
+}
+
+type ReinstateWorkflowResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Version       string                 `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
+	Latest        string                 `protobuf:"bytes,3,opt,name=latest,proto3" json:"latest,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReinstateWorkflowResponse) Reset() {
+	*x = ReinstateWorkflowResponse{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[156]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReinstateWorkflowResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReinstateWorkflowResponse) ProtoMessage() {}
+
+func (x *ReinstateWorkflowResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[156]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReinstateWorkflowResponse.ProtoReflect.Descriptor instead.
+func (*ReinstateWorkflowResponse) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{156}
+}
+
+func (x *ReinstateWorkflowResponse) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *ReinstateWorkflowResponse) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
+}
+
+func (x *ReinstateWorkflowResponse) GetLatest() string {
+	if x != nil {
+		return x.Latest
+	}
+	return ""
+}
+
+type DiffWorkflowRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	From          string                 `protobuf:"bytes,2,opt,name=from,proto3" json:"from,omitempty"`
+	To            *string                `protobuf:"bytes,3,opt,name=to,proto3,oneof" json:"to,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DiffWorkflowRequest) Reset() {
+	*x = DiffWorkflowRequest{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[157]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DiffWorkflowRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DiffWorkflowRequest) ProtoMessage() {}
+
+func (x *DiffWorkflowRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[157]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DiffWorkflowRequest.ProtoReflect.Descriptor instead.
+func (*DiffWorkflowRequest) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{157}
+}
+
+func (x *DiffWorkflowRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *DiffWorkflowRequest) GetFrom() string {
+	if x != nil {
+		return x.From
+	}
+	return ""
+}
+
+func (x *DiffWorkflowRequest) GetTo() string {
+	if x != nil && x.To != nil {
+		return *x.To
+	}
+	return ""
+}
+
+type DiffWorkflowResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	From          *ComparedVersion       `protobuf:"bytes,2,opt,name=from,proto3" json:"from,omitempty"`
+	To            *ComparedVersion       `protobuf:"bytes,3,opt,name=to,proto3" json:"to,omitempty"`
+	Changes       []*DefinitionChange    `protobuf:"bytes,4,rep,name=changes,proto3" json:"changes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DiffWorkflowResponse) Reset() {
+	*x = DiffWorkflowResponse{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[158]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DiffWorkflowResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DiffWorkflowResponse) ProtoMessage() {}
+
+func (x *DiffWorkflowResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[158]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DiffWorkflowResponse.ProtoReflect.Descriptor instead.
+func (*DiffWorkflowResponse) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{158}
+}
+
+func (x *DiffWorkflowResponse) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *DiffWorkflowResponse) GetFrom() *ComparedVersion {
+	if x != nil {
+		return x.From
+	}
+	return nil
+}
+
+func (x *DiffWorkflowResponse) GetTo() *ComparedVersion {
+	if x != nil {
+		return x.To
+	}
+	return nil
+}
+
+func (x *DiffWorkflowResponse) GetChanges() []*DefinitionChange {
+	if x != nil {
+		return x.Changes
+	}
+	return nil
+}
+
+type ComparedVersion struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Version       string                 `protobuf:"bytes,1,opt,name=version,proto3" json:"version,omitempty"`
+	Open          uint64                 `protobuf:"varint,2,opt,name=open,proto3" json:"open,omitempty"`
+	AtLeast       bool                   `protobuf:"varint,3,opt,name=at_least,json=atLeast,proto3" json:"at_least,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ComparedVersion) Reset() {
+	*x = ComparedVersion{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[159]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ComparedVersion) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ComparedVersion) ProtoMessage() {}
+
+func (x *ComparedVersion) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[159]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ComparedVersion.ProtoReflect.Descriptor instead.
+func (*ComparedVersion) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{159}
+}
+
+func (x *ComparedVersion) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
+}
+
+func (x *ComparedVersion) GetOpen() uint64 {
+	if x != nil {
+		return x.Open
+	}
+	return 0
+}
+
+func (x *ComparedVersion) GetAtLeast() bool {
+	if x != nil {
+		return x.AtLeast
+	}
+	return false
+}
+
+type DefinitionChange struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Kind          string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
+	Step          *string                `protobuf:"bytes,2,opt,name=step,proto3,oneof" json:"step,omitempty"`
+	Field         string                 `protobuf:"bytes,3,opt,name=field,proto3" json:"field,omitempty"`
+	Before        []byte                 `protobuf:"bytes,4,opt,name=before,proto3,oneof" json:"before,omitempty"`
+	After         []byte                 `protobuf:"bytes,5,opt,name=after,proto3,oneof" json:"after,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DefinitionChange) Reset() {
+	*x = DefinitionChange{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[160]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DefinitionChange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DefinitionChange) ProtoMessage() {}
+
+func (x *DefinitionChange) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[160]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DefinitionChange.ProtoReflect.Descriptor instead.
+func (*DefinitionChange) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{160}
+}
+
+func (x *DefinitionChange) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *DefinitionChange) GetStep() string {
+	if x != nil && x.Step != nil {
+		return *x.Step
+	}
+	return ""
+}
+
+func (x *DefinitionChange) GetField() string {
+	if x != nil {
+		return x.Field
+	}
+	return ""
+}
+
+func (x *DefinitionChange) GetBefore() []byte {
+	if x != nil {
+		return x.Before
+	}
+	return nil
+}
+
+func (x *DefinitionChange) GetAfter() []byte {
+	if x != nil {
+		return x.After
+	}
+	return nil
+}
+
+type BacktestWorkflowRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Source        string                 `protobuf:"bytes,1,opt,name=source,proto3" json:"source,omitempty"`
+	Format        *string                `protobuf:"bytes,2,opt,name=format,proto3,oneof" json:"format,omitempty"`
+	Filter        *ExecutionFilter       `protobuf:"bytes,3,opt,name=filter,proto3" json:"filter,omitempty"`
+	Limit         *uint32                `protobuf:"varint,4,opt,name=limit,proto3,oneof" json:"limit,omitempty"`
+	Cursor        *string                `protobuf:"bytes,5,opt,name=cursor,proto3,oneof" json:"cursor,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BacktestWorkflowRequest) Reset() {
+	*x = BacktestWorkflowRequest{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[161]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BacktestWorkflowRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BacktestWorkflowRequest) ProtoMessage() {}
+
+func (x *BacktestWorkflowRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[161]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BacktestWorkflowRequest.ProtoReflect.Descriptor instead.
+func (*BacktestWorkflowRequest) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{161}
+}
+
+func (x *BacktestWorkflowRequest) GetSource() string {
+	if x != nil {
+		return x.Source
+	}
+	return ""
+}
+
+func (x *BacktestWorkflowRequest) GetFormat() string {
+	if x != nil && x.Format != nil {
+		return *x.Format
+	}
+	return ""
+}
+
+func (x *BacktestWorkflowRequest) GetFilter() *ExecutionFilter {
+	if x != nil {
+		return x.Filter
+	}
+	return nil
+}
+
+func (x *BacktestWorkflowRequest) GetLimit() uint32 {
+	if x != nil && x.Limit != nil {
+		return *x.Limit
+	}
+	return 0
+}
+
+func (x *BacktestWorkflowRequest) GetCursor() string {
+	if x != nil && x.Cursor != nil {
+		return *x.Cursor
+	}
+	return ""
+}
+
+type BacktestWorkflowResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Workflow      string                 `protobuf:"bytes,1,opt,name=workflow,proto3" json:"workflow,omitempty"`
+	Unchanged     uint64                 `protobuf:"varint,2,opt,name=unchanged,proto3" json:"unchanged,omitempty"`
+	Changed       uint64                 `protobuf:"varint,3,opt,name=changed,proto3" json:"changed,omitempty"`
+	Untested      uint64                 `protobuf:"varint,4,opt,name=untested,proto3" json:"untested,omitempty"`
+	Groups        []*BacktestGroup       `protobuf:"bytes,5,rep,name=groups,proto3" json:"groups,omitempty"`
+	NextCursor    *string                `protobuf:"bytes,6,opt,name=next_cursor,json=nextCursor,proto3,oneof" json:"next_cursor,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BacktestWorkflowResponse) Reset() {
+	*x = BacktestWorkflowResponse{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[162]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BacktestWorkflowResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BacktestWorkflowResponse) ProtoMessage() {}
+
+func (x *BacktestWorkflowResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[162]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BacktestWorkflowResponse.ProtoReflect.Descriptor instead.
+func (*BacktestWorkflowResponse) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{162}
+}
+
+func (x *BacktestWorkflowResponse) GetWorkflow() string {
+	if x != nil {
+		return x.Workflow
+	}
+	return ""
+}
+
+func (x *BacktestWorkflowResponse) GetUnchanged() uint64 {
+	if x != nil {
+		return x.Unchanged
+	}
+	return 0
+}
+
+func (x *BacktestWorkflowResponse) GetChanged() uint64 {
+	if x != nil {
+		return x.Changed
+	}
+	return 0
+}
+
+func (x *BacktestWorkflowResponse) GetUntested() uint64 {
+	if x != nil {
+		return x.Untested
+	}
+	return 0
+}
+
+func (x *BacktestWorkflowResponse) GetGroups() []*BacktestGroup {
+	if x != nil {
+		return x.Groups
+	}
+	return nil
+}
+
+func (x *BacktestWorkflowResponse) GetNextCursor() string {
+	if x != nil && x.NextCursor != nil {
+		return *x.NextCursor
+	}
+	return ""
+}
+
+type BacktestGroup struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Kind          string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
+	Step          *string                `protobuf:"bytes,2,opt,name=step,proto3,oneof" json:"step,omitempty"`
+	Message       string                 `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
+	Count         uint64                 `protobuf:"varint,4,opt,name=count,proto3" json:"count,omitempty"`
+	Examples      []*BacktestExample     `protobuf:"bytes,5,rep,name=examples,proto3" json:"examples,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BacktestGroup) Reset() {
+	*x = BacktestGroup{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[163]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BacktestGroup) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BacktestGroup) ProtoMessage() {}
+
+func (x *BacktestGroup) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[163]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BacktestGroup.ProtoReflect.Descriptor instead.
+func (*BacktestGroup) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{163}
+}
+
+func (x *BacktestGroup) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *BacktestGroup) GetStep() string {
+	if x != nil && x.Step != nil {
+		return *x.Step
+	}
+	return ""
+}
+
+func (x *BacktestGroup) GetMessage() string {
+	if x != nil {
+		return x.Message
+	}
+	return ""
+}
+
+func (x *BacktestGroup) GetCount() uint64 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+func (x *BacktestGroup) GetExamples() []*BacktestExample {
+	if x != nil {
+		return x.Examples
+	}
+	return nil
+}
+
+type BacktestExample struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	ExecutionId   string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
+	Detail        *string                `protobuf:"bytes,2,opt,name=detail,proto3,oneof" json:"detail,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BacktestExample) Reset() {
+	*x = BacktestExample{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[164]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BacktestExample) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BacktestExample) ProtoMessage() {}
+
+func (x *BacktestExample) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[164]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BacktestExample.ProtoReflect.Descriptor instead.
+func (*BacktestExample) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{164}
+}
+
+func (x *BacktestExample) GetExecutionId() string {
+	if x != nil {
+		return x.ExecutionId
+	}
+	return ""
+}
+
+func (x *BacktestExample) GetDetail() string {
+	if x != nil && x.Detail != nil {
+		return *x.Detail
+	}
+	return ""
+}
+
 var File_orbit_api_v1_orbit_proto protoreflect.FileDescriptor
 
 const file_orbit_api_v1_orbit_proto_rawDesc = "" +
@@ -9417,15 +11313,17 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\bwarnings\x18\x05 \x03(\tR\bwarnings\"\x16\n" +
 	"\x14ListWorkflowsRequest\"T\n" +
 	"\x15ListWorkflowsResponse\x12;\n" +
-	"\tworkflows\x18\x01 \x03(\v2\x1d.orbit.api.v1.WorkflowSummaryR\tworkflows\"\xcb\x01\n" +
+	"\tworkflows\x18\x01 \x03(\v2\x1d.orbit.api.v1.WorkflowSummaryR\tworkflows\"\x8c\x02\n" +
 	"\x0fWorkflowSummary\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12%\n" +
 	"\vdescription\x18\x03 \x01(\tH\x00R\vdescription\x88\x01\x01\x12'\n" +
 	"\x0fdefinition_hash\x18\x04 \x01(\tR\x0edefinitionHash\x12\x14\n" +
 	"\x05steps\x18\x05 \x03(\tR\x05steps\x12\x14\n" +
-	"\x05tasks\x18\x06 \x03(\tR\x05tasksB\x0e\n" +
-	"\f_description\"k\n" +
+	"\x05tasks\x18\x06 \x03(\tR\x05tasks\x12+\n" +
+	"\x0fwithdrawn_at_ms\x18\a \x01(\x04H\x01R\rwithdrawnAtMs\x88\x01\x01B\x0e\n" +
+	"\f_descriptionB\x12\n" +
+	"\x10_withdrawn_at_ms\"k\n" +
 	"\x12GetWorkflowRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1d\n" +
 	"\aversion\x18\x02 \x01(\tH\x00R\aversion\x88\x01\x01\x12\x16\n" +
@@ -9546,12 +11444,13 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\x04_runB\a\n" +
 	"\x05_fromB\b\n" +
 	"\x06_limitB\a\n" +
-	"\x05_unit\"\x83\x01\n" +
+	"\x05_unit\"\xbf\x01\n" +
 	"\x12GetHistoryResponse\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x10\n" +
 	"\x03run\x18\x02 \x01(\rR\x03run\x12\x16\n" +
 	"\x06events\x18\x03 \x03(\fR\x06events\x12\x17\n" +
-	"\x04next\x18\x04 \x01(\x04H\x00R\x04next\x88\x01\x01B\a\n" +
+	"\x04next\x18\x04 \x01(\x04H\x00R\x04next\x88\x01\x01\x12:\n" +
+	"\vannotations\x18\x05 \x03(\v2\x18.orbit.api.v1.AnnotationR\vannotationsB\a\n" +
 	"\x05_next\"l\n" +
 	"\x14WaitExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\"\n" +
@@ -9598,14 +11497,18 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\x15PauseExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\";\n" +
 	"\x16ResumeExecutionRequest\x12!\n" +
-	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\"\xa2\x01\n" +
+	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\"\xfc\x01\n" +
 	"\x17RedriveExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x14\n" +
 	"\x05steps\x18\x02 \x03(\tR\x05steps\x12\x1b\n" +
 	"\x06action\x18\x03 \x01(\tH\x00R\x06action\x88\x01\x01\x12\x1b\n" +
-	"\x06output\x18\x04 \x01(\fH\x01R\x06output\x88\x01\x01B\t\n" +
+	"\x06output\x18\x04 \x01(\fH\x01R\x06output\x88\x01\x01\x12\x1d\n" +
+	"\aversion\x18\x05 \x01(\tH\x02R\aversion\x88\x01\x01\x12-\n" +
+	"\x12drop_compensations\x18\x06 \x01(\bR\x11dropCompensationsB\t\n" +
 	"\a_actionB\t\n" +
-	"\a_output\";\n" +
+	"\a_outputB\n" +
+	"\n" +
+	"\b_version\";\n" +
 	"\x16DeleteExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\"\x19\n" +
 	"\x17DeleteExecutionResponse\"\xfc\x04\n" +
@@ -9641,7 +11544,7 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\v_error_codeB\t\n" +
 	"\a_parentB\f\n" +
 	"\n" +
-	"_id_prefix\"\xfa\x03\n" +
+	"_id_prefix\"\x8c\x05\n" +
 	"\x11StartBatchRequest\x125\n" +
 	"\x06filter\x18\x01 \x01(\v2\x1d.orbit.api.v1.ExecutionFilterR\x06filter\x12\x16\n" +
 	"\x06action\x18\x02 \x01(\tR\x06action\x12\x17\n" +
@@ -9656,7 +11559,10 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	" \x01(\fH\x05R\apayload\x88\x01\x01\x12#\n" +
 	"\rexecution_ids\x18\v \x03(\tR\fexecutionIds\x12\x19\n" +
 	"\blist_ids\x18\f \x01(\bR\alistIds\x12\x17\n" +
-	"\x04note\x18\r \x01(\tH\x06R\x04note\x88\x01\x01B\t\n" +
+	"\x04note\x18\r \x01(\tH\x06R\x04note\x88\x01\x01\x12\x1d\n" +
+	"\aversion\x18\x0e \x01(\tH\aR\aversion\x88\x01\x01\x12\x13\n" +
+	"\x02at\x18\x0f \x01(\tH\bR\x02at\x88\x01\x01\x122\n" +
+	"\x12drop_compensations\x18\x10 \x01(\bH\tR\x11dropCompensations\x88\x01\x01B\t\n" +
 	"\a_reasonB\b\n" +
 	"\x06_forceB\x11\n" +
 	"\x0f_redrive_actionB\t\n" +
@@ -9664,7 +11570,11 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\a_signalB\n" +
 	"\n" +
 	"\b_payloadB\a\n" +
-	"\x05_note\"\x97\x01\n" +
+	"\x05_noteB\n" +
+	"\n" +
+	"\b_versionB\x05\n" +
+	"\x03_atB\x15\n" +
+	"\x13_drop_compensations\"\x97\x01\n" +
 	"\x12StartBatchResponse\x12\x1e\n" +
 	"\bbatch_id\x18\x01 \x01(\tH\x00R\abatchId\x88\x01\x01\x12\x14\n" +
 	"\x05total\x18\x02 \x01(\x04R\x05total\x12\x19\n" +
@@ -9674,7 +11584,7 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\x0fGetBatchRequest\x12\x19\n" +
 	"\bbatch_id\x18\x01 \x01(\tR\abatchId\"-\n" +
 	"\x10StopBatchRequest\x12\x19\n" +
-	"\bbatch_id\x18\x01 \x01(\tR\abatchId\"\xff\x02\n" +
+	"\bbatch_id\x18\x01 \x01(\tR\abatchId\"\xaa\x03\n" +
 	"\x05Batch\x12\x19\n" +
 	"\bbatch_id\x18\x01 \x01(\tR\abatchId\x12\x16\n" +
 	"\x06action\x18\x02 \x01(\tR\x06action\x12\x16\n" +
@@ -9688,9 +11598,12 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\rcreated_at_ms\x18\n" +
 	" \x01(\x04R\vcreatedAtMs\x12)\n" +
 	"\x0efinished_at_ms\x18\v \x01(\x04H\x00R\ffinishedAtMs\x88\x01\x01\x12\x17\n" +
-	"\x04note\x18\f \x01(\tH\x01R\x04note\x88\x01\x01B\x11\n" +
+	"\x04note\x18\f \x01(\tH\x01R\x04note\x88\x01\x01\x12\x1d\n" +
+	"\aversion\x18\r \x01(\tH\x02R\aversion\x88\x01\x01B\x11\n" +
 	"\x0f_finished_at_msB\a\n" +
-	"\x05_note\"]\n" +
+	"\x05_noteB\n" +
+	"\n" +
+	"\b_version\"]\n" +
 	"\n" +
 	"BatchFault\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x12\n" +
@@ -10231,7 +12144,7 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\x17ExplainExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x15\n" +
 	"\x03run\x18\x02 \x01(\rH\x00R\x03run\x88\x01\x01B\x06\n" +
-	"\x04_run\"\xd0\x05\n" +
+	"\x04_run\"\xc5\x06\n" +
 	"\vExplanation\x128\n" +
 	"\asummary\x18\x01 \x01(\v2\x1e.orbit.api.v1.ExecutionSummaryR\asummary\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12/\n" +
@@ -10252,12 +12165,15 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\fcompensation\x18\f \x01(\tH\x03R\fcompensation\x88\x01\x01\x12:\n" +
 	"\x0einternal_error\x18\r \x01(\v2\x13.orbit.api.v1.ErrorR\rinternalError\x12\x1e\n" +
 	"\btrace_id\x18\x0e \x01(\tH\x04R\atraceId\x88\x01\x01\x12\x18\n" +
-	"\bas_of_ms\x18\x0f \x01(\x04R\x06asOfMsB\x16\n" +
+	"\bas_of_ms\x18\x0f \x01(\x04R\x06asOfMs\x12:\n" +
+	"\vannotations\x18\x10 \x03(\v2\x18.orbit.api.v1.AnnotationR\vannotations\x12&\n" +
+	"\fnext_version\x18\x11 \x01(\tH\x05R\vnextVersion\x88\x01\x01B\x16\n" +
 	"\x14_parent_execution_idB\x0e\n" +
 	"\f_parent_unitB\x0e\n" +
 	"\f_schedule_idB\x0f\n" +
 	"\r_compensationB\v\n" +
-	"\t_trace_id\"j\n" +
+	"\t_trace_idB\x0f\n" +
+	"\r_next_version\"j\n" +
 	"\tRootCause\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x17\n" +
 	"\x04unit\x18\x02 \x01(\tH\x00R\x04unit\x88\x01\x01\x12\x18\n" +
@@ -10379,7 +12295,199 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\n" +
 	"operations\x18\x04 \x03(\tR\n" +
 	"operationsB\a\n" +
-	"\x05_name2\xae'\n" +
+	"\x05_name\"\xcb\x04\n" +
+	"\n" +
+	"Annotation\x12\x12\n" +
+	"\x04type\x18\x01 \x01(\tR\x04type\x12\x10\n" +
+	"\x03seq\x18\x02 \x01(\x04R\x03seq\x12!\n" +
+	"\ftimestamp_ms\x18\x03 \x01(\x04R\vtimestampMs\x12&\n" +
+	"\ffrom_version\x18\x04 \x01(\tH\x00R\vfromVersion\x88\x01\x01\x125\n" +
+	"\x14from_definition_hash\x18\x05 \x01(\tH\x01R\x12fromDefinitionHash\x88\x01\x01\x12\x1d\n" +
+	"\aversion\x18\x06 \x01(\tH\x02R\aversion\x88\x01\x01\x12,\n" +
+	"\x0fdefinition_hash\x18\a \x01(\tH\x03R\x0edefinitionHash\x88\x01\x01\x12#\n" +
+	"\rrevised_steps\x18\b \x03(\tR\frevisedSteps\x12\x1d\n" +
+	"\amessage\x18\t \x01(\tH\x04R\amessage\x88\x01\x01\x123\n" +
+	"\x13origin_execution_id\x18\n" +
+	" \x01(\tH\x05R\x11originExecutionId\x88\x01\x01\x12\"\n" +
+	"\n" +
+	"origin_run\x18\v \x01(\rH\x06R\toriginRun\x88\x01\x01\x12 \n" +
+	"\tfrom_step\x18\f \x01(\tH\aR\bfromStep\x88\x01\x01B\x0f\n" +
+	"\r_from_versionB\x17\n" +
+	"\x15_from_definition_hashB\n" +
+	"\n" +
+	"\b_versionB\x12\n" +
+	"\x10_definition_hashB\n" +
+	"\n" +
+	"\b_messageB\x16\n" +
+	"\x14_origin_execution_idB\r\n" +
+	"\v_origin_runB\f\n" +
+	"\n" +
+	"_from_step\"\xba\x01\n" +
+	"\x17MigrateExecutionRequest\x12!\n" +
+	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x18\n" +
+	"\aversion\x18\x02 \x01(\tR\aversion\x12\x13\n" +
+	"\x02at\x18\x03 \x01(\tH\x00R\x02at\x88\x01\x01\x12-\n" +
+	"\x12drop_compensations\x18\x04 \x01(\bR\x11dropCompensations\x12\x17\n" +
+	"\adry_run\x18\x05 \x01(\bR\x06dryRunB\x05\n" +
+	"\x03_at\"\xd0\x02\n" +
+	"\x18MigrateExecutionResponse\x12!\n" +
+	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x10\n" +
+	"\x03run\x18\x02 \x01(\rR\x03run\x12!\n" +
+	"\ffrom_version\x18\x03 \x01(\tR\vfromVersion\x12\x18\n" +
+	"\aversion\x18\x04 \x01(\tR\aversion\x12\x18\n" +
+	"\aoutcome\x18\x05 \x01(\tR\aoutcome\x12<\n" +
+	"\tobstacles\x18\x06 \x03(\v2\x1e.orbit.api.v1.MigrationFindingR\tobstacles\x12:\n" +
+	"\bwarnings\x18\a \x03(\v2\x1e.orbit.api.v1.MigrationFindingR\bwarnings\x12.\n" +
+	"\aeffects\x18\b \x03(\v2\x14.orbit.api.v1.EffectR\aeffects\"N\n" +
+	"\x10MigrationFinding\x12\x17\n" +
+	"\x04step\x18\x01 \x01(\tH\x00R\x04step\x88\x01\x01\x12\x18\n" +
+	"\amessage\x18\x02 \x01(\tR\amessageB\a\n" +
+	"\x05_step\"\x80\x02\n" +
+	"\x15CheckMigrationRequest\x125\n" +
+	"\x06filter\x18\x01 \x01(\v2\x1d.orbit.api.v1.ExecutionFilterR\x06filter\x12#\n" +
+	"\rexecution_ids\x18\x02 \x03(\tR\fexecutionIds\x12\x18\n" +
+	"\aversion\x18\x03 \x01(\tR\aversion\x12\x13\n" +
+	"\x02at\x18\x04 \x01(\tH\x00R\x02at\x88\x01\x01\x12-\n" +
+	"\x12drop_compensations\x18\x05 \x01(\bR\x11dropCompensations\x12\x1b\n" +
+	"\x06cursor\x18\x06 \x01(\tH\x01R\x06cursor\x88\x01\x01B\x05\n" +
+	"\x03_atB\t\n" +
+	"\a_cursor\"\xac\x02\n" +
+	"\x16CheckMigrationResponse\x12\x18\n" +
+	"\aversion\x18\x01 \x01(\tR\aversion\x12\x18\n" +
+	"\amovable\x18\x02 \x01(\x04R\amovable\x12\x1c\n" +
+	"\tunchanged\x18\x03 \x01(\x04R\tunchanged\x12\x18\n" +
+	"\arefused\x18\x04 \x01(\x04R\arefused\x128\n" +
+	"\tobstacles\x18\x05 \x03(\v2\x1a.orbit.api.v1.FindingGroupR\tobstacles\x126\n" +
+	"\bwarnings\x18\x06 \x03(\v2\x1a.orbit.api.v1.FindingGroupR\bwarnings\x12$\n" +
+	"\vnext_cursor\x18\a \x01(\tH\x00R\n" +
+	"nextCursor\x88\x01\x01B\x0e\n" +
+	"\f_next_cursor\"\x85\x01\n" +
+	"\fFindingGroup\x12\x17\n" +
+	"\x04step\x18\x01 \x01(\tH\x00R\x04step\x88\x01\x01\x12\x18\n" +
+	"\amessage\x18\x02 \x01(\tR\amessage\x12\x14\n" +
+	"\x05count\x18\x03 \x01(\x04R\x05count\x12#\n" +
+	"\rexecution_ids\x18\x04 \x03(\tR\fexecutionIdsB\a\n" +
+	"\x05_step\"\xdf\x01\n" +
+	"\x15RerunExecutionRequest\x12!\n" +
+	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x1b\n" +
+	"\tfrom_step\x18\x02 \x01(\tR\bfromStep\x12\x1d\n" +
+	"\aversion\x18\x03 \x01(\tH\x00R\aversion\x88\x01\x01\x12-\n" +
+	"\x10new_execution_id\x18\x04 \x01(\tH\x01R\x0enewExecutionId\x88\x01\x01\x12\x17\n" +
+	"\adry_run\x18\x05 \x01(\bR\x06dryRunB\n" +
+	"\n" +
+	"\b_versionB\x13\n" +
+	"\x11_new_execution_id\"\xb5\x01\n" +
+	"\x16RerunExecutionResponse\x12!\n" +
+	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x18\n" +
+	"\aversion\x18\x02 \x01(\tR\aversion\x12\x18\n" +
+	"\acreated\x18\x03 \x01(\bR\acreated\x12\x1d\n" +
+	"\n" +
+	"kept_steps\x18\x04 \x03(\tR\tkeptSteps\x12%\n" +
+	"\x0erepeated_steps\x18\x05 \x03(\tR\rrepeatedSteps\"\xbd\x03\n" +
+	"\x15PreviewCommandRequest\x12!\n" +
+	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x16\n" +
+	"\x06action\x18\x02 \x01(\tR\x06action\x12\x19\n" +
+	"\x05force\x18\x03 \x01(\bH\x00R\x05force\x88\x01\x01\x12\x14\n" +
+	"\x05steps\x18\x04 \x03(\tR\x05steps\x12*\n" +
+	"\x0eredrive_action\x18\x05 \x01(\tH\x01R\rredriveAction\x88\x01\x01\x12\x1b\n" +
+	"\x06output\x18\x06 \x01(\fH\x02R\x06output\x88\x01\x01\x12\x1d\n" +
+	"\aversion\x18\a \x01(\tH\x03R\aversion\x88\x01\x01\x122\n" +
+	"\x12drop_compensations\x18\b \x01(\bH\x04R\x11dropCompensations\x88\x01\x01\x12\x1b\n" +
+	"\x06signal\x18\t \x01(\tH\x05R\x06signal\x88\x01\x01\x12\x1d\n" +
+	"\apayload\x18\n" +
+	" \x01(\fH\x06R\apayload\x88\x01\x01B\b\n" +
+	"\x06_forceB\x11\n" +
+	"\x0f_redrive_actionB\t\n" +
+	"\a_outputB\n" +
+	"\n" +
+	"\b_versionB\x15\n" +
+	"\x13_drop_compensationsB\t\n" +
+	"\a_signalB\n" +
+	"\n" +
+	"\b_payload\"\xec\x01\n" +
+	"\x16PreviewCommandResponse\x12!\n" +
+	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x10\n" +
+	"\x03run\x18\x02 \x01(\rR\x03run\x12\x16\n" +
+	"\x06status\x18\x03 \x01(\tR\x06status\x12.\n" +
+	"\aeffects\x18\x04 \x03(\v2\x14.orbit.api.v1.EffectR\aeffects\x12\x16\n" +
+	"\x06events\x18\x05 \x03(\fR\x06events\x12\x1f\n" +
+	"\vevent_count\x18\x06 \x01(\x04R\n" +
+	"eventCount\x12\x1c\n" +
+	"\ttruncated\x18\a \x01(\bR\ttruncated\"n\n" +
+	"\x06Effect\x12\x12\n" +
+	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x17\n" +
+	"\x04step\x18\x02 \x01(\tH\x00R\x04step\x88\x01\x01\x12\x14\n" +
+	"\x05count\x18\x03 \x01(\x04R\x05count\x12\x18\n" +
+	"\amessage\x18\x04 \x01(\tR\amessageB\a\n" +
+	"\x05_step\"G\n" +
+	"\x17WithdrawWorkflowRequest\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
+	"\aversion\x18\x02 \x01(\tR\aversion\"\x98\x01\n" +
+	"\x18WithdrawWorkflowResponse\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
+	"\aversion\x18\x02 \x01(\tR\aversion\x12&\n" +
+	"\x0fwithdrawn_at_ms\x18\x03 \x01(\x04R\rwithdrawnAtMs\x12\x1b\n" +
+	"\x06latest\x18\x04 \x01(\tH\x00R\x06latest\x88\x01\x01B\t\n" +
+	"\a_latest\"H\n" +
+	"\x18ReinstateWorkflowRequest\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
+	"\aversion\x18\x02 \x01(\tR\aversion\"a\n" +
+	"\x19ReinstateWorkflowResponse\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
+	"\aversion\x18\x02 \x01(\tR\aversion\x12\x16\n" +
+	"\x06latest\x18\x03 \x01(\tR\x06latest\"Y\n" +
+	"\x13DiffWorkflowRequest\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
+	"\x04from\x18\x02 \x01(\tR\x04from\x12\x13\n" +
+	"\x02to\x18\x03 \x01(\tH\x00R\x02to\x88\x01\x01B\x05\n" +
+	"\x03_to\"\xc6\x01\n" +
+	"\x14DiffWorkflowResponse\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x121\n" +
+	"\x04from\x18\x02 \x01(\v2\x1d.orbit.api.v1.ComparedVersionR\x04from\x12-\n" +
+	"\x02to\x18\x03 \x01(\v2\x1d.orbit.api.v1.ComparedVersionR\x02to\x128\n" +
+	"\achanges\x18\x04 \x03(\v2\x1e.orbit.api.v1.DefinitionChangeR\achanges\"Z\n" +
+	"\x0fComparedVersion\x12\x18\n" +
+	"\aversion\x18\x01 \x01(\tR\aversion\x12\x12\n" +
+	"\x04open\x18\x02 \x01(\x04R\x04open\x12\x19\n" +
+	"\bat_least\x18\x03 \x01(\bR\aatLeast\"\xab\x01\n" +
+	"\x10DefinitionChange\x12\x12\n" +
+	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x17\n" +
+	"\x04step\x18\x02 \x01(\tH\x00R\x04step\x88\x01\x01\x12\x14\n" +
+	"\x05field\x18\x03 \x01(\tR\x05field\x12\x1b\n" +
+	"\x06before\x18\x04 \x01(\fH\x01R\x06before\x88\x01\x01\x12\x19\n" +
+	"\x05after\x18\x05 \x01(\fH\x02R\x05after\x88\x01\x01B\a\n" +
+	"\x05_stepB\t\n" +
+	"\a_beforeB\b\n" +
+	"\x06_after\"\xdd\x01\n" +
+	"\x17BacktestWorkflowRequest\x12\x16\n" +
+	"\x06source\x18\x01 \x01(\tR\x06source\x12\x1b\n" +
+	"\x06format\x18\x02 \x01(\tH\x00R\x06format\x88\x01\x01\x125\n" +
+	"\x06filter\x18\x03 \x01(\v2\x1d.orbit.api.v1.ExecutionFilterR\x06filter\x12\x19\n" +
+	"\x05limit\x18\x04 \x01(\rH\x01R\x05limit\x88\x01\x01\x12\x1b\n" +
+	"\x06cursor\x18\x05 \x01(\tH\x02R\x06cursor\x88\x01\x01B\t\n" +
+	"\a_formatB\b\n" +
+	"\x06_limitB\t\n" +
+	"\a_cursor\"\xf5\x01\n" +
+	"\x18BacktestWorkflowResponse\x12\x1a\n" +
+	"\bworkflow\x18\x01 \x01(\tR\bworkflow\x12\x1c\n" +
+	"\tunchanged\x18\x02 \x01(\x04R\tunchanged\x12\x18\n" +
+	"\achanged\x18\x03 \x01(\x04R\achanged\x12\x1a\n" +
+	"\buntested\x18\x04 \x01(\x04R\buntested\x123\n" +
+	"\x06groups\x18\x05 \x03(\v2\x1b.orbit.api.v1.BacktestGroupR\x06groups\x12$\n" +
+	"\vnext_cursor\x18\x06 \x01(\tH\x00R\n" +
+	"nextCursor\x88\x01\x01B\x0e\n" +
+	"\f_next_cursor\"\xb0\x01\n" +
+	"\rBacktestGroup\x12\x12\n" +
+	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x17\n" +
+	"\x04step\x18\x02 \x01(\tH\x00R\x04step\x88\x01\x01\x12\x18\n" +
+	"\amessage\x18\x03 \x01(\tR\amessage\x12\x14\n" +
+	"\x05count\x18\x04 \x01(\x04R\x05count\x129\n" +
+	"\bexamples\x18\x05 \x03(\v2\x1d.orbit.api.v1.BacktestExampleR\bexamplesB\a\n" +
+	"\x05_step\"\\\n" +
+	"\x0fBacktestExample\x12!\n" +
+	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x1b\n" +
+	"\x06detail\x18\x02 \x01(\tH\x00R\x06detail\x88\x01\x01B\t\n" +
+	"\a_detail2\xab-\n" +
 	"\fOrbitService\x12d\n" +
 	"\x11RegisterWorkflows\x12&.orbit.api.v1.RegisterWorkflowsRequest\x1a'.orbit.api.v1.RegisterWorkflowsResponse\x12X\n" +
 	"\rListWorkflows\x12\".orbit.api.v1.ListWorkflowsRequest\x1a#.orbit.api.v1.ListWorkflowsResponse\x12R\n" +
@@ -10447,7 +12555,15 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\x12EvaluateExpression\x12'.orbit.api.v1.EvaluateExpressionRequest\x1a(.orbit.api.v1.EvaluateExpressionResponse\x12O\n" +
 	"\n" +
 	"CountSteps\x12\x1f.orbit.api.v1.CountStepsRequest\x1a .orbit.api.v1.CountStepsResponse\x12A\n" +
-	"\tGetCaller\x12\x1e.orbit.api.v1.GetCallerRequest\x1a\x14.orbit.api.v1.Caller2\xaf\x01\n" +
+	"\tGetCaller\x12\x1e.orbit.api.v1.GetCallerRequest\x1a\x14.orbit.api.v1.Caller\x12a\n" +
+	"\x10MigrateExecution\x12%.orbit.api.v1.MigrateExecutionRequest\x1a&.orbit.api.v1.MigrateExecutionResponse\x12[\n" +
+	"\x0eCheckMigration\x12#.orbit.api.v1.CheckMigrationRequest\x1a$.orbit.api.v1.CheckMigrationResponse\x12[\n" +
+	"\x0eRerunExecution\x12#.orbit.api.v1.RerunExecutionRequest\x1a$.orbit.api.v1.RerunExecutionResponse\x12[\n" +
+	"\x0ePreviewCommand\x12#.orbit.api.v1.PreviewCommandRequest\x1a$.orbit.api.v1.PreviewCommandResponse\x12a\n" +
+	"\x10WithdrawWorkflow\x12%.orbit.api.v1.WithdrawWorkflowRequest\x1a&.orbit.api.v1.WithdrawWorkflowResponse\x12d\n" +
+	"\x11ReinstateWorkflow\x12&.orbit.api.v1.ReinstateWorkflowRequest\x1a'.orbit.api.v1.ReinstateWorkflowResponse\x12U\n" +
+	"\fDiffWorkflow\x12!.orbit.api.v1.DiffWorkflowRequest\x1a\".orbit.api.v1.DiffWorkflowResponse\x12a\n" +
+	"\x10BacktestWorkflow\x12%.orbit.api.v1.BacktestWorkflowRequest\x1a&.orbit.api.v1.BacktestWorkflowResponse2\xaf\x01\n" +
 	"\x0ePayloadService\x12M\n" +
 	"\bGetInput\x12\x1f.orbit.api.v1.GetPayloadRequest\x1a .orbit.api.v1.GetPayloadResponse\x12N\n" +
 	"\tGetOutput\x12\x1f.orbit.api.v1.GetPayloadRequest\x1a .orbit.api.v1.GetPayloadResponseb\x06proto3"
@@ -10464,7 +12580,7 @@ func file_orbit_api_v1_orbit_proto_rawDescGZIP() []byte {
 	return file_orbit_api_v1_orbit_proto_rawDescData
 }
 
-var file_orbit_api_v1_orbit_proto_msgTypes = make([]protoimpl.MessageInfo, 143)
+var file_orbit_api_v1_orbit_proto_msgTypes = make([]protoimpl.MessageInfo, 167)
 var file_orbit_api_v1_orbit_proto_goTypes = []any{
 	(*GetPayloadRequest)(nil),          // 0: orbit.api.v1.GetPayloadRequest
 	(*GetPayloadResponse)(nil),         // 1: orbit.api.v1.GetPayloadResponse
@@ -10607,188 +12723,243 @@ var file_orbit_api_v1_orbit_proto_goTypes = []any{
 	(*StepCount)(nil),                  // 138: orbit.api.v1.StepCount
 	(*GetCallerRequest)(nil),           // 139: orbit.api.v1.GetCallerRequest
 	(*Caller)(nil),                     // 140: orbit.api.v1.Caller
-	nil,                                // 141: orbit.api.v1.ListExecutionsRequest.AttributesEntry
-	nil,                                // 142: orbit.api.v1.ExecutionFilter.AttributesEntry
+	(*Annotation)(nil),                 // 141: orbit.api.v1.Annotation
+	(*MigrateExecutionRequest)(nil),    // 142: orbit.api.v1.MigrateExecutionRequest
+	(*MigrateExecutionResponse)(nil),   // 143: orbit.api.v1.MigrateExecutionResponse
+	(*MigrationFinding)(nil),           // 144: orbit.api.v1.MigrationFinding
+	(*CheckMigrationRequest)(nil),      // 145: orbit.api.v1.CheckMigrationRequest
+	(*CheckMigrationResponse)(nil),     // 146: orbit.api.v1.CheckMigrationResponse
+	(*FindingGroup)(nil),               // 147: orbit.api.v1.FindingGroup
+	(*RerunExecutionRequest)(nil),      // 148: orbit.api.v1.RerunExecutionRequest
+	(*RerunExecutionResponse)(nil),     // 149: orbit.api.v1.RerunExecutionResponse
+	(*PreviewCommandRequest)(nil),      // 150: orbit.api.v1.PreviewCommandRequest
+	(*PreviewCommandResponse)(nil),     // 151: orbit.api.v1.PreviewCommandResponse
+	(*Effect)(nil),                     // 152: orbit.api.v1.Effect
+	(*WithdrawWorkflowRequest)(nil),    // 153: orbit.api.v1.WithdrawWorkflowRequest
+	(*WithdrawWorkflowResponse)(nil),   // 154: orbit.api.v1.WithdrawWorkflowResponse
+	(*ReinstateWorkflowRequest)(nil),   // 155: orbit.api.v1.ReinstateWorkflowRequest
+	(*ReinstateWorkflowResponse)(nil),  // 156: orbit.api.v1.ReinstateWorkflowResponse
+	(*DiffWorkflowRequest)(nil),        // 157: orbit.api.v1.DiffWorkflowRequest
+	(*DiffWorkflowResponse)(nil),       // 158: orbit.api.v1.DiffWorkflowResponse
+	(*ComparedVersion)(nil),            // 159: orbit.api.v1.ComparedVersion
+	(*DefinitionChange)(nil),           // 160: orbit.api.v1.DefinitionChange
+	(*BacktestWorkflowRequest)(nil),    // 161: orbit.api.v1.BacktestWorkflowRequest
+	(*BacktestWorkflowResponse)(nil),   // 162: orbit.api.v1.BacktestWorkflowResponse
+	(*BacktestGroup)(nil),              // 163: orbit.api.v1.BacktestGroup
+	(*BacktestExample)(nil),            // 164: orbit.api.v1.BacktestExample
+	nil,                                // 165: orbit.api.v1.ListExecutionsRequest.AttributesEntry
+	nil,                                // 166: orbit.api.v1.ExecutionFilter.AttributesEntry
 }
 var file_orbit_api_v1_orbit_proto_depIdxs = []int32{
 	4,   // 0: orbit.api.v1.RegisterWorkflowsResponse.workflows:type_name -> orbit.api.v1.RegisteredWorkflow
 	7,   // 1: orbit.api.v1.ListWorkflowsResponse.workflows:type_name -> orbit.api.v1.WorkflowSummary
-	141, // 2: orbit.api.v1.ListExecutionsRequest.attributes:type_name -> orbit.api.v1.ListExecutionsRequest.AttributesEntry
+	165, // 2: orbit.api.v1.ListExecutionsRequest.attributes:type_name -> orbit.api.v1.ListExecutionsRequest.AttributesEntry
 	14,  // 3: orbit.api.v1.ListExecutionsResponse.executions:type_name -> orbit.api.v1.ExecutionSummary
 	15,  // 4: orbit.api.v1.ExecutionSummary.error:type_name -> orbit.api.v1.Error
 	116, // 5: orbit.api.v1.ExecutionSummary.problems:type_name -> orbit.api.v1.Problem
 	14,  // 6: orbit.api.v1.ExecutionState.summary:type_name -> orbit.api.v1.ExecutionSummary
-	23,  // 7: orbit.api.v1.SignalExecutionRequest.start:type_name -> orbit.api.v1.SignalStart
-	142, // 8: orbit.api.v1.ExecutionFilter.attributes:type_name -> orbit.api.v1.ExecutionFilter.AttributesEntry
-	32,  // 9: orbit.api.v1.StartBatchRequest.filter:type_name -> orbit.api.v1.ExecutionFilter
-	38,  // 10: orbit.api.v1.Batch.errors:type_name -> orbit.api.v1.BatchFault
-	41,  // 11: orbit.api.v1.Cluster.nodes:type_name -> orbit.api.v1.ClusterNode
-	42,  // 12: orbit.api.v1.ClusterNode.condition:type_name -> orbit.api.v1.NodeCondition
-	45,  // 13: orbit.api.v1.ClusterPlan.moves:type_name -> orbit.api.v1.PlannedMove
-	46,  // 14: orbit.api.v1.ClusterPlan.held:type_name -> orbit.api.v1.HeldLeadership
-	56,  // 15: orbit.api.v1.CheckReport.shards:type_name -> orbit.api.v1.ShardCheck
-	57,  // 16: orbit.api.v1.ShardCheck.findings:type_name -> orbit.api.v1.Finding
-	58,  // 17: orbit.api.v1.ShardCheck.replicas:type_name -> orbit.api.v1.ReplicaCheck
-	32,  // 18: orbit.api.v1.CountExecutionsRequest.filter:type_name -> orbit.api.v1.ExecutionFilter
-	119, // 19: orbit.api.v1.CountExecutionsResponse.groups:type_name -> orbit.api.v1.ExecutionCount
-	65,  // 20: orbit.api.v1.ListRunsResponse.runs:type_name -> orbit.api.v1.RunSummary
-	68,  // 21: orbit.api.v1.ListWorkersResponse.workers:type_name -> orbit.api.v1.WorkerSummary
-	69,  // 22: orbit.api.v1.WorkerSummary.contracts:type_name -> orbit.api.v1.WorkerContract
-	72,  // 23: orbit.api.v1.ListQueuesResponse.queues:type_name -> orbit.api.v1.QueueSummary
-	82,  // 24: orbit.api.v1.ListBackupsResponse.backups:type_name -> orbit.api.v1.Backup
-	95,  // 25: orbit.api.v1.ResumeClusterResponse.overdue_timers:type_name -> orbit.api.v1.PendingWork
-	95,  // 26: orbit.api.v1.ResumeClusterResponse.overdue_timeouts:type_name -> orbit.api.v1.PendingWork
-	95,  // 27: orbit.api.v1.ResumeClusterResponse.tasks_in_flight:type_name -> orbit.api.v1.PendingWork
-	95,  // 28: orbit.api.v1.ResumeClusterResponse.overdue_schedules:type_name -> orbit.api.v1.PendingWork
-	98,  // 29: orbit.api.v1.Schedule.backlog:type_name -> orbit.api.v1.ScheduleBacklog
-	99,  // 30: orbit.api.v1.Schedule.recent:type_name -> orbit.api.v1.ScheduleOccurrence
-	97,  // 31: orbit.api.v1.ListSchedulesResponse.schedules:type_name -> orbit.api.v1.Schedule
-	117, // 32: orbit.api.v1.ListProblemsResponse.groups:type_name -> orbit.api.v1.ProblemGroup
-	118, // 33: orbit.api.v1.ProblemGroup.causes:type_name -> orbit.api.v1.ProblemCause
-	116, // 34: orbit.api.v1.ProblemCause.problem:type_name -> orbit.api.v1.Problem
-	37,  // 35: orbit.api.v1.ListBatchesResponse.batches:type_name -> orbit.api.v1.Batch
-	14,  // 36: orbit.api.v1.Explanation.summary:type_name -> orbit.api.v1.ExecutionSummary
-	127, // 37: orbit.api.v1.Explanation.units:type_name -> orbit.api.v1.UnitSummary
-	124, // 38: orbit.api.v1.Explanation.root_cause:type_name -> orbit.api.v1.RootCause
-	125, // 39: orbit.api.v1.Explanation.steps:type_name -> orbit.api.v1.StepSummary
-	15,  // 40: orbit.api.v1.Explanation.internal_error:type_name -> orbit.api.v1.Error
-	126, // 41: orbit.api.v1.StepSummary.counts:type_name -> orbit.api.v1.StatusCount
-	127, // 42: orbit.api.v1.StepSummary.unit:type_name -> orbit.api.v1.UnitSummary
-	15,  // 43: orbit.api.v1.UnitSummary.error:type_name -> orbit.api.v1.Error
-	128, // 44: orbit.api.v1.UnitSummary.wait:type_name -> orbit.api.v1.Wait
-	129, // 45: orbit.api.v1.Wait.unmatched:type_name -> orbit.api.v1.BufferedSignal
-	127, // 46: orbit.api.v1.SearchUnitsResponse.units:type_name -> orbit.api.v1.UnitSummary
-	127, // 47: orbit.api.v1.Unit.summary:type_name -> orbit.api.v1.UnitSummary
-	138, // 48: orbit.api.v1.CountStepsResponse.steps:type_name -> orbit.api.v1.StepCount
-	2,   // 49: orbit.api.v1.OrbitService.RegisterWorkflows:input_type -> orbit.api.v1.RegisterWorkflowsRequest
-	5,   // 50: orbit.api.v1.OrbitService.ListWorkflows:input_type -> orbit.api.v1.ListWorkflowsRequest
-	8,   // 51: orbit.api.v1.OrbitService.GetWorkflow:input_type -> orbit.api.v1.GetWorkflowRequest
-	10,  // 52: orbit.api.v1.OrbitService.StartExecution:input_type -> orbit.api.v1.StartExecutionRequest
-	12,  // 53: orbit.api.v1.OrbitService.ListExecutions:input_type -> orbit.api.v1.ListExecutionsRequest
-	16,  // 54: orbit.api.v1.OrbitService.GetExecution:input_type -> orbit.api.v1.GetExecutionRequest
-	18,  // 55: orbit.api.v1.OrbitService.GetHistory:input_type -> orbit.api.v1.GetHistoryRequest
-	20,  // 56: orbit.api.v1.OrbitService.WaitExecution:input_type -> orbit.api.v1.WaitExecutionRequest
-	21,  // 57: orbit.api.v1.OrbitService.CancelExecution:input_type -> orbit.api.v1.CancelExecutionRequest
-	22,  // 58: orbit.api.v1.OrbitService.SignalExecution:input_type -> orbit.api.v1.SignalExecutionRequest
-	25,  // 59: orbit.api.v1.OrbitService.QueryExecution:input_type -> orbit.api.v1.QueryExecutionRequest
-	27,  // 60: orbit.api.v1.OrbitService.PauseExecution:input_type -> orbit.api.v1.PauseExecutionRequest
-	28,  // 61: orbit.api.v1.OrbitService.ResumeExecution:input_type -> orbit.api.v1.ResumeExecutionRequest
-	29,  // 62: orbit.api.v1.OrbitService.RedriveExecution:input_type -> orbit.api.v1.RedriveExecutionRequest
-	30,  // 63: orbit.api.v1.OrbitService.DeleteExecution:input_type -> orbit.api.v1.DeleteExecutionRequest
-	33,  // 64: orbit.api.v1.OrbitService.StartBatch:input_type -> orbit.api.v1.StartBatchRequest
-	35,  // 65: orbit.api.v1.OrbitService.GetBatch:input_type -> orbit.api.v1.GetBatchRequest
-	36,  // 66: orbit.api.v1.OrbitService.StopBatch:input_type -> orbit.api.v1.StopBatchRequest
-	39,  // 67: orbit.api.v1.OrbitService.GetCluster:input_type -> orbit.api.v1.GetClusterRequest
-	43,  // 68: orbit.api.v1.OrbitService.GetClusterPlan:input_type -> orbit.api.v1.GetClusterPlanRequest
-	47,  // 69: orbit.api.v1.OrbitService.TransferLeadership:input_type -> orbit.api.v1.TransferLeadershipRequest
-	51,  // 70: orbit.api.v1.OrbitService.LeaveCluster:input_type -> orbit.api.v1.LeaveClusterRequest
-	49,  // 71: orbit.api.v1.OrbitService.RaiseCluster:input_type -> orbit.api.v1.RaiseClusterRequest
-	52,  // 72: orbit.api.v1.OrbitService.DrainNode:input_type -> orbit.api.v1.DrainNodeRequest
-	54,  // 73: orbit.api.v1.OrbitService.CheckCluster:input_type -> orbit.api.v1.CheckClusterRequest
-	59,  // 74: orbit.api.v1.OrbitService.CountExecutions:input_type -> orbit.api.v1.CountExecutionsRequest
-	61,  // 75: orbit.api.v1.OrbitService.ListUnits:input_type -> orbit.api.v1.ListUnitsRequest
-	63,  // 76: orbit.api.v1.OrbitService.ListRuns:input_type -> orbit.api.v1.ListRunsRequest
-	66,  // 77: orbit.api.v1.OrbitService.ListWorkers:input_type -> orbit.api.v1.ListWorkersRequest
-	70,  // 78: orbit.api.v1.OrbitService.ListQueues:input_type -> orbit.api.v1.ListQueuesRequest
-	73,  // 79: orbit.api.v1.OrbitService.InitCluster:input_type -> orbit.api.v1.InitClusterRequest
-	75,  // 80: orbit.api.v1.OrbitService.JoinCluster:input_type -> orbit.api.v1.JoinClusterRequest
-	77,  // 81: orbit.api.v1.OrbitService.SetLogLevel:input_type -> orbit.api.v1.SetLogLevelRequest
-	79,  // 82: orbit.api.v1.OrbitService.GetMetrics:input_type -> orbit.api.v1.GetMetricsRequest
-	81,  // 83: orbit.api.v1.OrbitService.CreateBackup:input_type -> orbit.api.v1.CreateBackupRequest
-	83,  // 84: orbit.api.v1.OrbitService.ListBackups:input_type -> orbit.api.v1.ListBackupsRequest
-	85,  // 85: orbit.api.v1.OrbitService.GetBackup:input_type -> orbit.api.v1.GetBackupRequest
-	86,  // 86: orbit.api.v1.OrbitService.VerifyBackup:input_type -> orbit.api.v1.VerifyBackupRequest
-	88,  // 87: orbit.api.v1.OrbitService.PruneBackups:input_type -> orbit.api.v1.PruneBackupsRequest
-	90,  // 88: orbit.api.v1.OrbitService.RestoreCluster:input_type -> orbit.api.v1.RestoreClusterRequest
-	91,  // 89: orbit.api.v1.OrbitService.GetRestore:input_type -> orbit.api.v1.GetRestoreRequest
-	93,  // 90: orbit.api.v1.OrbitService.ResumeCluster:input_type -> orbit.api.v1.ResumeClusterRequest
-	96,  // 91: orbit.api.v1.OrbitService.CreateSchedule:input_type -> orbit.api.v1.CreateScheduleRequest
-	100, // 92: orbit.api.v1.OrbitService.ListSchedules:input_type -> orbit.api.v1.ListSchedulesRequest
-	102, // 93: orbit.api.v1.OrbitService.GetSchedule:input_type -> orbit.api.v1.GetScheduleRequest
-	103, // 94: orbit.api.v1.OrbitService.UpdateSchedule:input_type -> orbit.api.v1.UpdateScheduleRequest
-	104, // 95: orbit.api.v1.OrbitService.DeleteSchedule:input_type -> orbit.api.v1.DeleteScheduleRequest
-	106, // 96: orbit.api.v1.OrbitService.PauseSchedule:input_type -> orbit.api.v1.PauseScheduleRequest
-	107, // 97: orbit.api.v1.OrbitService.ResumeSchedule:input_type -> orbit.api.v1.ResumeScheduleRequest
-	108, // 98: orbit.api.v1.OrbitService.TriggerSchedule:input_type -> orbit.api.v1.TriggerScheduleRequest
-	110, // 99: orbit.api.v1.OrbitService.BackfillSchedule:input_type -> orbit.api.v1.BackfillScheduleRequest
-	112, // 100: orbit.api.v1.OrbitService.PreviewSchedule:input_type -> orbit.api.v1.PreviewScheduleRequest
-	114, // 101: orbit.api.v1.OrbitService.ListProblems:input_type -> orbit.api.v1.ListProblemsRequest
-	120, // 102: orbit.api.v1.OrbitService.ListBatches:input_type -> orbit.api.v1.ListBatchesRequest
-	122, // 103: orbit.api.v1.OrbitService.ExplainExecution:input_type -> orbit.api.v1.ExplainExecutionRequest
-	130, // 104: orbit.api.v1.OrbitService.SearchUnits:input_type -> orbit.api.v1.SearchUnitsRequest
-	132, // 105: orbit.api.v1.OrbitService.GetUnit:input_type -> orbit.api.v1.GetUnitRequest
-	134, // 106: orbit.api.v1.OrbitService.EvaluateExpression:input_type -> orbit.api.v1.EvaluateExpressionRequest
-	136, // 107: orbit.api.v1.OrbitService.CountSteps:input_type -> orbit.api.v1.CountStepsRequest
-	139, // 108: orbit.api.v1.OrbitService.GetCaller:input_type -> orbit.api.v1.GetCallerRequest
-	0,   // 109: orbit.api.v1.PayloadService.GetInput:input_type -> orbit.api.v1.GetPayloadRequest
-	0,   // 110: orbit.api.v1.PayloadService.GetOutput:input_type -> orbit.api.v1.GetPayloadRequest
-	3,   // 111: orbit.api.v1.OrbitService.RegisterWorkflows:output_type -> orbit.api.v1.RegisterWorkflowsResponse
-	6,   // 112: orbit.api.v1.OrbitService.ListWorkflows:output_type -> orbit.api.v1.ListWorkflowsResponse
-	9,   // 113: orbit.api.v1.OrbitService.GetWorkflow:output_type -> orbit.api.v1.GetWorkflowResponse
-	11,  // 114: orbit.api.v1.OrbitService.StartExecution:output_type -> orbit.api.v1.StartExecutionResponse
-	13,  // 115: orbit.api.v1.OrbitService.ListExecutions:output_type -> orbit.api.v1.ListExecutionsResponse
-	17,  // 116: orbit.api.v1.OrbitService.GetExecution:output_type -> orbit.api.v1.ExecutionState
-	19,  // 117: orbit.api.v1.OrbitService.GetHistory:output_type -> orbit.api.v1.GetHistoryResponse
-	17,  // 118: orbit.api.v1.OrbitService.WaitExecution:output_type -> orbit.api.v1.ExecutionState
-	17,  // 119: orbit.api.v1.OrbitService.CancelExecution:output_type -> orbit.api.v1.ExecutionState
-	24,  // 120: orbit.api.v1.OrbitService.SignalExecution:output_type -> orbit.api.v1.SignalExecutionResponse
-	26,  // 121: orbit.api.v1.OrbitService.QueryExecution:output_type -> orbit.api.v1.QueryExecutionResponse
-	17,  // 122: orbit.api.v1.OrbitService.PauseExecution:output_type -> orbit.api.v1.ExecutionState
-	17,  // 123: orbit.api.v1.OrbitService.ResumeExecution:output_type -> orbit.api.v1.ExecutionState
-	17,  // 124: orbit.api.v1.OrbitService.RedriveExecution:output_type -> orbit.api.v1.ExecutionState
-	31,  // 125: orbit.api.v1.OrbitService.DeleteExecution:output_type -> orbit.api.v1.DeleteExecutionResponse
-	34,  // 126: orbit.api.v1.OrbitService.StartBatch:output_type -> orbit.api.v1.StartBatchResponse
-	37,  // 127: orbit.api.v1.OrbitService.GetBatch:output_type -> orbit.api.v1.Batch
-	37,  // 128: orbit.api.v1.OrbitService.StopBatch:output_type -> orbit.api.v1.Batch
-	40,  // 129: orbit.api.v1.OrbitService.GetCluster:output_type -> orbit.api.v1.Cluster
-	44,  // 130: orbit.api.v1.OrbitService.GetClusterPlan:output_type -> orbit.api.v1.ClusterPlan
-	48,  // 131: orbit.api.v1.OrbitService.TransferLeadership:output_type -> orbit.api.v1.TransferLeadershipResponse
-	40,  // 132: orbit.api.v1.OrbitService.LeaveCluster:output_type -> orbit.api.v1.Cluster
-	50,  // 133: orbit.api.v1.OrbitService.RaiseCluster:output_type -> orbit.api.v1.RaiseClusterResponse
-	53,  // 134: orbit.api.v1.OrbitService.DrainNode:output_type -> orbit.api.v1.DrainNodeResponse
-	55,  // 135: orbit.api.v1.OrbitService.CheckCluster:output_type -> orbit.api.v1.CheckReport
-	60,  // 136: orbit.api.v1.OrbitService.CountExecutions:output_type -> orbit.api.v1.CountExecutionsResponse
-	62,  // 137: orbit.api.v1.OrbitService.ListUnits:output_type -> orbit.api.v1.ListUnitsResponse
-	64,  // 138: orbit.api.v1.OrbitService.ListRuns:output_type -> orbit.api.v1.ListRunsResponse
-	67,  // 139: orbit.api.v1.OrbitService.ListWorkers:output_type -> orbit.api.v1.ListWorkersResponse
-	71,  // 140: orbit.api.v1.OrbitService.ListQueues:output_type -> orbit.api.v1.ListQueuesResponse
-	74,  // 141: orbit.api.v1.OrbitService.InitCluster:output_type -> orbit.api.v1.InitClusterResponse
-	76,  // 142: orbit.api.v1.OrbitService.JoinCluster:output_type -> orbit.api.v1.JoinClusterResponse
-	78,  // 143: orbit.api.v1.OrbitService.SetLogLevel:output_type -> orbit.api.v1.SetLogLevelResponse
-	80,  // 144: orbit.api.v1.OrbitService.GetMetrics:output_type -> orbit.api.v1.GetMetricsResponse
-	82,  // 145: orbit.api.v1.OrbitService.CreateBackup:output_type -> orbit.api.v1.Backup
-	84,  // 146: orbit.api.v1.OrbitService.ListBackups:output_type -> orbit.api.v1.ListBackupsResponse
-	82,  // 147: orbit.api.v1.OrbitService.GetBackup:output_type -> orbit.api.v1.Backup
-	87,  // 148: orbit.api.v1.OrbitService.VerifyBackup:output_type -> orbit.api.v1.VerifyBackupResponse
-	89,  // 149: orbit.api.v1.OrbitService.PruneBackups:output_type -> orbit.api.v1.PruneBackupsResponse
-	92,  // 150: orbit.api.v1.OrbitService.RestoreCluster:output_type -> orbit.api.v1.Restore
-	92,  // 151: orbit.api.v1.OrbitService.GetRestore:output_type -> orbit.api.v1.Restore
-	94,  // 152: orbit.api.v1.OrbitService.ResumeCluster:output_type -> orbit.api.v1.ResumeClusterResponse
-	97,  // 153: orbit.api.v1.OrbitService.CreateSchedule:output_type -> orbit.api.v1.Schedule
-	101, // 154: orbit.api.v1.OrbitService.ListSchedules:output_type -> orbit.api.v1.ListSchedulesResponse
-	97,  // 155: orbit.api.v1.OrbitService.GetSchedule:output_type -> orbit.api.v1.Schedule
-	97,  // 156: orbit.api.v1.OrbitService.UpdateSchedule:output_type -> orbit.api.v1.Schedule
-	105, // 157: orbit.api.v1.OrbitService.DeleteSchedule:output_type -> orbit.api.v1.DeleteScheduleResponse
-	97,  // 158: orbit.api.v1.OrbitService.PauseSchedule:output_type -> orbit.api.v1.Schedule
-	97,  // 159: orbit.api.v1.OrbitService.ResumeSchedule:output_type -> orbit.api.v1.Schedule
-	109, // 160: orbit.api.v1.OrbitService.TriggerSchedule:output_type -> orbit.api.v1.TriggerScheduleResponse
-	111, // 161: orbit.api.v1.OrbitService.BackfillSchedule:output_type -> orbit.api.v1.BackfillScheduleResponse
-	113, // 162: orbit.api.v1.OrbitService.PreviewSchedule:output_type -> orbit.api.v1.PreviewScheduleResponse
-	115, // 163: orbit.api.v1.OrbitService.ListProblems:output_type -> orbit.api.v1.ListProblemsResponse
-	121, // 164: orbit.api.v1.OrbitService.ListBatches:output_type -> orbit.api.v1.ListBatchesResponse
-	123, // 165: orbit.api.v1.OrbitService.ExplainExecution:output_type -> orbit.api.v1.Explanation
-	131, // 166: orbit.api.v1.OrbitService.SearchUnits:output_type -> orbit.api.v1.SearchUnitsResponse
-	133, // 167: orbit.api.v1.OrbitService.GetUnit:output_type -> orbit.api.v1.Unit
-	135, // 168: orbit.api.v1.OrbitService.EvaluateExpression:output_type -> orbit.api.v1.EvaluateExpressionResponse
-	137, // 169: orbit.api.v1.OrbitService.CountSteps:output_type -> orbit.api.v1.CountStepsResponse
-	140, // 170: orbit.api.v1.OrbitService.GetCaller:output_type -> orbit.api.v1.Caller
-	1,   // 171: orbit.api.v1.PayloadService.GetInput:output_type -> orbit.api.v1.GetPayloadResponse
-	1,   // 172: orbit.api.v1.PayloadService.GetOutput:output_type -> orbit.api.v1.GetPayloadResponse
-	111, // [111:173] is the sub-list for method output_type
-	49,  // [49:111] is the sub-list for method input_type
-	49,  // [49:49] is the sub-list for extension type_name
-	49,  // [49:49] is the sub-list for extension extendee
-	0,   // [0:49] is the sub-list for field type_name
+	141, // 7: orbit.api.v1.GetHistoryResponse.annotations:type_name -> orbit.api.v1.Annotation
+	23,  // 8: orbit.api.v1.SignalExecutionRequest.start:type_name -> orbit.api.v1.SignalStart
+	166, // 9: orbit.api.v1.ExecutionFilter.attributes:type_name -> orbit.api.v1.ExecutionFilter.AttributesEntry
+	32,  // 10: orbit.api.v1.StartBatchRequest.filter:type_name -> orbit.api.v1.ExecutionFilter
+	38,  // 11: orbit.api.v1.Batch.errors:type_name -> orbit.api.v1.BatchFault
+	41,  // 12: orbit.api.v1.Cluster.nodes:type_name -> orbit.api.v1.ClusterNode
+	42,  // 13: orbit.api.v1.ClusterNode.condition:type_name -> orbit.api.v1.NodeCondition
+	45,  // 14: orbit.api.v1.ClusterPlan.moves:type_name -> orbit.api.v1.PlannedMove
+	46,  // 15: orbit.api.v1.ClusterPlan.held:type_name -> orbit.api.v1.HeldLeadership
+	56,  // 16: orbit.api.v1.CheckReport.shards:type_name -> orbit.api.v1.ShardCheck
+	57,  // 17: orbit.api.v1.ShardCheck.findings:type_name -> orbit.api.v1.Finding
+	58,  // 18: orbit.api.v1.ShardCheck.replicas:type_name -> orbit.api.v1.ReplicaCheck
+	32,  // 19: orbit.api.v1.CountExecutionsRequest.filter:type_name -> orbit.api.v1.ExecutionFilter
+	119, // 20: orbit.api.v1.CountExecutionsResponse.groups:type_name -> orbit.api.v1.ExecutionCount
+	65,  // 21: orbit.api.v1.ListRunsResponse.runs:type_name -> orbit.api.v1.RunSummary
+	68,  // 22: orbit.api.v1.ListWorkersResponse.workers:type_name -> orbit.api.v1.WorkerSummary
+	69,  // 23: orbit.api.v1.WorkerSummary.contracts:type_name -> orbit.api.v1.WorkerContract
+	72,  // 24: orbit.api.v1.ListQueuesResponse.queues:type_name -> orbit.api.v1.QueueSummary
+	82,  // 25: orbit.api.v1.ListBackupsResponse.backups:type_name -> orbit.api.v1.Backup
+	95,  // 26: orbit.api.v1.ResumeClusterResponse.overdue_timers:type_name -> orbit.api.v1.PendingWork
+	95,  // 27: orbit.api.v1.ResumeClusterResponse.overdue_timeouts:type_name -> orbit.api.v1.PendingWork
+	95,  // 28: orbit.api.v1.ResumeClusterResponse.tasks_in_flight:type_name -> orbit.api.v1.PendingWork
+	95,  // 29: orbit.api.v1.ResumeClusterResponse.overdue_schedules:type_name -> orbit.api.v1.PendingWork
+	98,  // 30: orbit.api.v1.Schedule.backlog:type_name -> orbit.api.v1.ScheduleBacklog
+	99,  // 31: orbit.api.v1.Schedule.recent:type_name -> orbit.api.v1.ScheduleOccurrence
+	97,  // 32: orbit.api.v1.ListSchedulesResponse.schedules:type_name -> orbit.api.v1.Schedule
+	117, // 33: orbit.api.v1.ListProblemsResponse.groups:type_name -> orbit.api.v1.ProblemGroup
+	118, // 34: orbit.api.v1.ProblemGroup.causes:type_name -> orbit.api.v1.ProblemCause
+	116, // 35: orbit.api.v1.ProblemCause.problem:type_name -> orbit.api.v1.Problem
+	37,  // 36: orbit.api.v1.ListBatchesResponse.batches:type_name -> orbit.api.v1.Batch
+	14,  // 37: orbit.api.v1.Explanation.summary:type_name -> orbit.api.v1.ExecutionSummary
+	127, // 38: orbit.api.v1.Explanation.units:type_name -> orbit.api.v1.UnitSummary
+	124, // 39: orbit.api.v1.Explanation.root_cause:type_name -> orbit.api.v1.RootCause
+	125, // 40: orbit.api.v1.Explanation.steps:type_name -> orbit.api.v1.StepSummary
+	15,  // 41: orbit.api.v1.Explanation.internal_error:type_name -> orbit.api.v1.Error
+	141, // 42: orbit.api.v1.Explanation.annotations:type_name -> orbit.api.v1.Annotation
+	126, // 43: orbit.api.v1.StepSummary.counts:type_name -> orbit.api.v1.StatusCount
+	127, // 44: orbit.api.v1.StepSummary.unit:type_name -> orbit.api.v1.UnitSummary
+	15,  // 45: orbit.api.v1.UnitSummary.error:type_name -> orbit.api.v1.Error
+	128, // 46: orbit.api.v1.UnitSummary.wait:type_name -> orbit.api.v1.Wait
+	129, // 47: orbit.api.v1.Wait.unmatched:type_name -> orbit.api.v1.BufferedSignal
+	127, // 48: orbit.api.v1.SearchUnitsResponse.units:type_name -> orbit.api.v1.UnitSummary
+	127, // 49: orbit.api.v1.Unit.summary:type_name -> orbit.api.v1.UnitSummary
+	138, // 50: orbit.api.v1.CountStepsResponse.steps:type_name -> orbit.api.v1.StepCount
+	144, // 51: orbit.api.v1.MigrateExecutionResponse.obstacles:type_name -> orbit.api.v1.MigrationFinding
+	144, // 52: orbit.api.v1.MigrateExecutionResponse.warnings:type_name -> orbit.api.v1.MigrationFinding
+	152, // 53: orbit.api.v1.MigrateExecutionResponse.effects:type_name -> orbit.api.v1.Effect
+	32,  // 54: orbit.api.v1.CheckMigrationRequest.filter:type_name -> orbit.api.v1.ExecutionFilter
+	147, // 55: orbit.api.v1.CheckMigrationResponse.obstacles:type_name -> orbit.api.v1.FindingGroup
+	147, // 56: orbit.api.v1.CheckMigrationResponse.warnings:type_name -> orbit.api.v1.FindingGroup
+	152, // 57: orbit.api.v1.PreviewCommandResponse.effects:type_name -> orbit.api.v1.Effect
+	159, // 58: orbit.api.v1.DiffWorkflowResponse.from:type_name -> orbit.api.v1.ComparedVersion
+	159, // 59: orbit.api.v1.DiffWorkflowResponse.to:type_name -> orbit.api.v1.ComparedVersion
+	160, // 60: orbit.api.v1.DiffWorkflowResponse.changes:type_name -> orbit.api.v1.DefinitionChange
+	32,  // 61: orbit.api.v1.BacktestWorkflowRequest.filter:type_name -> orbit.api.v1.ExecutionFilter
+	163, // 62: orbit.api.v1.BacktestWorkflowResponse.groups:type_name -> orbit.api.v1.BacktestGroup
+	164, // 63: orbit.api.v1.BacktestGroup.examples:type_name -> orbit.api.v1.BacktestExample
+	2,   // 64: orbit.api.v1.OrbitService.RegisterWorkflows:input_type -> orbit.api.v1.RegisterWorkflowsRequest
+	5,   // 65: orbit.api.v1.OrbitService.ListWorkflows:input_type -> orbit.api.v1.ListWorkflowsRequest
+	8,   // 66: orbit.api.v1.OrbitService.GetWorkflow:input_type -> orbit.api.v1.GetWorkflowRequest
+	10,  // 67: orbit.api.v1.OrbitService.StartExecution:input_type -> orbit.api.v1.StartExecutionRequest
+	12,  // 68: orbit.api.v1.OrbitService.ListExecutions:input_type -> orbit.api.v1.ListExecutionsRequest
+	16,  // 69: orbit.api.v1.OrbitService.GetExecution:input_type -> orbit.api.v1.GetExecutionRequest
+	18,  // 70: orbit.api.v1.OrbitService.GetHistory:input_type -> orbit.api.v1.GetHistoryRequest
+	20,  // 71: orbit.api.v1.OrbitService.WaitExecution:input_type -> orbit.api.v1.WaitExecutionRequest
+	21,  // 72: orbit.api.v1.OrbitService.CancelExecution:input_type -> orbit.api.v1.CancelExecutionRequest
+	22,  // 73: orbit.api.v1.OrbitService.SignalExecution:input_type -> orbit.api.v1.SignalExecutionRequest
+	25,  // 74: orbit.api.v1.OrbitService.QueryExecution:input_type -> orbit.api.v1.QueryExecutionRequest
+	27,  // 75: orbit.api.v1.OrbitService.PauseExecution:input_type -> orbit.api.v1.PauseExecutionRequest
+	28,  // 76: orbit.api.v1.OrbitService.ResumeExecution:input_type -> orbit.api.v1.ResumeExecutionRequest
+	29,  // 77: orbit.api.v1.OrbitService.RedriveExecution:input_type -> orbit.api.v1.RedriveExecutionRequest
+	30,  // 78: orbit.api.v1.OrbitService.DeleteExecution:input_type -> orbit.api.v1.DeleteExecutionRequest
+	33,  // 79: orbit.api.v1.OrbitService.StartBatch:input_type -> orbit.api.v1.StartBatchRequest
+	35,  // 80: orbit.api.v1.OrbitService.GetBatch:input_type -> orbit.api.v1.GetBatchRequest
+	36,  // 81: orbit.api.v1.OrbitService.StopBatch:input_type -> orbit.api.v1.StopBatchRequest
+	39,  // 82: orbit.api.v1.OrbitService.GetCluster:input_type -> orbit.api.v1.GetClusterRequest
+	43,  // 83: orbit.api.v1.OrbitService.GetClusterPlan:input_type -> orbit.api.v1.GetClusterPlanRequest
+	47,  // 84: orbit.api.v1.OrbitService.TransferLeadership:input_type -> orbit.api.v1.TransferLeadershipRequest
+	51,  // 85: orbit.api.v1.OrbitService.LeaveCluster:input_type -> orbit.api.v1.LeaveClusterRequest
+	49,  // 86: orbit.api.v1.OrbitService.RaiseCluster:input_type -> orbit.api.v1.RaiseClusterRequest
+	52,  // 87: orbit.api.v1.OrbitService.DrainNode:input_type -> orbit.api.v1.DrainNodeRequest
+	54,  // 88: orbit.api.v1.OrbitService.CheckCluster:input_type -> orbit.api.v1.CheckClusterRequest
+	59,  // 89: orbit.api.v1.OrbitService.CountExecutions:input_type -> orbit.api.v1.CountExecutionsRequest
+	61,  // 90: orbit.api.v1.OrbitService.ListUnits:input_type -> orbit.api.v1.ListUnitsRequest
+	63,  // 91: orbit.api.v1.OrbitService.ListRuns:input_type -> orbit.api.v1.ListRunsRequest
+	66,  // 92: orbit.api.v1.OrbitService.ListWorkers:input_type -> orbit.api.v1.ListWorkersRequest
+	70,  // 93: orbit.api.v1.OrbitService.ListQueues:input_type -> orbit.api.v1.ListQueuesRequest
+	73,  // 94: orbit.api.v1.OrbitService.InitCluster:input_type -> orbit.api.v1.InitClusterRequest
+	75,  // 95: orbit.api.v1.OrbitService.JoinCluster:input_type -> orbit.api.v1.JoinClusterRequest
+	77,  // 96: orbit.api.v1.OrbitService.SetLogLevel:input_type -> orbit.api.v1.SetLogLevelRequest
+	79,  // 97: orbit.api.v1.OrbitService.GetMetrics:input_type -> orbit.api.v1.GetMetricsRequest
+	81,  // 98: orbit.api.v1.OrbitService.CreateBackup:input_type -> orbit.api.v1.CreateBackupRequest
+	83,  // 99: orbit.api.v1.OrbitService.ListBackups:input_type -> orbit.api.v1.ListBackupsRequest
+	85,  // 100: orbit.api.v1.OrbitService.GetBackup:input_type -> orbit.api.v1.GetBackupRequest
+	86,  // 101: orbit.api.v1.OrbitService.VerifyBackup:input_type -> orbit.api.v1.VerifyBackupRequest
+	88,  // 102: orbit.api.v1.OrbitService.PruneBackups:input_type -> orbit.api.v1.PruneBackupsRequest
+	90,  // 103: orbit.api.v1.OrbitService.RestoreCluster:input_type -> orbit.api.v1.RestoreClusterRequest
+	91,  // 104: orbit.api.v1.OrbitService.GetRestore:input_type -> orbit.api.v1.GetRestoreRequest
+	93,  // 105: orbit.api.v1.OrbitService.ResumeCluster:input_type -> orbit.api.v1.ResumeClusterRequest
+	96,  // 106: orbit.api.v1.OrbitService.CreateSchedule:input_type -> orbit.api.v1.CreateScheduleRequest
+	100, // 107: orbit.api.v1.OrbitService.ListSchedules:input_type -> orbit.api.v1.ListSchedulesRequest
+	102, // 108: orbit.api.v1.OrbitService.GetSchedule:input_type -> orbit.api.v1.GetScheduleRequest
+	103, // 109: orbit.api.v1.OrbitService.UpdateSchedule:input_type -> orbit.api.v1.UpdateScheduleRequest
+	104, // 110: orbit.api.v1.OrbitService.DeleteSchedule:input_type -> orbit.api.v1.DeleteScheduleRequest
+	106, // 111: orbit.api.v1.OrbitService.PauseSchedule:input_type -> orbit.api.v1.PauseScheduleRequest
+	107, // 112: orbit.api.v1.OrbitService.ResumeSchedule:input_type -> orbit.api.v1.ResumeScheduleRequest
+	108, // 113: orbit.api.v1.OrbitService.TriggerSchedule:input_type -> orbit.api.v1.TriggerScheduleRequest
+	110, // 114: orbit.api.v1.OrbitService.BackfillSchedule:input_type -> orbit.api.v1.BackfillScheduleRequest
+	112, // 115: orbit.api.v1.OrbitService.PreviewSchedule:input_type -> orbit.api.v1.PreviewScheduleRequest
+	114, // 116: orbit.api.v1.OrbitService.ListProblems:input_type -> orbit.api.v1.ListProblemsRequest
+	120, // 117: orbit.api.v1.OrbitService.ListBatches:input_type -> orbit.api.v1.ListBatchesRequest
+	122, // 118: orbit.api.v1.OrbitService.ExplainExecution:input_type -> orbit.api.v1.ExplainExecutionRequest
+	130, // 119: orbit.api.v1.OrbitService.SearchUnits:input_type -> orbit.api.v1.SearchUnitsRequest
+	132, // 120: orbit.api.v1.OrbitService.GetUnit:input_type -> orbit.api.v1.GetUnitRequest
+	134, // 121: orbit.api.v1.OrbitService.EvaluateExpression:input_type -> orbit.api.v1.EvaluateExpressionRequest
+	136, // 122: orbit.api.v1.OrbitService.CountSteps:input_type -> orbit.api.v1.CountStepsRequest
+	139, // 123: orbit.api.v1.OrbitService.GetCaller:input_type -> orbit.api.v1.GetCallerRequest
+	142, // 124: orbit.api.v1.OrbitService.MigrateExecution:input_type -> orbit.api.v1.MigrateExecutionRequest
+	145, // 125: orbit.api.v1.OrbitService.CheckMigration:input_type -> orbit.api.v1.CheckMigrationRequest
+	148, // 126: orbit.api.v1.OrbitService.RerunExecution:input_type -> orbit.api.v1.RerunExecutionRequest
+	150, // 127: orbit.api.v1.OrbitService.PreviewCommand:input_type -> orbit.api.v1.PreviewCommandRequest
+	153, // 128: orbit.api.v1.OrbitService.WithdrawWorkflow:input_type -> orbit.api.v1.WithdrawWorkflowRequest
+	155, // 129: orbit.api.v1.OrbitService.ReinstateWorkflow:input_type -> orbit.api.v1.ReinstateWorkflowRequest
+	157, // 130: orbit.api.v1.OrbitService.DiffWorkflow:input_type -> orbit.api.v1.DiffWorkflowRequest
+	161, // 131: orbit.api.v1.OrbitService.BacktestWorkflow:input_type -> orbit.api.v1.BacktestWorkflowRequest
+	0,   // 132: orbit.api.v1.PayloadService.GetInput:input_type -> orbit.api.v1.GetPayloadRequest
+	0,   // 133: orbit.api.v1.PayloadService.GetOutput:input_type -> orbit.api.v1.GetPayloadRequest
+	3,   // 134: orbit.api.v1.OrbitService.RegisterWorkflows:output_type -> orbit.api.v1.RegisterWorkflowsResponse
+	6,   // 135: orbit.api.v1.OrbitService.ListWorkflows:output_type -> orbit.api.v1.ListWorkflowsResponse
+	9,   // 136: orbit.api.v1.OrbitService.GetWorkflow:output_type -> orbit.api.v1.GetWorkflowResponse
+	11,  // 137: orbit.api.v1.OrbitService.StartExecution:output_type -> orbit.api.v1.StartExecutionResponse
+	13,  // 138: orbit.api.v1.OrbitService.ListExecutions:output_type -> orbit.api.v1.ListExecutionsResponse
+	17,  // 139: orbit.api.v1.OrbitService.GetExecution:output_type -> orbit.api.v1.ExecutionState
+	19,  // 140: orbit.api.v1.OrbitService.GetHistory:output_type -> orbit.api.v1.GetHistoryResponse
+	17,  // 141: orbit.api.v1.OrbitService.WaitExecution:output_type -> orbit.api.v1.ExecutionState
+	17,  // 142: orbit.api.v1.OrbitService.CancelExecution:output_type -> orbit.api.v1.ExecutionState
+	24,  // 143: orbit.api.v1.OrbitService.SignalExecution:output_type -> orbit.api.v1.SignalExecutionResponse
+	26,  // 144: orbit.api.v1.OrbitService.QueryExecution:output_type -> orbit.api.v1.QueryExecutionResponse
+	17,  // 145: orbit.api.v1.OrbitService.PauseExecution:output_type -> orbit.api.v1.ExecutionState
+	17,  // 146: orbit.api.v1.OrbitService.ResumeExecution:output_type -> orbit.api.v1.ExecutionState
+	17,  // 147: orbit.api.v1.OrbitService.RedriveExecution:output_type -> orbit.api.v1.ExecutionState
+	31,  // 148: orbit.api.v1.OrbitService.DeleteExecution:output_type -> orbit.api.v1.DeleteExecutionResponse
+	34,  // 149: orbit.api.v1.OrbitService.StartBatch:output_type -> orbit.api.v1.StartBatchResponse
+	37,  // 150: orbit.api.v1.OrbitService.GetBatch:output_type -> orbit.api.v1.Batch
+	37,  // 151: orbit.api.v1.OrbitService.StopBatch:output_type -> orbit.api.v1.Batch
+	40,  // 152: orbit.api.v1.OrbitService.GetCluster:output_type -> orbit.api.v1.Cluster
+	44,  // 153: orbit.api.v1.OrbitService.GetClusterPlan:output_type -> orbit.api.v1.ClusterPlan
+	48,  // 154: orbit.api.v1.OrbitService.TransferLeadership:output_type -> orbit.api.v1.TransferLeadershipResponse
+	40,  // 155: orbit.api.v1.OrbitService.LeaveCluster:output_type -> orbit.api.v1.Cluster
+	50,  // 156: orbit.api.v1.OrbitService.RaiseCluster:output_type -> orbit.api.v1.RaiseClusterResponse
+	53,  // 157: orbit.api.v1.OrbitService.DrainNode:output_type -> orbit.api.v1.DrainNodeResponse
+	55,  // 158: orbit.api.v1.OrbitService.CheckCluster:output_type -> orbit.api.v1.CheckReport
+	60,  // 159: orbit.api.v1.OrbitService.CountExecutions:output_type -> orbit.api.v1.CountExecutionsResponse
+	62,  // 160: orbit.api.v1.OrbitService.ListUnits:output_type -> orbit.api.v1.ListUnitsResponse
+	64,  // 161: orbit.api.v1.OrbitService.ListRuns:output_type -> orbit.api.v1.ListRunsResponse
+	67,  // 162: orbit.api.v1.OrbitService.ListWorkers:output_type -> orbit.api.v1.ListWorkersResponse
+	71,  // 163: orbit.api.v1.OrbitService.ListQueues:output_type -> orbit.api.v1.ListQueuesResponse
+	74,  // 164: orbit.api.v1.OrbitService.InitCluster:output_type -> orbit.api.v1.InitClusterResponse
+	76,  // 165: orbit.api.v1.OrbitService.JoinCluster:output_type -> orbit.api.v1.JoinClusterResponse
+	78,  // 166: orbit.api.v1.OrbitService.SetLogLevel:output_type -> orbit.api.v1.SetLogLevelResponse
+	80,  // 167: orbit.api.v1.OrbitService.GetMetrics:output_type -> orbit.api.v1.GetMetricsResponse
+	82,  // 168: orbit.api.v1.OrbitService.CreateBackup:output_type -> orbit.api.v1.Backup
+	84,  // 169: orbit.api.v1.OrbitService.ListBackups:output_type -> orbit.api.v1.ListBackupsResponse
+	82,  // 170: orbit.api.v1.OrbitService.GetBackup:output_type -> orbit.api.v1.Backup
+	87,  // 171: orbit.api.v1.OrbitService.VerifyBackup:output_type -> orbit.api.v1.VerifyBackupResponse
+	89,  // 172: orbit.api.v1.OrbitService.PruneBackups:output_type -> orbit.api.v1.PruneBackupsResponse
+	92,  // 173: orbit.api.v1.OrbitService.RestoreCluster:output_type -> orbit.api.v1.Restore
+	92,  // 174: orbit.api.v1.OrbitService.GetRestore:output_type -> orbit.api.v1.Restore
+	94,  // 175: orbit.api.v1.OrbitService.ResumeCluster:output_type -> orbit.api.v1.ResumeClusterResponse
+	97,  // 176: orbit.api.v1.OrbitService.CreateSchedule:output_type -> orbit.api.v1.Schedule
+	101, // 177: orbit.api.v1.OrbitService.ListSchedules:output_type -> orbit.api.v1.ListSchedulesResponse
+	97,  // 178: orbit.api.v1.OrbitService.GetSchedule:output_type -> orbit.api.v1.Schedule
+	97,  // 179: orbit.api.v1.OrbitService.UpdateSchedule:output_type -> orbit.api.v1.Schedule
+	105, // 180: orbit.api.v1.OrbitService.DeleteSchedule:output_type -> orbit.api.v1.DeleteScheduleResponse
+	97,  // 181: orbit.api.v1.OrbitService.PauseSchedule:output_type -> orbit.api.v1.Schedule
+	97,  // 182: orbit.api.v1.OrbitService.ResumeSchedule:output_type -> orbit.api.v1.Schedule
+	109, // 183: orbit.api.v1.OrbitService.TriggerSchedule:output_type -> orbit.api.v1.TriggerScheduleResponse
+	111, // 184: orbit.api.v1.OrbitService.BackfillSchedule:output_type -> orbit.api.v1.BackfillScheduleResponse
+	113, // 185: orbit.api.v1.OrbitService.PreviewSchedule:output_type -> orbit.api.v1.PreviewScheduleResponse
+	115, // 186: orbit.api.v1.OrbitService.ListProblems:output_type -> orbit.api.v1.ListProblemsResponse
+	121, // 187: orbit.api.v1.OrbitService.ListBatches:output_type -> orbit.api.v1.ListBatchesResponse
+	123, // 188: orbit.api.v1.OrbitService.ExplainExecution:output_type -> orbit.api.v1.Explanation
+	131, // 189: orbit.api.v1.OrbitService.SearchUnits:output_type -> orbit.api.v1.SearchUnitsResponse
+	133, // 190: orbit.api.v1.OrbitService.GetUnit:output_type -> orbit.api.v1.Unit
+	135, // 191: orbit.api.v1.OrbitService.EvaluateExpression:output_type -> orbit.api.v1.EvaluateExpressionResponse
+	137, // 192: orbit.api.v1.OrbitService.CountSteps:output_type -> orbit.api.v1.CountStepsResponse
+	140, // 193: orbit.api.v1.OrbitService.GetCaller:output_type -> orbit.api.v1.Caller
+	143, // 194: orbit.api.v1.OrbitService.MigrateExecution:output_type -> orbit.api.v1.MigrateExecutionResponse
+	146, // 195: orbit.api.v1.OrbitService.CheckMigration:output_type -> orbit.api.v1.CheckMigrationResponse
+	149, // 196: orbit.api.v1.OrbitService.RerunExecution:output_type -> orbit.api.v1.RerunExecutionResponse
+	151, // 197: orbit.api.v1.OrbitService.PreviewCommand:output_type -> orbit.api.v1.PreviewCommandResponse
+	154, // 198: orbit.api.v1.OrbitService.WithdrawWorkflow:output_type -> orbit.api.v1.WithdrawWorkflowResponse
+	156, // 199: orbit.api.v1.OrbitService.ReinstateWorkflow:output_type -> orbit.api.v1.ReinstateWorkflowResponse
+	158, // 200: orbit.api.v1.OrbitService.DiffWorkflow:output_type -> orbit.api.v1.DiffWorkflowResponse
+	162, // 201: orbit.api.v1.OrbitService.BacktestWorkflow:output_type -> orbit.api.v1.BacktestWorkflowResponse
+	1,   // 202: orbit.api.v1.PayloadService.GetInput:output_type -> orbit.api.v1.GetPayloadResponse
+	1,   // 203: orbit.api.v1.PayloadService.GetOutput:output_type -> orbit.api.v1.GetPayloadResponse
+	134, // [134:204] is the sub-list for method output_type
+	64,  // [64:134] is the sub-list for method input_type
+	64,  // [64:64] is the sub-list for extension type_name
+	64,  // [64:64] is the sub-list for extension extendee
+	0,   // [0:64] is the sub-list for field type_name
 }
 
 func init() { file_orbit_api_v1_orbit_proto_init() }
@@ -10868,13 +13039,29 @@ func file_orbit_api_v1_orbit_proto_init() {
 	file_orbit_api_v1_orbit_proto_msgTypes[132].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[133].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[140].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[141].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[142].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[144].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[145].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[146].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[147].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[148].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[150].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[152].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[154].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[157].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[160].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[161].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[162].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[163].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[164].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_orbit_api_v1_orbit_proto_rawDesc), len(file_orbit_api_v1_orbit_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   143,
+			NumMessages:   167,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

@@ -79,6 +79,14 @@ const (
 	OrbitService_EvaluateExpression_FullMethodName = "/orbit.api.v1.OrbitService/EvaluateExpression"
 	OrbitService_CountSteps_FullMethodName         = "/orbit.api.v1.OrbitService/CountSteps"
 	OrbitService_GetCaller_FullMethodName          = "/orbit.api.v1.OrbitService/GetCaller"
+	OrbitService_MigrateExecution_FullMethodName   = "/orbit.api.v1.OrbitService/MigrateExecution"
+	OrbitService_CheckMigration_FullMethodName     = "/orbit.api.v1.OrbitService/CheckMigration"
+	OrbitService_RerunExecution_FullMethodName     = "/orbit.api.v1.OrbitService/RerunExecution"
+	OrbitService_PreviewCommand_FullMethodName     = "/orbit.api.v1.OrbitService/PreviewCommand"
+	OrbitService_WithdrawWorkflow_FullMethodName   = "/orbit.api.v1.OrbitService/WithdrawWorkflow"
+	OrbitService_ReinstateWorkflow_FullMethodName  = "/orbit.api.v1.OrbitService/ReinstateWorkflow"
+	OrbitService_DiffWorkflow_FullMethodName       = "/orbit.api.v1.OrbitService/DiffWorkflow"
+	OrbitService_BacktestWorkflow_FullMethodName   = "/orbit.api.v1.OrbitService/BacktestWorkflow"
 )
 
 // OrbitServiceClient is the client API for OrbitService service.
@@ -145,6 +153,14 @@ type OrbitServiceClient interface {
 	EvaluateExpression(ctx context.Context, in *EvaluateExpressionRequest, opts ...grpc.CallOption) (*EvaluateExpressionResponse, error)
 	CountSteps(ctx context.Context, in *CountStepsRequest, opts ...grpc.CallOption) (*CountStepsResponse, error)
 	GetCaller(ctx context.Context, in *GetCallerRequest, opts ...grpc.CallOption) (*Caller, error)
+	MigrateExecution(ctx context.Context, in *MigrateExecutionRequest, opts ...grpc.CallOption) (*MigrateExecutionResponse, error)
+	CheckMigration(ctx context.Context, in *CheckMigrationRequest, opts ...grpc.CallOption) (*CheckMigrationResponse, error)
+	RerunExecution(ctx context.Context, in *RerunExecutionRequest, opts ...grpc.CallOption) (*RerunExecutionResponse, error)
+	PreviewCommand(ctx context.Context, in *PreviewCommandRequest, opts ...grpc.CallOption) (*PreviewCommandResponse, error)
+	WithdrawWorkflow(ctx context.Context, in *WithdrawWorkflowRequest, opts ...grpc.CallOption) (*WithdrawWorkflowResponse, error)
+	ReinstateWorkflow(ctx context.Context, in *ReinstateWorkflowRequest, opts ...grpc.CallOption) (*ReinstateWorkflowResponse, error)
+	DiffWorkflow(ctx context.Context, in *DiffWorkflowRequest, opts ...grpc.CallOption) (*DiffWorkflowResponse, error)
+	BacktestWorkflow(ctx context.Context, in *BacktestWorkflowRequest, opts ...grpc.CallOption) (*BacktestWorkflowResponse, error)
 }
 
 type orbitServiceClient struct {
@@ -755,6 +771,86 @@ func (c *orbitServiceClient) GetCaller(ctx context.Context, in *GetCallerRequest
 	return out, nil
 }
 
+func (c *orbitServiceClient) MigrateExecution(ctx context.Context, in *MigrateExecutionRequest, opts ...grpc.CallOption) (*MigrateExecutionResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(MigrateExecutionResponse)
+	err := c.cc.Invoke(ctx, OrbitService_MigrateExecution_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *orbitServiceClient) CheckMigration(ctx context.Context, in *CheckMigrationRequest, opts ...grpc.CallOption) (*CheckMigrationResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(CheckMigrationResponse)
+	err := c.cc.Invoke(ctx, OrbitService_CheckMigration_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *orbitServiceClient) RerunExecution(ctx context.Context, in *RerunExecutionRequest, opts ...grpc.CallOption) (*RerunExecutionResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(RerunExecutionResponse)
+	err := c.cc.Invoke(ctx, OrbitService_RerunExecution_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *orbitServiceClient) PreviewCommand(ctx context.Context, in *PreviewCommandRequest, opts ...grpc.CallOption) (*PreviewCommandResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(PreviewCommandResponse)
+	err := c.cc.Invoke(ctx, OrbitService_PreviewCommand_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *orbitServiceClient) WithdrawWorkflow(ctx context.Context, in *WithdrawWorkflowRequest, opts ...grpc.CallOption) (*WithdrawWorkflowResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(WithdrawWorkflowResponse)
+	err := c.cc.Invoke(ctx, OrbitService_WithdrawWorkflow_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *orbitServiceClient) ReinstateWorkflow(ctx context.Context, in *ReinstateWorkflowRequest, opts ...grpc.CallOption) (*ReinstateWorkflowResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ReinstateWorkflowResponse)
+	err := c.cc.Invoke(ctx, OrbitService_ReinstateWorkflow_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *orbitServiceClient) DiffWorkflow(ctx context.Context, in *DiffWorkflowRequest, opts ...grpc.CallOption) (*DiffWorkflowResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DiffWorkflowResponse)
+	err := c.cc.Invoke(ctx, OrbitService_DiffWorkflow_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *orbitServiceClient) BacktestWorkflow(ctx context.Context, in *BacktestWorkflowRequest, opts ...grpc.CallOption) (*BacktestWorkflowResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(BacktestWorkflowResponse)
+	err := c.cc.Invoke(ctx, OrbitService_BacktestWorkflow_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // OrbitServiceServer is the server API for OrbitService service.
 // All implementations must embed UnimplementedOrbitServiceServer
 // for forward compatibility.
@@ -819,6 +915,14 @@ type OrbitServiceServer interface {
 	EvaluateExpression(context.Context, *EvaluateExpressionRequest) (*EvaluateExpressionResponse, error)
 	CountSteps(context.Context, *CountStepsRequest) (*CountStepsResponse, error)
 	GetCaller(context.Context, *GetCallerRequest) (*Caller, error)
+	MigrateExecution(context.Context, *MigrateExecutionRequest) (*MigrateExecutionResponse, error)
+	CheckMigration(context.Context, *CheckMigrationRequest) (*CheckMigrationResponse, error)
+	RerunExecution(context.Context, *RerunExecutionRequest) (*RerunExecutionResponse, error)
+	PreviewCommand(context.Context, *PreviewCommandRequest) (*PreviewCommandResponse, error)
+	WithdrawWorkflow(context.Context, *WithdrawWorkflowRequest) (*WithdrawWorkflowResponse, error)
+	ReinstateWorkflow(context.Context, *ReinstateWorkflowRequest) (*ReinstateWorkflowResponse, error)
+	DiffWorkflow(context.Context, *DiffWorkflowRequest) (*DiffWorkflowResponse, error)
+	BacktestWorkflow(context.Context, *BacktestWorkflowRequest) (*BacktestWorkflowResponse, error)
 	mustEmbedUnimplementedOrbitServiceServer()
 }
 
@@ -1008,6 +1112,30 @@ func (UnimplementedOrbitServiceServer) CountSteps(context.Context, *CountStepsRe
 }
 func (UnimplementedOrbitServiceServer) GetCaller(context.Context, *GetCallerRequest) (*Caller, error) {
 	return nil, status.Error(codes.Unimplemented, "method GetCaller not implemented")
+}
+func (UnimplementedOrbitServiceServer) MigrateExecution(context.Context, *MigrateExecutionRequest) (*MigrateExecutionResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method MigrateExecution not implemented")
+}
+func (UnimplementedOrbitServiceServer) CheckMigration(context.Context, *CheckMigrationRequest) (*CheckMigrationResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method CheckMigration not implemented")
+}
+func (UnimplementedOrbitServiceServer) RerunExecution(context.Context, *RerunExecutionRequest) (*RerunExecutionResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method RerunExecution not implemented")
+}
+func (UnimplementedOrbitServiceServer) PreviewCommand(context.Context, *PreviewCommandRequest) (*PreviewCommandResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method PreviewCommand not implemented")
+}
+func (UnimplementedOrbitServiceServer) WithdrawWorkflow(context.Context, *WithdrawWorkflowRequest) (*WithdrawWorkflowResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method WithdrawWorkflow not implemented")
+}
+func (UnimplementedOrbitServiceServer) ReinstateWorkflow(context.Context, *ReinstateWorkflowRequest) (*ReinstateWorkflowResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ReinstateWorkflow not implemented")
+}
+func (UnimplementedOrbitServiceServer) DiffWorkflow(context.Context, *DiffWorkflowRequest) (*DiffWorkflowResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DiffWorkflow not implemented")
+}
+func (UnimplementedOrbitServiceServer) BacktestWorkflow(context.Context, *BacktestWorkflowRequest) (*BacktestWorkflowResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method BacktestWorkflow not implemented")
 }
 func (UnimplementedOrbitServiceServer) mustEmbedUnimplementedOrbitServiceServer() {}
 func (UnimplementedOrbitServiceServer) testEmbeddedByValue()                      {}
@@ -2110,6 +2238,150 @@ func _OrbitService_GetCaller_Handler(srv interface{}, ctx context.Context, dec f
 	return interceptor(ctx, in, info, handler)
 }
 
+func _OrbitService_MigrateExecution_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(MigrateExecutionRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OrbitServiceServer).MigrateExecution(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: OrbitService_MigrateExecution_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OrbitServiceServer).MigrateExecution(ctx, req.(*MigrateExecutionRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _OrbitService_CheckMigration_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CheckMigrationRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OrbitServiceServer).CheckMigration(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: OrbitService_CheckMigration_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OrbitServiceServer).CheckMigration(ctx, req.(*CheckMigrationRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _OrbitService_RerunExecution_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RerunExecutionRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OrbitServiceServer).RerunExecution(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: OrbitService_RerunExecution_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OrbitServiceServer).RerunExecution(ctx, req.(*RerunExecutionRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _OrbitService_PreviewCommand_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(PreviewCommandRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OrbitServiceServer).PreviewCommand(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: OrbitService_PreviewCommand_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OrbitServiceServer).PreviewCommand(ctx, req.(*PreviewCommandRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _OrbitService_WithdrawWorkflow_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(WithdrawWorkflowRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OrbitServiceServer).WithdrawWorkflow(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: OrbitService_WithdrawWorkflow_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OrbitServiceServer).WithdrawWorkflow(ctx, req.(*WithdrawWorkflowRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _OrbitService_ReinstateWorkflow_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ReinstateWorkflowRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OrbitServiceServer).ReinstateWorkflow(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: OrbitService_ReinstateWorkflow_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OrbitServiceServer).ReinstateWorkflow(ctx, req.(*ReinstateWorkflowRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _OrbitService_DiffWorkflow_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DiffWorkflowRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OrbitServiceServer).DiffWorkflow(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: OrbitService_DiffWorkflow_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OrbitServiceServer).DiffWorkflow(ctx, req.(*DiffWorkflowRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _OrbitService_BacktestWorkflow_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(BacktestWorkflowRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OrbitServiceServer).BacktestWorkflow(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: OrbitService_BacktestWorkflow_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OrbitServiceServer).BacktestWorkflow(ctx, req.(*BacktestWorkflowRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // OrbitService_ServiceDesc is the grpc.ServiceDesc for OrbitService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -2356,6 +2628,38 @@ var OrbitService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "GetCaller",
 			Handler:    _OrbitService_GetCaller_Handler,
+		},
+		{
+			MethodName: "MigrateExecution",
+			Handler:    _OrbitService_MigrateExecution_Handler,
+		},
+		{
+			MethodName: "CheckMigration",
+			Handler:    _OrbitService_CheckMigration_Handler,
+		},
+		{
+			MethodName: "RerunExecution",
+			Handler:    _OrbitService_RerunExecution_Handler,
+		},
+		{
+			MethodName: "PreviewCommand",
+			Handler:    _OrbitService_PreviewCommand_Handler,
+		},
+		{
+			MethodName: "WithdrawWorkflow",
+			Handler:    _OrbitService_WithdrawWorkflow_Handler,
+		},
+		{
+			MethodName: "ReinstateWorkflow",
+			Handler:    _OrbitService_ReinstateWorkflow_Handler,
+		},
+		{
+			MethodName: "DiffWorkflow",
+			Handler:    _OrbitService_DiffWorkflow_Handler,
+		},
+		{
+			MethodName: "BacktestWorkflow",
+			Handler:    _OrbitService_BacktestWorkflow_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

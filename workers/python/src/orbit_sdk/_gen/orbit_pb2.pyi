@@ -58,20 +58,22 @@ class ListWorkflowsResponse(_message.Message):
     def __init__(self, workflows: _Optional[_Iterable[_Union[WorkflowSummary, _Mapping]]] = ...) -> None: ...
 
 class WorkflowSummary(_message.Message):
-    __slots__ = ("name", "version", "description", "definition_hash", "steps", "tasks")
+    __slots__ = ("name", "version", "description", "definition_hash", "steps", "tasks", "withdrawn_at_ms")
     NAME_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
     DESCRIPTION_FIELD_NUMBER: _ClassVar[int]
     DEFINITION_HASH_FIELD_NUMBER: _ClassVar[int]
     STEPS_FIELD_NUMBER: _ClassVar[int]
     TASKS_FIELD_NUMBER: _ClassVar[int]
+    WITHDRAWN_AT_MS_FIELD_NUMBER: _ClassVar[int]
     name: str
     version: str
     description: str
     definition_hash: str
     steps: _containers.RepeatedScalarFieldContainer[str]
     tasks: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, name: _Optional[str] = ..., version: _Optional[str] = ..., description: _Optional[str] = ..., definition_hash: _Optional[str] = ..., steps: _Optional[_Iterable[str]] = ..., tasks: _Optional[_Iterable[str]] = ...) -> None: ...
+    withdrawn_at_ms: int
+    def __init__(self, name: _Optional[str] = ..., version: _Optional[str] = ..., description: _Optional[str] = ..., definition_hash: _Optional[str] = ..., steps: _Optional[_Iterable[str]] = ..., tasks: _Optional[_Iterable[str]] = ..., withdrawn_at_ms: _Optional[int] = ...) -> None: ...
 
 class GetWorkflowRequest(_message.Message):
     __slots__ = ("name", "version", "source")
@@ -252,16 +254,18 @@ class GetHistoryRequest(_message.Message):
     def __init__(self, execution_id: _Optional[str] = ..., run: _Optional[int] = ..., limit: _Optional[int] = ..., unit: _Optional[str] = ..., omit_payloads: bool = ..., **kwargs) -> None: ...
 
 class GetHistoryResponse(_message.Message):
-    __slots__ = ("execution_id", "run", "events", "next")
+    __slots__ = ("execution_id", "run", "events", "next", "annotations")
     EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
     RUN_FIELD_NUMBER: _ClassVar[int]
     EVENTS_FIELD_NUMBER: _ClassVar[int]
     NEXT_FIELD_NUMBER: _ClassVar[int]
+    ANNOTATIONS_FIELD_NUMBER: _ClassVar[int]
     execution_id: str
     run: int
     events: _containers.RepeatedScalarFieldContainer[bytes]
     next: int
-    def __init__(self, execution_id: _Optional[str] = ..., run: _Optional[int] = ..., events: _Optional[_Iterable[bytes]] = ..., next: _Optional[int] = ...) -> None: ...
+    annotations: _containers.RepeatedCompositeFieldContainer[Annotation]
+    def __init__(self, execution_id: _Optional[str] = ..., run: _Optional[int] = ..., events: _Optional[_Iterable[bytes]] = ..., next: _Optional[int] = ..., annotations: _Optional[_Iterable[_Union[Annotation, _Mapping]]] = ...) -> None: ...
 
 class WaitExecutionRequest(_message.Message):
     __slots__ = ("execution_id", "timeout_ms")
@@ -356,16 +360,20 @@ class ResumeExecutionRequest(_message.Message):
     def __init__(self, execution_id: _Optional[str] = ...) -> None: ...
 
 class RedriveExecutionRequest(_message.Message):
-    __slots__ = ("execution_id", "steps", "action", "output")
+    __slots__ = ("execution_id", "steps", "action", "output", "version", "drop_compensations")
     EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
     STEPS_FIELD_NUMBER: _ClassVar[int]
     ACTION_FIELD_NUMBER: _ClassVar[int]
     OUTPUT_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    DROP_COMPENSATIONS_FIELD_NUMBER: _ClassVar[int]
     execution_id: str
     steps: _containers.RepeatedScalarFieldContainer[str]
     action: str
     output: bytes
-    def __init__(self, execution_id: _Optional[str] = ..., steps: _Optional[_Iterable[str]] = ..., action: _Optional[str] = ..., output: _Optional[bytes] = ...) -> None: ...
+    version: str
+    drop_compensations: bool
+    def __init__(self, execution_id: _Optional[str] = ..., steps: _Optional[_Iterable[str]] = ..., action: _Optional[str] = ..., output: _Optional[bytes] = ..., version: _Optional[str] = ..., drop_compensations: bool = ...) -> None: ...
 
 class DeleteExecutionRequest(_message.Message):
     __slots__ = ("execution_id",)
@@ -413,7 +421,7 @@ class ExecutionFilter(_message.Message):
     def __init__(self, status: _Optional[str] = ..., workflow: _Optional[str] = ..., version: _Optional[str] = ..., since_ms: _Optional[int] = ..., until_ms: _Optional[int] = ..., attention: bool = ..., attributes: _Optional[_Mapping[str, str]] = ..., schedule: _Optional[str] = ..., problem: _Optional[str] = ..., error_code: _Optional[str] = ..., parent: _Optional[str] = ..., id_prefix: _Optional[str] = ...) -> None: ...
 
 class StartBatchRequest(_message.Message):
-    __slots__ = ("filter", "action", "dry_run", "reason", "force", "steps", "redrive_action", "output", "signal", "payload", "execution_ids", "list_ids", "note")
+    __slots__ = ("filter", "action", "dry_run", "reason", "force", "steps", "redrive_action", "output", "signal", "payload", "execution_ids", "list_ids", "note", "version", "at", "drop_compensations")
     FILTER_FIELD_NUMBER: _ClassVar[int]
     ACTION_FIELD_NUMBER: _ClassVar[int]
     DRY_RUN_FIELD_NUMBER: _ClassVar[int]
@@ -427,6 +435,9 @@ class StartBatchRequest(_message.Message):
     EXECUTION_IDS_FIELD_NUMBER: _ClassVar[int]
     LIST_IDS_FIELD_NUMBER: _ClassVar[int]
     NOTE_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    AT_FIELD_NUMBER: _ClassVar[int]
+    DROP_COMPENSATIONS_FIELD_NUMBER: _ClassVar[int]
     filter: ExecutionFilter
     action: str
     dry_run: bool
@@ -440,7 +451,10 @@ class StartBatchRequest(_message.Message):
     execution_ids: _containers.RepeatedScalarFieldContainer[str]
     list_ids: bool
     note: str
-    def __init__(self, filter: _Optional[_Union[ExecutionFilter, _Mapping]] = ..., action: _Optional[str] = ..., dry_run: bool = ..., reason: _Optional[str] = ..., force: bool = ..., steps: _Optional[_Iterable[str]] = ..., redrive_action: _Optional[str] = ..., output: _Optional[bytes] = ..., signal: _Optional[str] = ..., payload: _Optional[bytes] = ..., execution_ids: _Optional[_Iterable[str]] = ..., list_ids: bool = ..., note: _Optional[str] = ...) -> None: ...
+    version: str
+    at: str
+    drop_compensations: bool
+    def __init__(self, filter: _Optional[_Union[ExecutionFilter, _Mapping]] = ..., action: _Optional[str] = ..., dry_run: bool = ..., reason: _Optional[str] = ..., force: bool = ..., steps: _Optional[_Iterable[str]] = ..., redrive_action: _Optional[str] = ..., output: _Optional[bytes] = ..., signal: _Optional[str] = ..., payload: _Optional[bytes] = ..., execution_ids: _Optional[_Iterable[str]] = ..., list_ids: bool = ..., note: _Optional[str] = ..., version: _Optional[str] = ..., at: _Optional[str] = ..., drop_compensations: bool = ...) -> None: ...
 
 class StartBatchResponse(_message.Message):
     __slots__ = ("batch_id", "total", "at_least", "execution_ids")
@@ -467,7 +481,7 @@ class StopBatchRequest(_message.Message):
     def __init__(self, batch_id: _Optional[str] = ...) -> None: ...
 
 class Batch(_message.Message):
-    __slots__ = ("batch_id", "action", "status", "stopped", "total", "at_least", "done", "failed", "errors", "created_at_ms", "finished_at_ms", "note")
+    __slots__ = ("batch_id", "action", "status", "stopped", "total", "at_least", "done", "failed", "errors", "created_at_ms", "finished_at_ms", "note", "version")
     BATCH_ID_FIELD_NUMBER: _ClassVar[int]
     ACTION_FIELD_NUMBER: _ClassVar[int]
     STATUS_FIELD_NUMBER: _ClassVar[int]
@@ -480,6 +494,7 @@ class Batch(_message.Message):
     CREATED_AT_MS_FIELD_NUMBER: _ClassVar[int]
     FINISHED_AT_MS_FIELD_NUMBER: _ClassVar[int]
     NOTE_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
     batch_id: str
     action: str
     status: str
@@ -492,7 +507,8 @@ class Batch(_message.Message):
     created_at_ms: int
     finished_at_ms: int
     note: str
-    def __init__(self, batch_id: _Optional[str] = ..., action: _Optional[str] = ..., status: _Optional[str] = ..., stopped: bool = ..., total: _Optional[int] = ..., at_least: bool = ..., done: _Optional[int] = ..., failed: _Optional[int] = ..., errors: _Optional[_Iterable[_Union[BatchFault, _Mapping]]] = ..., created_at_ms: _Optional[int] = ..., finished_at_ms: _Optional[int] = ..., note: _Optional[str] = ...) -> None: ...
+    version: str
+    def __init__(self, batch_id: _Optional[str] = ..., action: _Optional[str] = ..., status: _Optional[str] = ..., stopped: bool = ..., total: _Optional[int] = ..., at_least: bool = ..., done: _Optional[int] = ..., failed: _Optional[int] = ..., errors: _Optional[_Iterable[_Union[BatchFault, _Mapping]]] = ..., created_at_ms: _Optional[int] = ..., finished_at_ms: _Optional[int] = ..., note: _Optional[str] = ..., version: _Optional[str] = ...) -> None: ...
 
 class BatchFault(_message.Message):
     __slots__ = ("execution_id", "code", "message")
@@ -1409,7 +1425,7 @@ class ExplainExecutionRequest(_message.Message):
     def __init__(self, execution_id: _Optional[str] = ..., run: _Optional[int] = ...) -> None: ...
 
 class Explanation(_message.Message):
-    __slots__ = ("summary", "message", "units", "units_omitted", "root_cause", "steps", "last_seq", "latest_run", "parent_execution_id", "parent_unit", "schedule_id", "compensation", "internal_error", "trace_id", "as_of_ms")
+    __slots__ = ("summary", "message", "units", "units_omitted", "root_cause", "steps", "last_seq", "latest_run", "parent_execution_id", "parent_unit", "schedule_id", "compensation", "internal_error", "trace_id", "as_of_ms", "annotations", "next_version")
     SUMMARY_FIELD_NUMBER: _ClassVar[int]
     MESSAGE_FIELD_NUMBER: _ClassVar[int]
     UNITS_FIELD_NUMBER: _ClassVar[int]
@@ -1425,6 +1441,8 @@ class Explanation(_message.Message):
     INTERNAL_ERROR_FIELD_NUMBER: _ClassVar[int]
     TRACE_ID_FIELD_NUMBER: _ClassVar[int]
     AS_OF_MS_FIELD_NUMBER: _ClassVar[int]
+    ANNOTATIONS_FIELD_NUMBER: _ClassVar[int]
+    NEXT_VERSION_FIELD_NUMBER: _ClassVar[int]
     summary: ExecutionSummary
     message: str
     units: _containers.RepeatedCompositeFieldContainer[UnitSummary]
@@ -1440,7 +1458,9 @@ class Explanation(_message.Message):
     internal_error: Error
     trace_id: str
     as_of_ms: int
-    def __init__(self, summary: _Optional[_Union[ExecutionSummary, _Mapping]] = ..., message: _Optional[str] = ..., units: _Optional[_Iterable[_Union[UnitSummary, _Mapping]]] = ..., units_omitted: _Optional[int] = ..., root_cause: _Optional[_Union[RootCause, _Mapping]] = ..., steps: _Optional[_Iterable[_Union[StepSummary, _Mapping]]] = ..., last_seq: _Optional[int] = ..., latest_run: _Optional[int] = ..., parent_execution_id: _Optional[str] = ..., parent_unit: _Optional[str] = ..., schedule_id: _Optional[str] = ..., compensation: _Optional[str] = ..., internal_error: _Optional[_Union[Error, _Mapping]] = ..., trace_id: _Optional[str] = ..., as_of_ms: _Optional[int] = ...) -> None: ...
+    annotations: _containers.RepeatedCompositeFieldContainer[Annotation]
+    next_version: str
+    def __init__(self, summary: _Optional[_Union[ExecutionSummary, _Mapping]] = ..., message: _Optional[str] = ..., units: _Optional[_Iterable[_Union[UnitSummary, _Mapping]]] = ..., units_omitted: _Optional[int] = ..., root_cause: _Optional[_Union[RootCause, _Mapping]] = ..., steps: _Optional[_Iterable[_Union[StepSummary, _Mapping]]] = ..., last_seq: _Optional[int] = ..., latest_run: _Optional[int] = ..., parent_execution_id: _Optional[str] = ..., parent_unit: _Optional[str] = ..., schedule_id: _Optional[str] = ..., compensation: _Optional[str] = ..., internal_error: _Optional[_Union[Error, _Mapping]] = ..., trace_id: _Optional[str] = ..., as_of_ms: _Optional[int] = ..., annotations: _Optional[_Iterable[_Union[Annotation, _Mapping]]] = ..., next_version: _Optional[str] = ...) -> None: ...
 
 class RootCause(_message.Message):
     __slots__ = ("execution_id", "unit", "message")
@@ -1651,3 +1671,335 @@ class Caller(_message.Message):
     workflows: _containers.RepeatedScalarFieldContainer[str]
     operations: _containers.RepeatedScalarFieldContainer[str]
     def __init__(self, name: _Optional[str] = ..., actions: _Optional[_Iterable[str]] = ..., workflows: _Optional[_Iterable[str]] = ..., operations: _Optional[_Iterable[str]] = ...) -> None: ...
+
+class Annotation(_message.Message):
+    __slots__ = ("type", "seq", "timestamp_ms", "from_version", "from_definition_hash", "version", "definition_hash", "revised_steps", "message", "origin_execution_id", "origin_run", "from_step")
+    TYPE_FIELD_NUMBER: _ClassVar[int]
+    SEQ_FIELD_NUMBER: _ClassVar[int]
+    TIMESTAMP_MS_FIELD_NUMBER: _ClassVar[int]
+    FROM_VERSION_FIELD_NUMBER: _ClassVar[int]
+    FROM_DEFINITION_HASH_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    DEFINITION_HASH_FIELD_NUMBER: _ClassVar[int]
+    REVISED_STEPS_FIELD_NUMBER: _ClassVar[int]
+    MESSAGE_FIELD_NUMBER: _ClassVar[int]
+    ORIGIN_EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
+    ORIGIN_RUN_FIELD_NUMBER: _ClassVar[int]
+    FROM_STEP_FIELD_NUMBER: _ClassVar[int]
+    type: str
+    seq: int
+    timestamp_ms: int
+    from_version: str
+    from_definition_hash: str
+    version: str
+    definition_hash: str
+    revised_steps: _containers.RepeatedScalarFieldContainer[str]
+    message: str
+    origin_execution_id: str
+    origin_run: int
+    from_step: str
+    def __init__(self, type: _Optional[str] = ..., seq: _Optional[int] = ..., timestamp_ms: _Optional[int] = ..., from_version: _Optional[str] = ..., from_definition_hash: _Optional[str] = ..., version: _Optional[str] = ..., definition_hash: _Optional[str] = ..., revised_steps: _Optional[_Iterable[str]] = ..., message: _Optional[str] = ..., origin_execution_id: _Optional[str] = ..., origin_run: _Optional[int] = ..., from_step: _Optional[str] = ...) -> None: ...
+
+class MigrateExecutionRequest(_message.Message):
+    __slots__ = ("execution_id", "version", "at", "drop_compensations", "dry_run")
+    EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    AT_FIELD_NUMBER: _ClassVar[int]
+    DROP_COMPENSATIONS_FIELD_NUMBER: _ClassVar[int]
+    DRY_RUN_FIELD_NUMBER: _ClassVar[int]
+    execution_id: str
+    version: str
+    at: str
+    drop_compensations: bool
+    dry_run: bool
+    def __init__(self, execution_id: _Optional[str] = ..., version: _Optional[str] = ..., at: _Optional[str] = ..., drop_compensations: bool = ..., dry_run: bool = ...) -> None: ...
+
+class MigrateExecutionResponse(_message.Message):
+    __slots__ = ("execution_id", "run", "from_version", "version", "outcome", "obstacles", "warnings", "effects")
+    EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
+    RUN_FIELD_NUMBER: _ClassVar[int]
+    FROM_VERSION_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    OUTCOME_FIELD_NUMBER: _ClassVar[int]
+    OBSTACLES_FIELD_NUMBER: _ClassVar[int]
+    WARNINGS_FIELD_NUMBER: _ClassVar[int]
+    EFFECTS_FIELD_NUMBER: _ClassVar[int]
+    execution_id: str
+    run: int
+    from_version: str
+    version: str
+    outcome: str
+    obstacles: _containers.RepeatedCompositeFieldContainer[MigrationFinding]
+    warnings: _containers.RepeatedCompositeFieldContainer[MigrationFinding]
+    effects: _containers.RepeatedCompositeFieldContainer[Effect]
+    def __init__(self, execution_id: _Optional[str] = ..., run: _Optional[int] = ..., from_version: _Optional[str] = ..., version: _Optional[str] = ..., outcome: _Optional[str] = ..., obstacles: _Optional[_Iterable[_Union[MigrationFinding, _Mapping]]] = ..., warnings: _Optional[_Iterable[_Union[MigrationFinding, _Mapping]]] = ..., effects: _Optional[_Iterable[_Union[Effect, _Mapping]]] = ...) -> None: ...
+
+class MigrationFinding(_message.Message):
+    __slots__ = ("step", "message")
+    STEP_FIELD_NUMBER: _ClassVar[int]
+    MESSAGE_FIELD_NUMBER: _ClassVar[int]
+    step: str
+    message: str
+    def __init__(self, step: _Optional[str] = ..., message: _Optional[str] = ...) -> None: ...
+
+class CheckMigrationRequest(_message.Message):
+    __slots__ = ("filter", "execution_ids", "version", "at", "drop_compensations", "cursor")
+    FILTER_FIELD_NUMBER: _ClassVar[int]
+    EXECUTION_IDS_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    AT_FIELD_NUMBER: _ClassVar[int]
+    DROP_COMPENSATIONS_FIELD_NUMBER: _ClassVar[int]
+    CURSOR_FIELD_NUMBER: _ClassVar[int]
+    filter: ExecutionFilter
+    execution_ids: _containers.RepeatedScalarFieldContainer[str]
+    version: str
+    at: str
+    drop_compensations: bool
+    cursor: str
+    def __init__(self, filter: _Optional[_Union[ExecutionFilter, _Mapping]] = ..., execution_ids: _Optional[_Iterable[str]] = ..., version: _Optional[str] = ..., at: _Optional[str] = ..., drop_compensations: bool = ..., cursor: _Optional[str] = ...) -> None: ...
+
+class CheckMigrationResponse(_message.Message):
+    __slots__ = ("version", "movable", "unchanged", "refused", "obstacles", "warnings", "next_cursor")
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    MOVABLE_FIELD_NUMBER: _ClassVar[int]
+    UNCHANGED_FIELD_NUMBER: _ClassVar[int]
+    REFUSED_FIELD_NUMBER: _ClassVar[int]
+    OBSTACLES_FIELD_NUMBER: _ClassVar[int]
+    WARNINGS_FIELD_NUMBER: _ClassVar[int]
+    NEXT_CURSOR_FIELD_NUMBER: _ClassVar[int]
+    version: str
+    movable: int
+    unchanged: int
+    refused: int
+    obstacles: _containers.RepeatedCompositeFieldContainer[FindingGroup]
+    warnings: _containers.RepeatedCompositeFieldContainer[FindingGroup]
+    next_cursor: str
+    def __init__(self, version: _Optional[str] = ..., movable: _Optional[int] = ..., unchanged: _Optional[int] = ..., refused: _Optional[int] = ..., obstacles: _Optional[_Iterable[_Union[FindingGroup, _Mapping]]] = ..., warnings: _Optional[_Iterable[_Union[FindingGroup, _Mapping]]] = ..., next_cursor: _Optional[str] = ...) -> None: ...
+
+class FindingGroup(_message.Message):
+    __slots__ = ("step", "message", "count", "execution_ids")
+    STEP_FIELD_NUMBER: _ClassVar[int]
+    MESSAGE_FIELD_NUMBER: _ClassVar[int]
+    COUNT_FIELD_NUMBER: _ClassVar[int]
+    EXECUTION_IDS_FIELD_NUMBER: _ClassVar[int]
+    step: str
+    message: str
+    count: int
+    execution_ids: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, step: _Optional[str] = ..., message: _Optional[str] = ..., count: _Optional[int] = ..., execution_ids: _Optional[_Iterable[str]] = ...) -> None: ...
+
+class RerunExecutionRequest(_message.Message):
+    __slots__ = ("execution_id", "from_step", "version", "new_execution_id", "dry_run")
+    EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
+    FROM_STEP_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    NEW_EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
+    DRY_RUN_FIELD_NUMBER: _ClassVar[int]
+    execution_id: str
+    from_step: str
+    version: str
+    new_execution_id: str
+    dry_run: bool
+    def __init__(self, execution_id: _Optional[str] = ..., from_step: _Optional[str] = ..., version: _Optional[str] = ..., new_execution_id: _Optional[str] = ..., dry_run: bool = ...) -> None: ...
+
+class RerunExecutionResponse(_message.Message):
+    __slots__ = ("execution_id", "version", "created", "kept_steps", "repeated_steps")
+    EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    CREATED_FIELD_NUMBER: _ClassVar[int]
+    KEPT_STEPS_FIELD_NUMBER: _ClassVar[int]
+    REPEATED_STEPS_FIELD_NUMBER: _ClassVar[int]
+    execution_id: str
+    version: str
+    created: bool
+    kept_steps: _containers.RepeatedScalarFieldContainer[str]
+    repeated_steps: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, execution_id: _Optional[str] = ..., version: _Optional[str] = ..., created: bool = ..., kept_steps: _Optional[_Iterable[str]] = ..., repeated_steps: _Optional[_Iterable[str]] = ...) -> None: ...
+
+class PreviewCommandRequest(_message.Message):
+    __slots__ = ("execution_id", "action", "force", "steps", "redrive_action", "output", "version", "drop_compensations", "signal", "payload")
+    EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
+    ACTION_FIELD_NUMBER: _ClassVar[int]
+    FORCE_FIELD_NUMBER: _ClassVar[int]
+    STEPS_FIELD_NUMBER: _ClassVar[int]
+    REDRIVE_ACTION_FIELD_NUMBER: _ClassVar[int]
+    OUTPUT_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    DROP_COMPENSATIONS_FIELD_NUMBER: _ClassVar[int]
+    SIGNAL_FIELD_NUMBER: _ClassVar[int]
+    PAYLOAD_FIELD_NUMBER: _ClassVar[int]
+    execution_id: str
+    action: str
+    force: bool
+    steps: _containers.RepeatedScalarFieldContainer[str]
+    redrive_action: str
+    output: bytes
+    version: str
+    drop_compensations: bool
+    signal: str
+    payload: bytes
+    def __init__(self, execution_id: _Optional[str] = ..., action: _Optional[str] = ..., force: bool = ..., steps: _Optional[_Iterable[str]] = ..., redrive_action: _Optional[str] = ..., output: _Optional[bytes] = ..., version: _Optional[str] = ..., drop_compensations: bool = ..., signal: _Optional[str] = ..., payload: _Optional[bytes] = ...) -> None: ...
+
+class PreviewCommandResponse(_message.Message):
+    __slots__ = ("execution_id", "run", "status", "effects", "events", "event_count", "truncated")
+    EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
+    RUN_FIELD_NUMBER: _ClassVar[int]
+    STATUS_FIELD_NUMBER: _ClassVar[int]
+    EFFECTS_FIELD_NUMBER: _ClassVar[int]
+    EVENTS_FIELD_NUMBER: _ClassVar[int]
+    EVENT_COUNT_FIELD_NUMBER: _ClassVar[int]
+    TRUNCATED_FIELD_NUMBER: _ClassVar[int]
+    execution_id: str
+    run: int
+    status: str
+    effects: _containers.RepeatedCompositeFieldContainer[Effect]
+    events: _containers.RepeatedScalarFieldContainer[bytes]
+    event_count: int
+    truncated: bool
+    def __init__(self, execution_id: _Optional[str] = ..., run: _Optional[int] = ..., status: _Optional[str] = ..., effects: _Optional[_Iterable[_Union[Effect, _Mapping]]] = ..., events: _Optional[_Iterable[bytes]] = ..., event_count: _Optional[int] = ..., truncated: bool = ...) -> None: ...
+
+class Effect(_message.Message):
+    __slots__ = ("kind", "step", "count", "message")
+    KIND_FIELD_NUMBER: _ClassVar[int]
+    STEP_FIELD_NUMBER: _ClassVar[int]
+    COUNT_FIELD_NUMBER: _ClassVar[int]
+    MESSAGE_FIELD_NUMBER: _ClassVar[int]
+    kind: str
+    step: str
+    count: int
+    message: str
+    def __init__(self, kind: _Optional[str] = ..., step: _Optional[str] = ..., count: _Optional[int] = ..., message: _Optional[str] = ...) -> None: ...
+
+class WithdrawWorkflowRequest(_message.Message):
+    __slots__ = ("name", "version")
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    name: str
+    version: str
+    def __init__(self, name: _Optional[str] = ..., version: _Optional[str] = ...) -> None: ...
+
+class WithdrawWorkflowResponse(_message.Message):
+    __slots__ = ("name", "version", "withdrawn_at_ms", "latest")
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    WITHDRAWN_AT_MS_FIELD_NUMBER: _ClassVar[int]
+    LATEST_FIELD_NUMBER: _ClassVar[int]
+    name: str
+    version: str
+    withdrawn_at_ms: int
+    latest: str
+    def __init__(self, name: _Optional[str] = ..., version: _Optional[str] = ..., withdrawn_at_ms: _Optional[int] = ..., latest: _Optional[str] = ...) -> None: ...
+
+class ReinstateWorkflowRequest(_message.Message):
+    __slots__ = ("name", "version")
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    name: str
+    version: str
+    def __init__(self, name: _Optional[str] = ..., version: _Optional[str] = ...) -> None: ...
+
+class ReinstateWorkflowResponse(_message.Message):
+    __slots__ = ("name", "version", "latest")
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    LATEST_FIELD_NUMBER: _ClassVar[int]
+    name: str
+    version: str
+    latest: str
+    def __init__(self, name: _Optional[str] = ..., version: _Optional[str] = ..., latest: _Optional[str] = ...) -> None: ...
+
+class DiffWorkflowRequest(_message.Message):
+    __slots__ = ("name", "to")
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    FROM_FIELD_NUMBER: _ClassVar[int]
+    TO_FIELD_NUMBER: _ClassVar[int]
+    name: str
+    to: str
+    def __init__(self, name: _Optional[str] = ..., to: _Optional[str] = ..., **kwargs) -> None: ...
+
+class DiffWorkflowResponse(_message.Message):
+    __slots__ = ("name", "to", "changes")
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    FROM_FIELD_NUMBER: _ClassVar[int]
+    TO_FIELD_NUMBER: _ClassVar[int]
+    CHANGES_FIELD_NUMBER: _ClassVar[int]
+    name: str
+    to: ComparedVersion
+    changes: _containers.RepeatedCompositeFieldContainer[DefinitionChange]
+    def __init__(self, name: _Optional[str] = ..., to: _Optional[_Union[ComparedVersion, _Mapping]] = ..., changes: _Optional[_Iterable[_Union[DefinitionChange, _Mapping]]] = ..., **kwargs) -> None: ...
+
+class ComparedVersion(_message.Message):
+    __slots__ = ("version", "open", "at_least")
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    OPEN_FIELD_NUMBER: _ClassVar[int]
+    AT_LEAST_FIELD_NUMBER: _ClassVar[int]
+    version: str
+    open: int
+    at_least: bool
+    def __init__(self, version: _Optional[str] = ..., open: _Optional[int] = ..., at_least: bool = ...) -> None: ...
+
+class DefinitionChange(_message.Message):
+    __slots__ = ("kind", "step", "field", "before", "after")
+    KIND_FIELD_NUMBER: _ClassVar[int]
+    STEP_FIELD_NUMBER: _ClassVar[int]
+    FIELD_FIELD_NUMBER: _ClassVar[int]
+    BEFORE_FIELD_NUMBER: _ClassVar[int]
+    AFTER_FIELD_NUMBER: _ClassVar[int]
+    kind: str
+    step: str
+    field: str
+    before: bytes
+    after: bytes
+    def __init__(self, kind: _Optional[str] = ..., step: _Optional[str] = ..., field: _Optional[str] = ..., before: _Optional[bytes] = ..., after: _Optional[bytes] = ...) -> None: ...
+
+class BacktestWorkflowRequest(_message.Message):
+    __slots__ = ("source", "format", "filter", "limit", "cursor")
+    SOURCE_FIELD_NUMBER: _ClassVar[int]
+    FORMAT_FIELD_NUMBER: _ClassVar[int]
+    FILTER_FIELD_NUMBER: _ClassVar[int]
+    LIMIT_FIELD_NUMBER: _ClassVar[int]
+    CURSOR_FIELD_NUMBER: _ClassVar[int]
+    source: str
+    format: str
+    filter: ExecutionFilter
+    limit: int
+    cursor: str
+    def __init__(self, source: _Optional[str] = ..., format: _Optional[str] = ..., filter: _Optional[_Union[ExecutionFilter, _Mapping]] = ..., limit: _Optional[int] = ..., cursor: _Optional[str] = ...) -> None: ...
+
+class BacktestWorkflowResponse(_message.Message):
+    __slots__ = ("workflow", "unchanged", "changed", "untested", "groups", "next_cursor")
+    WORKFLOW_FIELD_NUMBER: _ClassVar[int]
+    UNCHANGED_FIELD_NUMBER: _ClassVar[int]
+    CHANGED_FIELD_NUMBER: _ClassVar[int]
+    UNTESTED_FIELD_NUMBER: _ClassVar[int]
+    GROUPS_FIELD_NUMBER: _ClassVar[int]
+    NEXT_CURSOR_FIELD_NUMBER: _ClassVar[int]
+    workflow: str
+    unchanged: int
+    changed: int
+    untested: int
+    groups: _containers.RepeatedCompositeFieldContainer[BacktestGroup]
+    next_cursor: str
+    def __init__(self, workflow: _Optional[str] = ..., unchanged: _Optional[int] = ..., changed: _Optional[int] = ..., untested: _Optional[int] = ..., groups: _Optional[_Iterable[_Union[BacktestGroup, _Mapping]]] = ..., next_cursor: _Optional[str] = ...) -> None: ...
+
+class BacktestGroup(_message.Message):
+    __slots__ = ("kind", "step", "message", "count", "examples")
+    KIND_FIELD_NUMBER: _ClassVar[int]
+    STEP_FIELD_NUMBER: _ClassVar[int]
+    MESSAGE_FIELD_NUMBER: _ClassVar[int]
+    COUNT_FIELD_NUMBER: _ClassVar[int]
+    EXAMPLES_FIELD_NUMBER: _ClassVar[int]
+    kind: str
+    step: str
+    message: str
+    count: int
+    examples: _containers.RepeatedCompositeFieldContainer[BacktestExample]
+    def __init__(self, kind: _Optional[str] = ..., step: _Optional[str] = ..., message: _Optional[str] = ..., count: _Optional[int] = ..., examples: _Optional[_Iterable[_Union[BacktestExample, _Mapping]]] = ...) -> None: ...
+
+class BacktestExample(_message.Message):
+    __slots__ = ("execution_id", "detail")
+    EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
+    DETAIL_FIELD_NUMBER: _ClassVar[int]
+    execution_id: str
+    detail: str
+    def __init__(self, execution_id: _Optional[str] = ..., detail: _Optional[str] = ...) -> None: ...
