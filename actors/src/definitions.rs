@@ -1,7 +1,7 @@
 //! Workflow definitions: stored in the metadata group, compiled once and shared.
 //!
 //! Definitions are immutable, so a hit on the local replica is always valid. A miss or a lookup of the latest version
-//! needs a linearizable read.
+//! needs a linearizable read. Only the `withdrawal` of a version changes its record.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashMap};
@@ -19,7 +19,7 @@ use serde_json::json;
 use workflow::definition::{Definition, Kind, UndoAction};
 use workflow::document::{Compiled, Format};
 use workflow::expression::Template;
-use workflow::internal::{CompiledDocument, LoadedDefinition, compile_documents};
+use workflow::internal::{CompiledDocument, DefinitionExtras, LoadedDefinition, compile_documents};
 
 use crate::api::{RegisteredWorkflow, StoredWorkflow, TaskVersion, WorkflowSummary};
 use crate::error::{Code, Error, Result};
@@ -27,6 +27,8 @@ use crate::failure::of_storage;
 use crate::format;
 use crate::peer::PeerClient;
 use crate::storage::table;
+
+pub(crate) mod withdrawal;
 
 /// Cache size at which unused definitions are evicted.
 const CACHED_MAX: usize = 1_000;
@@ -47,6 +49,8 @@ struct Cache {
     by_name: HashMap<(String, String), Arc<Definition>>,
     /// The latest version of each workflow, with the applied entry of the metadata group when it was looked up.
     latest: HashMap<String, (Option<LogId>, String)>,
+    /// The withdrawal time of each definition by its hash, with the applied entry as for `latest`.
+    withdrawn: HashMap<String, (Option<LogId>, Option<u64>)>,
 }
 
 impl Cache {
@@ -54,6 +58,7 @@ impl Cache {
         if self.by_hash.len() >= CACHED_MAX {
             self.by_name.clear();
             self.latest.clear();
+            self.withdrawn.clear();
             self.by_hash.retain(|_, loaded| Arc::strong_count(&loaded.definition) > 1);
         }
         let kept = Arc::clone(&self.by_hash.entry(loaded.definition.hash.clone()).or_insert(loaded).definition);
@@ -103,7 +108,14 @@ impl<E: Environment> Definitions<E> {
         }
     }
 
-    /// Finds a definition by name and version. Without a version, returns the latest.
+    /// The newer document fields of the definition with the given hash, if this node has it.
+    pub(crate) fn extras(&self, hash: &str) -> Result<Option<DefinitionExtras>> {
+        // A definition stays in the cache while it is held.
+        let _held = self.by_hash(hash)?;
+        Ok(self.cache().by_hash.get(hash).map(|loaded| loaded.extras.clone()))
+    }
+
+    /// Finds a definition by name and version, even a withdrawn one. Without a version, returns the latest.
     pub(crate) async fn resolve(&self, name: &str, version: Option<&str>) -> Result<Arc<Definition>> {
         if let Some(version) = version
             && let Some(known) = self.local(name, version)?
@@ -111,6 +123,10 @@ impl<E: Environment> Definitions<E> {
             return Ok(known);
         }
         self.catch_up().await?;
+        self.resolve_locally(name, version)
+    }
+
+    fn resolve_locally(&self, name: &str, version: Option<&str>) -> Result<Arc<Definition>> {
         let latest = if version.is_none() { self.latest(name)? } else { None };
         let found = version.or(latest.as_deref()).map(|version| self.local(name, version)).transpose()?;
         found.flatten().ok_or_else(|| not_registered(name, version))
@@ -147,8 +163,13 @@ impl<E: Environment> Definitions<E> {
         }
     }
 
+    fn applied(&self) -> Result<Option<LogId>> {
+        Ok(self.meta.read(|reader| reader.applied()).map_err(of_storage)?.map(|applied| applied.log_id))
+    }
+
+    /// The highest version that is not withdrawn. `None` for an unknown workflow, and an error if all are withdrawn.
     fn latest(&self, name: &str) -> Result<Option<String>> {
-        let applied = self.meta.read(|reader| reader.applied()).map_err(of_storage)?.map(|applied| applied.log_id);
+        let applied = self.applied()?;
         if let Some((_, version)) = self.cache().latest.get(name).filter(|(at, _)| *at == applied) {
             return Ok(Some(version.clone()));
         }
@@ -158,10 +179,16 @@ impl<E: Environment> Definitions<E> {
     }
 
     fn scan_for_latest(&self, name: &str) -> Result<Option<String>> {
-        let versions =
-            self.registered(Some(name))?.into_iter().filter_map(|(_, version)| version.parse::<Version>().ok());
+        let mut versions: Vec<Version> =
+            self.registered(Some(name))?.into_iter().filter_map(|(_, version)| version.parse().ok()).collect();
         // A pre-release counts as the latest version only if there is no release (L1).
-        Ok(versions.max_by_key(|version| (version.pre.is_empty(), version.clone())).map(|version| version.to_string()))
+        versions.sort_by_key(|version| Reverse((version.pre.is_empty(), version.clone())));
+        for version in versions.iter().map(Version::to_string) {
+            if self.record(name, &version)?.is_some_and(|record| record.withdrawn_at_ms.is_none()) {
+                return Ok(Some(version));
+            }
+        }
+        versions.first().map_or(Ok(None), |newest| Err(withdrawal::all_withdrawn(name, newest)))
     }
 
     /// Lists the names and versions of all definitions, or of those called `name`, without decoding their documents.
@@ -204,15 +231,12 @@ impl<E: Environment> Definitions<E> {
         self.compiled.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// All definitions: by name, newest version first.
-    pub(crate) async fn list(&self) -> Result<Vec<WorkflowSummary>> {
+    /// All definitions with their withdrawal times: by name, newest version first.
+    pub(crate) async fn list(&self) -> Result<Vec<(WorkflowSummary, Option<u64>)>> {
         self.catch_up().await?;
-        let mut all = Vec::new();
-        for definition in self.all()? {
-            all.push((definition.name.clone(), Reverse(definition.version.clone()), summary(&definition)));
-        }
-        all.sort_by(|a, b| (&a.0, &a.1).cmp(&(&b.0, &b.1)));
-        Ok(all.into_iter().map(|(_, _, summary)| summary).collect())
+        let mut all = self.all()?;
+        all.sort_by(|a, b| (&a.name, Reverse(&a.version)).cmp(&(&b.name, Reverse(&b.version))));
+        all.iter().map(|definition| Ok((summary(definition), self.withdrawn_at_ms(definition)?))).collect()
     }
 
     /// All definitions that this node's replica has.
@@ -253,9 +277,7 @@ impl<E: Environment> Definitions<E> {
         format: Format,
         warnings: impl Fn(&Definition) -> Vec<String>,
     ) -> Result<Vec<RegisteredWorkflow>> {
-        let compiled = E::spawn_blocking(move || compile_documents(&source, format)).await;
-        let compiled = compiled.ok_or_else(|| Error::new(Code::Internal, "the document could not be compiled"))?;
-        let compiled = compiled.map_err(|faults| invalid(json!(faults.list()), &faults.to_string()))?;
+        let compiled = E::spawn_blocking(move || compile_source(&source, format)).await.ok_or_else(not_compiled)??;
         for _ in 0..TRIES {
             if let Some(registered) = self.register(&compiled, &warnings).await? {
                 return Ok(registered);
@@ -288,7 +310,9 @@ impl<E: Environment> Definitions<E> {
             if known.is_none() {
                 self.add(&mut part, one, &version);
             }
-            let own = one.warnings.iter().map(ToString::to_string);
+            let withdrawn = known.as_ref().and_then(|known| known.withdrawn_at_ms);
+            let withdrawn = withdrawn.map(|_| format!("{name} {version} stays withdrawn until it is reinstated"));
+            let own = one.warnings.iter().map(ToString::to_string).chain(withdrawn);
             registered.push(RegisteredWorkflow {
                 name: name.clone(),
                 version,
@@ -329,6 +353,7 @@ impl<E: Environment> Definitions<E> {
             normal_form: one.normal_form.clone(),
             source: one.source.clone(),
             registered_at_ms: self.meta.now_ms(),
+            withdrawn_at_ms: None,
         };
         let key = table::definition(name, version);
         part.preconditions.push(Precondition { check: Some(Check::RowAbsent(key.clone().into())) });
@@ -346,8 +371,16 @@ fn not_registered(name: &str, version: Option<&str>) -> Error {
     )
 }
 
-fn invalid(faults: serde_json::Value, message: &str) -> Error {
-    Error::new(Code::InvalidIr, message).with_details(json!({ "faults": faults }))
+/// Compiles the documents of a request. This blocks.
+pub(crate) fn compile_source(source: &str, format: Format) -> Result<Vec<CompiledDocument>> {
+    compile_documents(source, format).map_err(|faults| {
+        Error::new(Code::InvalidIr, faults.to_string()).with_details(json!({ "faults": faults.list() }))
+    })
+}
+
+/// The error for a compiler that panicked.
+pub(crate) fn not_compiled() -> Error {
+    Error::new(Code::Internal, "the document could not be compiled")
 }
 
 fn summary(definition: &Definition) -> WorkflowSummary {

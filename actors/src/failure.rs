@@ -109,3 +109,14 @@ pub(crate) fn listed(faults: &[ValueFault]) -> serde_json::Value {
 pub(crate) fn unexpected_response() -> Error {
     Error::new(Code::Internal, "unexpected response from another node")
 }
+
+/// The error message for a refused migration, with its first obstacles.
+#[must_use]
+pub fn describe_refused_migration(refused: &orbit_wire::api::MigrateExecutionResponse) -> String {
+    const OBSTACLES_MAX: usize = 3;
+    let mut reasons: Vec<_> = refused.obstacles.iter().take(OBSTACLES_MAX).map(|one| one.message.clone()).collect();
+    if refused.obstacles.len() > OBSTACLES_MAX {
+        reasons.push(format!("and {} more, which a dry run lists", refused.obstacles.len() - OBSTACLES_MAX));
+    }
+    format!("cannot migrate from {} to {}: {}", refused.from_version, refused.version, reasons.join("; "))
+}

@@ -9,7 +9,9 @@
 //!                   schedules: table 18 and their messages; delayed starts; definitions with calendar functions;
 //!                   batches: table 19, notes, and filters by problem, error code, parent and id prefix;
 //!                   rows for large payloads and consumed signals, and references to them in events and rows;
-//!                   compressed log entries of shards
+//!                   compressed log entries of shards;
+//!                   migrations: annotations of runs, batches that migrate, withdrawn versions, and definitions with a
+//!                   version for the next run or a default `on_failure`
 //! ```
 //!
 //! The format is in the cluster record in the metadata group. A new cluster starts with the newest. An operator
@@ -54,6 +56,8 @@ pub(crate) const SCHEDULES: u32 = 4;
 pub(crate) const BATCH_OPTIONS: u32 = 4;
 /// The first format that stores each large payload once per run, and consumed signals in rows of their own.
 pub(crate) const PAYLOAD_ROWS: u32 = 4;
+/// The first format with migrations, reruns and withdrawn versions.
+pub(crate) const MIGRATIONS: u32 = 4;
 
 /// The rules versions that this binary supports. They are part of the format: supporting a format implies supporting
 /// all rules that its runs may use.
@@ -124,10 +128,12 @@ pub(crate) fn check_rules(rules: u32) -> Result<()> {
 /// `CLUSTER_FORMAT`, with the function or syntax that needs a newer format.
 pub(crate) fn check_definition(document: &CompiledDocument, cluster: Option<&[u8]>) -> Result<()> {
     let (definition, extras) = (&document.compiled.definition, &document.extras);
-    let format = cluster.map(parse).transpose()?.as_ref().map_or(FIRST, format_of);
+    let format = format_of_row(cluster)?;
     let used = definition.expression_extension().or(extras.check_formats.then_some("`check_formats`"));
     let calendar = definition.calendar_function().map(|function| (function, SCHEDULES));
-    let newest = calendar.or(used.map(|extension| (extension, EXPRESSION_EXTENSIONS)));
+    let next_version = extras.next_version.as_ref().map(|_| ("a `version` in `continue_as_new`", MIGRATIONS));
+    let on_failure = extras.has_default_on_failure.then_some(("a default `on_failure`", MIGRATIONS));
+    let newest = next_version.or(on_failure).or(calendar).or(used.map(|extension| (extension, EXPRESSION_EXTENSIONS)));
     let Some((extension, needed)) = newest.filter(|(_, needed)| format < *needed) else {
         return Ok(());
     };
@@ -137,6 +143,26 @@ pub(crate) fn check_definition(document: &CompiledDocument, cluster: Option<&[u8
         definition.name,
         definition.version,
         SINCE[needed as usize - 1]
+    );
+    Err(Error::new(Code::ClusterFormat, message))
+}
+
+/// Like [`Formats::allows`], for the row of the cluster record.
+pub(crate) fn require(format: u32, cluster: Option<&[u8]>) -> Result<()> {
+    check_at_least(format_of_row(cluster)?, format)
+}
+
+fn format_of_row(cluster: Option<&[u8]>) -> Result<u32> {
+    Ok(cluster.map(parse).transpose()?.as_ref().map_or(FIRST, format_of))
+}
+
+fn check_at_least(current: u32, needed: u32) -> Result<()> {
+    if current >= needed {
+        return Ok(());
+    }
+    let message = format!(
+        "the cluster has format {current}, but this operation needs {needed}; once every node runs a version that \
+         supports it, run: orbit cluster raise"
     );
     Err(Error::new(Code::ClusterFormat, message))
 }
@@ -239,15 +265,7 @@ impl Formats {
     /// # Errors
     /// `CLUSTER_FORMAT`, with instructions for the upgrade.
     pub(crate) fn allows(&self, format: u32) -> Result<()> {
-        if self.current() >= format {
-            return Ok(());
-        }
-        let message = format!(
-            "the cluster has format {}, but this operation needs {format}; once every node runs a version that \
-             supports it, run: orbit cluster raise",
-            self.current()
-        );
-        Err(Error::new(Code::ClusterFormat, message))
+        check_at_least(self.current(), format)
     }
 
     /// Drops the seed of a child's idempotency keys while an older node, which would ignore it, may lead a shard.
@@ -329,6 +347,20 @@ mod tests {
         formats.update(&newest(4, &knows()));
         assert!(TABLES.iter().all(|(table, _)| formats.refusal(group, &sets(*table)).is_none()));
         assert!(formats.refusal(group, &sets(99)).unwrap().contains("no format"));
+    }
+
+    #[test]
+    fn migration_fields_of_a_document_need_format_4() {
+        for (fields, named) in [
+            ("on_failure: suspend, steps: [{id: a, sleep: 1h}]", "`on_failure`"),
+            ("steps: [{id: a, continue_as_new: {input: {}, version: latest}}]", "`continue_as_new`"),
+        ] {
+            let source = format!("{{name: a, version: 1.0.0, {fields}}}");
+            let documents = workflow::internal::compile_documents(&source, workflow::document::Format::Yaml).unwrap();
+            let check = |format| check_definition(&documents[0], Some(&encode(&of_format(format))));
+            assert!(check(3).unwrap_err().message.contains(named), "{fields}");
+            assert_eq!(check(4), Ok(()));
+        }
     }
 
     #[test]

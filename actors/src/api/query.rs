@@ -1,5 +1,6 @@
 //! The query type for listing and counting executions.
 
+mod id_page;
 mod problem;
 
 use std::cmp::Ordering;
@@ -8,6 +9,7 @@ use std::collections::BTreeSet;
 use orbit_wire::api::Problem;
 
 use super::{ExecutionPage, ListExecutions, StatusWord, Summary};
+pub(crate) use id_page::IdPage;
 pub use problem::ProblemFilter;
 pub(crate) use problem::ProblemKind;
 
@@ -88,6 +90,19 @@ impl From<ListExecutions> for ExecutionQuery {
 impl ExecutionQuery {
     fn given_statuses(&self) -> &[StatusWord] {
         if self.statuses.is_empty() { self.filter.status.as_slice() } else { &self.statuses }
+    }
+
+    /// True if the query has a condition. Its page size and cursor must be unset.
+    pub(crate) fn has_filter(&self) -> bool {
+        self.filter != ListExecutions::default() || !self.conditions.is_empty()
+    }
+
+    /// Limits a query without a status filter to unfinished executions, including those between two runs.
+    pub(crate) fn open_by_default(mut self) -> Self {
+        if self.given_statuses().is_empty() {
+            self.statuses = vec!["RUNNING", "PAUSED", "CONTINUED"];
+        }
+        self
     }
 
     /// The statuses to filter by. Empty if the query has no status filter.

@@ -5,6 +5,7 @@
 //! ```
 //!
 //! After a restart the stored chunk is applied again. Actions are safe to repeat, so each execution is counted once.
+//! The cursor is a position in creation order, so an action that takes executions out of the filter skips no others.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -16,30 +17,21 @@ use orbit_raft::Environment;
 use orbit_wire::engine::batch_record::Action;
 use orbit_wire::engine::{BatchError, BatchRecord};
 use tokio::time::Instant;
-use workflow::value::Payload;
 
-use crate::api::Redrive;
+use super::batch_action::{INITIAL_BACKOFF, apply_chunk};
 use crate::api::query::ExecutionQuery;
-use crate::error::{Code, Error, Result};
-use crate::execution::Request;
-use crate::execution::request::Signal;
+use crate::error::{Code, Result};
 use crate::failure::of_storage;
 use crate::format;
 use crate::id::shard_of;
 use crate::routing::Router;
 use crate::shard::Shard;
-use crate::storage::{batch, read, table};
+use crate::storage::{batch, table};
 
-/// Maximum concurrent actions per batch.
-const CONCURRENT_ACTIONS: usize = 8;
 /// Maximum concurrent batches per shard.
 const CONCURRENT_BATCHES: usize = 8;
 /// Maximum errors stored per batch. Further errors are only counted.
 const ERRORS_MAX: usize = 100;
-/// Delay before the first retry. It doubles after each failed attempt.
-const INITIAL_BACKOFF: Duration = Duration::from_millis(200);
-/// Maximum attempts per action.
-const TRIES: u32 = 6;
 
 /// Runs the shard's batches whenever this node leads the shard. The engine aborts this task at shutdown.
 pub(super) async fn run<E: Environment>(router: Arc<Router<E>>, shard: Arc<Shard<E>>, rate: u32) {
@@ -107,7 +99,7 @@ async fn run_batch<E: Environment>(router: &Arc<Router<E>>, shard: &Shard<E>, ra
         }
         let begun = Instant::now();
         let own_epochs = router.shard(id).epochs();
-        let (done, errors) = apply_chunk(router, id, &record, again, own_epochs.local_epoch()?).await;
+        let (done, errors) = apply_chunk(router, id, &record, again, own_epochs.local_epoch()?).await?;
         let mut observed = answering_shards(router, &record, &errors);
         record.done += done;
         record.failed += errors.len() as u64;
@@ -120,7 +112,7 @@ async fn run_batch<E: Environment>(router: &Arc<Router<E>>, shard: &Shard<E>, ra
         if record.found_all {
             record.finished_at_ms = Some(shard.context.group.now_ms());
         } else if let Some(filter) = record.filter.clone() {
-            next_chunk(router, batch::query(filter)?, &mut record).await?;
+            next_chunk(router, batch::query_for(record.action.as_ref(), batch::query(filter)?), &mut record).await?;
             observed.extend(0..router.shard_count());
         } else {
             // The page is missing if the batch was stopped meanwhile. The write below then fails.
@@ -181,105 +173,4 @@ async fn next_chunk<E: Environment>(
         record.cursor = page.next_cursor;
     }
     Ok(())
-}
-
-/// Applies the action to the stored chunk. Returns the number of successes, and the errors.
-async fn apply_chunk<E: Environment>(
-    router: &Arc<Router<E>>,
-    batch: &str,
-    record: &BatchRecord,
-    again: bool,
-    epoch: u64,
-) -> (u64, Vec<BatchError>) {
-    let Some(action) = &record.action else {
-        let unknown = |id: &String| BatchError {
-            execution_id: id.clone(),
-            code: Code::Internal.to_string(),
-            message: "the batch was written by a newer release".to_owned(),
-        };
-        return (0, record.under_way.iter().map(unknown).collect());
-    };
-    let workflows = record.filter.is_none().then_some(&record.workflows[..]);
-    let acts = record.under_way.iter().cloned().map(|id: String| async move {
-        let _share = router.budgets.background.acquire(1).await;
-        let outcome = apply_with_retries(router, batch, action, &id, workflows, epoch).await;
-        (id, outcome)
-    });
-    let outcomes: Vec<_> = futures::stream::iter(acts).buffered(CONCURRENT_ACTIONS).collect().await;
-    let (mut done, mut errors) = (0, Vec::new());
-    for (id, outcome) in outcomes {
-        match outcome {
-            Ok(()) => done += 1,
-            Err(error) if again && was_already_applied(action, error.code) => done += 1,
-            Err(error) => {
-                errors.push(BatchError { execution_id: id, code: error.code.to_string(), message: error.message })
-            }
-        }
-    }
-    (done, errors)
-}
-
-/// True if this error, on a repeated action, means that an earlier attempt had already applied the action.
-fn was_already_applied(action: &Action, code: Code) -> bool {
-    matches!((action, code), (Action::Redrive(_), Code::NotRedrivable) | (Action::Delete(_), Code::NotFound))
-}
-
-/// Applies the action to one execution, and retries transient errors with backoff. First raises the backup epoch of the
-/// execution's shard to `epoch`, so that a backup never has the action without the batch that caused it.
-async fn apply_with_retries<E: Environment>(
-    router: &Arc<Router<E>>,
-    batch: &str,
-    action: &Action,
-    id: &str,
-    workflows: Option<&[String]>,
-    epoch: u64,
-) -> Result<()> {
-    let (shard, request) = (router.shard(id), request(batch, action)?);
-    let apply = || async {
-        shard.epochs().raise(epoch).await?;
-        // The id may now belong to an execution of a workflow that the batch's caller may not access.
-        if let Some(workflows) = workflows
-            && !workflows.contains(&shard.workflow_of(id).await?)
-        {
-            return Err(read::not_found(id, None));
-        }
-        shard.request(id, request.clone()).await.map(drop)
-    };
-    let mut pause = INITIAL_BACKOFF;
-    for _ in 1..TRIES {
-        match apply().await {
-            Err(Error { code: Code::NoLeader | Code::Overloaded | Code::OutcomeUnknown, .. }) => {
-                tokio::time::sleep(pause).await;
-                pause *= 2;
-            }
-            answer => return answer,
-        }
-    }
-    apply().await
-}
-
-fn request(batch: &str, action: &Action) -> Result<Request> {
-    Ok(match action {
-        Action::Cancel(cancel) => Request::Cancel { reason: cancel.reason.clone(), force: cancel.force },
-        Action::Pause(_) => Request::Pause,
-        Action::Resume(_) => Request::Resume,
-        Action::Redrive(redrive) => Request::redrive(&Redrive {
-            execution_id: String::new(),
-            steps: redrive.has_steps.then(|| redrive.steps.clone()),
-            action: redrive.action.clone(),
-            output: redrive.output.as_deref().map(payload).transpose()?,
-        })?,
-        Action::Signal(signal) => Request::Signal(Box::new(Signal {
-            name: signal.name.clone(),
-            payload: payload(&signal.payload)?,
-            dedup_id: Some(format!("batch:{batch}")),
-            start: None,
-        })),
-        Action::Delete(_) => Request::Remove,
-    })
-}
-
-fn payload(json: &[u8]) -> Result<Payload> {
-    let text = std::str::from_utf8(json).map_err(of_storage)?;
-    Payload::parse(text).map_err(of_storage)
 }

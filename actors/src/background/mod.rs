@@ -2,7 +2,7 @@
 //!
 //! - `outbox_sender`: delivers messages between executions
 //! - `retention`: deletes expired runs, signals and batches
-//! - `batch_runner`: applies batch operations
+//! - `batch_runner`: runs batch operations; `batch_action`: applies one to a chunk of executions
 //! - `scheduler`: fires due schedules
 //! - `registration_pruner`: deletes the registrations of ended worker sessions
 //! - `trace_exporter`: derives spans from the log
@@ -17,6 +17,7 @@ use tokio::task::JoinHandle;
 use crate::routing::Router;
 use crate::settings::Settings;
 
+mod batch_action;
 mod batch_runner;
 mod outbox_sender;
 mod registration_pruner;

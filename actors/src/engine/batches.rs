@@ -1,10 +1,12 @@
 //! Starts, reads and stops batch operations. `background::batch_runner` runs them.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use orbit_raft::Environment;
 use orbit_wire::api as pb;
-use orbit_wire::engine::BatchRecord;
+use orbit_wire::engine::{BatchMigrate, BatchRecord};
+use workflow::definition::Definition;
 
 use super::Engine;
 use super::commands::valid_name;
@@ -24,11 +26,14 @@ pub const BATCH_IDS_MAX: usize = 10_000;
 const ID_BYTES_MAX: usize = 2_000_000;
 
 /// A [`StartBatch`] plus the options that this released type cannot gain.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 #[allow(missing_docs)] // as in docs/api.md
 pub struct BatchRequest {
     pub query: ExecutionQuery,
-    pub action: BatchAction,
+    /// `None` if the batch only migrates.
+    pub action: Option<BatchAction>,
+    /// The migration, alone or before a redrive.
+    pub migration: Option<MigrationTarget>,
     pub dry_run: bool,
     pub execution_ids: Option<Vec<String>>,
     /// With `execution_ids`: the only workflows that the batch acts on.
@@ -37,16 +42,26 @@ pub struct BatchRequest {
     pub note: Option<String>,
 }
 
+/// The version to migrate to, which may be `latest`, and the options of the migration.
+#[derive(Clone, Debug, Default)]
+#[allow(missing_docs)] // as in docs/api.md
+pub struct MigrationTarget {
+    pub version: String,
+    pub at_next_run: bool,
+    pub drop_compensations: bool,
+}
+
 impl BatchRequest {
     /// A request without the newer options.
     #[must_use]
     pub fn new(StartBatch { filter, action, dry_run }: StartBatch) -> Self {
-        let query = filter.into();
-        Self { query, action, dry_run, execution_ids: None, workflows: Vec::new(), list_ids: false, note: None }
+        Self { query: filter.into(), action: Some(action), dry_run, ..Self::default() }
     }
 
-    fn has_filter(&self) -> bool {
-        self.query.filter != ListExecutions::default() || !self.query.conditions.is_empty()
+    /// A request to migrate the executions that match a filter.
+    #[must_use]
+    pub fn migrate(filter: ListExecutions, target: MigrationTarget) -> Self {
+        Self { query: filter.into(), migration: Some(target), ..Self::default() }
     }
 }
 
@@ -66,11 +81,16 @@ impl<E: Environment> Engine<E> {
     #[doc(hidden)]
     pub async fn submit_batch(&self, mut request: BatchRequest) -> Result<pb::StartBatchResponse> {
         (request.query.filter.limit, request.query.filter.cursor) = (0, None);
-        if !request.has_filter() && request.execution_ids.is_none() {
+        if !request.query.has_filter() && request.execution_ids.is_none() {
             let message = "the filter is empty; give at least one condition, such as since: 0 for all executions";
             return Err(Error::new(Code::InvalidRequest, message));
         }
-        valid_action(&request.action)?;
+        request.action.iter().try_for_each(valid_action)?;
+        let migration = self.stored_migration(&request).await?;
+        let action = batch::stored_action(request.action.clone(), migration)?;
+        if request.execution_ids.is_none() {
+            request.query = batch::query_for(Some(&action), request.query);
+        }
         let (ids, total, at_least) = self.batch_targets(&request).await?;
         if request.dry_run {
             let fitting = if request.list_ids { fitting_ids(&ids) } else { 0 };
@@ -83,8 +103,11 @@ impl<E: Environment> Engine<E> {
         if request.execution_ids.is_some() || request.note.is_some() || !request.query.conditions.is_empty() {
             shard.require_format(format::BATCH_OPTIONS)?;
         }
+        if request.migration.is_some() {
+            shard.require_format(format::MIGRATIONS)?;
+        }
         let open = shard.open_batches().await?;
-        if shard.is_read_only() && !matches!(request.action, BatchAction::Delete) {
+        if shard.is_read_only() && !matches!(request.action, Some(BatchAction::Delete)) {
             return Err(read_only());
         }
         if open >= OPEN_MAX {
@@ -97,7 +120,7 @@ impl<E: Environment> Engine<E> {
             id_pages: ids.len().div_ceil(batch::CHUNK_SIZE) as u32,
             workflows: request.workflows,
             note: request.note,
-            action: Some(batch::stored_action(request.action)),
+            action: Some(action),
             created_at_ms,
             total,
             at_least,
@@ -107,11 +130,43 @@ impl<E: Environment> Engine<E> {
         Ok(pb::StartBatchResponse { batch_id: Some(id), total, at_least, execution_ids: Vec::new() })
     }
 
+    /// Resolves `latest` once, so that all executions of the batch get the same version.
+    async fn stored_migration(&self, request: &BatchRequest) -> Result<Option<BatchMigrate>> {
+        let Some(target) = &request.migration else { return Ok(None) };
+        let ids = request.execution_ids.as_deref();
+        let definition = self.batch_definition(&request.query, ids, &target.version).await?;
+        Ok(Some(BatchMigrate {
+            workflow: definition.name.clone(),
+            version: definition.version.to_string(),
+            at_next_run: target.at_next_run,
+            drop_compensations: target.drop_compensations,
+        }))
+    }
+
+    /// The definition that a batch migrates to. Its workflow is that of the filter, or else that of all `ids`.
+    pub(super) async fn batch_definition(
+        &self,
+        query: &ExecutionQuery,
+        ids: Option<&[String]>,
+        version: &str,
+    ) -> Result<Arc<Definition>> {
+        let workflows: Vec<String> = match (&query.filter.workflow, ids) {
+            (None, Some(ids)) => self.workflows_of(distinct_ids(ids)?).await?.into_keys().collect(),
+            (workflow, _) => workflow.iter().cloned().collect(),
+        };
+        let message = match workflows.as_slice() {
+            [workflow] => return self.router()?.definitions.resolve_target(workflow, version).await,
+            [] if ids.is_some() => "none of the `execution_ids` exists; check them",
+            _ => "a migration concerns one workflow; add `workflow` to the filter",
+        };
+        Err(Error::new(Code::InvalidRequest, message))
+    }
+
     /// The ids of a batch's executions if the request needs them, their number, and true if that is a lower bound.
     async fn batch_targets(&self, request: &BatchRequest) -> Result<(Vec<String>, u64, bool)> {
         let router = self.router()?;
         let (ids, at_least) = match &request.execution_ids {
-            Some(ids) if request.has_filter() => {
+            Some(ids) if request.query.has_filter() => {
                 (router.filter_ids(request.query.clone(), distinct_ids(ids)?).await?, false)
             }
             Some(ids) => (distinct_ids(ids)?, false),
@@ -184,7 +239,7 @@ fn fitting_ids(ids: &[String]) -> usize {
     ids.iter().take(BATCH_IDS_MAX).take_while(fits).count()
 }
 
-fn distinct_ids(ids: &[String]) -> Result<Vec<String>> {
+pub(super) fn distinct_ids(ids: &[String]) -> Result<Vec<String>> {
     if fitting_ids(ids) < ids.len() {
         let message = format!("`execution_ids` exceeds {BATCH_IDS_MAX} ids or {ID_BYTES_MAX} bytes; split the batch");
         return Err(Error::new(Code::InvalidRequest, message));

@@ -37,7 +37,7 @@ impl<E: Environment> Engine<E> {
         let start = match request.start {
             None => None,
             Some(start) => {
-                let definition = router.definitions.resolve(&start.workflow, start.version.as_deref()).await?;
+                let definition = self.definition_to_start(&start.workflow, start.version.as_deref(), Some(&id)).await?;
                 Some(Start { request: start, definition, time: None })
             }
         };

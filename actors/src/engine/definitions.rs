@@ -8,6 +8,7 @@ use super::{Engine, warnings};
 use crate::api::{RegisteredWorkflow, StoredWorkflow, WorkflowSummary};
 use crate::error::Result;
 use crate::failure::read_only;
+use crate::routing::Router;
 
 impl<E: Environment> Engine<E> {
     /// Registers all documents in `source` atomically: if one fails, none is registered.
@@ -17,10 +18,7 @@ impl<E: Environment> Engine<E> {
     /// `CLUSTER_FORMAT` when an expression needs a newer cluster format.
     pub async fn deploy(&self, source: &str, format: Format) -> Result<Vec<RegisteredWorkflow>> {
         let router = self.router()?;
-        let voters = router.definitions.meta().status().voters;
-        if router.peers.health.is_read_only(&voters, Instant::now()) {
-            return Err(read_only());
-        }
+        check_writable(&router)?;
         let warn = |definition: &workflow::definition::Definition| {
             warnings::registry_warnings(definition, &router.dispatcher, &router.definitions)
         };
@@ -32,7 +30,7 @@ impl<E: Environment> Engine<E> {
     /// # Errors
     /// `NO_LEADER`, `STORAGE_ERROR`, like all reads.
     pub async fn workflows(&self) -> Result<Vec<WorkflowSummary>> {
-        self.router()?.definitions.list().await
+        Ok(self.workflow_versions().await?.into_iter().map(|(summary, _)| summary).collect())
     }
 
     /// Returns one version of a workflow, or the latest version if `version` is `None`.
@@ -42,4 +40,10 @@ impl<E: Environment> Engine<E> {
     pub async fn workflow(&self, name: &str, version: Option<&str>) -> Result<StoredWorkflow> {
         self.router()?.definitions.stored(name, version).await
     }
+}
+
+/// Refuses to write a definition while the disks of the metadata group are nearly full.
+pub(super) fn check_writable<E: Environment>(router: &Router<E>) -> Result<()> {
+    let voters = router.definitions.meta().status().voters;
+    if router.peers.health.is_read_only(&voters, Instant::now()) { Err(read_only()) } else { Ok(()) }
 }

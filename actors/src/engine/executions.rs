@@ -60,7 +60,8 @@ impl<E: Environment> Engine<E> {
 
     async fn start_with(&self, mut request: StartExecution, time: Option<StartTime>) -> Result<Started> {
         let router = self.router()?;
-        let definition = router.definitions.resolve(&request.workflow, request.version.as_deref()).await?;
+        let (version, id) = (request.version.as_deref(), request.execution_id.as_deref());
+        let definition = self.definition_to_start(&request.workflow, version, id).await?;
         let id = match request.execution_id.take() {
             Some(id) => valid_new_id(id)?,
             None => self.new_id(&router),

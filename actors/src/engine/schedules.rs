@@ -197,7 +197,7 @@ impl<E: Environment> Engine<E> {
 
     /// Checks that the workflow exists and accepts the input, by beginning a run that is then discarded.
     async fn check_start(&self, id: &str, settings: &ScheduleSettings, input: &Bytes, now_ms: u64) -> Result<()> {
-        let definition = self.router()?.definitions.resolve(&settings.workflow, settings.version.as_deref()).await?;
+        let definition = self.definition_to_start(&settings.workflow, settings.version.as_deref(), None).await?;
         let (id, input) = (id.to_owned(), input.clone());
         let begin = move || {
             let (mut run, start) = (Run::new(definition, &*id), command::Start::with_input(settings::payload(&input)?));

@@ -9,7 +9,7 @@ use orbit_wire::engine::StartRecord;
 
 use super::Router;
 use crate::api::Summary;
-use crate::api::query::{ExecutionQuery, ExplainedPage, GroupBy, ProblemKind};
+use crate::api::query::{ExecutionQuery, ExplainedPage, GroupBy, IdPage, ProblemKind};
 use crate::error::{Code, Error, Result};
 use crate::failure::of_storage;
 use crate::peer::LeaderQuery;
@@ -21,12 +21,22 @@ use crate::storage::{read, table};
 impl<E: Environment> Router<E> {
     /// A page of executions.
     pub(crate) async fn list(self: &Arc<Self>, query: &ExecutionQuery) -> Result<ExplainedPage> {
-        self.run_query(query, |router, context, query| {
-            let (groups, unindexed): (Vec<_>, _) =
-                (router.groups().collect(), router.unindexed_matches(context, query)?);
-            read::page(&groups, context, query, unindexed, |id| Ok(router.summary(id, &context.set_aside)?.0))
+        self.run_query(query, Self::page).await
+    }
+
+    /// The ids of a page of executions.
+    pub(crate) async fn list_ids(self: &Arc<Self>, query: ExecutionQuery) -> Result<IdPage> {
+        self.scan(query, |router, context, query| {
+            let page = router.page(context, query)?.into_summaries();
+            let ids = page.executions.iter().map(|one| (one.execution_id.clone(), read::cursor_after(one, query)));
+            Ok(IdPage { ids: ids.collect(), next_cursor: page.next_cursor })
         })
         .await
+    }
+
+    fn page(self: &Arc<Self>, context: &ProblemContext, query: &ExecutionQuery) -> Result<ExplainedPage> {
+        let (groups, unindexed): (Vec<_>, _) = (self.groups().collect(), self.unindexed_matches(context, query)?);
+        read::page(&groups, context, query, unindexed, |id| Ok(self.summary(id, &context.set_aside)?.0))
     }
 
     /// The number of matching executions, and true if that is only a lower bound.

@@ -11,21 +11,21 @@ use orbit_raft::{Environment, Group};
 use orbit_wire::engine::{BatchRecord, ParentOf, StartRecord};
 use tokio::time::Instant;
 use workflow::command::Token;
-use workflow::event::Event;
+use workflow::event::{Event, Recorded};
 use workflow::state::Execution;
 use workflow::value::Payload;
 
 use super::ShardClient;
 use super::wait::{WaitCondition, is_over};
 use crate::api::{ErrorSummary, ExecutionState, HistoryPage, RunPage, UnitPage};
-use crate::error::{Code, Result};
+use crate::error::{Code, Error, Result};
 use crate::failure::of_storage;
 use crate::id::ShardId;
 use crate::peer::{LeaderInfo, LeaderQuery};
 use crate::storage::awaited::WaitingUnit;
 use crate::storage::batch;
 use crate::storage::payloads::event_outline;
-use crate::storage::read::history::{EventFilter, filtered_history};
+use crate::storage::read::history::{EventFilter, filtered_history, whole_history};
 use crate::storage::read::{self, Page};
 use crate::storage::rows::RunRows;
 use crate::storage::table::{self, MessageNumber};
@@ -117,6 +117,19 @@ impl<E: Environment> ShardClient<E> {
         let page =
             |group: &Group<E>| filtered_history(group, id, read::run_number(group, id, run)?, from, limit, filter);
         self.read(|group| block_in_place(|| page(group))).await
+    }
+
+    /// Runs `analyze` on the history of the newest run, as a scan. Returns `None` if the history is too large. This
+    /// does not wait for the replica to catch up, because the list that found the execution has done so.
+    pub(crate) async fn analyze_history<T: Send + 'static>(
+        &self,
+        id: String,
+        analyze: impl FnOnce(&str, &[Recorded]) -> T + Send + 'static,
+    ) -> Result<Option<T>> {
+        let group = self.group().clone();
+        let scan = move || Ok(group.read(|reader| whole_history(reader, &id))?.map(|events| analyze(&id, &events)));
+        let scanned = self.router.budgets.reads.for_scan::<E, _>(scan).await;
+        scanned.ok_or_else(|| Error::new(Code::Internal, "the history could not be analyzed; see the node's log"))?
     }
 
     pub(crate) async fn runs(&self, id: &str, from: u32, limit: usize) -> Result<RunPage> {

@@ -105,12 +105,12 @@ impl<E: Environment> ShardClient<E> {
     pub(super) async fn resolve_scheduled_starts(&self, batch: &mut MessageBatch) -> Result<()> {
         for (_, message) in &mut batch.messages {
             let Some(Body::StartScheduled(start)) = &mut message.body else { continue };
-            start.version = match self.router.definitions.resolve(&start.workflow, start.version.as_deref()).await {
-                Ok(definition) => Some(definition.version.to_string()),
+            match self.router.definitions.resolve_for_start(&start.workflow, start.version.as_deref()).await {
+                Ok(definition) => start.version = Some(definition.version.to_string()),
                 // The receiver reports this as a failed start.
-                Err(error) if error.code == Code::WorkflowNotFound => None,
+                Err(error) if error.code == Code::WorkflowNotFound => {}
                 Err(error) => return Err(error),
-            };
+            }
         }
         Ok(())
     }

@@ -14,7 +14,8 @@ use orbit_raft::state_store::read::Reader;
 use orbit_raft::{Environment, Group, Part, Write};
 use orbit_wire::engine::batch_record::Action;
 use orbit_wire::engine::{
-    BatchCancel, BatchDelete, BatchFilter, BatchIds, BatchPause, BatchRecord, BatchRedrive, BatchResume, BatchSignal,
+    BatchCancel, BatchDelete, BatchFilter, BatchIds, BatchMigrate, BatchPause, BatchRecord, BatchRedrive, BatchResume,
+    BatchSignal,
 };
 
 use super::read::parse_status;
@@ -38,6 +39,9 @@ pub struct BatchDetails {
     /// The reason for the batch.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub note: Option<String>,
+    /// The version that the batch migrates to.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub version: Option<String>,
     #[serde(skip)]
     workflows: Vec<String>,
 }
@@ -46,7 +50,8 @@ impl BatchDetails {
     pub(crate) fn new(id: &str, mut record: BatchRecord) -> Self {
         let mut workflows = std::mem::take(&mut record.workflows);
         workflows.extend(record.filter.take().and_then(|filter| filter.workflow));
-        Self { workflows, note: record.note.take(), state: state(id, record) }
+        let version = record.action.as_ref().and_then(migration).map(|migration| migration.version.clone());
+        Self { workflows, version, note: record.note.take(), state: state(id, record) }
     }
 
     /// True if the batch is limited to workflows that are all in a scope.
@@ -155,12 +160,29 @@ fn action_word(action: Option<&Action>) -> &'static str {
         Some(Action::Redrive(_)) => "redrive",
         Some(Action::Signal(_)) => "signal",
         Some(Action::Delete(_)) => "delete",
+        Some(Action::Migrate(_)) => "migrate",
         None => "unknown",
     }
 }
 
-pub(crate) fn stored_action(action: BatchAction) -> Action {
+/// The migration that an action performs.
+pub(crate) fn migration(action: &Action) -> Option<&BatchMigrate> {
     match action {
+        Action::Migrate(migration) => Some(migration),
+        Action::Redrive(redrive) => redrive.migrate.as_ref(),
+        _ => None,
+    }
+}
+
+/// Adds the default of an action to a batch's filter: a migration selects only open executions.
+pub(crate) fn query_for(action: Option<&Action>, query: ExecutionQuery) -> ExecutionQuery {
+    if matches!(action, Some(Action::Migrate(_))) { query.open_by_default() } else { query }
+}
+
+pub(crate) fn stored_action(action: Option<BatchAction>, migrate: Option<BatchMigrate>) -> Result<Action> {
+    let missing = || Error::new(Code::InvalidRequest, "`version` is missing; name the version to migrate to");
+    let Some(action) = action else { return migrate.map(Action::Migrate).ok_or_else(missing) };
+    Ok(match action {
         BatchAction::Cancel { reason, force } => Action::Cancel(BatchCancel { reason, force }),
         BatchAction::Pause => Action::Pause(BatchPause {}),
         BatchAction::Resume => Action::Resume(BatchResume {}),
@@ -169,12 +191,13 @@ pub(crate) fn stored_action(action: BatchAction) -> Action {
             output: output.map(|output| output.as_str().to_owned().into()),
             has_steps: steps.is_some(),
             steps: steps.unwrap_or_default(),
+            migrate,
         }),
         BatchAction::Signal { name, payload } => {
             Action::Signal(BatchSignal { name, payload: payload.as_str().to_owned().into() })
         }
         BatchAction::Delete => Action::Delete(BatchDelete {}),
-    }
+    })
 }
 
 /// Converts a filter to its stored form, and restricts it to executions created no later than the batch.

@@ -54,6 +54,10 @@ impl<'a> RunSnapshot<'a> {
         &self.view.state.head
     }
 
+    pub(crate) fn record(&self) -> &orbit_wire::engine::RunRecord {
+        &self.view.record
+    }
+
     pub(crate) fn summary(&self) -> Result<Summary> {
         read::summary(self.id, &self.view)
     }

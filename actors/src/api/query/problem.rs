@@ -8,22 +8,25 @@ pub(crate) enum ProblemKind {
     NoWorker,
     Retrying,
     LongPause,
+    RefusedMigration,
     CompensationFailed,
     Failed,
 }
 
 impl ProblemKind {
-    pub(crate) const ALL: [Self; 7] = [
+    pub(crate) const ALL: [Self; 8] = [
         Self::InternalError,
         Self::Suspended,
         Self::NoWorker,
         Self::Retrying,
         Self::LongPause,
+        Self::RefusedMigration,
         Self::CompensationFailed,
         Self::Failed,
     ];
     /// The kinds that an unfinished execution can have.
-    const STUCK: [Self; 5] = [Self::InternalError, Self::Suspended, Self::NoWorker, Self::Retrying, Self::LongPause];
+    const STUCK: [Self; 6] =
+        [Self::InternalError, Self::Suspended, Self::NoWorker, Self::Retrying, Self::LongPause, Self::RefusedMigration];
     /// The kinds that give an execution its error code.
     pub(crate) const ERRORS: [Self; 3] = [Self::Suspended, Self::Retrying, Self::Failed];
 
@@ -34,6 +37,7 @@ impl ProblemKind {
             Self::NoWorker => "no_worker",
             Self::Retrying => "retrying",
             Self::LongPause => "long_pause",
+            Self::RefusedMigration => "refused_migration",
             Self::CompensationFailed => "compensation_failed",
             Self::Failed => "failed",
         }
@@ -43,7 +47,7 @@ impl ProblemKind {
     pub(crate) fn statuses(self) -> &'static [&'static str] {
         match self {
             Self::InternalError => &["RUNNING", "PAUSED", "CONTINUED"],
-            Self::Suspended => &["RUNNING", "PAUSED"],
+            Self::Suspended | Self::RefusedMigration => &["RUNNING", "PAUSED"],
             Self::NoWorker | Self::Retrying => &["RUNNING"],
             Self::LongPause => &["PAUSED"],
             Self::CompensationFailed => &["FAILED", "TIMED_OUT", "CANCELLED"],

@@ -1,4 +1,4 @@
-//! Reads one page of a run's history.
+//! Reads a run's history, or one page of it.
 
 use std::ops::ControlFlow;
 
@@ -11,8 +11,8 @@ use workflow::event::{Event, Recorded};
 use workflow::key::{COMPENSATE, DEADLINE, GRACE};
 use workflow::value::Payload;
 
-use super::ANSWER_BYTES_MAX;
 use super::size::Budget;
+use super::{ANSWER_BYTES_MAX, not_found};
 use crate::api::HistoryPage;
 use crate::error::Result;
 use crate::failure::of_storage;
@@ -20,6 +20,9 @@ use crate::storage::payloads::{PayloadCache, event_outline, logical_bytes};
 
 /// Maximum stored bytes that one filtered page scans.
 const SCANNED_BYTES_MAX: usize = 32 << 20;
+/// Limits of a history that is read at once.
+pub(crate) const WHOLE_EVENTS_MAX: u64 = 50_000;
+pub(crate) const WHOLE_BYTES_MAX: usize = 32 << 20;
 
 /// Selects events, and parts of them.
 #[derive(Clone, Copy, Debug)]
@@ -47,22 +50,45 @@ pub(crate) fn history<E: Environment>(
                 more = true;
                 return ControlFlow::Break(());
             }
-            let seq = key.last_chunk::<8>().map_or(0, |bytes| u64::from_be_bytes(*bytes));
-            rows.push((seq, value.to_vec()));
+            rows.push((seq_of(key), value.to_vec()));
             ControlFlow::Continue(())
         });
         scanned.map_err(of_storage)?;
-        let mut payloads = PayloadCache::default();
-        let events = rows.iter().map(|(seq, value)| {
-            let mut recorded = event_outline(*seq, value)?;
-            payloads.resolve(reader, (id, run), value, &mut recorded).map_err(of_storage)?;
-            Ok(without_secrets(recorded))
-        });
-        events.collect::<Result<Vec<_>>>()
+        decode_events(reader, (id, run), &rows)
     })?;
     events.truncate(Budget::leading(&events));
     let next = events.last().map(|last| last.seq + 1).filter(|_| more || events.len() < rows.len());
     Ok(HistoryPage { execution_id: id.to_owned(), run, events, next })
+}
+
+/// The whole history of an execution's newest run. `None` if it exceeds the limits.
+pub(crate) fn whole_history(reader: &Reader<'_>, id: &str) -> Result<Option<Vec<Recorded>>> {
+    let position = reader.position(id.as_bytes()).map_err(of_storage)?.ok_or_else(|| not_found(id, None))?;
+    if position.seq > WHOLE_EVENTS_MAX {
+        return Ok(None);
+    }
+    let (mut rows, mut bytes) = (Vec::new(), 0);
+    let scanned = reader.scan(&key::events(id.as_bytes(), position.run), |key, value| {
+        bytes += logical_bytes(value);
+        rows.push((seq_of(key), value.to_vec()));
+        if bytes > WHOLE_BYTES_MAX { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+    });
+    scanned.map_err(of_storage)?;
+    (bytes <= WHOLE_BYTES_MAX).then(|| decode_events(reader, (id, position.run), &rows)).transpose()
+}
+
+fn decode_events(reader: &Reader<'_>, run: (&str, u32), rows: &[(u64, Vec<u8>)]) -> Result<Vec<Recorded>> {
+    let mut payloads = PayloadCache::default();
+    let events = rows.iter().map(|(seq, value)| {
+        let mut recorded = event_outline(*seq, value)?;
+        payloads.resolve(reader, run, value, &mut recorded).map_err(of_storage)?;
+        Ok(without_secrets(recorded))
+    });
+    events.collect()
+}
+
+fn seq_of(key: &[u8]) -> u64 {
+    key.last_chunk::<8>().map_or(0, |bytes| u64::from_be_bytes(*bytes))
 }
 
 /// Like [`history`], with a filter. A page also ends at the scan limit, so it can be empty without being the last.
@@ -98,7 +124,7 @@ pub(crate) fn filtered_history<E: Environment>(
     };
     let mut next = Ok(None);
     let mut visit = |reader: &Reader<'_>, key: &[u8], value: &[u8]| {
-        let seq = key.last_chunk::<8>().map_or(0, |bytes| u64::from_be_bytes(*bytes));
+        let seq = seq_of(key);
         next = add(reader, seq, value).map(|is_added| (!is_added).then_some(seq));
         if matches!(next, Ok(None)) { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
     };

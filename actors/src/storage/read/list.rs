@@ -146,6 +146,11 @@ pub(crate) fn page<E: Environment>(
     Ok(ExplainedPage { executions, next_cursor, as_of_ms: context.now_ms })
 }
 
+/// The cursor that continues a list after one of its executions.
+pub(crate) fn cursor_after(summary: &Summary, query: &ExecutionQuery) -> String {
+    cursor::encode(&ListPosition::new(summary.created_at_ms, &summary.execution_id), query)
+}
+
 /// True if the fields that can change after a search still match the query.
 fn still_matches(query: &ExecutionQuery, summary: &Summary) -> bool {
     // Check the attributes too, because a later run may have different ones.
@@ -157,6 +162,7 @@ fn still_matches(query: &ExecutionQuery, summary: &Summary) -> bool {
         is.is_some_and(|is| search_index::attribute_like(name, text).contains(&is))
     };
     query.accepts_status(summary.status)
+        && query.filter.version.as_ref().is_none_or(|wanted| *wanted == summary.version)
         && (!query.filter.attention || summary.attention > 0)
         && query.filter.attributes.iter().all(has)
 }

@@ -13,7 +13,7 @@ pub(crate) mod state;
 
 pub(crate) use history::history;
 pub(crate) use inbox::{decode_inbox_number, inbox_numbers};
-pub(crate) use list::{count, page};
+pub(crate) use list::{count, cursor_after, page};
 pub(crate) use queues::{QueueBacklog, backlogs, queues};
 pub(crate) use size::fit_runs;
 pub(crate) use state::{

@@ -15,6 +15,7 @@ use super::rows::{NewestRun, RowBudget};
 use crate::api::query::{ExecutionQuery, ProblemKind};
 use crate::error::{Code, Result};
 use crate::failure::of_storage;
+use crate::storage::annotations::refused_migration;
 use crate::storage::payloads::event_outline;
 use crate::storage::read::state::status_name;
 use crate::storage::read::{has_ended, search, status};
@@ -173,6 +174,10 @@ impl<'a> Inspector<'a> {
             let message = "Set aside after an internal error or a slow decision";
             found.add(ProblemKind::InternalError, message, Some(Code::Internal.as_str()), head.updated_at_ms);
         }
+        if let Some(refused) = refused_migration(&found.record) {
+            let message = format!("Could not continue on version {}: {}", refused.version, excerpt(&refused.message));
+            found.add(ProblemKind::RefusedMigration, &message, None, head.created_at_ms);
+        }
         let is_long_ago = |time_ms: u64| context.now_ms.saturating_sub(time_ms) > LONG_PAUSE_MS;
         if head.paused && is_long_ago(head.created_at_ms) {
             let paused_at_ms = self.paused_at_ms(reader, run)?;
@@ -266,10 +271,17 @@ fn unit_problem(kind: ProblemKind, key: &str, unit: &Unit) -> Problem {
 /// The end of a sentence that names an error, such as ` after DECLINED: no funds`.
 fn cause(preposition: &str, error: Option<&TaskError>) -> String {
     let Some(TaskError { code, message, .. }) = error else { return String::new() };
+    match excerpt(message).as_str() {
+        "" => format!(" {preposition} {code}"),
+        line => format!(" {preposition} {code}: {line}"),
+    }
+}
+
+/// The start of a message's first line.
+fn excerpt(message: &str) -> String {
     let line = message.trim().lines().next().unwrap_or_default();
     match line.char_indices().nth(MESSAGE_CHARS_MAX) {
-        Some((end, _)) => format!(" {preposition} {code}: {}…", &line[..end]),
-        None if line.is_empty() => format!(" {preposition} {code}"),
-        None => format!(" {preposition} {code}: {line}"),
+        Some((end, _)) => format!("{}…", &line[..end]),
+        None => line.to_owned(),
     }
 }

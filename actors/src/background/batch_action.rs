@@ -1,0 +1,173 @@
+//! Applies the action of a batch to one chunk of executions.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::StreamExt;
+use orbit_raft::Environment;
+use orbit_wire::api as pb;
+use orbit_wire::engine::batch_record::Action;
+use orbit_wire::engine::{BatchError, BatchMigrate, BatchRecord};
+use workflow::value::Payload;
+
+use crate::api::Redrive;
+use crate::error::{Code, Error, Result};
+use crate::execution::Request;
+use crate::execution::request::{Migrate, Signal};
+use crate::failure::{describe_refused_migration, of_storage};
+use crate::routing::Router;
+use crate::storage::read;
+
+/// Maximum concurrent actions per batch.
+const CONCURRENT_ACTIONS: usize = 8;
+/// Delay before the first retry. It doubles after each failed attempt.
+pub(super) const INITIAL_BACKOFF: Duration = Duration::from_millis(200);
+/// Maximum attempts per action.
+const TRIES: u32 = 6;
+/// The API's code for a refused migration. [`Code`] is released and cannot gain it.
+const NOT_MIGRATABLE: &str = "NOT_MIGRATABLE";
+
+/// An action that is ready to be sent to executions.
+enum Command {
+    Request(Request),
+    Migrate(Migrate),
+}
+
+/// The response of an execution, if it has refused a migration.
+type Refusal = Option<pb::MigrateExecutionResponse>;
+
+/// Applies the action to the stored chunk. Returns the number of successes, and the errors. `again` is true if a
+/// previous leader may have applied a part of the chunk.
+pub(super) async fn apply_chunk<E: Environment>(
+    router: &Arc<Router<E>>,
+    batch: &str,
+    record: &BatchRecord,
+    again: bool,
+    epoch: u64,
+) -> Result<(u64, Vec<BatchError>)> {
+    let fault =
+        |execution_id, error: Error| BatchError { execution_id, code: error.code.to_string(), message: error.message };
+    let command = &match command(router, batch, record.action.as_ref()).await {
+        Ok(command) => command,
+        Err(error) if is_transient(&error) => return Err(error),
+        Err(error) => return Ok((0, record.under_way.iter().map(|id| fault(id.clone(), error.clone())).collect())),
+    };
+    let workflows = record.filter.is_none().then_some(&record.workflows[..]);
+    let acts = record.under_way.iter().cloned().map(|id: String| async move {
+        let _share = router.budgets.background.acquire(1).await;
+        let (outcome, is_repeat) = apply_with_retries(router, command, &id, workflows, epoch).await;
+        (id, outcome, again || is_repeat)
+    });
+    let outcomes: Vec<_> = futures::stream::iter(acts).buffered(CONCURRENT_ACTIONS).collect().await;
+    let (mut done, mut errors) = (0, Vec::new());
+    for (execution_id, outcome, is_repeat) in outcomes {
+        match outcome {
+            Err(error) if is_repeat && was_already_applied(record.action.as_ref(), error.code) => done += 1,
+            Ok(None) => done += 1,
+            Ok(Some(refused)) => {
+                let message = describe_refused_migration(&refused);
+                errors.push(BatchError { execution_id, code: NOT_MIGRATABLE.to_owned(), message });
+            }
+            Err(error) => errors.push(fault(execution_id, error)),
+        }
+    }
+    Ok((done, errors))
+}
+
+fn is_transient(error: &Error) -> bool {
+    matches!(error.code, Code::NoLeader | Code::Overloaded | Code::OutcomeUnknown)
+}
+
+/// True if this error, on a repeated action, means that an earlier attempt had already applied the action.
+fn was_already_applied(action: Option<&Action>, code: Code) -> bool {
+    matches!(
+        (action, code),
+        (Some(Action::Redrive(_)), Code::NotRedrivable) | (Some(Action::Delete(_)), Code::NotFound)
+    )
+}
+
+/// Applies the action to one execution, and retries transient errors with backoff. First raises the backup epoch of the
+/// execution's shard to `epoch`, so that a backup never has the action without the batch that caused it.
+///
+/// Also returns true if an earlier attempt had an unknown outcome.
+async fn apply_with_retries<E: Environment>(
+    router: &Arc<Router<E>>,
+    command: &Command,
+    id: &str,
+    workflows: Option<&[String]>,
+    epoch: u64,
+) -> (Result<Refusal>, bool) {
+    let shard = router.shard(id);
+    let apply = || async {
+        shard.epochs().raise(epoch).await?;
+        // The id may now belong to an execution of a workflow that the batch's caller may not access.
+        if let Some(workflows) = workflows
+            && !workflows.contains(&shard.workflow_of(id).await?)
+        {
+            return Err(read::not_found(id, None));
+        }
+        match command {
+            Command::Request(request) => shard.request(id, request.clone()).await.map(|_| None),
+            Command::Migrate(migrate) => {
+                Ok(Some(shard.migrate(id, migrate.clone()).await?).filter(|response| response.outcome == "refused"))
+            }
+        }
+    };
+    let (mut pause, mut is_repeat) = (INITIAL_BACKOFF, false);
+    for _ in 1..TRIES {
+        match apply().await {
+            Err(error) if is_transient(&error) => {
+                is_repeat |= error.code == Code::OutcomeUnknown;
+                tokio::time::sleep(pause).await;
+                pause *= 2;
+            }
+            answer => return (answer, is_repeat),
+        }
+    }
+    (apply().await, is_repeat)
+}
+
+async fn command<E: Environment>(router: &Router<E>, batch: &str, action: Option<&Action>) -> Result<Command> {
+    let action = action.ok_or_else(|| Error::new(Code::Internal, "the batch was written by a newer release"))?;
+    Ok(Command::Request(match action {
+        Action::Cancel(cancel) => Request::Cancel { reason: cancel.reason.clone(), force: cancel.force },
+        Action::Pause(_) => Request::Pause,
+        Action::Resume(_) => Request::Resume,
+        Action::Redrive(stored) => {
+            let redrive = Redrive {
+                execution_id: String::new(),
+                steps: stored.has_steps.then(|| stored.steps.clone()),
+                action: stored.action.clone(),
+                output: stored.output.as_deref().map(payload).transpose()?,
+            };
+            match &stored.migrate {
+                Some(target) => return migration(router, target, Some(redrive)).await,
+                None => Request::redrive(&redrive)?,
+            }
+        }
+        Action::Signal(signal) => Request::Signal(Box::new(Signal {
+            name: signal.name.clone(),
+            payload: payload(&signal.payload)?,
+            dedup_id: Some(format!("batch:{batch}")),
+            start: None,
+        })),
+        Action::Delete(_) => Request::Remove,
+        Action::Migrate(target) => return migration(router, target, None).await,
+    }))
+}
+
+/// Looks the version up for each chunk, so that no further chunk moves once it is withdrawn.
+async fn migration<E: Environment>(
+    router: &Router<E>,
+    target: &BatchMigrate,
+    redrive: Option<Redrive>,
+) -> Result<Command> {
+    let definition = router.definitions.resolve_target(&target.workflow, &target.version).await?;
+    let BatchMigrate { at_next_run, drop_compensations, .. } = *target;
+    Ok(Command::Migrate(Migrate { definition, at_next_run, drop_compensations, redrive }))
+}
+
+fn payload(json: &[u8]) -> Result<Payload> {
+    let text = std::str::from_utf8(json).map_err(of_storage)?;
+    Payload::parse(text).map_err(of_storage)
+}
