@@ -15,7 +15,7 @@ use crate::error::{Code, Error, Result};
 use crate::execution::Request;
 use crate::execution::request::{Migrate, Signal};
 use crate::failure::{describe_refused_migration, of_storage};
-use crate::routing::Router;
+use crate::routing::{Router, ShardClient};
 use crate::storage::read;
 
 /// Maximum concurrent actions per batch.
@@ -55,14 +55,13 @@ pub(super) async fn apply_chunk<E: Environment>(
     let workflows = record.filter.is_none().then_some(&record.workflows[..]);
     let acts = record.under_way.iter().cloned().map(|id: String| async move {
         let _share = router.budgets.background.acquire(1).await;
-        let (outcome, is_repeat) = apply_with_retries(router, command, &id, workflows, epoch).await;
-        (id, outcome, again || is_repeat)
+        let outcome = apply_with_retries(router, command, &id, workflows, again, epoch).await;
+        (id, outcome)
     });
     let outcomes: Vec<_> = futures::stream::iter(acts).buffered(CONCURRENT_ACTIONS).collect().await;
     let (mut done, mut errors) = (0, Vec::new());
-    for (execution_id, outcome, is_repeat) in outcomes {
+    for (execution_id, outcome) in outcomes {
         match outcome {
-            Err(error) if is_repeat && was_already_applied(record.action.as_ref(), error.code) => done += 1,
             Ok(None) => done += 1,
             Ok(Some(refused)) => {
                 let message = describe_refused_migration(&refused);
@@ -79,26 +78,33 @@ fn is_transient(error: &Error) -> bool {
 }
 
 /// True if this error, on a repeated action, means that an earlier attempt had already applied the action.
-fn was_already_applied(action: Option<&Action>, code: Code) -> bool {
-    matches!(
-        (action, code),
-        (Some(Action::Redrive(_)), Code::NotRedrivable) | (Some(Action::Delete(_)), Code::NotFound)
-    )
+async fn was_already_applied<E: Environment>(
+    shard: &ShardClient<E>,
+    command: &Command,
+    id: &str,
+    code: Code,
+) -> Result<bool> {
+    Ok(match (command, code) {
+        (Command::Migrate(migrate), Code::NotRedrivable) => {
+            shard.run_record(id, None).await?.definition_hash == migrate.definition.hash
+        }
+        (Command::Request(Request::Remove), Code::NotFound) | (_, Code::NotRedrivable) => true,
+        _ => false,
+    })
 }
 
 /// Applies the action to one execution, and retries transient errors with backoff. First raises the backup epoch of the
 /// execution's shard to `epoch`, so that a backup never has the action without the batch that caused it.
-///
-/// Also returns true if an earlier attempt had an unknown outcome.
 async fn apply_with_retries<E: Environment>(
     router: &Arc<Router<E>>,
     command: &Command,
     id: &str,
     workflows: Option<&[String]>,
+    mut again: bool,
     epoch: u64,
-) -> (Result<Refusal>, bool) {
-    let shard = router.shard(id);
-    let apply = || async {
+) -> Result<Refusal> {
+    let shard = &router.shard(id);
+    let apply = |again: bool| async move {
         shard.epochs().raise(epoch).await?;
         // The id may now belong to an execution of a workflow that the batch's caller may not access.
         if let Some(workflows) = workflows
@@ -106,25 +112,30 @@ async fn apply_with_retries<E: Environment>(
         {
             return Err(read::not_found(id, None));
         }
-        match command {
+        let outcome = match command {
             Command::Request(request) => shard.request(id, request.clone()).await.map(|_| None),
             Command::Migrate(migrate) => {
-                Ok(Some(shard.migrate(id, migrate.clone()).await?).filter(|response| response.outcome == "refused"))
+                let response = shard.migrate(id, migrate.clone()).await;
+                response.map(|response| (response.outcome == "refused").then_some(response))
             }
+        };
+        match outcome {
+            Err(error) if again && was_already_applied(shard, command, id, error.code).await? => Ok(None),
+            outcome => outcome,
         }
     };
-    let (mut pause, mut is_repeat) = (INITIAL_BACKOFF, false);
+    let mut pause = INITIAL_BACKOFF;
     for _ in 1..TRIES {
-        match apply().await {
+        match apply(again).await {
             Err(error) if is_transient(&error) => {
-                is_repeat |= error.code == Code::OutcomeUnknown;
+                again |= error.code == Code::OutcomeUnknown;
                 tokio::time::sleep(pause).await;
                 pause *= 2;
             }
-            answer => return (answer, is_repeat),
+            answer => return answer,
         }
     }
-    (apply().await, is_repeat)
+    apply(again).await
 }
 
 async fn command<E: Environment>(router: &Router<E>, batch: &str, action: Option<&Action>) -> Result<Command> {
