@@ -64,8 +64,8 @@ codes! {
     Forbidden "FORBIDDEN" 403 PermissionDenied;
     /// The execution, run, batch, backup, node, shard or route does not exist.
     NotFound "NOT_FOUND" 404 NotFound;
-    /// The workflow or version is not registered.
-    WorkflowNotFound "WORKFLOW_NOT_FOUND" 404 NotFound;
+    /// The workflow or version is not registered, or is withdrawn.
+    WorkflowNotFound "WORKFLOW_NOT_FOUND" 404 NotFound "`reason`: `WITHDRAWN`, and `version`, for a withdrawn version";
     /// The schedule does not exist.
     ScheduleNotFound "SCHEDULE_NOT_FOUND" 404 NotFound;
     /// The worker session does not exist. Register again and list all held tokens.
@@ -82,7 +82,7 @@ codes! {
     ExecutionExists "EXECUTION_EXISTS" 409 AlreadyExists;
     /// The execution has finished or is finishing, so it cannot be cancelled, paused or signalled.
     ExecutionFinished "EXECUTION_FINISHED" 409 FailedPrecondition;
-    /// The execution has not finished, so it cannot be deleted.
+    /// The execution has not finished, so it cannot be deleted or rerun.
     ExecutionRunning "EXECUTION_RUNNING" 409 FailedPrecondition;
     /// An earlier signal had the same `dedup_id` and a different payload.
     DedupConflict "DEDUP_CONFLICT" 409 AlreadyExists;
@@ -90,6 +90,8 @@ codes! {
     ScheduleConflict "SCHEDULE_CONFLICT" 409 FailedPrecondition;
     /// The requested redrive is not possible. The message says why.
     NotRedrivable "NOT_REDRIVABLE" 409 FailedPrecondition;
+    /// The execution cannot move to this version. The message names the step and the reason.
+    NotMigratable "NOT_MIGRATABLE" 409 FailedPrecondition "`obstacles`: list of {`step?`, `message`}";
     /// This node or one of its seeds already belongs to a cluster or is creating one.
     ClusterExists "CLUSTER_EXISTS" 409 AlreadyExists;
     /// The operation needs a newer cluster format, or the format cannot be upgraded yet.

@@ -14,7 +14,7 @@ pub(crate) struct Spec {
     /// Paths of the gRPC methods.
     pub(crate) grpc: &'static [&'static str],
     pub(crate) permission: Permission,
-    /// The action in the audit log, if the operation changes something.
+    /// The action in the audit log. Every operation that changes something has one.
     pub(crate) audit: Option<&'static str>,
     /// The error codes specific to this operation, in addition to those that any request can get.
     pub(crate) errors: &'static [Code],

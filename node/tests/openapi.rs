@@ -121,6 +121,7 @@ async fn responses_match_their_documented_schemas() {
     inspection(&mut fixture).await;
     many(&mut fixture).await;
     schedules(&mut fixture).await;
+    migrations(&mut fixture).await;
     nodes(&mut fixture).await;
     process(&mut fixture).await;
     backups(&mut fixture).await;
@@ -199,6 +200,35 @@ async fn schedules(fixture: &mut Fixture) {
     let delayed = json!({"workflow": "nightly", "execution_id": "later", "start_at_ms": 1_u64 << 42});
     fixture.post("/v1/executions", delayed).await;
     assert_eq!(fixture.get("/v1/executions/{id}", "/v1/executions/later").await.json()["start_at_ms"], 1_u64 << 42);
+}
+
+async fn migrations(fixture: &mut Fixture) {
+    let document = |version, sleep| json!({"name": "m", "version": version, "steps": [{"id": "s", "sleep": sleep}]});
+    fixture.post("/v1/workflows?form=list", document("1.0.0", "1h")).await;
+    fixture.post("/v1/executions", json!({"workflow": "m", "execution_id": "m"})).await;
+    fixture.post("/v1/workflows?form=list", document("2.0.0", "2h")).await;
+    fixture.get("/v1/workflows/{name}/diff", "/v1/workflows/m/diff?from=1.0.0").await;
+    fixture.post("/v1/backtests", json!({"source": document("3.0.0", "3h").to_string()})).await;
+    fixture.post("/v1/migrations/check", json!({"filter": {"workflow": "m"}, "version": "latest"})).await;
+    for (action, body) in [
+        ("migrate", json!({"version": "latest"})),
+        ("preview", json!({"action": "cancel"})),
+        ("cancel", json!({})),
+        ("rerun", json!({"from_step": "s", "dry_run": true})),
+        ("rerun", json!({"from_step": "s"})),
+    ] {
+        let path = format!("/v1/executions/{{id}}/{action}");
+        fixture.ask("POST", &path, &path.replace("{id}", "m"), Some(body)).await;
+    }
+    fixture.get("/v1/executions/{id}/history", "/v1/executions/m/history").await;
+    let batch = json!({"filter": {"workflow": "m"}, "action": "migrate", "version": "1.0.0", "at": "next_run"});
+    let id = text(&fixture.post("/v1/executions:batch", batch).await["batch_id"]);
+    fixture.get("/v1/batches/{id}", &format!("/v1/batches/{id}")).await;
+    for action in ["withdraw", "reinstate"] {
+        let path = format!("/v1/workflows/{{name}}/versions/{{version}}/{action}");
+        fixture.ask("POST", &path, &format!("/v1/workflows/m/versions/2.0.0/{action}"), None).await;
+        fixture.get("/v1/workflows", "/v1/workflows").await;
+    }
 }
 
 async fn backups(fixture: &mut Fixture) {

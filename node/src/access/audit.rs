@@ -18,11 +18,13 @@ use crate::util::unix_time;
 
 /// The audit actions that are always written to the node's log, because they are irreversible or affect many
 /// executions.
-const ALWAYS_LOGGED: [&str; 11] = [
+const ALWAYS_LOGGED: [&str; 13] = [
     "force-cancel",
     "delete",
     "batch-start",
     "batch-stop",
+    "withdraw",
+    "reinstate",
     "leave",
     "transfer",
     "raise",
@@ -40,6 +42,12 @@ pub(crate) struct Change {
     pub(crate) action: &'static str,
     pub(crate) execution_id: Option<String>,
     pub(crate) workflow: Option<String>,
+    /// The version that is migrated to, withdrawn or tested.
+    pub(crate) version: Option<String>,
+    /// The execution that a rerun starts.
+    pub(crate) new_execution_id: Option<String>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) dry_run: bool,
     pub(crate) signal: Option<String>,
     pub(crate) batch_id: Option<String>,
     pub(crate) schedule_id: Option<String>,
@@ -140,6 +148,9 @@ fn log(origin: &Origin<'_>, change: &Change, outcome: &str) {
         of_each = change.of_each,
         execution_id = change.execution_id.as_deref().map(cut),
         workflow = change.workflow.as_deref().map(cut),
+        version = change.version.as_deref().map(cut),
+        new_execution_id = change.new_execution_id.as_deref().map(cut),
+        dry_run = change.dry_run.then_some(true),
         signal = change.signal.as_deref().map(cut),
         batch_id = change.batch_id.as_deref().map(cut),
         schedule_id = change.schedule_id.as_deref().map(cut),

@@ -166,6 +166,13 @@ pub(super) fn steps(keys: &[String]) -> Result<()> {
     keys.iter().try_for_each(|key| text("steps", key))
 }
 
+/// Refuses a field that belongs to another action. Each entry has a field's name, its action, and true if it is set.
+pub(super) fn own_fields(action: &str, fields: &[(&str, &str, bool)]) -> Result<()> {
+    fields.iter().find(|(_, of, is_set)| *is_set && *of != action).map_or(Ok(()), |(field, of, _)| {
+        refused(format!("`{field}` belongs to the action {of}, not to {action}; leave it out"))
+    })
+}
+
 /// Validates the filter of a list, count or batch.
 pub(super) fn filter(request: &ListExecutions) -> Result<()> {
     for (field, text) in [("workflow", &request.workflow), ("version", &request.version)] {

@@ -20,6 +20,7 @@ pub(crate) enum Right {
     Inspect,
     Backup,
     Schedule,
+    Migrate,
     /// The right to act as a worker. Clients cannot be granted it.
     Work,
     /// The right to administer the cluster. Only admins have it.
@@ -41,6 +42,7 @@ pub(crate) const CLIENT_RIGHTS: &[(&str, Right)] = &[
     ("inspect", Right::Inspect),
     ("backup", Right::Backup),
     ("schedule", Right::Schedule),
+    ("migrate", Right::Migrate),
 ];
 
 #[derive(Debug, PartialEq, Eq)]

@@ -29,6 +29,9 @@ async fn execution_routes_check_the_workflow_scope() {
         let body = match route.path {
             path if path.ends_with(":start") => json!({"workflow": "shop-a"}),
             path if path.ends_with("/evaluate") => json!({"expression": "input"}),
+            path if path.ends_with("/migrate") => json!({"version": "latest"}),
+            path if path.ends_with("/preview") => json!({"action": "cancel"}),
+            path if path.ends_with("/rerun") => json!({"from_step": "work"}),
             _ => Value::Null,
         };
         let query = if route.path.ends_with("/unit") { "?key=work" } else { "" };

@@ -3,7 +3,7 @@
 use axum::http::StatusCode;
 use axum::response::Response;
 use orbit_actors::api::{BatchAction, BatchFault, BatchStarted};
-use orbit_actors::internal::{BATCH_IDS_MAX, BatchDetails, BatchRequest};
+use orbit_actors::internal::{BATCH_IDS_MAX, BatchDetails, BatchRequest, MigrationTarget};
 use orbit_raft::Environment;
 use orbit_wire::api as pb;
 use serde::{Deserialize, Serialize};
@@ -11,6 +11,7 @@ use workflow::value::Payload;
 
 use super::commands::{FORCE_CANCEL, check_redrive};
 use super::executions::PAGE_SIZE;
+use super::migrations;
 use crate::access::audit::Change;
 use crate::api::filter::{self, Filter};
 use crate::api::registry::Body::{Optional, Required};
@@ -34,7 +35,7 @@ const START: Spec = Spec {
     grpc: &["/orbit.api.v1.OrbitService/StartBatch"],
     permission: Permission::Needs(Right::List),
     audit: Some("batch-start"),
-    errors: &[Code::InvalidExecutionId, Code::ClusterFormat],
+    errors: &[Code::InvalidExecutionId, Code::WorkflowNotFound, Code::ClusterFormat],
 };
 
 const LIST: Spec = Spec {
@@ -97,12 +98,24 @@ pub struct Fields {
     pub payload: Option<Payload>,
 }
 
-const ACTIONS: [&str; 6] = ["cancel", "pause", "resume", "redrive", "signal", "delete"];
+/// The fields that the released [`Fields`] cannot gain.
+struct MigrationFields {
+    version: Option<String>,
+    at: Option<String>,
+    drop_compensations: Option<bool>,
+}
+
+const ACTIONS: [&str; 7] = ["cancel", "pause", "resume", "redrive", "signal", "delete", "migrate"];
 
 impl Fields {
-    /// Converts the fields to a batch action. Fails if the action is unknown, a required field is missing, or a field
-    /// belongs to another action.
-    pub(crate) fn into_action(self) -> Result<BatchAction> {
+    fn unknown_action<T>(&self) -> Result<T> {
+        validate::refused(format!("`action` is {:?}; expected one of {}", self.action, ACTIONS.join(", ")))
+    }
+
+    fn validate(&self) -> Result<()> {
+        if !ACTIONS.contains(&self.action.as_str()) {
+            return self.unknown_action();
+        }
         let fields = [
             ("reason", "cancel", self.reason.is_some()),
             ("force", "cancel", self.force.is_some()),
@@ -112,15 +125,33 @@ impl Fields {
             ("signal", "signal", self.signal.is_some()),
             ("payload", "signal", self.payload.is_some()),
         ];
-        let action = self.action.as_str();
-        let unknown = || validate::refused(format!("`action` is {action:?}; expected one of {}", ACTIONS.join(", ")));
-        if !ACTIONS.contains(&action) {
-            return unknown();
+        validate::own_fields(&self.action, &fields)
+    }
+
+    /// Converts the fields to an action, a migration, or both.
+    fn with_migration(self, migration: MigrationFields) -> Result<(Option<BatchAction>, Option<MigrationTarget>)> {
+        self.validate()?;
+        let MigrationFields { version, at, drop_compensations } = migration;
+        let owner = if self.action == "redrive" { "redrive" } else { "migrate" };
+        let fields = [
+            ("version", owner, version.is_some()),
+            ("at", "migrate", at.is_some()),
+            ("drop_compensations", owner, drop_compensations.is_some()),
+        ];
+        validate::own_fields(&self.action, &fields)?;
+        let (version, drop_compensations) = (version.as_deref(), drop_compensations.unwrap_or_default());
+        if self.action == "migrate" {
+            let target = version.map(|version| migrations::target(version, at.as_deref(), drop_compensations));
+            return Ok((None, target.transpose()?));
         }
-        if let Some((field, of, _)) = fields.into_iter().find(|(_, of, is_set)| *is_set && *of != action) {
-            return validate::refused(format!("`{field}` belongs to the action {of}, not to {action}; leave it out"));
-        }
-        Ok(match action {
+        Ok((Some(self.into_action()?), migrations::redrive_target(version, drop_compensations)?))
+    }
+
+    /// Converts the fields to a batch action. Fails if the action is unknown, a required field is missing, or a field
+    /// belongs to another action.
+    pub(crate) fn into_action(self) -> Result<BatchAction> {
+        self.validate()?;
+        Ok(match self.action.as_str() {
             "cancel" => {
                 BatchAction::Cancel { reason: self.reason.unwrap_or_default(), force: self.force.unwrap_or_default() }
             }
@@ -134,7 +165,7 @@ impl Fields {
                 None => return validate::refused("`signal` is missing; name the signal"),
             },
             "delete" => BatchAction::Delete,
-            _ => return unknown(),
+            _ => return self.unknown_action(),
         })
     }
 }
@@ -152,10 +183,15 @@ fn right_and_name(action: &BatchAction) -> (Right, &'static str) {
     }
 }
 
-fn validate_options(request: &BatchRequest) -> Result<()> {
-    if request.execution_ids.as_ref().is_some_and(|ids| !(1..=BATCH_IDS_MAX).contains(&ids.len())) {
+pub(super) fn validate_ids(ids: &[String]) -> Result<()> {
+    if !(1..=BATCH_IDS_MAX).contains(&ids.len()) {
         return validate::refused(format!("`execution_ids` must have 1 to {BATCH_IDS_MAX} ids"));
     }
+    Ok(())
+}
+
+fn validate_options(request: &BatchRequest) -> Result<()> {
+    request.execution_ids.as_deref().map_or(Ok(()), validate_ids)?;
     if request.list_ids && !request.dry_run {
         return validate::refused("`list_ids` applies only to a dry run; add `dry_run`, or remove it");
     }
@@ -169,7 +205,7 @@ pub(crate) async fn start<E: Environment>(
     service: &Service<E>,
     mut request: BatchRequest,
 ) -> Result<pb::StartBatchResponse> {
-    let (right, name) = right_and_name(&request.action);
+    let (right, name) = request.action.as_ref().map_or((Right::Migrate, "migrate"), right_and_name);
     service.access().require(right)?;
     validate_options(&request)?;
     match &request.execution_ids {
@@ -177,23 +213,28 @@ pub(crate) async fn start<E: Environment>(
         None => service.check_batch_filter(request.query.filter.workflow.as_deref())?,
     }
     validate::filter(&request.query.filter)?;
+    if request.migration.is_some() {
+        service.access().require(Right::Migrate)?;
+        request.query.filter.workflow.iter().try_for_each(|name| service.check_workflow(name))?;
+    }
     match &request.action {
-        BatchAction::Cancel { reason, .. } => validate::text("reason", reason)?,
-        BatchAction::Redrive { steps, output, .. } => check_redrive(service, steps.as_deref(), output.as_ref())?,
-        BatchAction::Signal { name, payload } => {
+        Some(BatchAction::Cancel { reason, .. }) => validate::text("reason", reason)?,
+        Some(BatchAction::Redrive { steps, output, .. }) => check_redrive(service, steps.as_deref(), output.as_ref())?,
+        Some(BatchAction::Signal { name, payload }) => {
             validate::signal("signal", name)?;
             service.check_payload("payload", payload)?;
         }
-        BatchAction::Pause | BatchAction::Resume | BatchAction::Delete => {}
+        Some(BatchAction::Pause | BatchAction::Resume | BatchAction::Delete) | None => {}
     }
     let (workflow, dry_run) = (request.query.filter.workflow.clone(), request.dry_run);
+    let version = request.migration.as_ref().map(|target| target.version.clone());
     let started = service.engine().submit_batch(request).await;
     if dry_run {
         service.access().skip_audit();
         return Ok(started?);
     }
     let batch_id = Some(started.as_ref().ok().and_then(|started| started.batch_id.clone()).unwrap_or_default());
-    service.access().audit(&Change { batch_id, of_each: Some(name), workflow, ..Change::of(&START) }, started)
+    service.access().audit(&Change { batch_id, of_each: Some(name), workflow, version, ..Change::of(&START) }, started)
 }
 
 #[derive(Deserialize)]
@@ -214,6 +255,9 @@ struct StartBody {
     signal: Option<String>,
     #[serde(default, deserialize_with = "present")]
     payload: Option<Payload>,
+    version: Option<String>,
+    at: Option<String>,
+    drop_compensations: Option<bool>,
 }
 
 #[derive(Serialize)]
@@ -228,7 +272,7 @@ async fn start_http<E: Environment>(service: Service<E>, call: Call) -> Result<R
     let Empty {} = call.query()?;
     let body: StartBody = call.json().await?;
     let StartBody { action, reason, force, steps, redrive_action, output, signal, payload, .. } = body;
-    let StartBody { filter, execution_ids, note, .. } = body;
+    let StartBody { filter, execution_ids, note, version, at, drop_compensations, .. } = body;
     let (dry_run, list_ids) = (body.dry_run.unwrap_or_default(), body.list_ids.unwrap_or_default());
     if filter.is_none() && execution_ids.is_none() {
         return Err(Error::invalid("`filter` is required, unless there are `execution_ids`"));
@@ -244,8 +288,10 @@ async fn start_http<E: Environment>(service: Service<E>, call: Call) -> Result<R
     // Treat a null payload as absent, unless the action is a signal: only a signal has a payload.
     let payload = payload.filter(|payload| action == "signal" || payload.as_str() != "null");
     let output = output.map(|Input(output)| output);
-    let action = Fields { action, reason, force, steps, redrive_action, output, signal, payload }.into_action()?;
-    let request = BatchRequest { query, action, dry_run, execution_ids, workflows: Vec::new(), list_ids, note };
+    let fields = Fields { action, reason, force, steps, redrive_action, output, signal, payload };
+    let (action, migration) = fields.with_migration(MigrationFields { version, at, drop_compensations })?;
+    let request =
+        BatchRequest { query, action, migration, dry_run, execution_ids, workflows: Vec::new(), list_ids, note };
     let pb::StartBatchResponse { batch_id, total, at_least, execution_ids } = start(&service, request).await?;
     let status = if batch_id.is_some() { StatusCode::ACCEPTED } else { StatusCode::OK };
     let started = BatchStarted { batch_id, total, at_least };
@@ -269,9 +315,12 @@ async fn start_grpc<E: Environment>(
             signal: request.signal,
             payload: request.payload.as_ref().map(|payload| grpc::payload("payload", payload, "{}")).transpose()?,
         };
+        let pb::StartBatchRequest { version, at, drop_compensations, .. } = request;
+        let (action, migration) = fields.with_migration(MigrationFields { version, at, drop_compensations })?;
         Ok(BatchRequest {
             query,
-            action: fields.into_action()?,
+            action,
+            migration,
             dry_run: request.dry_run,
             execution_ids: Some(request.execution_ids).filter(|ids| !ids.is_empty()),
             workflows: Vec::new(),
@@ -331,7 +380,7 @@ async fn stop_grpc<E: Environment>(service: Service<E>, request: pb::StopBatchRe
     stop(&service, &request.batch_id).await.map(batch_message)
 }
 
-fn batch_message(BatchDetails { state: batch, note, .. }: BatchDetails) -> pb::Batch {
+fn batch_message(BatchDetails { state: batch, note, version, .. }: BatchDetails) -> pb::Batch {
     let fault = |BatchFault { execution_id, code, message }| pb::BatchFault { execution_id, code, message };
     pb::Batch {
         batch_id: batch.batch_id,
@@ -346,6 +395,7 @@ fn batch_message(BatchDetails { state: batch, note, .. }: BatchDetails) -> pb::B
         created_at_ms: batch.created_at_ms,
         finished_at_ms: batch.finished_at_ms,
         note,
+        version,
     }
 }
 

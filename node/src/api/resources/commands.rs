@@ -2,11 +2,13 @@
 
 use axum::response::Response;
 use orbit_actors::api::{ExecutionState, Redrive};
+use orbit_actors::internal::MigrationTarget;
 use orbit_raft::Environment;
 use orbit_wire::api as pb;
 use serde::Deserialize;
 use workflow::value::Payload;
 
+use super::migrations;
 use crate::access::audit::Change;
 use crate::api::registry::Body::Optional;
 use crate::api::registry::Content::{self, Json};
@@ -58,7 +60,7 @@ const REDRIVE: Spec = Spec {
     grpc: &["/orbit.api.v1.OrbitService/RedriveExecution"],
     permission: Permission::Needs(Right::Redrive),
     audit: Some("redrive"),
-    errors: &[Code::NotFound, Code::NotRedrivable],
+    errors: &[Code::NotFound, Code::NotRedrivable, Code::WorkflowNotFound, Code::NotMigratable, Code::ClusterFormat],
 };
 
 const DELETE: Spec = Spec {
@@ -101,7 +103,7 @@ pub(super) fn register<E: Environment>(registry: &mut Registry<Service<E>>) {
 }
 
 /// Runs a command if the caller may access the execution, and audits it.
-async fn audited<E: Environment, T>(
+pub(super) async fn audited<E: Environment, T>(
     service: &Service<E>,
     change: Change,
     command: impl Future<Output = Result<T>>,
@@ -190,6 +192,30 @@ pub(crate) async fn redrive<E: Environment>(service: &Service<E>, request: Redri
     audited(service, change, redrive).await
 }
 
+/// Redrives an execution, and migrates it in the same commit if there is a `target`.
+async fn redrive_on<E: Environment>(
+    service: &Service<E>,
+    request: Redrive,
+    target: Option<MigrationTarget>,
+) -> Result<ExecutionState> {
+    let Some(MigrationTarget { version, drop_compensations, .. }) = target else {
+        return redrive(service, request).await;
+    };
+    let id = &request.execution_id;
+    let mut change = Change { version: Some(version.clone()), ..Change::of_execution(&REDRIVE, id) };
+    let migrate = async {
+        service.access().require(Right::Migrate)?;
+        service.check_execution(id).await?;
+        check_redrive(service, request.steps.as_deref(), request.output.as_ref())?;
+        let response = service.engine().migrate_and_redrive(&request, &version, drop_compensations).await?;
+        change.version = Some(response.version.clone());
+        migrations::unless_refused(response)
+    };
+    let result = migrate.await;
+    service.access().audit(&change, result)?;
+    Ok(service.redacted(service.engine().show(id, None).await?))
+}
+
 pub(super) fn check_redrive<E: Environment>(
     service: &Service<E>,
     steps: Option<&[String]>,
@@ -207,17 +233,21 @@ async fn redrive_http<E: Environment>(service: Service<E>, call: Call) -> Result
         action: Option<String>,
         // An explicit null is read as an absent field. This is harmless, because the default output is also null.
         output: Option<Input>,
+        version: Option<String>,
+        drop_compensations: Option<bool>,
     }
-    let (Empty {}, Body { steps, action, output }) = (call.query()?, call.json().await?);
+    let (Empty {}, Body { steps, action, output, version, drop_compensations }) = (call.query()?, call.json().await?);
+    let target = migrations::redrive_target(version.as_deref(), drop_compensations.unwrap_or_default())?;
     let output = output.map(|Input(output)| output);
     let request = Redrive { execution_id: call.path("id").to_owned(), steps, action, output };
-    state::response(&service, redrive(&service, request).await?)
+    state::response(&service, redrive_on(&service, request, target).await?)
 }
 
 async fn redrive_grpc<E: Environment>(
     service: Service<E>,
     request: pb::RedriveExecutionRequest,
 ) -> Result<pb::ExecutionState> {
+    let target = migrations::redrive_target(request.version.as_deref(), request.drop_compensations)?;
     let convert = |request: pb::RedriveExecutionRequest| {
         Ok(Redrive {
             output: request.output.as_ref().map(|output| grpc::payload("output", output, "null")).transpose()?,
@@ -227,7 +257,7 @@ async fn redrive_grpc<E: Environment>(
             action: request.action,
         })
     };
-    state::message(&service, redrive(&service, grpc::within_budget(request, convert).await?).await?)
+    state::message(&service, redrive_on(&service, grpc::within_budget(request, convert).await?, target).await?)
 }
 
 pub(crate) async fn delete<E: Environment>(service: &Service<E>, id: &str) -> Result<()> {

@@ -8,6 +8,7 @@ use orbit_raft::Environment;
 
 use super::{Registry, Service};
 
+mod backtests;
 mod backups;
 pub(crate) mod batches;
 pub(crate) mod bootstrap;
@@ -17,14 +18,18 @@ pub(crate) mod cluster;
 pub(crate) mod commands;
 pub(crate) mod executions;
 mod inspection;
+mod migrations;
 pub(crate) mod node;
+mod previews;
 mod problems;
 mod queues;
+mod reruns;
 mod restore;
 pub(crate) mod runs;
 mod schedules;
 pub(crate) mod signals;
 pub(crate) mod tasks;
+mod versions;
 pub(crate) mod workers;
 pub(crate) mod workflows;
 
@@ -50,5 +55,10 @@ pub(crate) fn all<E: Environment>() -> Registry<Service<E>> {
     problems::register(&mut registry);
     inspection::register(&mut registry);
     caller::register(&mut registry);
+    versions::register(&mut registry);
+    migrations::register(&mut registry);
+    reruns::register(&mut registry);
+    previews::register(&mut registry);
+    backtests::register(&mut registry);
     registry
 }

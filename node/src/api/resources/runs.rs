@@ -18,7 +18,7 @@ use crate::api::{Registry, Service};
 use crate::auth::Right;
 use crate::error::{Code, Result};
 use crate::grpc;
-use crate::http::{Call, Number, response};
+use crate::http::{Call, Number, response, transcode};
 use crate::operation::{Permission, Spec};
 
 const EVENTS_PER_PAGE: Bounds = Bounds { default: 1_000, max: 10_000 };
@@ -203,6 +203,8 @@ struct EventPage {
     events: Vec<ShownEvent>,
     #[serde(skip_serializing_if = "Option::is_none")]
     next: Option<u64>,
+    #[serde(skip_serializing_if = "Vec::is_empty", serialize_with = "transcode::serialize_list")]
+    annotations: Vec<pb::Annotation>,
 }
 
 struct ShownEvent {
@@ -235,7 +237,9 @@ async fn events<E: Environment>(service: &Service<E>, mut request: pb::GetHistor
         service.engine().filtered_history(&request).await?
     };
     let events = events.into_iter().map(|recorded| ShownEvent { recorded, omit_payloads }).collect();
-    Ok(EventPage { execution_id, run, events, next })
+    // Read the annotations last, so that they cover all events of the page.
+    let annotations = service.engine().annotations(&execution_id, run).await?;
+    Ok(EventPage { execution_id, run, events, next, annotations })
 }
 
 async fn history_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
@@ -259,9 +263,9 @@ async fn history_grpc<E: Environment>(
     service: Service<E>,
     request: pb::GetHistoryRequest,
 ) -> Result<pb::GetHistoryResponse> {
-    let page = events(&service, request).await?;
-    let events = page.events.iter().map(grpc::json).collect::<Result<_>>()?;
-    Ok(pb::GetHistoryResponse { execution_id: page.execution_id, run: page.run, events, next: page.next })
+    let EventPage { execution_id, run, events, next, annotations } = events(&service, request).await?;
+    let events = events.iter().map(grpc::json).collect::<Result<_>>()?;
+    Ok(pb::GetHistoryResponse { execution_id, run, events, next, annotations })
 }
 
 pub(crate) async fn runs<E: Environment>(

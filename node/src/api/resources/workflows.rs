@@ -5,7 +5,7 @@ use axum::response::Response;
 use orbit_actors::api::{RegisteredWorkflow, StoredWorkflow, WorkflowSummary};
 use orbit_raft::Environment;
 use orbit_wire::api as pb;
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 use workflow::document::Format;
 
@@ -106,15 +106,19 @@ async fn deploy_http<E: Environment>(service: Service<E>, call: Call) -> Result<
     }
 }
 
+pub(super) fn parse_format(name: &str) -> Result<Format> {
+    match name {
+        "yaml" => Ok(Format::Yaml),
+        "json" => Ok(Format::Json),
+        other => Err(Error::invalid(format!("`format` is {other:?}; expected `yaml` or `json`"))),
+    }
+}
+
 async fn deploy_grpc<E: Environment>(
     service: Service<E>,
     request: pb::RegisterWorkflowsRequest,
 ) -> Result<pb::RegisterWorkflowsResponse> {
-    let format = match request.format.as_str() {
-        "yaml" => Format::Yaml,
-        "json" => Format::Json,
-        other => return Err(Error::invalid(format!("`format` is {other:?}; expected `yaml` or `json`"))),
-    };
+    let format = parse_format(&request.format)?;
     let message = |RegisteredWorkflow { name, version, definition_hash, created, warnings }| pb::RegisteredWorkflow {
         name,
         version,
@@ -127,29 +131,37 @@ async fn deploy_grpc<E: Environment>(
 }
 
 pub(crate) async fn list<E: Environment>(service: &Service<E>) -> Result<Vec<WorkflowSummary>> {
-    let mut workflows = service.engine().workflows().await?;
-    workflows.retain(|workflow| service.sees(&workflow.name));
-    Ok(workflows)
+    Ok(versions(service).await?.into_iter().map(|version| version.summary).collect())
+}
+
+/// A [`WorkflowSummary`] plus the field that this released type cannot gain.
+#[derive(Serialize)]
+struct ListedVersion {
+    #[serde(flatten)]
+    summary: WorkflowSummary,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    withdrawn_at_ms: Option<u64>,
+}
+
+async fn versions<E: Environment>(service: &Service<E>) -> Result<Vec<ListedVersion>> {
+    let visible = service.engine().workflow_versions().await?.into_iter().filter(|(one, _)| service.sees(&one.name));
+    Ok(visible.map(|(summary, withdrawn_at_ms)| ListedVersion { summary, withdrawn_at_ms }).collect())
 }
 
 async fn list_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
     let Empty {} = call.query()?;
-    response::ok(&json!({"workflows": list(&service).await?}))
+    response::ok(&json!({"workflows": versions(&service).await?}))
 }
 
 async fn list_grpc<E: Environment>(
     service: Service<E>,
     _: pb::ListWorkflowsRequest,
 ) -> Result<pb::ListWorkflowsResponse> {
-    let message = |WorkflowSummary { name, version, description, definition_hash, steps, tasks }| pb::WorkflowSummary {
-        name,
-        version,
-        description,
-        definition_hash,
-        steps,
-        tasks,
+    let message = |ListedVersion { summary, withdrawn_at_ms }| {
+        let WorkflowSummary { name, version, description, definition_hash, steps, tasks } = summary;
+        pb::WorkflowSummary { name, version, description, definition_hash, steps, tasks, withdrawn_at_ms }
     };
-    Ok(pb::ListWorkflowsResponse { workflows: list(&service).await?.into_iter().map(message).collect() })
+    Ok(pb::ListWorkflowsResponse { workflows: versions(&service).await?.into_iter().map(message).collect() })
 }
 
 pub(crate) async fn get<E: Environment>(

@@ -28,7 +28,7 @@ use super::json::{self, Input};
 use super::{BodyKind, Call, Empty, Number};
 use crate::error::{Error, Result};
 use crate::parse_error;
-use crate::schema::is_required;
+use crate::schema::{is_required, reflect};
 use location::{Location, Step};
 
 /// Maximum nesting depth of a request, not counting its payloads. It is limited because each level parses its part of
@@ -201,6 +201,12 @@ impl<'de> Visitor<'de> for Members<'de> {
 
 /// Serializes a response message, or a value in one.
 pub(crate) struct Json<'a, T>(pub(crate) &'a T);
+
+/// Serializes messages inside a hand-written response.
+pub(crate) fn serialize_list<S: Serializer>(messages: &[impl prost::Name], serializer: S) -> Result<S::Ok, S::Error> {
+    let messages = messages.iter().map(reflect).collect::<Result<Vec<_>>>().map_err(ser::Error::custom)?;
+    serializer.collect_seq(messages.iter().map(Json))
+}
 
 /// True if a response can lack the field.
 pub(crate) fn is_optional(field: &FieldDescriptor) -> bool {

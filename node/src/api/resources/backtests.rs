@@ -1,0 +1,48 @@
+//! Runs a candidate document over stored histories.
+
+use orbit_raft::Environment;
+use orbit_wire::api as pb;
+
+use super::workflows::parse_format;
+use crate::access::audit::Change;
+use crate::api::validate::Bounds;
+use crate::api::{Registry, Service, filter};
+use crate::auth::Right;
+use crate::error::{Code, Error, Result};
+use crate::operation::{Permission, Spec};
+
+const EXECUTIONS_PER_PAGE: Bounds = Bounds { default: 1_000, max: 1_000 };
+
+/// Also needs the `list` right, because the response counts and names executions.
+const BACKTEST: Spec = Spec {
+    id: "backtestWorkflow",
+    summary: "Report what a candidate document would change in stored executions",
+    http: "POST /v1/backtests",
+    grpc: &["/orbit.api.v1.OrbitService/BacktestWorkflow"],
+    permission: Permission::Needs(Right::Read),
+    audit: Some("backtest"),
+    errors: &[Code::InvalidIr],
+};
+
+pub(super) fn register<E: Environment>(registry: &mut Registry<Service<E>>) {
+    registry.add(&BACKTEST, backtest);
+}
+
+async fn backtest<E: Environment>(
+    service: Service<E>,
+    request: pb::BacktestWorkflowRequest,
+) -> Result<pb::BacktestWorkflowResponse> {
+    service.access().require(Right::List)?;
+    let format = parse_format(request.format.as_deref().unwrap_or("yaml"))?;
+    let mut query = filter::from_message(request.filter.unwrap_or_default(), &[])?;
+    query.filter.limit = EXECUTIONS_PER_PAGE.count("limit", request.limit.map(u64::from))? as usize;
+    query.filter.cursor = request.cursor;
+    let (engine, query) = (service.engine(), service.scoped_query(query).await?);
+    let candidate = engine.compile_candidate(request.source, format, query.filter.workflow.as_deref()).await?;
+    let test = async {
+        service.check_workflow(&candidate.name)?;
+        engine.backtest(&candidate, query).await.map_err(Error::from)
+    };
+    let (workflow, version) = (Some(candidate.name.clone()), Some(candidate.version.to_string()));
+    service.access().audit(&Change { workflow, version, ..Change::of(&BACKTEST) }, test.await)
+}

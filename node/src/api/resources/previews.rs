@@ -1,0 +1,87 @@
+//! Reports what a command would do to an execution.
+
+use bytes::Bytes;
+use orbit_raft::Environment;
+use orbit_wire::api as pb;
+
+use super::commands::audited;
+use super::migrations;
+use crate::access::audit::Change;
+use crate::api::{Registry, Service, validate};
+use crate::auth::Right;
+use crate::error::{Code, Result};
+use crate::grpc;
+use crate::operation::{Permission, Spec};
+
+const PREVIEW: Spec = Spec {
+    id: "previewCommand",
+    summary: "Report what a cancel, redrive or signal would do",
+    http: "POST /v1/executions/{id}/preview",
+    grpc: &["/orbit.api.v1.OrbitService/PreviewCommand"],
+    permission: Permission::Needs(Right::Read),
+    audit: Some("preview"),
+    errors: &[
+        Code::InvalidSignal,
+        Code::NotFound,
+        Code::WorkflowNotFound,
+        Code::UnknownSignal,
+        Code::ExecutionFinished,
+        Code::NotRedrivable,
+        Code::NotMigratable,
+    ],
+};
+
+pub(super) fn register<E: Environment>(registry: &mut Registry<Service<E>>) {
+    registry.add(&PREVIEW, preview);
+}
+
+async fn preview<E: Environment>(
+    service: Service<E>,
+    request: pb::PreviewCommandRequest,
+) -> Result<pb::PreviewCommandResponse> {
+    let (version, signal) = (request.version.clone(), request.signal.clone());
+    let change = Change { version, signal, ..Change::of_execution(&PREVIEW, &request.execution_id) };
+    let preview = async {
+        let request = grpc::within_budget(request, |request| validated(&service, request)).await?;
+        service.engine().preview(&request).await?.map_err(|refused| migrations::not_migratable(&refused))
+    };
+    audited(&service, change, preview).await
+}
+
+/// Applies the checks of the command itself, and converts its payloads to UTF-8.
+fn validated<E: Environment>(
+    service: &Service<E>,
+    mut request: pb::PreviewCommandRequest,
+) -> Result<pb::PreviewCommandRequest> {
+    if !["cancel", "redrive", "signal"].contains(&request.action.as_str()) {
+        return validate::refused("`action` must be one of cancel, redrive, signal");
+    }
+    // Generated clients send null for an unset field. Only a signal's payload gives it a meaning.
+    request.output.take_if(|json| *json == "null");
+    request.payload.take_if(|json| *json == "null" && request.action != "signal");
+    let fields = [
+        ("force", "cancel", request.force.is_some()),
+        ("steps", "redrive", !request.steps.is_empty()),
+        ("redrive_action", "redrive", request.redrive_action.is_some()),
+        ("output", "redrive", request.output.is_some()),
+        ("version", "redrive", request.version.is_some()),
+        ("drop_compensations", "redrive", request.drop_compensations.is_some()),
+        ("signal", "signal", request.signal.is_some()),
+        ("payload", "signal", request.payload.is_some()),
+    ];
+    validate::own_fields(&request.action, &fields)?;
+    migrations::redrive_target(request.version.as_deref(), request.drop_compensations())?;
+    if !request.steps.is_empty() {
+        validate::steps(&request.steps)?;
+    }
+    if request.action == "signal" {
+        validate::signal("signal", request.signal())?;
+    }
+    for (field, json, default) in [("output", &mut request.output, "null"), ("payload", &mut request.payload, "{}")] {
+        let Some(json) = json else { continue };
+        let payload = grpc::payload(field, json, default)?;
+        service.check_payload(field, &payload)?;
+        *json = Bytes::from(payload.as_str().to_owned());
+    }
+    Ok(request)
+}

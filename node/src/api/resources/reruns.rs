@@ -1,0 +1,58 @@
+//! Starts a new execution with the results of a finished one.
+
+use orbit_raft::Environment;
+use orbit_wire::api as pb;
+
+use crate::access::audit::Change;
+use crate::api::{Registry, Service, validate};
+use crate::auth::Right;
+use crate::error::{Code, Result};
+use crate::operation::{Permission, Spec};
+
+/// Also needs the `read` right, because it copies the data of an execution.
+const RERUN: Spec = Spec {
+    id: "rerunExecution",
+    summary: "Start a new execution that keeps the results of a finished one, up to a step",
+    http: "POST /v1/executions/{id}/rerun",
+    grpc: &["/orbit.api.v1.OrbitService/RerunExecution"],
+    permission: Permission::Needs(Right::Start),
+    audit: Some("rerun"),
+    errors: &[
+        Code::InvalidExecutionId,
+        Code::InvalidInput,
+        Code::NotFound,
+        Code::WorkflowNotFound,
+        Code::ExecutionExists,
+        Code::ExecutionRunning,
+        Code::ClusterFormat,
+    ],
+};
+
+pub(super) fn register<E: Environment>(registry: &mut Registry<Service<E>>) {
+    registry.add_creating(&RERUN, rerun, Some(|response| response.created));
+}
+
+async fn rerun<E: Environment>(
+    service: Service<E>,
+    request: pb::RerunExecutionRequest,
+) -> Result<pb::RerunExecutionResponse> {
+    let result = start(&service, &request).await;
+    let (new_execution_id, version) = match &result {
+        Ok(started) => (Some(started.execution_id.clone()), Some(started.version.clone())),
+        Err(_) => (request.new_execution_id, request.version),
+    };
+    let change = Change::of_execution(&RERUN, &request.execution_id);
+    service.access().audit(&Change { new_execution_id, version, dry_run: request.dry_run, ..change }, result)
+}
+
+async fn start<E: Environment>(
+    service: &Service<E>,
+    request: &pb::RerunExecutionRequest,
+) -> Result<pb::RerunExecutionResponse> {
+    service.access().require(Right::Read)?;
+    service.check_execution(&request.execution_id).await?;
+    validate::name("from_step", &request.from_step)?;
+    request.version.iter().try_for_each(|version| validate::name("version", version))?;
+    request.new_execution_id.iter().try_for_each(|id| validate::new_id(id))?;
+    Ok(service.engine().rerun(request).await?)
+}

@@ -1,0 +1,95 @@
+//! The versions of a workflow: withdraw, reinstate and compare.
+
+use orbit_raft::Environment;
+use orbit_wire::api as pb;
+
+use crate::access::audit::Change;
+use crate::api::{Registry, Service, validate};
+use crate::auth::Right;
+use crate::error::{Code, Error, Result};
+use crate::operation::{Permission, Spec};
+
+const WITHDRAW: Spec = Spec {
+    id: "withdrawWorkflow",
+    summary: "Stop new executions of a workflow version",
+    http: "POST /v1/workflows/{name}/versions/{version}/withdraw",
+    grpc: &["/orbit.api.v1.OrbitService/WithdrawWorkflow"],
+    permission: Permission::Needs(Right::Deploy),
+    audit: Some("withdraw"),
+    errors: &[Code::WorkflowNotFound, Code::ClusterFormat],
+};
+
+const REINSTATE: Spec = Spec {
+    id: "reinstateWorkflow",
+    summary: "Undo the withdrawal of a workflow version",
+    http: "POST /v1/workflows/{name}/versions/{version}/reinstate",
+    grpc: &["/orbit.api.v1.OrbitService/ReinstateWorkflow"],
+    permission: Permission::Needs(Right::Deploy),
+    audit: Some("reinstate"),
+    errors: &[Code::WorkflowNotFound],
+};
+
+/// Also needs the `list` right, because the response counts executions.
+const DIFF: Spec = Spec {
+    id: "diffWorkflow",
+    summary: "Compare two versions of a workflow",
+    http: "GET /v1/workflows/{name}/diff",
+    grpc: &["/orbit.api.v1.OrbitService/DiffWorkflow"],
+    permission: Permission::Needs(Right::Read),
+    audit: Some("diff"),
+    errors: &[Code::WorkflowNotFound],
+};
+
+pub(super) fn register<E: Environment>(registry: &mut Registry<Service<E>>) {
+    registry.add(&WITHDRAW, withdraw);
+    registry.add(&REINSTATE, reinstate);
+    registry.add(&DIFF, diff);
+}
+
+/// Changes a version if the caller may access its workflow, and audits the request.
+async fn audited<E: Environment, T>(
+    service: &Service<E>,
+    spec: &Spec,
+    (name, version): (&str, &str),
+    operation: impl Future<Output = orbit_actors::error::Result<T>>,
+) -> Result<T> {
+    let checked = async {
+        validate::name("name", name)?;
+        validate::name("version", version)?;
+        service.check_workflow(name)?;
+        operation.await.map_err(Error::from)
+    };
+    let change = Change { workflow: Some(name.to_owned()), version: Some(version.to_owned()), ..Change::of(spec) };
+    service.access().audit(&change, checked.await)
+}
+
+async fn withdraw<E: Environment>(
+    service: Service<E>,
+    request: pb::WithdrawWorkflowRequest,
+) -> Result<pb::WithdrawWorkflowResponse> {
+    let (name, version) = (request.name.as_str(), request.version.as_str());
+    audited(&service, &WITHDRAW, (name, version), service.engine().withdraw(name, version)).await
+}
+
+async fn reinstate<E: Environment>(
+    service: Service<E>,
+    request: pb::ReinstateWorkflowRequest,
+) -> Result<pb::ReinstateWorkflowResponse> {
+    let (name, version) = (request.name.as_str(), request.version.as_str());
+    audited(&service, &REINSTATE, (name, version), service.engine().reinstate(name, version)).await
+}
+
+async fn diff<E: Environment>(
+    service: Service<E>,
+    request: pb::DiffWorkflowRequest,
+) -> Result<pb::DiffWorkflowResponse> {
+    let compare = async {
+        service.access().require(Right::List)?;
+        validate::name("name", &request.name)?;
+        validate::name("from", &request.from)?;
+        request.to.iter().try_for_each(|to| validate::name("to", to))?;
+        service.check_workflow(&request.name)?;
+        service.engine().diff(&request).await.map_err(Error::from)
+    };
+    service.access().audit(&Change { workflow: Some(request.name.clone()), ..Change::of(&DIFF) }, compare.await)
+}
