@@ -69,6 +69,10 @@ fn workflow_names_and_execution_ids_are_completed_from_the_node() {
         ("orbit cancel --force ", "a:1 a:2"),
         ("orbit signal ", "a:1 a:2"),
         ("orbit resume ", "a:2"),
+        ("orbit migrate ", "a:1 a:2"),
+        ("orbit migrate a:1 --to ", "1.0.0"),
+        ("orbit withdraw ", "order"),
+        ("orbit diff order ", "1.0.0"),
     ] {
         assert_completes(&node, line, expected);
     }

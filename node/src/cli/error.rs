@@ -40,6 +40,14 @@ pub(crate) enum Error {
     Declined,
     #[error("BATCH_FAILED: {failed} of {total} failed; `orbit batch {id}` lists them")]
     BatchFailed { id: String, failed: u64, total: u64 },
+    #[error("NOT_MIGRATABLE: {subject} cannot move to {version}; nothing was changed")]
+    NotMigratable { subject: String, version: String },
+    #[error("PREVIEW_REFUSED: {refused} of {previewed} would refuse the command; narrow the filter to skip them")]
+    PreviewRefused { refused: u64, previewed: usize },
+    #[error("BACKTEST_DIFFERS: {0} would behave differently; check that each difference is intended")]
+    BacktestDiffers(String),
+    #[error("NOTHING_TESTED: no execution of {0} was tested; check the workflow name, and the filter or the files")]
+    NothingTested(String),
     #[error("FINDINGS: {findings}: the stored data is inconsistent; see the advice printed with each rule")]
     Findings { findings: String },
     #[error("NO_HISTORY: {file} is not a history file: {why}; export one with `orbit history ID --output json`")]

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 pub(crate) use orbit_actors::api::{
     Alive, BatchFault, BatchStarted, ErrorSummary, Registered, RegisteredWorkflow, Signalled, Started, TaskAlive,
-    TaskVersion, WorkerSummary, WorkflowSummary,
+    TaskVersion, WorkerSummary,
 };
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
@@ -17,6 +17,18 @@ use serde_json::value::RawValue;
 #[derive(Debug, Deserialize)]
 pub(crate) struct Workflows {
     pub(crate) workflows: Vec<WorkflowSummary>,
+}
+
+/// One version of a workflow.
+#[derive(Debug, Deserialize)]
+pub(crate) struct WorkflowSummary {
+    pub(crate) name: String,
+    pub(crate) version: String,
+    pub(crate) description: Option<String>,
+    pub(crate) definition_hash: String,
+    #[serde(default)]
+    pub(crate) tasks: Vec<String>,
+    pub(crate) withdrawn_at_ms: Option<u64>,
 }
 
 /// The response to a query.
@@ -75,6 +87,8 @@ pub(crate) struct Batch {
     #[serde(default)]
     pub(crate) errors: Vec<BatchFault>,
     pub(crate) note: Option<String>,
+    /// The target of a migration.
+    pub(crate) version: Option<String>,
 }
 
 /// The state of an execution.
@@ -154,6 +168,8 @@ pub(crate) struct HistoryPage {
     pub(crate) events: Vec<Box<RawValue>>,
     #[serde(default)]
     pub(crate) next: Option<u64>,
+    #[serde(default)]
+    pub(crate) annotations: Vec<Box<RawValue>>,
 }
 
 /// A page of schedules, parsed or as JSON text.

@@ -1,6 +1,11 @@
 //! Parses the value of `--filter`.
 
+use std::collections::BTreeMap;
+
+use serde_json::{Value, json};
+
 use super::{suggestion, values};
+use crate::cli::Error;
 
 /// The filter keys other than attributes. An attribute is written `attr.NAME`, with any name.
 const KEYS: [&str; 11] = [
@@ -59,6 +64,34 @@ fn condition(text: &str) -> Result<(String, String), String> {
     }
     let value = if matches!(key, "since" | "until") { values::moment(value)? } else { value.to_owned() };
     Ok((key.to_owned(), value))
+}
+
+/// The conditions of all `--filter` options, by key.
+pub(crate) fn combine(filters: &[Conditions]) -> Result<BTreeMap<&str, &str>, Error> {
+    let mut combined = BTreeMap::new();
+    for (key, value) in filters.iter().flat_map(|conditions| &conditions.0) {
+        if combined.insert(key.as_str(), value.as_str()).is_some() {
+            return Err(Error::Usage(format!("duplicate filter key {key}; conditions are combined with AND")));
+        }
+    }
+    Ok(combined)
+}
+
+/// Converts conditions to the JSON form of the API's `ExecutionFilter` message.
+pub(crate) fn message(conditions: &BTreeMap<&str, &str>) -> Result<Value, Error> {
+    let mut message = json!({});
+    for (&key, &value) in conditions {
+        let invalid = |why: String| Error::Usage(format!("invalid filter {key}={value}: {why}"));
+        match (key, key.strip_prefix("attr.")) {
+            (_, Some(name)) => message["attributes"][name] = value.into(),
+            ("since" | "until", _) => message[format!("{key}_ms")] = values::moment_ms(value).map_err(invalid)?.into(),
+            ("attention", _) => {
+                message[key] = Value::Bool(value.parse().map_err(|_| invalid("expected true or false".to_owned()))?);
+            }
+            _ => message[key] = value.into(),
+        }
+    }
+    Ok(message)
 }
 
 #[cfg(test)]

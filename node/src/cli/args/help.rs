@@ -56,10 +56,42 @@ To give up, run `orbit cancel ID`.";
 pub(crate) const CANCEL: &str = "\
 Examples:
   orbit cancel order-17 --reason 'customer left'
+  orbit cancel order-17 --dry-run
   orbit cancel order-18 order-19
   orbit cancel --filter workflow=order,attention=true
 
 The execution stays RUNNING until workers have run its compensations. --force skips them and ends it at once.";
+
+pub(crate) const REDRIVE: &str = "\
+Examples:
+  orbit redrive order-17
+  orbit redrive order-17 --version latest --dry-run  # preview it with a fix
+  orbit redrive order-17 --step charge               # also ends a retry delay
+  orbit redrive --filter workflow=order,problem=suspended --version 1.0.1";
+
+pub(crate) const MIGRATE: &str = "\
+Examples:
+  orbit migrate --filter workflow=subscription --to 1.0.1 --dry-run
+  orbit migrate --filter workflow=subscription --to 1.0.1
+  orbit migrate sub-17 --to latest --at-next-run
+
+An execution keeps its id, history, timers and open tasks. If it has failed or is suspended, `orbit redrive ID \
+--version VERSION` migrates and retries it.";
+
+pub(crate) const RERUN: &str = "\
+Examples:
+  orbit rerun report-7 --from render --dry-run
+  orbit rerun report-7 --from render --version latest --id report-7b
+
+Repeated steps get new idempotency keys. If the new execution fails or is cancelled, it also compensates the work \
+that it kept. To continue a failed execution instead, use `orbit redrive ID`.";
+
+pub(crate) const BACKTEST: &str = "\
+Examples:
+  orbit backtest order.yaml --filter status=completed,since=7d
+  orbit backtest order.yaml histories/
+
+No task runs. The exit code is 1 if an execution would behave differently, or if none was tested.";
 
 /// The tip for users who look for stuck executions with a command, option or status that does not exist.
 pub(crate) const STUCK: &str = "\
@@ -117,7 +149,11 @@ fn tip(command: &str, word: &str) -> Option<&'static str> {
             "`orbit list` lists executions, and `orbit show ID` shows one"
         }
         "stop" | "kill" | "terminate" | "abort" => "`orbit cancel ID` cancels an execution",
-        "retry" | "rerun" | "restart" => "`orbit redrive ID` continues a failed or suspended execution",
+        "retry" | "restart" => "`orbit redrive ID` continues a failed or suspended execution",
+        "reset" | "rewind" => "`orbit rerun ID --from STEP` repeats a finished execution from a step",
+        "upgrade" | "move" => "`orbit migrate ID --to VERSION` moves an execution to another version",
+        "rollback" | "undeploy" | "deprecate" => "`orbit withdraw NAME VERSION` stops new executions of a version",
+        "--failed" if command == "rerun" => "`orbit redrive ID` retries the failed steps of an execution",
         "events" | "log" => "`orbit history ID` shows the events of an execution",
         "validate" | "lint" => "`orbit check FILE` validates a workflow",
         "nodes" | "cluster-info" => "`orbit cluster` lists the nodes",
@@ -138,7 +174,7 @@ fn tip(command: &str, word: &str) -> Option<&'static str> {
         "-f" | "--filename" if command == "delete" => "`orbit delete` takes execution ids; workflows cannot be deleted",
         "-L" => "use `--limit`",
         "-f" if command == "cancel" => "`--force` cancels without running compensations",
-        "--all" if matches!(command, "cancel" | "pause" | "resume" | "delete" | "redrive") => {
+        "--all" if matches!(command, "cancel" | "pause" | "resume" | "delete" | "redrive" | "migrate") => {
             "`--filter` selects many executions, for example `--filter workflow=order`"
         }
         "--watch" | "-w" => "`orbit watch ID` follows an execution",

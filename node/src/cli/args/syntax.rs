@@ -12,8 +12,10 @@ use clap::{Arg, Args as _, Command};
 use super::remote::Remote;
 
 /// Commands, with their aliases, whose only positional arguments are execution ids.
-const ID_COMMANDS: [&str; 11] =
-    ["show", "describe", "view", "history", "logs", "watch", "cancel", "pause", "resume", "redrive", "delete"];
+const ID_COMMANDS: [&str; 13] = [
+    "show", "describe", "view", "history", "logs", "watch", "cancel", "pause", "resume", "redrive", "migrate", "rerun",
+    "delete",
+];
 
 /// Returns copies of the global options for display in the top-level help and in completion. The copies do not read
 /// environment variables, so that a bad variable cannot fail a command that does not use it.

@@ -30,6 +30,11 @@ pub(crate) fn time_ms(text: &str) -> Result<u64, String> {
     parse_rfc3339_ms(text).and_then(|ms| u64::try_from(ms).ok()).ok_or_else(|| expected.to_owned())
 }
 
+/// Parses an RFC 3339 time, a Unix time or an age to a Unix time in milliseconds.
+pub(crate) fn moment_ms(text: &str) -> Result<u64, String> {
+    moment(text)?.parse().or_else(|_| time_ms(text))
+}
+
 fn ago(text: &str, now_ms: u64) -> Option<u64> {
     parse_duration_ms(text).map(|ms| now_ms.saturating_sub(ms))
 }

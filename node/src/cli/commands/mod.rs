@@ -51,9 +51,13 @@ commands! {
     "Workflows" {
         Check(workflow::check::Check),
         Test(workflow::test::Test),
+        Backtest(workflow::backtest::Backtest),
         #[command(visible_alias = "apply")]
         Deploy(workflow::deploy::Deploy),
         Workflows(workflow::list::Workflows),
+        Diff(workflow::diff::Diff),
+        Withdraw(workflow::withdraw::Withdraw),
+        Reinstate(workflow::withdraw::Reinstate),
         Steps(workflow::steps::Steps),
         Schema(workflow::schema::Schema),
     }
@@ -76,6 +80,8 @@ commands! {
     "Control executions" {
         Cancel(execution::cancel::Cancel),
         Redrive(execution::redrive::Redrive),
+        Migrate(execution::migrate::Migrate),
+        Rerun(execution::rerun::Rerun),
         Signal(execution::signal::Signal),
         Pause(execution::pause::Pause),
         Resume(execution::resume::Resume),

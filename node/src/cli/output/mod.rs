@@ -4,10 +4,12 @@
 //!
 //! If the reader closes the pipe (`| head -1`), the remaining output is dropped and the exit code is unaffected.
 
+pub(crate) mod annotation;
 pub(crate) mod confirm;
 pub(crate) mod event;
 pub(crate) mod event_details;
 pub(crate) mod json;
+pub(crate) mod progress;
 pub(crate) mod table;
 pub(crate) mod time;
 pub(crate) mod wording;

@@ -4,27 +4,25 @@
 //! command exits.
 
 use std::collections::BTreeMap;
-use std::io::{self, IsTerminal, Write};
 use std::time::Duration;
 
-use serde::Serialize;
-use tokio::time::{Instant, sleep};
+use serde::{Deserialize, Serialize};
+use tokio::time::sleep;
 use workflow::value::Payload;
 
+use super::migrate::MigrationTarget;
 use crate::cli::Error;
 use crate::cli::args::filter;
 use crate::cli::args::remote::Remote;
+use crate::cli::output::progress::Progress;
 use crate::cli::output::{Output, OutputFormat, counted, table, wording};
 use crate::client::responses::{Batch, BatchStarted, ExecutionPage, Summary};
 use crate::client::{self, Call, Client, Idempotency, Response};
-use crate::escape::escape;
 
 /// Maximum number of executions listed in a preview, and of errors listed in a result.
 const SHOWN: usize = 5;
 /// The initial and the maximum polling interval.
 const POLL_INTERVAL: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(1));
-/// Interval between progress lines when stderr is not a terminal.
-const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Options that select many executions instead of one.
 #[derive(Debug, clap::Args)]
@@ -54,12 +52,23 @@ struct Request<'a> {
     action: &'a BulkAction<'a>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     dry_run: bool,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    list_ids: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     note: Option<&'a str>,
 }
 
+/// The number of executions that match a filter, and the ids of the first ones.
+#[derive(Deserialize)]
+pub(super) struct Matches {
+    pub(super) total: u64,
+    #[serde(default)]
+    pub(super) at_least: bool,
+    pub(super) execution_ids: Vec<String>,
+}
+
 /// The action applied to each execution.
-#[derive(Debug, Default, Serialize)]
+#[derive(Clone, Debug, Default, Serialize)]
 pub(crate) struct BulkAction<'a> {
     pub(crate) action: &'static str,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -76,6 +85,8 @@ pub(crate) struct BulkAction<'a> {
     pub(crate) signal: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) payload: Option<Payload>,
+    #[serde(flatten)]
+    pub(crate) migration: Option<MigrationTarget<'a>>,
 }
 
 impl BulkOptions {
@@ -86,6 +97,33 @@ impl BulkOptions {
 
     fn conditions(&self) -> impl Iterator<Item = &(String, String)> {
         self.filter.iter().flat_map(|conditions| &conditions.0)
+    }
+
+    /// True if the command neither prompts nor waits.
+    pub(super) fn is_unattended(&self) -> bool {
+        self.yes && self.no_wait
+    }
+
+    /// The conditions, for an action that involves a version.
+    pub(super) fn conditions_of_one_workflow(&self) -> Result<BTreeMap<&str, &str>, Error> {
+        let missing = || Error::Usage("a version belongs to one workflow; add workflow=NAME to --filter".to_owned());
+        Some(filter::combine(&self.filter)?)
+            .filter(|conditions| conditions.contains_key("workflow"))
+            .ok_or_else(missing)
+    }
+
+    fn request<'a>(&'a self, action: &'a BulkAction<'a>) -> Result<Request<'a>, Error> {
+        let filter = match action.migration {
+            Some(_) => self.conditions_of_one_workflow()?,
+            None => filter::combine(&self.filter)?,
+        };
+        Ok(Request { filter, action, dry_run: false, list_ids: false, note: self.note.as_deref() })
+    }
+
+    /// The executions that a batch would act on.
+    pub(super) async fn matches(&self, client: &Client, action: &BulkAction<'_>) -> Result<Matches, Error> {
+        let request = Request { dry_run: true, list_ids: true, ..self.request(action)? };
+        Ok(client.send(&Call::read_only_post(["v1", "executions:batch"]).json(&request)).await?.read()?)
     }
 
     /// The execution id, or `None` for a bulk action.
@@ -109,13 +147,7 @@ impl BulkOptions {
         output: &mut Output,
         action: &BulkAction<'_>,
     ) -> Result<(), Error> {
-        let mut filter = BTreeMap::new();
-        for (key, value) in self.conditions() {
-            if filter.insert(key.as_str(), value.as_str()).is_some() {
-                return Err(Error::Usage(format!("duplicate filter key {key}; conditions are combined with AND")));
-            }
-        }
-        let mut request = Request { filter, action, dry_run: true, note: self.note.as_deref() };
+        let request = Request { dry_run: true, ..self.request(action)? };
         // Count the matches with a dry run, which is safe to retry.
         let counted = client.send(&batch(&request, Idempotency::Idempotent)).await?;
         let found: BatchStarted = counted.read()?;
@@ -127,8 +159,19 @@ impl BulkOptions {
             return Ok(());
         }
         self.preview(client, output, &found).await?;
-        self.confirm(action, &found)?;
-        request.dry_run = false;
+        self.confirm(question(action, &found))?;
+        self.start(remote, client, output, action).await
+    }
+
+    /// Starts the batch and, without `--no-wait`, follows it.
+    pub(super) async fn start(
+        &self,
+        remote: &Remote,
+        client: &Client,
+        output: &mut Output,
+        action: &BulkAction<'_>,
+    ) -> Result<(), Error> {
+        let request = self.request(action)?;
         let next = || "check progress with `orbit list` and the same filter".to_owned();
         let started = client.send(&batch(&request, Idempotency::NotIdempotent)).await;
         let started = started.map_err(|error| Error::from(error).with_next_step(next))?;
@@ -173,8 +216,8 @@ impl BulkOptions {
     }
 
     /// Requires confirmation at a terminal, or `--yes`.
-    fn confirm(&self, action: &BulkAction<'_>, found: &BatchStarted) -> Result<(), Error> {
-        if self.yes { Ok(()) } else { crate::cli::output::confirm::ask(question(action, found)) }
+    pub(super) fn confirm(&self, question: String) -> Result<(), Error> {
+        if self.yes { Ok(()) } else { crate::cli::output::confirm::ask(question) }
     }
 }
 
@@ -185,7 +228,7 @@ fn question(action: &BulkAction<'_>, found: &BatchStarted) -> String {
     let with = match (action.force, action.signal) {
         (true, _) => ", without undoing anything".to_owned(),
         (false, Some(signal)) => format!(" with {signal}"),
-        (false, None) => String::new(),
+        (false, None) => action.migration.map(|target| format!(" on version {}", target.version)).unwrap_or_default(),
     };
     let at_least = if found.at_least { "at least " } else { "" };
     let count = usize::try_from(found.total).unwrap_or(usize::MAX);
@@ -198,20 +241,12 @@ fn batch(request: &Request<'_>, idempotency: Idempotency) -> Call {
 
 /// Waits for a batch to finish and prints its progress to stderr.
 async fn follow(client: &Client, id: &str) -> Result<Response, Error> {
-    let in_place = io::stderr().is_terminal();
-    let (mut pause, mut printed_at) = (POLL_INTERVAL.0, Instant::now());
+    let (mut pause, mut line) = (POLL_INTERVAL.0, Progress::new());
     loop {
         let response = client.send(&Call::get(["v1", "batches", id])).await?;
         let state: Batch = response.read()?;
-        let is_done = state.status == "DONE";
-        // Ignore write errors, because stderr may be closed.
-        if in_place {
-            let _ = write!(io::stderr(), "\r{}{}", escape(&progress(&state)), if is_done { "\n" } else { "" });
-        } else if !is_done && printed_at.elapsed() >= PROGRESS_INTERVAL {
-            let _ = writeln!(io::stderr(), "{}", escape(&progress(&state)));
-            printed_at = Instant::now();
-        }
-        if is_done {
+        line.update(&progress(&state));
+        if state.status == "DONE" {
             return Ok(response);
         }
         sleep(pause).await;
@@ -237,6 +272,9 @@ pub(crate) fn print(output: &mut Output, state: &Batch) {
     };
     let total = if state.at_least { format!("at least {}", state.total) } else { state.total.to_string() };
     output.line(wording::batch_result(action, done, failed, total) + &suffix);
+    if let Some(version) = &state.version {
+        output.line(format_args!("  version: {version}"));
+    }
     if let Some(note) = &state.note {
         output.line(format_args!("  note: {note}"));
     }

@@ -3,6 +3,7 @@
 use serde::Serialize;
 
 use super::bulk::BulkAction;
+use super::preview;
 use super::targets::Targets;
 use crate::cli::Error;
 use crate::cli::args::help;
@@ -21,6 +22,9 @@ pub(crate) struct Cancel {
     /// Stop immediately, without running compensations.
     #[arg(long)]
     force: bool,
+    /// Only show what would follow, such as the compensations.
+    #[arg(long)]
+    dry_run: bool,
     #[command(flatten)]
     remote: Remote,
     #[command(flatten)]
@@ -43,6 +47,14 @@ impl RemoteCommand for Cancel {
     async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
         let (reason, force) = (self.reason.as_deref(), self.force);
         let action = BulkAction { action: "cancel", reason, force, ..BulkAction::default() };
+        if self.dry_run {
+            if let Some(bulk) = self.targets.bulk("cancel")? {
+                return preview::matching(bulk, &self.remote, client, output, &action).await;
+            }
+            let one =
+                async |id: &str, output: &mut Output| preview::one(id, &self.remote, client, output, &action).await;
+            return self.targets.each(&self.remote, output, one).await;
+        }
         let one = async |id: &str, output: &mut Output| self.cancel(client, id, output).await;
         self.targets.act(&self.remote, client, output, &action, one).await
     }

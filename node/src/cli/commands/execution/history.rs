@@ -1,15 +1,13 @@
 //! `orbit history ID`: the events of an execution.
 
-use serde::{Deserialize, Serialize};
-use serde_json::value::RawValue;
-
+use super::export::HistoryExport;
 use super::watch::Watch;
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::values;
 use crate::cli::output::event::{Line, values};
-use crate::cli::output::{Output, OutputFormat, table, time, wording};
-use crate::client::responses::{HistoryPage, State};
+use crate::cli::output::{Output, OutputFormat, annotation, table, time, wording};
+use crate::client::responses::HistoryPage;
 use crate::client::{Call, Client};
 
 /// Show the event history of an execution.
@@ -40,16 +38,6 @@ pub(crate) struct History {
 /// Longest value that is shown below an event.
 const VALUE_MAX: usize = 2_000;
 
-/// A history that can be replayed without a node.
-#[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct HistoryExport {
-    pub(crate) execution_id: String,
-    pub(crate) run: u32,
-    pub(crate) events: Vec<Box<RawValue>>,
-    /// The normalized definition of the execution's workflow.
-    pub(crate) definition: Box<RawValue>,
-}
-
 /// One page of a history.
 pub(crate) async fn page(client: &Client, id: &str, run: Option<u32>, from: u64) -> Result<HistoryPage, Error> {
     Ok(client.send(&page_call(id, run, from)).await?.read()?)
@@ -79,18 +67,9 @@ async fn all_matching(
         // Request the same run as the first page, because a new run may have started meanwhile.
         let more = page(Some(history.run), next).await?;
         history.events.extend(more.events);
-        history.next = more.next;
+        (history.next, history.annotations) = (more.next, more.annotations);
     }
     Ok(history)
-}
-
-/// Fetches the workflow definition of a history, and bundles the two for offline replay.
-pub(crate) async fn export(client: &Client, history: HistoryPage) -> Result<HistoryExport, Error> {
-    let HistoryPage { execution_id, run, events, .. } = history;
-    let call = Call::get(["v1", "executions", &execution_id]).query("run", Some(run));
-    let State { workflow, version, .. } = client.send(&call).await?.read()?;
-    let definition = client.send(&Call::get(["v1", "workflows", &workflow, &version])).await?.read()?;
-    Ok(HistoryExport { execution_id, run, events, definition })
 }
 
 impl RemoteCommand for History {
@@ -107,7 +86,7 @@ impl RemoteCommand for History {
         if self.remote.output == OutputFormat::Table {
             return self.print(&history, output);
         }
-        let exported = export(client, history).await?;
+        let exported = HistoryExport::fetch(client, history).await?;
         let text = serde_json::to_string(&exported).map_err(|error| Error::System(error.to_string()))?;
         self.remote.show_text(self.remote.output, &text, output);
         Ok(())
@@ -119,8 +98,19 @@ impl History {
         let mut rows = Vec::new();
         for event in &history.events {
             let Line { seq, timestamp_ms, text, details, .. } = Line::read(event)?;
-            rows.push(vec![seq.to_string(), time::milliseconds(timestamp_ms), text, details]);
+            rows.push((seq, vec![seq.to_string(), time::milliseconds(timestamp_ms), text, details], Some(event)));
         }
+        if !rows.is_empty() {
+            for annotation in annotation::read(&history.annotations)?.iter().filter(|one| one.seq >= self.from - 1) {
+                let Some((label, details)) = annotation::describe(annotation) else { continue };
+                let row =
+                    vec!["-".to_owned(), time::milliseconds(annotation.timestamp_ms), format!("({label})"), details];
+                rows.push((annotation.seq, row, None));
+            }
+        }
+        // The sort is stable, so an annotation stays behind the event that it follows.
+        rows.sort_by_key(|(seq, ..)| *seq);
+        let (rows, events): (Vec<_>, Vec<_>) = rows.into_iter().map(|(_, row, event)| (row, event)).unzip();
         let lines = table::lines(&["SEQ", "TIME", "EVENT", &wording::details_heading()], rows);
         let Some((heading, lines)) = lines.split_first() else {
             match &self.unit {
@@ -132,9 +122,9 @@ impl History {
             return Ok(());
         };
         output.line(heading);
-        for (line, event) in lines.iter().zip(&history.events) {
+        for (line, event) in lines.iter().zip(events) {
             output.line(line);
-            if self.verbose {
+            if let Some(event) = event.filter(|_| self.verbose) {
                 for (name, value) in values(event)? {
                     output.line(format_args!("       {name} {}", table::cut(&value, VALUE_MAX)));
                 }

@@ -16,19 +16,20 @@ pub(crate) struct Problems {
     workflow: Option<String>,
     /// Count failed executions only if they were created at or after this time: RFC 3339, milliseconds since 1970, or
     /// an age (`24h`).
-    #[arg(long, value_name = "TIME", value_parser = moment_ms)]
+    #[arg(long, value_name = "TIME", value_parser = values::moment_ms)]
     failed_since: Option<u64>,
     #[command(flatten)]
     remote: Remote,
 }
 
 /// The next step for each kind of problem.
-const REMEDIES: [(&str, &str); 7] = [
+const REMEDIES: [(&str, &str); 8] = [
     ("internal_error", "`orbit show ID` has the error, and `orbit cancel --force ID` ends the execution"),
     ("suspended", "fix the cause, then run `orbit redrive ID` or `orbit redrive --filter problem=suspended`"),
     ("no_worker", "start a worker for the task; `orbit queues` shows the backlog"),
-    ("retrying", "fix the cause, and the next attempt continues; `orbit show ID` says when that is"),
+    ("retrying", "fix the cause, and the next attempt continues; `orbit redrive ID --step KEY` starts it now"),
     ("long_pause", "run `orbit resume ID` or `orbit resume --filter problem=long_pause`"),
+    ("refused_migration", "deploy a version that fits, then run `orbit migrate ID --to VERSION`"),
     ("compensation_failed", "`orbit show ID` lists the steps that were not undone"),
     ("failed", "fix the cause, then run `orbit redrive ID` or `orbit redrive --filter problem=failed,error_code=CODE`"),
 ];
@@ -74,10 +75,6 @@ impl RemoteCommand for Problems {
             .query("failed_since_ms", self.failed_since);
         self.remote.show(&client.send(&call).await?, output, print)
     }
-}
-
-fn moment_ms(text: &str) -> Result<u64, String> {
-    values::moment(text)?.parse().or_else(|_| values::time_ms(text))
 }
 
 /// Prints a tip for each kind of problem that was found.

@@ -5,9 +5,11 @@ use serde::Serialize;
 use workflow::value::Payload;
 
 use super::bulk::{BulkAction, BulkOptions};
+use super::migrate::MigrationTarget;
+use super::preview;
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
-use crate::cli::args::values;
+use crate::cli::args::{help, values};
 use crate::cli::output::{Output, counted, wording};
 use crate::client::responses::{ErrorSummary, State};
 use crate::client::{Call, Client, Idempotency};
@@ -17,11 +19,13 @@ const FAILURES_SHOWN: usize = 5;
 
 /// Continue a failed execution from the point of failure, or retry, resolve or fail suspended units.
 #[derive(Debug, clap::Args)]
+#[command(after_help = help::REDRIVE)]
 pub(crate) struct Redrive {
     /// Execution id.
     #[arg(value_parser = values::execution_id, required_unless_present = "filter")]
     id: Option<String>,
-    /// Key of a unit to redrive; may be repeated. Defaults to all failed, cancelled and suspended units.
+    /// Key of a unit to redrive; may be repeated. Defaults to all failed, cancelled and suspended units. A unit that
+    /// waits for its next attempt is retried now.
     #[arg(long = "step", value_name = "KEY")]
     steps: Vec<String>,
     /// Action to apply to the units.
@@ -30,6 +34,15 @@ pub(crate) struct Redrive {
     /// Output of resolved units: JSON, @FILE, or @- for stdin; defaults to null.
     #[arg(long, value_name = "JSON")]
     value: Option<String>,
+    /// First migrate to this version, or to `latest`. If the redrive is refused, the version stays.
+    #[arg(long, alias = "to", value_parser = values::name)]
+    version: Option<String>,
+    /// Allow a version that removes the compensation of work that has already started.
+    #[arg(long, requires = "version")]
+    drop_compensations: bool,
+    /// Only show what would follow.
+    #[arg(long)]
+    dry_run: bool,
     #[command(flatten)]
     remote: Remote,
     #[command(flatten)]
@@ -55,6 +68,8 @@ struct Request<'a> {
     action: Action,
     #[serde(skip_serializing_if = "Option::is_none")]
     output: Option<Payload>,
+    #[serde(flatten)]
+    migration: Option<MigrationTarget<'a>>,
 }
 
 impl RemoteCommand for Redrive {
@@ -63,23 +78,35 @@ impl RemoteCommand for Redrive {
     }
 
     async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
-        let value = self.value.as_deref().map(values::payload).transpose()?;
-        let Some(id) = self.bulk.single_id(self.id.as_ref(), "redrive")? else {
-            let action = BulkAction {
-                action: "redrive",
-                steps: &self.steps,
-                redrive_action: Some(self.action),
-                output: value,
-                ..BulkAction::default()
-            };
-            return self.bulk.act(&self.remote, client, output, &action).await;
+        let target = |version| MigrationTarget { version, at: None, drop_compensations: self.drop_compensations };
+        let migration = self.version.as_deref().map(target);
+        let action = BulkAction {
+            action: "redrive",
+            steps: &self.steps,
+            redrive_action: Some(self.action),
+            output: self.value.as_deref().map(values::payload).transpose()?,
+            migration,
+            ..BulkAction::default()
         };
-        let request = Request { steps: &self.steps, action: self.action, output: value };
+        let id = match self.bulk.single_id(self.id.as_ref(), "redrive")? {
+            None if self.dry_run => return preview::matching(&self.bulk, &self.remote, client, output, &action).await,
+            None => return self.bulk.act(&self.remote, client, output, &action).await,
+            Some(id) if self.dry_run => return preview::one(id, &self.remote, client, output, &action).await,
+            Some(id) => id,
+        };
+        let warnings = if migration.is_some() { preview::warnings(id, client, &action).await } else { Vec::new() };
+        let request = Request { steps: &self.steps, action: self.action, output: action.output, migration };
         // Do not retry this request, because a retry could redrive a step that has failed again in the meantime.
         let call = Call::post(["v1", "executions", id, "redrive"], Idempotency::NotIdempotent).json(&request);
         let next = || format!("check `orbit history {id}` for a recent WorkflowRedriven event");
         let response = client.send(&call).await.map_err(|error| Error::from(error).with_next_step(next))?;
-        self.remote.show(&response, output, print)?;
+        self.remote.show(&response, output, |output, state: State| {
+            if self.version.is_some() {
+                output.line(format_args!("{id} is now on {} {}.", state.workflow, state.version));
+            }
+            print(output, state);
+        })?;
+        warnings.iter().for_each(|warning| output.note(warning));
         // Skip the note about new failures if the response cannot be parsed, so that `--output json` still succeeds.
         if let Ok(state) = response.read() {
             self.note_new_failures(&state, output);
@@ -109,8 +136,8 @@ impl Redrive {
         }
         if !failures.is_empty() {
             output.note(format_args!(
-                "{id} is pinned to {workflow} {version}, so deploying a newer version does not change it; start a new \
-                 execution, or skip the step with `orbit redrive {id} --step KEY --action resolve --value JSON`"
+                "{id} is pinned to {workflow} {version}, so deploy a fix and run `orbit redrive {id} --version \
+                 latest`, or skip the step with `orbit redrive {id} --step KEY --action resolve --value JSON`"
             ));
         }
     }

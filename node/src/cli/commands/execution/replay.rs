@@ -3,12 +3,12 @@
 use std::path::Path;
 
 use serde::Serialize;
-use serde_json::value::RawValue;
-use workflow::definition::Definition;
-use workflow::event::{Event, Recorded};
+use workflow::event::Event;
+use workflow::internal::replay_migrated;
 use workflow::replay::{self, Difference, Replayed};
 
-use super::history::{self, HistoryExport};
+use super::export::HistoryExport;
+use super::history;
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, block_on};
 use crate::cli::args::{source, values};
@@ -62,7 +62,7 @@ impl Replay {
 
     async fn fetch(&self, client: &Client) -> Result<HistoryExport, Error> {
         let pages = history::all(client, &self.what, self.run, 1).await?;
-        history::export(client, pages).await
+        HistoryExport::fetch(client, pages).await
     }
 
     fn no_history(&self, why: impl ToString) -> Error {
@@ -70,8 +70,7 @@ impl Replay {
     }
 
     fn read(&self) -> Result<HistoryExport, Error> {
-        let text = source::read(self.what.as_ref())?.map_err(|fault| self.no_history(fault))?;
-        let export: HistoryExport = serde_json::from_str(&text).map_err(|error| self.no_history(error))?;
+        let export = HistoryExport::read(self.what.as_ref())?;
         match self.run {
             Some(run) if run != export.run => Err(Error::Usage(format!(
                 "{} contains run {}, not run {run}; pass the file of that run",
@@ -82,13 +81,9 @@ impl Replay {
     }
 
     fn replay(&self, export: &HistoryExport, output: &mut Output) -> Result<(), Error> {
-        let definition = Definition::from_normal_form(export.definition.get());
-        let definition = definition.map_err(|error| self.no_history(format!("its definition: {error}")))?;
-        let read = |(place, event): (usize, &RawValue)| {
-            Recorded::from_json(event.get()).map_err(|error| self.no_history(format!("event {}: {error}", place + 1)))
-        };
-        let events = export.events.iter().map(AsRef::as_ref).enumerate().map(read).collect::<Result<Vec<_>, _>>()?;
-        match replay::replay(&definition, &export.execution_id, &events) {
+        let (definition, migrations) = export.definitions().map_err(|why| self.no_history(why))?;
+        let events = export.events().map_err(|why| self.no_history(why))?;
+        match replay_migrated(&definition, &migrations, &export.execution_id, &events) {
             Ok(replayed) => {
                 self.same(export, replayed, output);
                 Ok(())

@@ -4,7 +4,7 @@ use serde::Serialize;
 use workflow::value::Payload;
 
 use super::bulk::{BulkAction, BulkOptions};
-use super::start;
+use super::{preview, start};
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::values;
@@ -33,6 +33,9 @@ pub(crate) struct Signal {
     /// Workflow input: JSON, @FILE, or @- for stdin.
     #[arg(long, value_name = "JSON", requires = "start_workflow")]
     start_input: Option<String>,
+    /// Only show what would follow.
+    #[arg(long, conflicts_with_all = ["dedup_id", "start_workflow"])]
+    dry_run: bool,
     #[command(flatten)]
     remote: Remote,
     #[command(flatten)]
@@ -58,9 +61,15 @@ impl RemoteCommand for Signal {
 
     async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
         if self.bulk.is_given() {
-            let (name, payload) = self.parse_arguments(&self.words)?;
-            let action = BulkAction { action: "signal", signal: Some(name), payload, ..BulkAction::default() };
+            let action = self.action(&self.words)?;
+            if self.dry_run {
+                return preview::matching(&self.bulk, &self.remote, client, output, &action).await;
+            }
             return self.bulk.act(&self.remote, client, output, &action).await;
+        }
+        if self.dry_run {
+            let (id, rest) = self.split_id()?;
+            return preview::one(&id, &self.remote, client, output, &self.action(rest)?).await;
         }
         // Generate a deduplication id if none was given, so that retries are safe.
         let dedup_id = self.dedup_id.clone().unwrap_or_else(|| uuid::Uuid::now_v7().to_string());
@@ -102,10 +111,20 @@ impl Signal {
         Error::Usage(format!("expected {usage}"))
     }
 
-    fn call(&self, dedup_id: &str) -> Result<Call, Error> {
+    fn action<'a>(&self, words: &'a [String]) -> Result<BulkAction<'a>, Error> {
+        let (name, payload) = self.parse_arguments(words)?;
+        Ok(BulkAction { action: "signal", signal: Some(name), payload, ..BulkAction::default() })
+    }
+
+    /// The execution id and the arguments after it.
+    fn split_id(&self) -> Result<(String, &[String]), Error> {
         let [id, rest @ ..] = self.words.as_slice() else { return Err(self.usage_error()) };
         self.bulk.single_id(Some(id), "signal")?;
-        let id = values::execution_id(id).map_err(Error::Usage)?;
+        Ok((values::execution_id(id).map_err(Error::Usage)?, rest))
+    }
+
+    fn call(&self, dedup_id: &str) -> Result<Call, Error> {
+        let (id, rest) = self.split_id()?;
         let (name, payload) = self.parse_arguments(rest)?;
         let Some(workflow) = &self.start_workflow else {
             let call = Call::post(["v1", "executions", &id, "signals", name], Idempotency::Idempotent);

@@ -19,9 +19,6 @@ pub(crate) struct Targets {
 
 impl Targets {
     /// If a filter was given, starts a batch that applies `action`. Otherwise calls `one` for each execution id.
-    ///
-    /// After an error that concerns only one execution, the remaining ids are still processed. Any other error stops
-    /// the command, because every remaining id would fail in the same way.
     pub(crate) async fn act(
         &self,
         remote: &Remote,
@@ -30,9 +27,27 @@ impl Targets {
         action: &BulkAction<'_>,
         one: impl AsyncFn(&str, &mut Output) -> Result<(), Error>,
     ) -> Result<(), Error> {
-        if self.bulk.single_id(self.ids.first(), action.action)?.is_none() {
-            return self.bulk.act(remote, client, output, action).await;
+        match self.bulk(action.action)? {
+            Some(bulk) => bulk.act(remote, client, output, action).await,
+            None => self.each(remote, output, one).await,
         }
+    }
+
+    /// The batch options if a filter was given, or `None` if ids were.
+    pub(crate) fn bulk(&self, action: &str) -> Result<Option<&BulkOptions>, Error> {
+        Ok(self.bulk.single_id(self.ids.first(), action)?.is_none().then_some(&self.bulk))
+    }
+
+    /// Calls `one` for each execution id.
+    ///
+    /// After an error that concerns only one execution, the remaining ids are still processed. Any other error stops
+    /// the command, because every remaining id would fail in the same way.
+    pub(crate) async fn each(
+        &self,
+        remote: &Remote,
+        output: &mut Output,
+        one: impl AsyncFn(&str, &mut Output) -> Result<(), Error>,
+    ) -> Result<(), Error> {
         self.refuse_a_kind_of_object()?;
         let mut errors = Vec::new();
         for (index, id) in self.ids.iter().enumerate() {
@@ -65,9 +80,13 @@ impl Targets {
     }
 }
 
-fn concerns_one_execution(error: &Error) -> bool {
-    let Error::Client(error @ client::Error::Refused(refusal)) = error else { return false };
-    !error.is_transient() && refusal.code != "UNAUTHENTICATED"
+pub(super) fn concerns_one_execution(error: &Error) -> bool {
+    match error {
+        Error::Client(error @ client::Error::Refused(refusal)) => {
+            !error.is_transient() && refusal.code != "UNAUTHENTICATED"
+        }
+        other => matches!(other, Error::NotMigratable { .. }),
+    }
 }
 
 /// Prefixes the message of a refusal with the execution id. A `NOT_FOUND` message already includes the id.

@@ -10,8 +10,9 @@ use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::values;
 use crate::cli::output::event::{End, Line};
-use crate::cli::output::{Output, OutputFormat, table};
+use crate::cli::output::{Output, OutputFormat, annotation, table};
 use crate::client::Client;
+use crate::client::migration::Annotation;
 use crate::client::responses::State;
 
 /// The polling interval after new events have arrived. The interval doubles after each poll that finds no events.
@@ -40,6 +41,8 @@ struct Cursor {
     run: Option<u32>,
     next: u64,
     began_ms: Option<u64>,
+    /// Number of the run's annotations that were printed.
+    annotations: usize,
 }
 
 impl RemoteCommand for Watch {
@@ -48,7 +51,7 @@ impl RemoteCommand for Watch {
     }
 
     async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
-        let mut cursor = Cursor { run: self.run, next: 1, began_ms: None };
+        let mut cursor = Cursor { run: self.run, next: 1, began_ms: None, annotations: 0 };
         let mut pause = PAUSE_FIRST;
         let mut waiting = Box::pin(follow::wait_once(client, &self.id));
         loop {
@@ -86,19 +89,36 @@ impl Watch {
         loop {
             let page = history::page(client, &self.id, cursor.run, cursor.next).await?;
             cursor.run = Some(page.run);
+            let annotations = annotation::read(&page.annotations)?;
+            self.print_annotations(&annotations, cursor, output);
             let mut end = None;
             for event in &page.events {
                 let line = Line::read(event)?;
                 cursor.next = line.seq + 1;
                 end = line.end;
                 self.print(&line, event.get(), cursor, output);
+                self.print_annotations(&annotations, cursor, output);
             }
             output.flush();
             match end {
                 Some(End::Finished) => return Ok(true),
-                Some(End::Continued(run)) => (cursor.run, cursor.next) = (Some(run), 1),
+                Some(End::Continued(run)) => (cursor.run, cursor.next, cursor.annotations) = (Some(run), 1, 0),
                 None if page.next.is_some() => {}
                 None => return Ok(false),
+            }
+        }
+    }
+
+    /// Prints the new annotations that precede the next event. JSON and YAML output has only events.
+    fn print_annotations(&self, annotations: &[Annotation], cursor: &mut Cursor, output: &mut Output) {
+        while let Some(annotation) = annotations.get(cursor.annotations).filter(|one| one.seq < cursor.next) {
+            cursor.annotations += 1;
+            if self.remote.output == OutputFormat::Table
+                && let Some((label, details)) = annotation::describe(annotation)
+            {
+                let Annotation { seq, timestamp_ms, .. } = *annotation;
+                let line = Line { seq, timestamp_ms, text: format!("({label})"), details, end: None };
+                self.print(&line, "", cursor, output);
             }
         }
     }

@@ -2,7 +2,7 @@
 
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
-use crate::cli::output::{Output, table, wording};
+use crate::cli::output::{Output, table, time, wording};
 use crate::client::responses::{WorkflowSummary, Workflows as Response};
 use crate::client::{Call, Client};
 
@@ -26,10 +26,11 @@ impl RemoteCommand for Workflows {
 
 fn print(output: &mut Output, response: Response) {
     let row = |workflow: WorkflowSummary| {
-        let WorkflowSummary { name, version, description, tasks, .. } = workflow;
-        vec![name, version, description.unwrap_or_default(), tasks.join(" ")]
+        let WorkflowSummary { name, version, description, tasks, withdrawn_at_ms, .. } = workflow;
+        let withdrawn = withdrawn_at_ms.map(time::seconds).unwrap_or_default();
+        vec![name, version, withdrawn, description.unwrap_or_default(), tasks.join(" ")]
     };
     let rows = response.workflows.into_iter().map(row).collect();
-    let headings = ["WORKFLOW", "VERSION", "DESCRIPTION", "TASKS"];
+    let headings = ["WORKFLOW", "VERSION", "WITHDRAWN", "DESCRIPTION", "TASKS"];
     table::print(output, &headings, rows, &wording::no_workflows());
 }

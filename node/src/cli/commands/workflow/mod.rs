@@ -1,10 +1,13 @@
 //! Commands for workflow documents.
 
+pub(crate) mod backtest;
 pub(crate) mod check;
 pub(crate) mod deploy;
+pub(crate) mod diff;
 mod junit;
 pub(crate) mod list;
 mod order;
 pub(crate) mod schema;
 pub(crate) mod steps;
 pub(crate) mod test;
+pub(crate) mod withdraw;

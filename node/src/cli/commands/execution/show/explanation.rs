@@ -6,6 +6,7 @@ use super::{print_attention, print_facts, print_title};
 use crate::cli::commands::execution::units;
 use crate::cli::output::{Output, table};
 use crate::client::inspection::{Explanation, StepSummary};
+use crate::client::migration::RunNotes;
 use crate::client::responses::State;
 
 /// Maximum length of the input and the output, in characters.
@@ -13,7 +14,13 @@ const PAYLOAD_MAX: usize = 500;
 /// Maximum units listed below the steps.
 const UNITS_MAX: usize = 10;
 
-pub(super) fn print(output: &mut Output, state: &State, explanation: Explanation, link: Option<String>) {
+pub(super) fn print(
+    output: &mut Output,
+    state: &State,
+    notes: &RunNotes,
+    explanation: Explanation,
+    link: Option<String>,
+) {
     let Explanation { message, mut units, units_omitted, root_cause, steps, parent_execution_id, as_of_ms } =
         explanation;
     print_title(output, state);
@@ -22,7 +29,7 @@ pub(super) fn print(output: &mut Output, state: &State, explanation: Explanation
         output.line(format_args!("In {}: {}", cause.execution_id, cause.message));
     }
     output.line("");
-    print_facts(output, state, PAYLOAD_MAX);
+    print_facts(output, state, notes, PAYLOAD_MAX);
     if let Some(parent) = parent_execution_id {
         output.line(format_args!("parent    {parent}"));
     }

@@ -11,7 +11,8 @@ use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::{help, values};
 use crate::cli::commands::worker::queues;
 use crate::cli::output::json::members;
-use crate::cli::output::{Output, OutputFormat, table, time, wording};
+use crate::cli::output::{Output, OutputFormat, annotation, table, time, wording};
+use crate::client::migration::RunNotes;
 use crate::client::responses::{ErrorSummary, State, Unit, UnitPage};
 use crate::client::{self, Call, Client};
 
@@ -55,9 +56,12 @@ impl RemoteCommand for Show {
             if explains && self.print_explanation(client, &response.read()?, output).await? {
                 return Ok(());
             }
-            self.remote.show(&response, output, print)?;
             if format == OutputFormat::Table {
+                let state: State = response.read()?;
+                print(output, &self.notes(client, state.run).await, state);
                 queues::note_missing_workers(client, &response.read()?, output).await;
+            } else {
+                self.remote.show_text(format, &response.text, output);
             }
             return Ok(());
         }
@@ -70,7 +74,7 @@ impl RemoteCommand for Show {
             state.units_omitted = None;
             match self.units {
                 Some(_) => print_units(output, state),
-                None => print(output, state),
+                None => print(output, &self.notes(client, state.run).await, state),
             }
             return Ok(());
         }
@@ -88,9 +92,18 @@ struct Units {
 }
 
 impl Show {
+    fn explanation_call(&self, run: u32) -> Call {
+        Call::get(["v1", "executions", &self.id, "explanation"]).query("run", Some(run))
+    }
+
+    /// The notes of a run. A failure is ignored, because an older node cannot explain executions.
+    async fn notes(&self, client: &Client, run: u32) -> RunNotes {
+        client.once(&self.explanation_call(run)).await.and_then(|response| response.read()).unwrap_or_default()
+    }
+
     /// Returns false, and prints no result, if the node is too old to explain executions.
     async fn print_explanation(&self, client: &Client, state: &State, output: &mut Output) -> Result<bool, Error> {
-        let call = Call::get(["v1", "executions", &self.id, "explanation"]).query("run", Some(state.run));
+        let call = self.explanation_call(state.run);
         let is_table = self.remote.output == OutputFormat::Table;
         let response = match client.send(&call).await {
             Err(client::Error::Refused(refusal)) if is_table && refusal.code == "NOT_FOUND" => {
@@ -104,7 +117,8 @@ impl Show {
         let ui = if is_table { client.ui_url().await } else { None };
         let run = self.run.map(|run| format!("?run={run}")).unwrap_or_default();
         let link = ui.map(|ui| format!("{ui}#/executions/{}{run}", self.id));
-        self.remote.show(&response, output, |output, found| explanation::print(output, state, found, link))?;
+        let notes: RunNotes = response.read()?;
+        self.remote.show(&response, output, |output, found| explanation::print(output, state, &notes, found, link))?;
         Ok(true)
     }
 
@@ -143,9 +157,9 @@ fn with_units(state: &str, units: &BTreeMap<String, Box<RawValue>>) -> serde_jso
     Ok(format!("{{{}}}", members.join(",")))
 }
 
-fn print(output: &mut Output, state: State) {
+fn print(output: &mut Output, notes: &RunNotes, state: State) {
     print_title(output, &state);
-    print_facts(output, &state, usize::MAX);
+    print_facts(output, &state, notes, usize::MAX);
     if !state.waiting_for.is_empty() {
         let describe = |entry: &String| {
             entry.rsplit_once(' ').map_or_else(|| entry.clone(), |(key, status)| wording::open_unit(key, status))
@@ -164,10 +178,18 @@ fn print_title(output: &mut Output, State { execution_id, run, status, .. }: &St
 }
 
 /// Prints times, the error and payloads. A payload is cut after `payload_max` characters.
-fn print_facts(output: &mut Output, state: &State, payload_max: usize) {
+fn print_facts(output: &mut Output, state: &State, notes: &RunNotes, payload_max: usize) {
     let (created_at_ms, State { workflow, version, .. }) = (state.created_at_ms, state);
     output.line(format_args!("workflow  {workflow} {version}"));
     output.line(format_args!("created   {}", time::seconds(created_at_ms)));
+    for annotation in &notes.annotations {
+        if let Some((label, details)) = annotation::describe(annotation) {
+            output.line(format_args!("{label:<9} {} {details}", time::seconds(annotation.timestamp_ms)));
+        }
+    }
+    if let Some(version) = &notes.next_version {
+        output.line(format_args!("next run  {workflow} {version}"));
+    }
     if let Some(schedule_id) = &state.schedule_id {
         output.line(format_args!("schedule  {schedule_id}"));
     }

@@ -73,7 +73,7 @@ fn candidates(before: &[OsString], word: &str) -> Vec<CompletionCandidate> {
     let mut line = syntax::normalize(before);
     let index = line.len();
     line.push(word.into());
-    let mut definition = values::attach(definition(), &syntax::globals_in(before));
+    let mut definition = values::attach(definition(), before);
     let directory = std::env::current_dir().ok();
     let mut candidates = engine::complete(&mut definition, line, index, directory.as_deref()).unwrap_or_default();
     // Offer options only once the user has typed a dash, because they would crowd out the values.

@@ -10,9 +10,10 @@ use clap_complete::engine::{ArgValueCandidates, ArgValueCompleter, PathCompleter
 use futures::future::try_join_all;
 
 use crate::cli::args::remote::Remote;
+use crate::cli::args::syntax;
 use crate::cli::args::values::execution_id;
 use crate::cli::commands::execution::list::STATUSES;
-use crate::client::responses::{ExecutionPage, Schedule, SchedulePage, Summary, Workflows};
+use crate::client::responses::{ExecutionPage, Schedule, SchedulePage, Summary, WorkflowSummary, Workflows};
 use crate::client::{self, Call, Client};
 
 /// Time limit for all requests of one completion.
@@ -26,34 +27,39 @@ const SCHEDULES_MAX: u32 = 1_000;
 #[derive(Clone, Copy)]
 enum Source {
     Workflows,
+    /// The versions of the workflows that the line names, or else of all workflows.
+    Versions,
     Schedules,
     /// Executions with one of these statuses. `None` matches all.
     Executions(&'static [Option<&'static str>]),
 }
 
-/// Attaches completers to the commands' arguments. `globals` are the global options typed so far.
-pub(super) fn attach(definition: Command, globals: &[OsString]) -> Command {
+/// Attaches completers to the commands' arguments. `line` has the words typed so far.
+pub(super) fn attach(definition: Command, line: &[OsString]) -> Command {
     definition.mut_subcommands(|command| {
         let name = command.get_name().to_owned();
         // Hide the aliases, because clap offers only the alphabetically first of a command's name and its visible
         // aliases.
         let aliases: Vec<_> = command.get_all_aliases().map(str::to_owned).collect();
         let command = command.alias(Resettable::Reset).aliases(aliases);
-        attach(command.mut_args(|argument| with_completer(&name, argument, globals)), globals)
+        attach(command.mut_args(|argument| with_completer(&name, argument, line)), line)
     })
 }
 
-fn with_completer(command: &str, argument: Arg, globals: &[OsString]) -> Arg {
+fn with_completer(command: &str, argument: Arg, line: &[OsString]) -> Arg {
     let value_name = argument.get_value_names().and_then(<[_]>::first).map_or("", |name| name.as_str());
     let source = match (command, argument.get_id().as_str(), value_name) {
         ("start", "name", _) | (_, "workflow" | "start_workflow", _) => Source::Workflows,
+        (_, _, "VERSION") | ("diff", "from" | "to", _) => Source::Versions,
         (_, "schedule", _) => Source::Schedules,
-        ("cancel", "id", _) | ("signal", "words", _) => Source::Executions(&[Some("running"), Some("paused")]),
+        ("cancel" | "migrate", "id", _) | ("signal", "words", _) => {
+            Source::Executions(&[Some("running"), Some("paused")])
+        }
         ("pause", "id", _) => Source::Executions(&[Some("running")]),
         ("resume", "id", _) => Source::Executions(&[Some("paused")]),
         // Fetch running and failed executions separately, because a stuck execution may be too old to appear on the
         // first unfiltered page.
-        ("show" | "history" | "watch" | "query" | "redrive" | "delete", "id", _) | ("replay", "what", _) => {
+        ("show" | "history" | "watch" | "query" | "redrive" | "rerun" | "delete", "id", _) | ("replay", "what", _) => {
             Source::Executions(&[Some("running"), Some("failed"), None])
         }
         (_, "status", _) => return argument.add(ArgValueCandidates::new(statuses)),
@@ -64,11 +70,20 @@ fn with_completer(command: &str, argument: Arg, globals: &[OsString]) -> Arg {
     };
     // Complete only the first argument of `orbit signal`, because the others are not execution ids.
     let argument = if command == "signal" { argument.num_args(1) } else { argument };
-    argument.add(ArgValueCompleter::new(FromNode { source, globals: globals.to_vec(), files: command == "replay" }))
+    argument.add(ArgValueCompleter::new(FromNode { source, line: line.to_vec(), files: command == "replay" }))
 }
 
 fn statuses() -> Vec<CompletionCandidate> {
     STATUSES.map(CompletionCandidate::new).into()
+}
+
+fn versions(mut workflows: Vec<WorkflowSummary>, line: &[OsString]) -> Vec<(String, Option<String>)> {
+    let words: Vec<_> = line.iter().filter_map(|word| word.to_str()).flat_map(|word| word.split([',', '='])).collect();
+    let is_named = |workflow: &WorkflowSummary| words.contains(&workflow.name.as_str());
+    if workflows.iter().any(is_named) {
+        workflows.retain(is_named);
+    }
+    workflows.into_iter().map(|one| (one.version, one.withdrawn_at_ms.map(|_| "withdrawn".to_owned()))).collect()
 }
 
 /// Completes `@FILE`.
@@ -77,10 +92,10 @@ fn payload_files(word: &OsStr) -> Vec<CompletionCandidate> {
     PathCompleter::file().complete(path.as_ref()).into_iter().map(|file| file.add_prefix("@")).collect()
 }
 
-/// Completes workflow names, schedule ids or execution ids by asking the node that the command would use.
+/// Completes workflow names, versions, schedule ids or execution ids by asking the node that the command would use.
 struct FromNode {
     source: Source,
-    globals: Vec<OsString>,
+    line: Vec<OsString>,
     /// Also offer files.
     files: bool,
 }
@@ -103,10 +118,12 @@ impl FromNode {
     /// Names with their descriptions, or `None` after any failure.
     fn fetch(&self) -> Option<Vec<(String, Option<String>)>> {
         let parser = Remote::augment_args(Command::new("").no_binary_name(true));
-        let remote = Remote::from_arg_matches(&parser.try_get_matches_from(&self.globals).ok()?).ok()?;
+        let remote =
+            Remote::from_arg_matches(&parser.try_get_matches_from(syntax::globals_in(&self.line)).ok()?).ok()?;
         let client = remote.client_without_retries().ok()?;
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().ok()?;
-        let names = runtime.block_on(async { tokio::time::timeout(TIMEOUT, self.source.fetch(&client)).await });
+        let names =
+            runtime.block_on(async { tokio::time::timeout(TIMEOUT, self.source.fetch(&client, &self.line)).await });
         // Shut the runtime down without waiting, so that a hanging DNS lookup cannot delay the exit.
         runtime.shutdown_background();
         names.ok()?.ok()
@@ -114,7 +131,7 @@ impl FromNode {
 }
 
 impl Source {
-    async fn fetch(self, client: &Client) -> Result<Vec<(String, Option<String>)>, client::Error> {
+    async fn fetch(self, client: &Client, line: &[OsString]) -> Result<Vec<(String, Option<String>)>, client::Error> {
         if matches!(self, Self::Schedules) {
             let call = Call::get(["v1", "schedules"]).query("limit", Some(SCHEDULES_MAX));
             let page: SchedulePage<Schedule> = client.send(&call).await?.read()?;
@@ -122,6 +139,9 @@ impl Source {
         }
         let Self::Executions(statuses) = self else {
             let Workflows { workflows } = client.send(&Call::get(["v1", "workflows"])).await?.read()?;
+            if matches!(self, Self::Versions) {
+                return Ok(versions(workflows, line));
+            }
             return Ok(workflows.into_iter().map(|workflow| (workflow.name, workflow.description)).collect());
         };
         let page = async |status: &Option<&str>| {

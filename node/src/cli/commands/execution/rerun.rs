@@ -1,0 +1,83 @@
+//! `orbit rerun ID --from STEP`: starts a new execution that keeps the earlier results of a finished one.
+
+use serde::Deserialize;
+use serde_json::json;
+
+use crate::cli::Error;
+use crate::cli::args::remote::{Remote, RemoteCommand};
+use crate::cli::args::{help, values};
+use crate::cli::output::Output;
+use crate::client::{Call, Client, Idempotency};
+
+/// Start a new execution that repeats a finished one from a step, and keeps its other results.
+#[derive(Debug, clap::Args)]
+#[command(after_help = help::RERUN)]
+pub(crate) struct Rerun {
+    /// Id of the finished execution.
+    #[arg(value_parser = values::execution_id)]
+    id: String,
+    /// The step that runs again, with all that depends on it.
+    #[arg(long, value_name = "STEP")]
+    from: String,
+    /// Version of the new execution, or `latest`; defaults to that of the finished one.
+    #[arg(long, value_parser = values::name)]
+    version: Option<String>,
+    /// Id of the new execution; repeated reruns with the same id create one execution.
+    #[arg(long = "id", value_parser = values::execution_id)]
+    new_id: Option<String>,
+    /// Only report which results would be kept.
+    #[arg(long)]
+    dry_run: bool,
+    /// Print the new id and nothing else.
+    #[arg(short, long, conflicts_with_all = ["output", "dry_run"])]
+    quiet: bool,
+    #[command(flatten)]
+    remote: Remote,
+}
+
+#[derive(Deserialize)]
+struct Response {
+    execution_id: String,
+    version: String,
+    created: bool,
+    kept_steps: Vec<String>,
+    repeated_steps: Vec<String>,
+}
+
+impl RemoteCommand for Rerun {
+    fn remote(&self) -> &Remote {
+        &self.remote
+    }
+
+    async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
+        // Generate an execution id if none was given, so that retries are safe.
+        let new_id = self.new_id.clone().unwrap_or_else(|| uuid::Uuid::now_v7().to_string());
+        let path = ["v1", "executions", &self.id, "rerun"];
+        let call = if self.dry_run { Call::read_only_post(path) } else { Call::post(path, Idempotency::Idempotent) };
+        let call = call.json(&json!({
+            "from_step": self.from, "version": self.version, "new_execution_id": new_id, "dry_run": self.dry_run,
+        }));
+        let next = || format!("check with `orbit show {new_id}`; retrying with --id {new_id} is safe");
+        let response = client.send(&call).await.map_err(|error| Error::from(error).with_next_step(next))?;
+        self.remote.show(&response, output, |output, response| self.print(response, output))
+    }
+}
+
+impl Rerun {
+    fn print(&self, response: Response, output: &mut Output) {
+        let Response { execution_id, version, created, kept_steps, repeated_steps } = response;
+        if self.quiet {
+            return output.line(execution_id);
+        }
+        let rerun = format!("a rerun of {} on version {version}", self.id);
+        output.line(match created {
+            _ if self.dry_run => format!("This would start {rerun}."),
+            true => format!("Started {execution_id}, {rerun}."),
+            false => format!("{execution_id} already exists as {rerun}."),
+        });
+        for (label, steps) in [("keeps  ", kept_steps), ("repeats", repeated_steps)] {
+            output
+                .line(format_args!("  {label} {}", if steps.is_empty() { "no step".into() } else { steps.join(", ") }));
+        }
+    }
+}

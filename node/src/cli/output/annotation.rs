@@ -1,0 +1,22 @@
+//! Formats the annotations of a run.
+
+use serde_json::value::RawValue;
+
+use crate::client::{self, migration::Annotation};
+
+pub(crate) fn read(annotations: &[Box<RawValue>]) -> Result<Vec<Annotation>, client::Error> {
+    let parsed: serde_json::Result<_> = annotations.iter().map(|json| serde_json::from_str(json.get())).collect();
+    parsed.map_err(|error| client::Error::NotUnderstood { why: error.to_string() })
+}
+
+/// A one-word label and the details. `None` for a type that this version does not know.
+pub(crate) fn describe(annotation: &Annotation) -> Option<(&'static str, String)> {
+    let Annotation { from_version, version, message, origin_execution_id, origin_run, from_step, .. } = annotation;
+    Some(match annotation.r#type.as_str() {
+        "migration" if annotation.seq == 0 => ("migrated", format!("from {from_version} to {version} between runs")),
+        "migration" => ("migrated", format!("from {from_version} to {version}")),
+        "migration_refused" => ("refused", format!("the migration to {version}: {message}")),
+        "rerun" => ("rerun", format!("of {origin_execution_id} (run {origin_run}) from `{from_step}`")),
+        _ => return None,
+    })
+}
