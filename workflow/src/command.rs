@@ -13,7 +13,7 @@ use std::sync::Arc;
 use crate::contract::is_too_large;
 use crate::decide::{DecisionCost, Facts, Limits, WorkQueue};
 use crate::definition::Definition;
-use crate::event::{Event, Recorded, Seq};
+use crate::event::{Event, Recorded, Seq, StepScheduled};
 use crate::key;
 use crate::state::references::ConsumedRows;
 use crate::state::{self, Dispatch, Execution, ReadRows, RowChange, RowError, RowKind, Table};
@@ -25,9 +25,11 @@ mod delivery_result;
 mod dispatch;
 mod fail;
 mod heartbeat;
+pub(crate) mod migrate;
 mod pause;
 mod redrive;
 mod references;
+pub(crate) mod rerun;
 mod result;
 mod signal;
 mod start;
@@ -348,7 +350,7 @@ impl Run {
         CommandContext { run: self, now_ms, events: Vec::new(), bytes: 0, large_payloads: BTreeSet::new() }
     }
 
-    /// The pinned definition.
+    /// The current definition.
     #[must_use]
     pub fn definition(&self) -> &Arc<Definition> {
         &self.definition
@@ -433,9 +435,15 @@ impl CommandContext<'_> {
 
     pub(crate) fn emit(&mut self, event: impl Into<Event>) {
         let mut event = event.into();
-        if let (Event::StepScheduled(scheduled), Some(seed)) = (&mut event, self.run.key_seed) {
+        if let (Event::StepScheduled(scheduled), Some(seed)) = (&mut event, self.run.key_seed)
+            && self.run.state.unit(&scheduled.step).is_none_or(|unit| unit.idempotency_key.is_none())
+        {
             let (id, run) = (&self.run.execution_id, self.run.state.head.run);
             scheduled.idempotency_key = key::idempotency_key(id, seed, run, &scheduled.step);
+        }
+        if let Event::StepScheduled(StepScheduled { step, attempt: 2.., input: Some(_), .. }) = &event {
+            // The worker's checkpoint belongs to the input that a migration has replaced.
+            self.run.heartbeats.remove(&**step);
         }
         self.bytes += self.batch_bytes(&mut event);
         let recorded = self.run.state.append(self.now_ms, event);

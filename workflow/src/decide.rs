@@ -40,6 +40,7 @@ mod payloads;
 mod position;
 mod repeat;
 mod retry;
+mod revise;
 mod root;
 mod scope;
 mod step;
@@ -51,10 +52,12 @@ mod waiting;
 mod watching;
 mod work_queue;
 
+pub(crate) use attempts::Action;
 pub(crate) use block::{BEFORE_FAULTS, violation};
 pub use facts::Facts;
 pub(crate) use facts::Role;
 pub(crate) use payloads::Corrections;
+pub(crate) use revise::step_name;
 pub use scope::{BlockScope, StartScope};
 pub use work_queue::{DecisionCost, WorkQueue};
 

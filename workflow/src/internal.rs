@@ -1,12 +1,20 @@
 //! Items that only Orbit's own crates use. They are not covered by the compatibility promise.
 
+pub use crate::backtest::*;
 pub use crate::calendar::{Cron, Zone};
+pub use crate::command::migrate::Migrate;
+pub use crate::command::rerun::Rerun;
 pub use crate::definition::extras::{DefinitionExtras, LoadedDefinition};
 pub use crate::delay::{DelayedStart, START_TIMER, delayed_until};
+pub use crate::diff::*;
 pub use crate::document::compiler::{CompiledDocument, compile_documents};
 pub use crate::document::data::yaml_payloads;
 pub use crate::document::invisible::{InvisibleCharacter, invisible_cause};
 pub use crate::envelope::{Envelope, HasPayloads, INLINE_BYTES_MAX, PayloadRef};
+pub use crate::migration::{Migration, MigrationCheck, MigrationFinding, check_next_run, check_next_version};
+pub use crate::preview::{Effect, Preview, preview};
+pub use crate::replay::replay_migrated;
+pub use crate::rerun::*;
 pub use crate::rfc3339::parse_rfc3339_ms;
 pub use crate::state::references::RowDetail;
 pub use crate::value::payload::WeakPayload;

@@ -251,6 +251,11 @@ pub fn idempotency_key(execution_id: &str, created_at_ms: u64, run: u32, key: &s
     hex::encode(&digest[..16])
 }
 
+/// The idempotency key that replaces `previous` when a redrive after a migration changes the input of a unit.
+pub(crate) fn revised_idempotency_key(previous: &str, attempt: u32) -> String {
+    hex::encode(&digest([previous, "revised", &attempt.to_string()])[..16])
+}
+
 /// The number that replaces the creation time in the idempotency keys of a child (L11). It depends only on the attempt
 /// that starts the child, so a child that starts again after a restore gets the same keys.
 #[doc(hidden)]

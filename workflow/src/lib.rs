@@ -18,10 +18,13 @@
 //! - [`decide`]: the language rules, which derive the next events from a state
 //! - [`command`]: external commands and their results
 //! - [`replay`]: checks a recorded history by deciding it again
+//! - `migration`, `rerun`: continue a run under another definition, or in a new execution
+//! - `diff`, `preview`, `backtest`: show what a definition or a command would change
 //! - [`case`]: workflow tests with mocked tasks and simulated time
 
 #![warn(missing_docs, unreachable_pub)]
 
+mod backtest;
 mod calendar;
 pub mod case;
 pub mod command;
@@ -30,6 +33,7 @@ pub mod decide;
 pub mod definition;
 mod delay;
 mod deprecated;
+mod diff;
 pub mod document;
 mod envelope;
 pub mod event;
@@ -38,8 +42,11 @@ pub mod failpoint;
 #[doc(hidden)]
 pub mod internal;
 pub mod key;
+mod migration;
 mod pattern;
+mod preview;
 pub mod replay;
+mod rerun;
 mod rfc3339;
 pub mod state;
 pub mod value;

@@ -10,6 +10,7 @@ use crate::decide::{self, Corrections, Facts, Limits, RULES, WorkQueue};
 use crate::definition::Definition;
 use crate::delay::START_TIMER;
 use crate::event::{Event, Recorded, Seq};
+use crate::migration::Migration;
 use crate::state::Execution;
 
 /// The summary of a successful replay.
@@ -72,6 +73,17 @@ pub enum Error {
 /// # Errors
 /// The first [`Difference`], or the history is incomplete or belongs to another definition or rules version.
 pub fn replay(definition: &Definition, execution_id: &str, history: &[Recorded]) -> Result<Replayed, Error> {
+    replay_migrated(definition, &[], execution_id, history)
+}
+
+/// Like [`replay`], for a run that began with `definition` and was then migrated.
+#[doc(hidden)]
+pub fn replay_migrated(
+    definition: &Definition,
+    migrations: &[Migration],
+    execution_id: &str,
+    history: &[Recorded],
+) -> Result<Replayed, Error> {
     let Some(Event::WorkflowCreated(created)) = history.first().map(|first| &first.event) else {
         return Err(Error::NoBeginning);
     };
@@ -86,6 +98,7 @@ pub fn replay(definition: &Definition, execution_id: &str, history: &[Recorded])
     let mut again =
         Replayer { definition, execution_id, work_queue: WorkQueue::default(), earlier: [None, None], since: 0 };
     let mut replayed = Replayed::default();
+    let mut migrations = migrations.iter().filter(|migration| migration.seq > 0).peekable();
     for (expected, recorded) in (1..).zip(history) {
         if recorded.seq != expected {
             return Err(Error::Gap { expected, found: recorded.seq });
@@ -105,8 +118,11 @@ pub fn replay(definition: &Definition, execution_id: &str, history: &[Recorded])
         replayed.events += 1;
         state.evolve(recorded);
         again.note(&state, recorded);
+        while let Some(migration) = migrations.next_if(|migration| migration.seq == recorded.seq) {
+            again.migrate(&state, migration);
+        }
     }
-    match decide::next_event(definition, &state, execution_id, state.head.updated_at_ms) {
+    match again.full_walk(&state, state.head.updated_at_ms) {
         None => Ok(replayed),
         _ if again.uncorrected(&state, state.head.updated_at_ms).any(|decided| decided.is_none()) => Ok(replayed),
         more => Err(differs(replayed.events + 1, more, None)),
@@ -140,7 +156,20 @@ impl<'a> Replayer<'a> {
             return by_queue;
         }
         self.since = 0;
-        decide::next_event(self.definition, state, self.execution_id, now_ms)
+        self.full_walk(state, now_ms)
+    }
+
+    fn full_walk(&self, state: &Execution, now_ms: u64) -> Option<Event> {
+        let (facts, revised) = (self.facts(state, now_ms), self.work_queue.revised_steps().clone());
+        WorkQueue::of_everything(&facts, Corrections::Applied).with_revised_steps(revised).next(facts)
+    }
+
+    fn migrate(&mut self, state: &Execution, migration: &'a Migration) {
+        self.definition = &migration.definition;
+        let revised = self.work_queue.revised_steps().iter().chain(&migration.revised_steps).cloned().collect();
+        let facts = self.facts(state, state.head.updated_at_ms);
+        self.work_queue = WorkQueue::of_everything(&facts, Corrections::Applied).with_revised_steps(revised);
+        self.earlier = [None, None];
     }
 
     /// The next event according to each earlier release. One history may contain decisions of several releases, because

@@ -1,16 +1,18 @@
 //! Redrives a failed run or suspended units (L10). The event lists the affected units, so that it can be applied to the
 //! state without the definition.
 
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashSet};
 
 use super::{Command, CommandContext, Refusal};
-use crate::event::{RedriveAction, WorkflowRedriven};
+use crate::decide::{Facts, step_name};
+use crate::event::{Event, RedriveAction, TimerFired, WorkflowRedriven};
 use crate::failpoint::{self, Failpoint};
 use crate::key::{self, COMPENSATE, Key, ROOT};
 use crate::state::{Execution, RunStatus, Status};
 use crate::value::Payload;
 
-/// Retries, resolves or fails units that failed, were cancelled or are suspended.
+/// Retries, resolves or fails units that failed, were cancelled or are suspended. A named unit that waits for a
+/// retry is retried now.
 #[derive(Debug)]
 pub struct Redrive {
     /// The keys of the units, or `None` for all.
@@ -25,9 +27,54 @@ impl Command for Redrive {
     type Answer = ();
 
     fn decide(self, context: &mut CommandContext<'_>) -> Result<(), Refusal> {
-        let state = context.state();
+        let revised = context.run.work_queue.revised_steps();
+        let events = self.events_after_migrations(context.state(), revised)?;
+        if unsafe_retry(&context.run.facts(context.now_ms), revised, &events).is_some() {
+            return Err(Refusal::NotRedrivable(
+                "a step may have taken effect, and a migration has changed its input; resolve or fail it",
+            ));
+        }
+        events.into_iter().for_each(|event| context.emit(event));
+        Ok(())
+    }
+}
+
+/// A step that these events would retry under a new idempotency key, although it may have taken effect.
+pub(super) fn unsafe_retry(facts: &Facts<'_>, revised: &BTreeSet<String>, events: &[Event]) -> Option<String> {
+    let units = |retried: bool| {
+        events.iter().flat_map(move |event| match event {
+            Event::WorkflowRedriven(event) if (event.action == RedriveAction::Retry) == retried => &event.steps[..],
+            _ => &[],
+        })
+    };
+    let resolved: HashSet<&Key> = units(false).collect();
+    let mut retried = units(true).filter(|key| !resolved.contains(key) && revised.contains(&step_name(key)));
+    retried.find(|key| facts.revision_may_duplicate(key)).map(|key| step_name(key))
+}
+
+impl Redrive {
+    /// Firing a retry timer would repeat the recorded input, so a unit of a revised step is redriven instead.
+    pub(super) fn events_after_migrations(
+        self,
+        state: &Execution,
+        revised: &BTreeSet<String>,
+    ) -> Result<Vec<Event>, Refusal> {
+        let (mut events, mut steps) = (Vec::new(), Vec::new());
+        for event in self.events(state)? {
+            match event {
+                Event::TimerFired(fired) if revised.contains(&step_name(&fired.step)) => steps.push(fired.step),
+                event => events.push(event),
+            }
+        }
+        if !steps.is_empty() {
+            events.push(WorkflowRedriven { steps, action: RedriveAction::Retry, output: None }.into());
+        }
+        Ok(events)
+    }
+
+    pub(crate) fn events(self, state: &Execution) -> Result<Vec<Event>, Refusal> {
         if state.head.status == RunStatus::Running {
-            return self.move_suspended(context);
+            return self.events_while_running(state);
         }
         if !matches!(state.head.status, RunStatus::Failed | RunStatus::TimedOut) {
             return Err(Refusal::NotRedrivable("only a failed or timed-out execution can be redriven"));
@@ -55,28 +102,37 @@ impl Command for Redrive {
         // Do not retry the units inside a step that the operator resolves: they need not run again.
         let tried_again =
             all.into_iter().filter(|key| !by_hand.iter().any(|named| named != key && key::is_under(key, named)));
-        context.emit(WorkflowRedriven { steps: tried_again.collect(), action: RedriveAction::Retry, output: None });
+        let retry = WorkflowRedriven { steps: tried_again.collect(), action: RedriveAction::Retry, output: None };
+        let mut events = vec![retry.into()];
         if !by_hand.is_empty() {
             let output = resolved_output(self.action, self.output);
-            context.emit(WorkflowRedriven { steps: by_hand, action: self.action, output });
+            events.push(WorkflowRedriven { steps: by_hand, action: self.action, output }.into());
         }
-        Ok(())
+        Ok(events)
     }
-}
 
-impl Redrive {
-    fn move_suspended(self, context: &mut CommandContext<'_>) -> Result<(), Refusal> {
-        let state = context.state();
-        let mut steps = self
+    fn events_while_running(self, state: &Execution) -> Result<Vec<Event>, Refusal> {
+        let steps = self
             .steps
             .unwrap_or_else(|| by_first_event(state.units.iter().filter(|(_, unit)| unit.status == Status::Suspended)));
         let is_suspended = |key: &Key| state.unit(key).is_some_and(|unit| unit.status == Status::Suspended);
         if steps.is_empty() {
-            return Err(Refusal::NotRedrivable("the execution is running and has no suspended step"));
+            return Err(Refusal::NotRedrivable(
+                "the execution is running and has no suspended step; to end a back-off, name its step",
+            ));
+        }
+        let (mut backing_off, mut steps): (Vec<Key>, Vec<Key>) = steps.into_iter().partition(|key| {
+            state.unit(key).is_some_and(|unit| unit.status == Status::RetryWait) && state.timer_runs(key)
+        });
+        if !backing_off.is_empty() && self.action != RedriveAction::Retry {
+            return Err(Refusal::NotRedrivable("a step that waits for a retry can only be retried"));
+        }
+        if !backing_off.is_empty() && state.head.paused {
+            return Err(Refusal::NotRedrivable("the execution is paused; resume it to retry a step now"));
         }
         if !steps.iter().all(is_suspended) {
             return Err(Refusal::NotRedrivable(
-                "a named step is not suspended: name it by its whole key, as `show` does",
+                "a named step is not suspended or waiting for a retry; name it by its whole key, as `show` does",
             ));
         }
         if self.action == RedriveAction::Retry {
@@ -88,12 +144,11 @@ impl Redrive {
             };
             steps = steps.iter().flat_map(with_inside).collect();
         }
-        context.emit(WorkflowRedriven {
-            steps,
-            action: self.action,
-            output: resolved_output(self.action, self.output),
-        });
-        Ok(())
+        let mut seen: HashSet<Key> = steps.iter().cloned().collect();
+        backing_off.retain(|key| seen.insert(key.clone()));
+        let (action, output) = (self.action, resolved_output(self.action, self.output));
+        let redriven = (!steps.is_empty()).then(|| WorkflowRedriven { steps, action, output }.into());
+        Ok(redriven.into_iter().chain(backing_off.into_iter().map(|step| TimerFired { step }.into())).collect())
     }
 }
 

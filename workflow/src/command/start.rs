@@ -7,7 +7,7 @@ use crate::contract::ValueFault;
 use crate::decide::{RULES, StartScope};
 use crate::definition::AttributeKind;
 use crate::delay::START_TIMER;
-use crate::event::{Parent, SignalReceived, TimerStarted, WorkflowCreated, WorkflowStarted};
+use crate::event::{Event, Parent, SignalReceived, TimerStarted, WorkflowCreated, WorkflowStarted};
 use crate::state::Execution;
 use crate::value::{Digits, Payload, Source, Strings, Value, has_large_double};
 
@@ -105,6 +105,16 @@ impl Start {
 
     /// Creates the run, and starts it unless `at_ms` is in the future.
     pub(crate) fn create(self, context: &mut CommandContext<'_>, at_ms: Option<u64>) -> Result<(), Refusal> {
+        self.create_with(context, at_ms, Vec::new())
+    }
+
+    /// Like [`create`](Self::create), and records the results `kept` before the run starts.
+    pub(super) fn create_with(
+        self,
+        context: &mut CommandContext<'_>,
+        at_ms: Option<u64>,
+        kept: Vec<Event>,
+    ) -> Result<(), Refusal> {
         let start_ms = at_ms.unwrap_or_default().max(context.now_ms);
         let definition = context.run.definition.clone();
         let input = match &definition.input {
@@ -140,6 +150,7 @@ impl Start {
             let payload = accepted.unwrap_or(payload);
             context.emit(SignalReceived { signal, payload, dedup_id });
         }
+        kept.into_iter().for_each(|event| context.emit(event));
         if start_ms > context.now_ms {
             context.emit(TimerStarted { step: START_TIMER.into(), fire_at_ms: start_ms });
         } else {

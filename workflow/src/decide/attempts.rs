@@ -2,7 +2,7 @@
 
 use super::block::violation;
 use super::scope::StepScope;
-use super::{Walk, WalkResult, next};
+use super::{Walk, WalkResult, next, step_name};
 use crate::definition::{Compensate, DurationSpec, Kind, Retry, SignalSpec, Step, Task, UndoAction};
 use crate::document::BUILT_IN_TASKS;
 use crate::event::{Child, Queue, SignalTarget, StepAttemptFailed, StepScheduled, TaskError};
@@ -22,14 +22,14 @@ const ATTEMPT_CHARS: usize = 12;
 
 /// The external action of a step or a compensation.
 #[derive(Clone, Copy)]
-pub(super) enum Action<'a> {
+pub(crate) enum Action<'a> {
     Task(&'a Task),
     Workflow { name: &'a Template, version: Option<&'a semver::Version>, input: &'a Template },
     Signal(&'a SignalSpec),
 }
 
 impl<'a> Action<'a> {
-    pub(super) fn of_step(step: &'a Step) -> Option<Self> {
+    pub(crate) fn of_step(step: &'a Step) -> Option<Self> {
         match &step.kind {
             Kind::Task(task) => Some(Self::Task(task)),
             Kind::Workflow { name, version, input } => Some(Self::Workflow { name, version: version.as_ref(), input }),
@@ -38,7 +38,7 @@ impl<'a> Action<'a> {
         }
     }
 
-    pub(super) fn of_undo(undo: &'a Compensate) -> Self {
+    pub(crate) fn of_undo(undo: &'a Compensate) -> Self {
         match &undo.action {
             UndoAction::Task(task) => Self::Task(task),
             UndoAction::Workflow { name, version, input } => Self::Workflow { name, version: version.as_ref(), input },
@@ -95,6 +95,9 @@ impl Walk<'_> {
                 unknown: true,
             }),
             Status::Uncertain => next(self.schedule_again(key, unit, unit.attempt, true)),
+            Status::Redriven if self.memo.revised_steps.contains(&step_name(key)) => {
+                self.schedule_revised(key, unit).map_or_else(|fault| Ok(Attempts::Failed(fault)), next)
+            }
             Status::Redriven => next(self.schedule_again(key, unit, unit.attempt + 1, false)),
             Status::RetryWait if self.state.timer_fired(key) => {
                 next(self.schedule_again(key, unit, unit.attempt + 1, false))

@@ -39,6 +39,9 @@ impl Walk<'_> {
     /// The action of the first matching `on_failure` rule. All rule conditions are evaluated in one scope, so they
     /// share one evaluation budget.
     fn rule(&self, key: &str, step: &Step, error: &TaskError) -> OnFailure {
+        if step.suspends_by_default(error) && self.state.closing(key).is_none() {
+            return OnFailure::Suspend;
+        }
         let scope = LazyCell::new(|| self.scope(key).with_error(error));
         let rule = step.on_failure.iter().find(|rule| rule.when.as_ref().is_none_or(|w| self.matches(w, &scope)));
         rule.map_or(OnFailure::Fail, |rule| rule.then)

@@ -2,7 +2,7 @@
 
 use super::events::{closing_failed, closing_unsuccessfully, closing_with_output, opened, succeeded, timer};
 use super::position::Node;
-use super::{Walk, WalkResult, next};
+use super::{Corrections, Walk, WalkResult, next};
 use crate::definition::{Deadline, DurationSpec, Kind, OnExpiry, Step};
 use crate::event::{CloseReason, SkipReason, StepSkipped, TaskError};
 use crate::expression::Template;
@@ -134,8 +134,11 @@ impl Walk<'_> {
             return next(self.past_deadline(key, step, spec));
         }
         if !self.state.timer_runs(name) {
+            let is_suspended = self.unit(key).is_some_and(|unit| unit.status == Status::Suspended);
             let after = match self.duration(&spec.after, &self.scope(key)) {
                 Ok(after) => after,
+                // This fault has already suspended the unit.
+                Err(_) if is_suspended && self.corrections == Corrections::Applied => return Ok(()),
                 Err(fault) => return self.unit_fails(key, &fault),
             };
             return next(timer(name.to_owned(), self.now_ms.saturating_add(after)));

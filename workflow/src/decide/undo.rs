@@ -217,7 +217,7 @@ impl Facts<'_> {
 }
 
 impl Walk<'_> {
-    fn schedule_undo(
+    pub(super) fn schedule_undo(
         &self,
         key: &Key,
         undone: &Key,

@@ -30,7 +30,8 @@ impl Walk<'_> {
         if let Some(signal_seq) = self.memo.waiting.signal_for(&facts, key) {
             return next(SignalConsumed { step: key.clone(), signal_seq });
         }
-        if self.state.timer_fired(key) {
+        // A migration may have removed the timeout while its timer was running.
+        if wait.timeout.is_some() && self.state.timer_fired(key) {
             return self.wait_timed_out(key, unit, wait);
         }
         if let (Some(timeout), false) = (&wait.timeout, self.state.timer_runs(key)) {

@@ -1,6 +1,6 @@
 //! The queue of nodes that may produce an event, in walk order.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use super::close::CloseProgress;
 use super::position::{Node, WalkPosition};
@@ -39,6 +39,8 @@ pub(crate) struct Memo {
     pub undoing: HashMap<Key, UndoProgress>,
     pub waiting: SignalMatcher,
     pub watching: WatchIndex,
+    /// Steps whose call a migration has changed. Unlike the caches, these come from the run's annotations.
+    pub revised_steps: BTreeSet<String>,
 }
 
 impl WorkQueue {
@@ -48,6 +50,15 @@ impl WorkQueue {
         let mut work_queue = WorkQueue { memo, corrections, ..WorkQueue::default() };
         work_queue.add_everything(facts);
         work_queue
+    }
+
+    pub(crate) fn with_revised_steps(mut self, steps: BTreeSet<String>) -> Self {
+        self.memo.revised_steps = steps;
+        self
+    }
+
+    pub(crate) fn revised_steps(&self) -> &BTreeSet<String> {
+        &self.memo.revised_steps
     }
 
     /// Returns the next event, or `None` if no rule applies. The caller must apply the event to the state and pass it

@@ -31,7 +31,7 @@ impl Execution {
 
     /// True if `path` names the current attempt of its block. For example, `x~1` is no longer current once `x~2` has
     /// opened.
-    pub(super) fn is_open_instance(&self, path: &str) -> bool {
+    pub(crate) fn is_open_instance(&self, path: &str) -> bool {
         if path.is_empty() || key::is_handler_path(path) {
             return true;
         }

@@ -1,0 +1,68 @@
+//! Schedules a redriven unit whose call a migration has changed.
+//!
+//! A receiver may answer a known idempotency key from its cache, so a different request needs a new key. That in turn
+//! is safe only if the earlier request is known to have had no effect.
+
+use super::attempts::Action;
+use super::work_queue::Memo;
+use super::{Corrections, Facts, Walk};
+use crate::event::{StepScheduled, TaskError};
+use crate::key::{self, COMPENSATE, Key};
+use crate::state::{Unit, Work};
+use crate::value::Payload;
+
+/// The id of the step of a unit, with the prefix of a compensation if the unit is one.
+pub(crate) fn step_name(key: &str) -> String {
+    match key.strip_prefix(COMPENSATE) {
+        Some(undone) => format!("{COMPENSATE}{}", key::last_segment(undone).id),
+        None => key::last_segment(key).id.to_owned(),
+    }
+}
+
+impl Walk<'_> {
+    /// The next attempt of a unit, evaluated with the current definition.
+    pub(super) fn schedule_revised(&self, key: &Key, unit: &Unit) -> Result<StepScheduled, TaskError> {
+        let mut event = self.evaluate_call(key)?;
+        event.attempt = unit.attempt + 1;
+        event.idempotency_key = unit.idempotency_key.clone().unwrap_or_default();
+        if let Some(child) = &mut event.child {
+            child.id = key::child_id(self.execution_id, key, self.state.head.run, event.attempt);
+        }
+        if is_same_request(unit, &event) {
+            event.input = None;
+        } else if unit.unknown {
+            return Err(TaskError::expression("the input has changed, but an earlier attempt may have taken effect"));
+        } else {
+            event.idempotency_key = key::revised_idempotency_key(&event.idempotency_key, event.attempt);
+        }
+        Ok(event)
+    }
+
+    fn evaluate_call(&self, key: &Key) -> Result<StepScheduled, TaskError> {
+        let missing = || TaskError::permanent("INTERNAL", "the definition lacks this step");
+        if let Some(undone) = key.strip_prefix(COMPENSATE) {
+            return self.schedule_undo(key, &Key::from(undone), self.compensation(undone).ok_or_else(missing)?);
+        }
+        self.first_schedule(key, self.step(key).and_then(Action::of_step).ok_or_else(missing)?, &self.scope(key))
+    }
+}
+
+impl Facts<'_> {
+    /// True if the unit may have taken effect, and evaluating it again would give a different request.
+    pub(crate) fn revision_may_duplicate(&self, key: &Key) -> bool {
+        let walk = Walk { facts: *self, memo: &mut Memo::default(), corrections: Corrections::Applied };
+        let unit = self.unit(key).filter(|unit| unit.unknown && unit.work.is_some());
+        unit.is_some_and(|unit| walk.evaluate_call(key).is_ok_and(|event| !is_same_request(unit, &event)))
+    }
+}
+
+fn is_same_request(unit: &Unit, event: &StepScheduled) -> bool {
+    let has_same_receiver = match &unit.work {
+        Some(Work::Task(old)) => event.queue.as_ref().is_some_and(|new| new.task == old.task),
+        Some(Work::Child(old)) => event.child.as_ref().is_some_and(|new| new.workflow == old.workflow),
+        Some(Work::Signal(old)) => event.signal.as_ref() == Some(old),
+        None => false,
+    };
+    // Compare values, because an exported history may have been reformatted.
+    has_same_receiver && unit.input.as_ref().map(Payload::value) == event.input.as_ref().map(Payload::value)
+}

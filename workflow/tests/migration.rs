@@ -1,0 +1,6 @@
+//! Migrations and previews.
+
+mod driver;
+mod previews;
+mod properties;
+mod rules;
