@@ -17,6 +17,7 @@ mod format;
 mod history;
 mod join;
 mod lists;
+mod migration;
 mod node_health;
 mod nodes;
 mod payloads;

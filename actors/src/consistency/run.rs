@@ -11,8 +11,8 @@ use orbit_wire::engine::RunRecord;
 use workflow::decide::{self, RULES};
 use workflow::definition::Definition;
 use workflow::event::Event;
-use workflow::internal::{Envelope, RowDetail};
-use workflow::state::{Execution, ReadRows, RowKind, Status};
+use workflow::internal::Envelope;
+use workflow::state::{Execution, Status};
 
 use super::payloads::HistoryPayloads;
 use super::{Findings, Rule, Scope};
@@ -23,23 +23,10 @@ use crate::history;
 use crate::storage::awaited::{self, WaitingUnit};
 use crate::storage::payloads::PayloadCache;
 use crate::storage::rows::RowSubset;
-use crate::storage::table;
+use crate::storage::{annotations, table};
 
 /// Maximum differing rows reported per run.
 const ROWS_MAX: usize = 5;
-/// The row kinds derived from the history.
-const FOLDED: [RowKind; 10] = [
-    RowKind::Head,
-    RowKind::Unit,
-    RowKind::Item,
-    RowKind::Timer,
-    RowKind::Closing,
-    RowKind::UndoList,
-    RowKind::Undo,
-    RowKind::Handler,
-    RowKind::HandOver,
-    RowKind::Signal,
-];
 
 /// The result of checking a run.
 #[derive(Debug, Default)]
@@ -62,7 +49,7 @@ pub(super) fn check<E: Environment>(
 ) -> Result<RunCheck> {
     let at = Scope::run(id, run);
     let mut looked = RunCheck::default();
-    let Folded { state, rules, payloads } = match fold(reader, id, run, &mut looked.events)? {
+    let Folded { state, rules, first_hash, payloads } = match fold(reader, id, run, &mut looked.events)? {
         Ok(folded) => folded,
         Err((place, found, expected)) => {
             findings.add(Rule::History, at, place, found, expected);
@@ -87,6 +74,9 @@ pub(super) fn check<E: Environment>(
             return Ok(looked);
         }
     };
+    if let Some((place, found, expected)) = migration_fault(&record, &first_hash, last) {
+        findings.add(Rule::Fold, at, place, found, expected);
+    }
     // Skip the state checks while a decision is split across several commits, because the invariants need not hold
     // until its last commit.
     let cut = reader.get(&table::unfinished(id, run)).map_err(of_storage)?.is_some();
@@ -102,10 +92,26 @@ pub(super) fn check<E: Environment>(
     Ok(looked)
 }
 
+/// Checks that the migrations lead, in order, from the run's first definition to the one in its record.
+fn migration_fault(record: &RunRecord, first_hash: &str, last_seq: u64) -> Option<Fault> {
+    let (mut hash, mut earliest) = (first_hash, 1);
+    for (seq, migration) in annotations::migrations(&record.annotations).filter(|(seq, _)| *seq > 0) {
+        if migration.from_definition_hash != hash || !(earliest..=last_seq).contains(&seq) {
+            let found = format!("from {} after event {seq}", migration.from_definition_hash);
+            let expected = format!("from {hash} after one of the events {earliest} to {last_seq}");
+            return Some((format!("migration to {}", migration.version), found, expected));
+        }
+        (hash, earliest) = (&migration.definition_hash, seq);
+    }
+    (record.definition_hash != hash).then(|| ("run record".to_owned(), record.definition_hash.clone(), hash.to_owned()))
+}
+
 struct Folded {
     state: Execution,
     /// The run's rules version.
     rules: u32,
+    /// The hash of the definition that the run began with.
+    first_hash: String,
     payloads: HistoryPayloads,
 }
 
@@ -116,6 +122,7 @@ type Fault = (String, String, String);
 fn fold(reader: &Reader<'_>, id: &str, run: u32, events: &mut u64) -> Result<std::result::Result<Folded, Fault>> {
     let (mut state, mut rules, mut fault) = (Execution::default(), 0, None);
     let (mut payloads, mut cache) = (HistoryPayloads::default(), PayloadCache::default());
+    let mut first_hash = String::new();
     let mut decode = |seq, row: &[u8]| -> std::result::Result<_, Box<dyn std::error::Error>> {
         let mut recorded = history::decode(seq, Envelope::open(row)?.outline)?;
         cache.resolve(reader, (id, run), row, &mut recorded)?;
@@ -133,6 +140,7 @@ fn fold(reader: &Reader<'_>, id: &str, run: u32, events: &mut u64) -> Result<std
             Ok(recorded) => {
                 if let Event::WorkflowCreated(created) = &recorded.event {
                     rules = created.rules;
+                    first_hash.clone_from(&created.definition_hash);
                 }
                 state.evolve(&recorded);
                 *events += 1;
@@ -149,7 +157,7 @@ fn fold(reader: &Reader<'_>, id: &str, run: u32, events: &mut u64) -> Result<std
     if fault.is_none() && rules == 0 {
         fault = Some(("event 1".to_owned(), "no WorkflowCreated".to_owned(), "the beginning of a run".to_owned()));
     }
-    Ok(fault.map_or(Ok(Folded { state, rules, payloads }), Err))
+    Ok(fault.map_or(Ok(Folded { state, rules, first_hash, payloads }), Err))
 }
 
 /// Compares the stored rows with the folded state.
@@ -160,11 +168,7 @@ fn compare(
     folded: &Execution,
     findings: &mut Findings,
 ) -> Result<()> {
-    let rows = RowSubset::new(RowDetail::Complete);
-    for kind in FOLDED {
-        rows.load_many(reader, id, run, kind, &[], None, usize::MAX, usize::MAX).map_err(of_storage)?;
-    }
-    let rows: Arc<dyn ReadRows> = Arc::new(rows);
+    let rows = RowSubset::whole_state(reader, id, run).map_err(of_storage)?;
     let stored = match Execution::asleep(&rows) {
         Ok(Some(stored)) => stored,
         Ok(None) => {
@@ -216,5 +220,33 @@ fn check_pending_cause(
     if !timer && !state.units.iter().any(|(key, one)| unit(key, one.status)) {
         let expected = "a pending task, timer, child, signal or operator action";
         findings.add(Rule::Cause, at, "units", "running, but with nothing to wait for", expected);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use orbit_wire::engine::run_annotation::Fact;
+    use orbit_wire::engine::{Migration, RunAnnotation};
+
+    use super::*;
+
+    fn is_faulty(current: &str, moves: &[(u64, &str, &str)]) -> bool {
+        let annotation = |&(seq, from, to): &(u64, &str, &str)| {
+            let moved =
+                Migration { from_definition_hash: from.into(), definition_hash: to.into(), ..Migration::default() };
+            RunAnnotation { seq, timestamp_ms: 0, fact: Some(Fact::Migration(moved)) }
+        };
+        let annotations = moves.iter().map(annotation).collect();
+        migration_fault(&RunRecord { definition_hash: current.into(), annotations, ..RunRecord::default() }, "a", 9)
+            .is_some()
+    }
+
+    #[test]
+    fn migrations_must_form_a_chain_within_the_history() {
+        assert!(!is_faulty("c", &[(0, "z", "a"), (3, "a", "b"), (3, "b", "c")]));
+        assert!(is_faulty("b", &[]));
+        assert!(is_faulty("c", &[(3, "b", "c")]));
+        assert!(is_faulty("b", &[(10, "a", "b")]));
+        assert!(is_faulty("c", &[(4, "a", "b"), (3, "b", "c")]));
     }
 }

@@ -1,6 +1,7 @@
 //! The public handle of a node, whose methods every gateway calls. The module has one file per API resource.
 //!
 //! - `definitions`, `executions`, `inspection`, `commands`, `batches`, `workers`, `cluster`, `backups`: the operations
+//! - `versions`, `migration`, `migration_check`, `rerun`, `backtest`: the operations for shipping a fix
 //! - `status`, `telemetry`, `ownership`: health, trace ids and lookups for access control
 //! - `open`: start-up; shutdown is in this file
 //! - `peer_server`: passes requests from other nodes to the layers below
@@ -25,6 +26,7 @@ use crate::id::valid_id;
 use crate::random::RandomSource;
 use crate::routing::{Router, ShardClient};
 
+pub(crate) mod backtest;
 mod backups;
 pub(crate) mod batches;
 mod cluster;
@@ -32,12 +34,16 @@ mod commands;
 mod definitions;
 mod executions;
 mod inspection;
+mod migration;
+pub(crate) mod migration_check;
 pub(crate) mod open;
 mod ownership;
 mod peer_server;
+mod rerun;
 pub(crate) mod schedules;
 mod status;
 mod telemetry;
+mod versions;
 mod warnings;
 mod workers;
 

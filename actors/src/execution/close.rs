@@ -65,7 +65,7 @@ impl<E: Environment> ExecutionActorState<E> {
         let (expected, number) = (loaded.expected, loaded.number);
         let details = commit.flush && loaded.run.has_unwritten_details();
         let nothing_beside = !loaded.run.has_new_results() && loaded.unfinished == loaded.stored_unfinished;
-        if commit.events.is_empty() && !details && nothing_beside {
+        if commit.events.is_empty() && !details && nothing_beside && !loaded.notes.is_changed {
             if !writes.is_empty() {
                 commit.parts.push(self.part(number, expected, Vec::new(), writes));
             }
@@ -74,10 +74,29 @@ impl<E: Environment> ExecutionActorState<E> {
         let events = std::mem::take(&mut commit.events);
         commit.effects.measurements.push(Measurements::of(&loaded.run, &events));
         self.add_row_writes(commit, &events, &mut writes)?;
+        writes.extend(self.record_write(&events)?);
         self.warn_of_long_history();
         let encoded = self.loaded.as_mut().map(|loaded| loaded.encode_events(events, &mut writes)).unwrap_or_default();
         commit.parts.push(self.part(number, expected, encoded, writes));
         Ok(())
+    }
+
+    /// The write that stores the run's record, if the run has begun or its notes have changed.
+    fn record_write(&mut self, events: &[Recorded]) -> Result<Option<Write>> {
+        let is_changed = self.loaded.as_mut().is_some_and(|loaded| std::mem::take(&mut loaded.notes.is_changed));
+        let Some(LoadedRun { run, number, notes, .. }) = &self.loaded else { return Ok(None) };
+        let mut record = match creation(events) {
+            Some(created) => new_record(run, created),
+            None if is_changed => self.stored_record(*number)?,
+            None => return Ok(None),
+        };
+        if is_changed {
+            record.version = run.definition().version.to_string();
+            record.definition_hash.clone_from(&run.definition().hash);
+            record.annotations.clone_from(&notes.annotations);
+            record.next_version.clone_from(&notes.next_version);
+        }
+        Ok(Some(put(table::run(&self.id, *number), table::encode(&record))))
     }
 
     pub(super) fn part(
@@ -217,12 +236,7 @@ fn list_writes(id: &str, loaded: &mut LoadedRun, events: &[Recorded], writes: &m
         writes.push(put(table::list(place.created_at_ms(), id), table::encode(&listed)));
         loaded.list_row = Some(listed);
     }
-    let created = events.iter().find_map(|recorded| match &recorded.event {
-        Event::WorkflowCreated(event) => Some(event),
-        _ => None,
-    });
-    if let Some(created) = created {
-        writes.push(record_write(&loaded.run, created));
+    if let Some(created) = creation(events) {
         // Replace the attribute index rows, because a new run may have different attributes than the previous run.
         let attributes = search_index::attribute_rows(&created.attributes, created.schedule_id.as_deref(), &place);
         search_index::move_rows(&loaded.attributes.take().unwrap_or_default(), &attributes, writes);
@@ -237,8 +251,14 @@ fn expiry_write(id: &str, state: &Execution, retention_ms: u64) -> Write {
     expiry::hint(ended_at_ms.saturating_add(retention_ms), &subject, ended_at_ms)
 }
 
-/// The write that stores a run's record when the run begins.
-fn record_write(run: &Run, created: &WorkflowCreated) -> Write {
+fn creation(events: &[Recorded]) -> Option<&WorkflowCreated> {
+    events.iter().find_map(|recorded| match &recorded.event {
+        Event::WorkflowCreated(event) => Some::<&WorkflowCreated>(event),
+        _ => None,
+    })
+}
+
+fn new_record(run: &Run, created: &WorkflowCreated) -> RunRecord {
     let attributes = match created.attributes.is_empty() {
         true => bytes::Bytes::new(),
         false => {
@@ -246,7 +266,7 @@ fn record_write(run: &Run, created: &WorkflowCreated) -> Write {
             Payload::from(Value::map(values)).as_str().to_owned().into()
         }
     };
-    let record = RunRecord {
+    RunRecord {
         workflow: created.workflow.clone(),
         version: created.version.clone(),
         definition_hash: created.definition_hash.clone(),
@@ -258,8 +278,8 @@ fn record_write(run: &Run, created: &WorkflowCreated) -> Write {
         fairness_key: created.fairness_key.clone(),
         created_at_ms: run.state().head.created_at_ms,
         key_seed: run.key_seed(),
-    };
-    put(table::run(run.execution_id(), created.run), table::encode(&record))
+        ..RunRecord::default()
+    }
 }
 
 /// Collects dispatches that are no longer in flight.

@@ -1,7 +1,5 @@
 //! Turns each input into a workflow command and adds its outcome to the commit batch.
 
-use std::sync::Arc;
-
 use orbit_raft::Environment;
 use workflow::command::{
     Cancel, Command, Complete, DispatchTask, Expire, Expiry, Fail, Heartbeat, HeartbeatAnswer, Pause, Redrive,
@@ -81,6 +79,8 @@ impl<E: Environment> ExecutionActorState<E> {
             Request::Redrive { steps, action, output } => {
                 self.load_and_command(commit, Redrive { steps, action, output }).map(done)
             }
+            Request::Migrate(migrate) => self.migrate(&migrate, commit).map(Box::new).map(Response::Migrated),
+            Request::Rerun(rerun) => self.rerun(*rerun, commit).map(Response::Started),
             Request::Remove => self.remove(commit, &Removal::Execution).map(Response::Removed),
             Request::Messages(batch) => self.receive_batch(*batch, commit).map(done),
             Request::Requeue { token, reason } => {
@@ -124,7 +124,7 @@ impl<E: Environment> ExecutionActorState<E> {
         self.command(commit, command)
     }
 
-    fn record_events(&mut self, commit: &mut CommitBatch, events: Vec<Recorded>) {
+    pub(super) fn record_events(&mut self, commit: &mut CommitBatch, events: Vec<Recorded>) {
         let scheduled = scheduled(&events);
         commit.extend(events);
         let Some(loaded) = self.loaded.as_mut().filter(|loaded| !loaded.unfinished) else { return };
@@ -335,7 +335,11 @@ impl<E: Environment> ExecutionActorState<E> {
         let Some(loaded) = self.loaded.as_ref() else { return };
         let state = loaded.run.state();
         let command = Start::next_run(state);
-        let next = Run::new(Arc::clone(loaded.run.definition()), &*self.id).with_key_seed(loaded.run.key_seed());
+        let (definition, notes) = match self.next_definition(loaded) {
+            Ok(next) => next,
+            Err(error) => return commit.error = Some(error),
+        };
+        let next = Run::new(definition, &*self.id).with_key_seed(loaded.run.key_seed());
         let expected = ExpectedPosition::At { run: state.head.run, seq: state.head.seq };
         let number = state.head.run + 1;
         if let Err(error) = self.close_run(commit).and_then(|()| self.load_attributes()) {
@@ -345,7 +349,7 @@ impl<E: Environment> ExecutionActorState<E> {
         let former = self.loaded.take();
         let (listed, attributes) = former.map_or((None, None), |former| (former.list_row, former.attributes));
         let next = LoadedRun::new(self.with_limits(next), number, expected);
-        self.loaded = Some(LoadedRun { list_row: listed, attributes, ..next });
+        self.loaded = Some(LoadedRun { list_row: listed, attributes, notes, ..next });
         commit.effects.active_delta += 1;
         // Leave the new run's first decision to the next commit in two cases. One: this commit has already begun a run,
         // so the workflow might continue as new forever. Two: inputs are waiting behind decisions that span several

@@ -74,6 +74,7 @@ impl<E: Environment> ExecutionActorState<E> {
         let of = |definition: &Definition| format!("{} {}", definition.name, definition.version);
         let started = |input: &Input| match input {
             Input::Request(Request::Start(start)) => Some(of(&start.definition)),
+            Input::Request(Request::Rerun(rerun)) => Some(of(&rerun.start.definition)),
             Input::Request(Request::Signal(signal)) => signal.start.as_ref().map(|start| of(&start.definition)),
             Input::Request(Request::Messages(batch)) => {
                 batch.messages.iter().find_map(|(_, message)| match message.body.as_ref()? {

@@ -13,7 +13,7 @@ use crate::error::{Code, Error, Result};
 use crate::failure::of_storage;
 use crate::format;
 use crate::storage::rows::RunRows;
-use crate::storage::table;
+use crate::storage::{annotations, table};
 
 impl<E: Environment> ExecutionActorState<E> {
     /// The newest run, read from storage if needed. `None` if the execution does not exist.
@@ -30,31 +30,37 @@ impl<E: Environment> ExecutionActorState<E> {
         let unfinished = table::unfinished(&self.id, position.run);
         let unfinished = self.context.group.read(|reader| reader.get(&unfinished)).map_err(of_storage)?.is_some();
         let rows = RunRows::shared(self.context.group.clone(), Arc::clone(&self.id), position.run);
-        let (definition, key_seed) = self.definition_and_key_seed(position.run)?;
+        let (definition, record) = self.definition_and_record(position.run)?;
         let run = Run::asleep(definition, &*self.id, &rows, unfinished).map_err(of_storage)?;
         let run = run.ok_or_else(|| of_storage("the head of the run is missing"))?;
-        Ok(Some(LoadedRun::stored(self.with_limits(run).with_key_seed(key_seed), rows, unfinished)))
+        let run = run.with_key_seed(record.key_seed).with_revised_steps(annotations::revised_steps(&record));
+        Ok(Some(LoadedRun::stored(self.with_limits(run), record, rows, unfinished)))
     }
 
     /// An older run has ended and decides nothing, so its large payloads are not read.
     pub(super) fn read_older_run(&self, number: u32) -> Result<Option<Run>> {
         let rows = RunRows::outline(self.context.group.clone(), Arc::clone(&self.id), number);
-        let Ok((definition, _)) = self.definition_and_key_seed(number) else { return Ok(None) };
+        let Ok((definition, _)) = self.definition_and_record(number) else { return Ok(None) };
         Run::asleep(definition, &*self.id, &rows, false).map_err(of_storage)
     }
 
-    fn definition_and_key_seed(&self, run: u32) -> Result<(Arc<Definition>, Option<u64>)> {
+    pub(super) fn stored_record(&self, run: u32) -> Result<engine::RunRecord> {
         let record = self.context.group.read(|reader| reader.get(&table::run(&self.id, run))).map_err(of_storage)?;
         let record = record.ok_or_else(|| of_storage("the record of the run is missing"))?;
-        let record: engine::RunRecord = table::decode("runs", &record).map_err(of_storage)?;
+        table::decode("runs", &record).map_err(of_storage)
+    }
+
+    fn definition_and_record(&self, run: u32) -> Result<(Arc<Definition>, engine::RunRecord)> {
+        let record = self.stored_record(run)?;
         format::check_rules(record.rules)?;
         let definition = self.context.definitions.by_hash(&record.definition_hash)?;
-        definition.map(|definition| (definition, record.key_seed)).ok_or_else(|| {
+        let definition = definition.ok_or_else(|| {
             let what = format!(
                 "the definition {} {} has not reached this node yet; retry the request",
                 record.workflow, record.version
             );
             Error::new(Code::NoLeader, what)
-        })
+        })?;
+        Ok((definition, record))
     }
 }

@@ -33,6 +33,15 @@ impl ExpectedPosition {
     }
 }
 
+/// The parts of a run's record that can change, other than its version.
+#[derive(Debug, Default)]
+pub(crate) struct RunNotes {
+    pub(crate) annotations: Vec<engine::RunAnnotation>,
+    pub(crate) next_version: Option<String>,
+    /// True if the next commit must write the record.
+    pub(crate) is_changed: bool,
+}
+
 /// The newest run of an execution.
 #[derive(Debug)]
 pub(crate) struct LoadedRun {
@@ -59,6 +68,7 @@ pub(crate) struct LoadedRun {
     pub(crate) list_row: Option<engine::ListRow>,
     /// The stored attribute index keys. `None` until loaded.
     pub(crate) attributes: Option<BTreeSet<Vec<u8>>>,
+    pub(crate) notes: RunNotes,
     /// Approximate memory use of the run, in bytes.
     pub(crate) bytes: usize,
 }
@@ -80,12 +90,13 @@ impl LoadedRun {
             was_long: false,
             list_row: None,
             attributes: Some(BTreeSet::new()),
+            notes: RunNotes::default(),
             bytes: 0,
         }
     }
 
     /// Wraps a run that was loaded from storage.
-    pub(crate) fn stored(run: Run, rows: Arc<dyn ReadRows>, unfinished: bool) -> Self {
+    pub(crate) fn stored(run: Run, record: engine::RunRecord, rows: Arc<dyn ReadRows>, unfinished: bool) -> Self {
         let state = run.state();
         let (number, seq) = (state.head.run, state.head.seq);
         Self {
@@ -101,6 +112,7 @@ impl LoadedRun {
             was_long: Limits::default().are_near(&state.head),
             list_row: Some(list_row(&run)),
             attributes: None,
+            notes: RunNotes { annotations: record.annotations, next_version: record.next_version, is_changed: false },
             bytes: 0,
             run,
         }

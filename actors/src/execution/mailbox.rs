@@ -72,7 +72,7 @@ impl Input {
 
     /// True for new work, which is rejected under overload.
     pub(crate) fn may_be_shed(&self) -> bool {
-        matches!(self, Self::Request(Request::Start(_) | Request::Signal(_)))
+        matches!(self, Self::Request(Request::Start(_) | Request::Rerun(_) | Request::Signal(_)))
     }
 
     /// A copy of this input to retry after a failed commit. `None` if the input's source sends it again by itself.

@@ -39,6 +39,7 @@ mod isolation;
 mod load;
 mod loaded;
 mod mailbox;
+pub(crate) mod migrate;
 mod observe;
 pub(crate) mod outbox;
 mod queue;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use prost::Message as _;
 use workflow::command::{self, HeartbeatAnswer, Token};
 use workflow::definition::Definition;
-use workflow::event::{RedriveAction, TaskError, UncertainReason};
+use workflow::event::{Event, RedriveAction, TaskError, UncertainReason};
 use workflow::key::Key;
 use workflow::value::Payload;
 
@@ -56,6 +56,23 @@ pub(crate) struct Signal {
     pub(crate) start: Option<Start>,
 }
 
+/// A migration, with its definition resolved.
+#[derive(Clone, Debug)]
+pub(crate) struct Migrate {
+    pub(crate) definition: Arc<Definition>,
+    pub(crate) at_next_run: bool,
+    pub(crate) drop_compensations: bool,
+    pub(crate) redrive: Option<api::Redrive>,
+}
+
+/// A start with the results that are kept from another execution.
+#[derive(Clone, Debug)]
+pub(crate) struct Rerun {
+    pub(crate) start: Start,
+    pub(crate) origin: orbit_wire::engine::RerunOrigin,
+    pub(crate) kept: Vec<Event>,
+}
+
 /// A request to one execution, from this node or another.
 #[derive(Clone, Debug)]
 pub(crate) enum Request {
@@ -77,6 +94,10 @@ pub(crate) enum Request {
     Resume,
     /// Retries, resolves or fails steps.
     Redrive { steps: Option<Vec<Key>>, action: RedriveAction, output: Option<Payload> },
+    /// Moves the execution to another definition.
+    Migrate(Box<Migrate>),
+    /// Starts the execution as a rerun.
+    Rerun(Box<Rerun>),
     /// Deletes a finished execution.
     Remove,
     /// Delivers messages from other executions.
@@ -88,8 +109,8 @@ pub(crate) enum Request {
 impl Request {
     /// Validates a redrive.
     pub(crate) fn redrive(request: &api::Redrive) -> Result<Self> {
-        let steps = request.steps.as_ref().map(|steps| steps.iter().map(|step| Key::from(step.as_str())).collect());
-        Ok(Self::Redrive { steps, action: redrive_action(request)?, output: request.output.clone() })
+        let command::Redrive { steps, action, output } = redrive_command(request)?;
+        Ok(Self::Redrive { steps, action, output })
     }
 
     /// The size of the payloads that the request carries.
@@ -100,6 +121,8 @@ impl Request {
             Self::Signal(signal) => {
                 signal.payload.len() + signal.start.as_ref().map_or(0, |start| start.request.input.len())
             }
+            Self::Migrate(migrate) => migrate.redrive.as_ref().map_or(0, |redrive| optional(&redrive.output)),
+            Self::Rerun(rerun) => rerun.start.request.input.len() + rerun.kept.iter().map(Event::weight).sum::<usize>(),
             Self::Complete { output, .. } => output.len(),
             Self::Fail { error: TaskError { details: payload, .. }, .. } | Self::Redrive { output: payload, .. } => {
                 optional(payload)
@@ -118,7 +141,9 @@ impl Request {
             Self::Complete { .. } | Self::Fail { .. } | Self::TaskHeartbeat { .. } => true,
             Self::Cancel { .. } | Self::Pause | Self::Resume | Self::Messages(_) | Self::Requeue { .. } => true,
             Self::Signal(signal) => signal.dedup_id.is_some() && signal.start.is_none(),
-            Self::Start(_) | Self::Redrive { .. } | Self::Remove => false,
+            Self::Start(_) | Self::Rerun(_) | Self::Redrive { .. } | Self::Remove => false,
+            // A repetition could undo another migration that came in between.
+            Self::Migrate(_) => false,
         }
     }
 }
@@ -131,6 +156,7 @@ pub(crate) enum Response {
     Heartbeat(HeartbeatAnswer),
     /// The signal has been recorded in the history.
     Signalled(api::Signalled),
+    Migrated(Box<orbit_wire::api::MigrateExecutionResponse>),
     /// The response to a removal: true if anything was removed.
     Removed(bool),
     /// The messages were received. `epoch` is the receiving shard's backup epoch after the receipt.
@@ -146,7 +172,8 @@ impl From<command::ResultAnswer> for Response {
     }
 }
 
-fn redrive_action(request: &api::Redrive) -> Result<RedriveAction> {
+/// Validates a redrive.
+pub(crate) fn redrive_command(request: &api::Redrive) -> Result<command::Redrive> {
     let action = match &request.action {
         None => RedriveAction::Retry,
         Some(word) => {
@@ -159,5 +186,6 @@ fn redrive_action(request: &api::Redrive) -> Result<RedriveAction> {
         let message = "output is only allowed with action resolve";
         return Err(Error::new(Code::InvalidRequest, message));
     }
-    Ok(action)
+    let steps = request.steps.as_ref().map(|steps| steps.iter().map(|step| Key::from(step.as_str())).collect());
+    Ok(command::Redrive { steps, action, output: request.output.clone() })
 }

@@ -53,9 +53,7 @@ impl<E: Environment> ExecutionActorState<E> {
             return Err(Error::new(Code::Internal, reason.cause()));
         }
         let StartScheduled { workflow, version, input, at_ms, fairness_key, priority, key_seed, .. } = start;
-        let definition = self.context.definitions.local(&workflow, version.as_deref().unwrap_or_default())?;
-        let missing = || Error::new(Code::WorkflowNotFound, format!("the workflow {workflow} is not registered"));
-        let definition = definition.ok_or_else(missing)?;
+        let definition = self.context.definitions.local_target(&workflow, version.as_deref().unwrap_or("latest"))?;
         let (input, priority) = (payload(&input)?, priority.and_then(|priority| u8::try_from(priority).ok()));
         let request = StartExecution { workflow, version, input, fairness_key, priority, ..StartExecution::default() };
         let schedule = Some((schedule.to_owned(), at_ms));

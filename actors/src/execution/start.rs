@@ -2,17 +2,18 @@
 
 use orbit_raft::Environment;
 use orbit_wire::engine;
+use orbit_wire::engine::run_annotation::Fact;
 use sha2::{Digest, Sha256};
 use workflow::command::{self, CarriedSignal, Run};
 use workflow::definition::Definition;
-use workflow::event::Parent;
-use workflow::internal::{DelayedStart, INLINE_BYTES_MAX, PayloadRef};
+use workflow::event::{Event, Parent};
+use workflow::internal::{self, DelayedStart, INLINE_BYTES_MAX, PayloadRef};
 use workflow::value::Payload;
 
 use super::ExecutionActorState;
 use super::commit_batch::CommitBatch;
 use super::loaded::{ExpectedPosition, LoadedRun};
-use super::request::Start;
+use super::request::{Rerun, Start};
 use crate::api::Started;
 use crate::error::{Code, Error, Result};
 use crate::failure::of_storage;
@@ -28,6 +29,8 @@ pub(super) struct Origin {
     pub(super) schedule: Option<(String, u64)>,
     /// The seed of the idempotency keys of a child or a scheduled execution.
     pub(super) key_seed: Option<u64>,
+    /// The annotation of a rerun, and the results that it keeps.
+    pub(super) rerun: Option<(Fact, Vec<Event>)>,
 }
 
 impl<E: Environment> ExecutionActorState<E> {
@@ -40,10 +43,28 @@ impl<E: Environment> ExecutionActorState<E> {
         }
     }
 
+    pub(super) fn rerun(&mut self, rerun: Rerun, commit: &mut CommitBatch) -> Result<Started> {
+        let (start, fact) = (rerun.start, Fact::Rerun(rerun.origin));
+        let Some(loaded) = &self.loaded else {
+            self.context.admit_start()?;
+            return self.begin(&start, Origin { rerun: Some((fact, rerun.kept)), ..Origin::default() }, commit);
+        };
+        let annotations = match loaded.number {
+            1 => loaded.notes.annotations.clone(),
+            _ => self.stored_record(1).map(|record| record.annotations).unwrap_or_default(),
+        };
+        if annotations.first().and_then(|first| first.fact.as_ref()) != Some(&fact) {
+            let message = format!("execution {} exists and is not this rerun; choose another id", self.id);
+            return Err(Error::new(Code::ExecutionExists, message));
+        }
+        self.start(&start, commit)
+    }
+
     pub(super) fn begin(&mut self, start: &Start, origin: Origin, commit: &mut CommitBatch) -> Result<Started> {
         let request = &start.request;
         let run = self.with_limits(Run::new(start.definition.clone(), &*self.id)).with_key_seed(origin.key_seed);
-        self.loaded = Some(LoadedRun::new(run, 1, ExpectedPosition::Absent));
+        let now_ms = self.context.group.now_ms();
+        let loaded = self.loaded.insert(LoadedRun::new(run, 1, ExpectedPosition::Absent));
         let command = command::Start {
             priority: request.priority,
             fairness_key: request.fairness_key.clone(),
@@ -53,9 +74,13 @@ impl<E: Environment> ExecutionActorState<E> {
             schedule: origin.schedule,
             ..command::Start::with_input(request.input.clone())
         };
-        let started = match start.time.map(|time| time.at_ms(self.context.group.now_ms())) {
-            Some(at_ms) => self.command(commit, DelayedStart { start: command, at_ms }),
-            None => self.command(commit, command),
+        let started = match (origin.rerun, start.time) {
+            (Some((fact, kept)), _) => {
+                loaded.notes.annotate(0, now_ms, fact);
+                self.command(commit, internal::Rerun { start: command, kept })
+            }
+            (None, Some(time)) => self.command(commit, DelayedStart { start: command, at_ms: time.at_ms(now_ms) }),
+            (None, None) => self.command(commit, command),
         };
         if let Err(refused) = started {
             self.loaded = None;

@@ -16,6 +16,7 @@ use workflow::state::RunStatus;
 use crate::api::{Register, Summary};
 use crate::error::{Code, Result};
 use crate::failure::of_storage;
+use crate::storage::annotations;
 use crate::storage::run_snapshot::RunSnapshot;
 
 mod causes;
@@ -117,6 +118,8 @@ impl<'a> Inspector<'a> {
             schedule_id: self.summary.schedule_id.clone(),
             compensation: is_unsuccessful.then(|| self.run.compensation().as_str().to_owned()),
             internal_error: self.set_aside_reason().map(internal),
+            annotations: annotations::public(self.run.record()),
+            next_version: self.run.record().next_version.clone().filter(|_| !self.is_over()),
             trace_id: None,
             as_of_ms: self.cluster.now_ms,
         })

@@ -131,6 +131,7 @@ fn may_be_from_memory(answer: &Result<Response>) -> bool {
         Err(_) => true,
         Ok(Response::Started(started)) => !started.created,
         Ok(Response::Result(answer)) => !answer.accepted,
+        Ok(Response::Migrated(response)) => matches!(response.outcome.as_str(), "unchanged" | "refused"),
         Ok(Response::Removed(removed)) => !removed,
         // Even the response to a duplicate signal cannot be stale: the signal is in every future leader's history.
         Ok(Response::Signalled(_) | Response::Heartbeat(_) | Response::Delivered { .. } | Response::Done) => false,

@@ -28,6 +28,7 @@ mod forward;
 mod inspection;
 mod leader;
 mod list;
+pub(crate) mod migration;
 mod query;
 mod queues;
 mod reads;

@@ -6,16 +6,16 @@ use bytes::Bytes;
 use orbit_wire::{node as wire, worker};
 use workflow::command::{HeartbeatAnswer, Token};
 use workflow::definition::Definition;
-use workflow::event::{RedriveAction, TaskError, UncertainReason};
+use workflow::event::{Event, Recorded, RedriveAction, TaskError, UncertainReason};
 use workflow::key::Key;
 use workflow::value::Payload;
 
-use crate::api;
 use crate::error::{Code, Error, Result};
 use crate::execution::outbox::MessageBatch;
-use crate::execution::request::{Signal, Start, StartTime};
+use crate::execution::request::{Migrate, Rerun, Signal, Start, StartTime};
 use crate::execution::{FreeSlots, Request, Response};
 use crate::storage::table::MessageNumber;
+use crate::{api, history};
 
 fn malformed(what: &str) -> Error {
     Error::new(Code::Internal, format!("another node sent {what} that this one does not understand"))
@@ -71,6 +71,8 @@ pub(crate) fn encode_request(id: &str, request: &Request) -> wire::Ask {
             action: action.as_str().to_owned(),
             output: output.as_ref().map(json),
         }),
+        Request::Migrate(migrate) => What::Migrate(encode_migrate(migrate)),
+        Request::Rerun(rerun) => What::Rerun(encode_rerun(rerun)),
         Request::Remove => What::Remove(wire::Remove {}),
         Request::Messages(batch) => What::Messages(encode_messages(batch)),
         Request::Requeue { token, reason } => {
@@ -124,6 +126,8 @@ pub(crate) fn decode_request(what: wire::ask::What, id: &str, definitions: &impl
             action: parse_enum(RedriveAction::ALL, RedriveAction::as_str, &redrive.action, "an action")?,
             output: redrive.output.as_ref().map(payload).transpose()?,
         },
+        What::Migrate(migrate) => Request::Migrate(Box::new(decode_migrate(migrate, id, definitions)?)),
+        What::Rerun(rerun) => Request::Rerun(Box::new(decode_rerun(rerun, id, definitions)?)),
         What::Remove(_) => Request::Remove,
         What::Messages(messages) => Request::Messages(Box::new(decode_messages(messages)?)),
         What::TakeBack(back) => Request::Requeue {
@@ -169,6 +173,45 @@ fn decode_start(start: wire::Start, id: &str, definitions: &impl DefinitionLooku
     };
     let time = start.start_at_ms.map(StartTime::At).or(start.start_after_ms.map(StartTime::After));
     Ok(Start { request, definition: definitions.find(&start.definition_hash)?, time })
+}
+
+fn encode_migrate(migrate: &Migrate) -> wire::Migrate {
+    wire::Migrate {
+        definition_hash: migrate.definition.hash.clone(),
+        at_next_run: migrate.at_next_run,
+        drop_compensations: migrate.drop_compensations,
+        redrive: migrate.redrive.as_ref().map(|redrive| wire::Redrive {
+            has_steps: redrive.steps.is_some(),
+            steps: redrive.steps.clone().unwrap_or_default(),
+            action: redrive.action.as_deref().unwrap_or(RedriveAction::Retry.as_str()).to_owned(),
+            output: redrive.output.as_ref().map(json),
+        }),
+    }
+}
+
+fn decode_migrate(migrate: wire::Migrate, id: &str, definitions: &impl DefinitionLookup) -> Result<Migrate> {
+    let wire::Migrate { definition_hash, at_next_run, drop_compensations, redrive } = migrate;
+    let output = redrive.as_ref().and_then(|redrive| redrive.output.as_ref()).map(payload).transpose()?;
+    let redrive = redrive.map(|redrive| api::Redrive {
+        execution_id: id.to_owned(),
+        steps: redrive.has_steps.then_some(redrive.steps),
+        action: Some(redrive.action),
+        output,
+    });
+    Ok(Migrate { definition: definitions.find(&definition_hash)?, at_next_run, drop_compensations, redrive })
+}
+
+fn encode_rerun(rerun: &Rerun) -> wire::Rerun {
+    let encode = |event: &Event| history::encode(&Recorded { seq: 1, timestamp_ms: 0, event: event.clone() });
+    let kept = rerun.kept.iter().map(encode).collect();
+    wire::Rerun { start: Some(encode_start(&rerun.start)), origin: Some(rerun.origin.clone()), kept }
+}
+
+fn decode_rerun(rerun: wire::Rerun, id: &str, definitions: &impl DefinitionLookup) -> Result<Rerun> {
+    let (start, origin) = rerun.start.zip(rerun.origin).ok_or_else(|| malformed("a rerun"))?;
+    let decode = |event: &Bytes| Ok(history::decode(1, event).map_err(|_| malformed("an event"))?.event);
+    let kept = rerun.kept.iter().map(decode).collect::<Result<_>>()?;
+    Ok(Rerun { start: decode_start(start, id, definitions)?, origin, kept })
 }
 
 fn encode_slots(free: &Option<FreeSlots>) -> Option<wire::FreeSlots> {
@@ -226,6 +269,7 @@ pub(crate) fn encode_response(response: Response) -> wire::AskAnswer {
             seq: signalled.seq,
             created: signalled.created,
         }),
+        Response::Migrated(response) => What::Migrated(*response),
         Response::Removed(removed) => What::Removed(removed),
         Response::Delivered { epoch } => What::DeliveredInEpoch(epoch),
         Response::Done => What::Done(wire::Done {}),
@@ -257,6 +301,7 @@ pub(crate) fn decode_response(answer: wire::AskAnswer) -> Result<Response> {
             seq: signalled.seq,
             created: signalled.created,
         }),
+        What::Migrated(response) => Response::Migrated(Box::new(response)),
         What::Removed(removed) => Response::Removed(removed),
         What::DeliveredInEpoch(epoch) => Response::Delivered { epoch },
         What::Done(_) => Response::Done,

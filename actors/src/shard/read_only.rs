@@ -41,6 +41,7 @@ pub(crate) fn policy_for(input: &Input) -> ReadOnlyPolicy {
             Request::Remove | Request::TaskHeartbeat { .. } => ReadOnlyPolicy::Accept,
             Request::Start(_) | Request::Signal(_) | Request::Cancel { .. } => ReadOnlyPolicy::Reject,
             Request::Pause | Request::Resume | Request::Redrive { .. } => ReadOnlyPolicy::Reject,
+            Request::Migrate(_) | Request::Rerun(_) => ReadOnlyPolicy::Reject,
             Request::Complete { .. } | Request::Fail { .. } => ReadOnlyPolicy::Hold,
             Request::Messages(_) | Request::Requeue { .. } => ReadOnlyPolicy::Defer,
         },

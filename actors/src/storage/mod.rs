@@ -2,7 +2,7 @@
 //!
 //! - `table`: the tables and their keys; `task_order`: the order of ready tasks, which is part of a key
 //! - `rows`: the rows of a run; `index`: its queue, timer and in-flight entries; `unit_step`: the step of a unit
-//! - `payloads`: the large payloads of a run
+//! - `payloads`: the large payloads of a run; `annotations`: its migrations and its origin
 //! - `search_index`, `expiry`: the indexes for lists and retention
 //! - `batch`: records of batch operations; `schedule`: schedules and their due index; `backup`: epochs and progress
 //! - `read`, `run_snapshot`, `awaited`: queries on one replica
@@ -13,6 +13,7 @@ use orbit_raft::{Part, Write};
 use orbit_wire::store::precondition::Check;
 use orbit_wire::store::{Precondition, RowEquals};
 
+pub(crate) mod annotations;
 pub(crate) mod awaited;
 pub(crate) mod backup;
 pub(crate) mod batch;

@@ -121,7 +121,34 @@ pub(crate) struct RowSubset {
     failure: Failure,
 }
 
+/// The row kinds derived from the history.
+const FOLDED: [RowKind; 10] = [
+    RowKind::Head,
+    RowKind::Unit,
+    RowKind::Item,
+    RowKind::Timer,
+    RowKind::Closing,
+    RowKind::UndoList,
+    RowKind::Undo,
+    RowKind::Handler,
+    RowKind::HandOver,
+    RowKind::Signal,
+];
+
 impl RowSubset {
+    /// Reads all state rows of a run, with their payloads.
+    pub(crate) fn whole_state(
+        reader: &Reader<'_>,
+        id: &str,
+        run: u32,
+    ) -> Result<Arc<dyn ReadRows>, orbit_raft::state_store::Error> {
+        let rows = Self::new(RowDetail::Complete);
+        for kind in FOLDED {
+            rows.load_many(reader, id, run, kind, &[], None, usize::MAX, usize::MAX)?;
+        }
+        Ok(Arc::new(rows))
+    }
+
     /// For [`RowDetail::Complete`], all rows of the head's kind must be loaded.
     pub(crate) fn new(detail: RowDetail) -> Self {
         Self { detail, rows: Mutex::default(), payloads: Mutex::default(), failure: Failure::default() }

@@ -56,7 +56,10 @@ impl Measurements {
     /// Measures events that `run` has already applied.
     pub(crate) fn of(run: &Run, events: &[Recorded]) -> Self {
         let mut measurements = Self { workflow: run.definition().name.as_str().into(), values: Vec::new() };
-        events.iter().for_each(|recorded| measurements.add(run.state(), recorded));
+        // Step events before the start are the results that a rerun has kept, and were counted in their origin.
+        let start = events.iter().find(|recorded| matches!(recorded.event, Event::WorkflowStarted(_))).map(|at| at.seq);
+        let is_new = |recorded: &&Recorded| Some(recorded.seq) > start || recorded.event.step().is_none();
+        events.iter().filter(is_new).for_each(|recorded| measurements.add(run.state(), recorded));
         measurements
     }
 

@@ -9,10 +9,11 @@ use bytes::Bytes;
 use opentelemetry_sdk::trace::SpanData;
 use orbit_raft::state_store::key::event as event_key;
 use orbit_raft::{Environment, Group, Part};
+use orbit_wire::engine::RunRecord;
 use orbit_wire::store::precondition::Check;
 use orbit_wire::store::write::Op;
 use tokio::time::Instant;
-use workflow::event::{Event, Recorded, Seq};
+use workflow::event::{Event, Recorded, Seq, WorkflowCreated};
 use workflow::internal::{Envelope, PayloadRef};
 use workflow::state::{Execution, RowError};
 use workflow::value::Payload;
@@ -25,8 +26,8 @@ use crate::definitions::Definitions;
 use crate::error::Result;
 use crate::failure::of_storage;
 use crate::storage::payloads::{self, event_outline};
-use crate::storage::read;
 use crate::storage::rows::RunRows;
+use crate::storage::{annotations, read, table};
 
 /// A run is evicted after this long without events.
 const IDLE_MAX: Duration = Duration::from_secs(30);
@@ -76,6 +77,7 @@ impl<E: Environment> ActiveRuns<E> {
 
     /// Adds the spans that end in this part of an applied entry.
     pub(crate) fn apply(&mut self, part: &Part, spans: &mut Vec<SpanData>) -> Result<()> {
+        self.evict_if_migrated(part);
         let Some(first) = first_seq(part) else { return Ok(()) };
         let id = std::str::from_utf8(&part.execution_id).map_err(of_storage)?;
         let known = self.runs.remove_entry(id).filter(|(_, run)| (run.number, run.next) == (part.run, first));
@@ -97,6 +99,31 @@ impl<E: Environment> ActiveRuns<E> {
         (run.next, run.last_used) = (first + part.events.len() as u64, Instant::now());
         self.make_room();
         self.runs.insert(id, run);
+        Ok(())
+    }
+
+    /// A builder holds the run's definition, so it is rebuilt when the run's record changes.
+    fn evict_if_migrated(&mut self, part: &Part) {
+        let Some(id) = std::str::from_utf8(&part.execution_id).ok().filter(|id| self.runs.contains_key(*id)) else {
+            return;
+        };
+        let key = table::run(id, part.run);
+        if part.writes.iter().any(|write| matches!(&write.op, Some(Op::Put(put)) if put.key == key)) {
+            self.runs.remove(id);
+        }
+    }
+
+    /// Replaces the first version of a run with the one that it had after `part`.
+    fn apply_migrations(&self, id: &str, part: &Part, first: Seq, created: &mut WorkflowCreated) -> Result<()> {
+        let row = self.group.read(|reader| reader.get(&table::run(id, part.run))).map_err(of_storage)?;
+        let Some(row) = row else { return Ok(()) };
+        let record: RunRecord = table::decode("runs", &row).map_err(of_storage)?;
+        let end = first + part.events.len() as u64;
+        if let Some((_, migration)) = annotations::migrations(&record.annotations).filter(|(seq, _)| *seq < end).last()
+        {
+            created.version.clone_from(&migration.version);
+            created.definition_hash.clone_from(&migration.definition_hash);
+        }
         Ok(())
     }
 
@@ -134,7 +161,9 @@ impl<E: Environment> ActiveRuns<E> {
         let creation = if first == 1 { part.events.first().cloned() } else { self.stored_event(part, 1)? };
         let Some(creation) = creation else { return Ok(None) };
         let Recorded { timestamp_ms, event, .. } = event_outline(1, &creation)?;
-        let Event::WorkflowCreated(created) = event else { return Err(of_storage("a history lacks its first event")) };
+        let Event::WorkflowCreated(mut created) = event else {
+            return Err(of_storage("a history lacks its first event"));
+        };
         let created_at_ms = created.first_created_at_ms.unwrap_or(timestamp_ms);
         let ids = RunIds::new(id, created_at_ms, created.run, created.parent.as_ref(), created.traceparent.as_deref());
         let mut run =
@@ -143,6 +172,7 @@ impl<E: Environment> ActiveRuns<E> {
             if self.stored_event(part, first)?.is_some_and(|stored| Some(&stored) != part.events.first()) {
                 return Ok(None);
             }
+            self.apply_migrations(id, part, first, &mut created)?;
             let definition = self.definitions.by_hash(&created.definition_hash)?;
             let factory = SpanFactory::new(ids, id, &created, definition, self.tracing.payloads);
             run.builder = Some(Box::new(SpanBuilder::new(factory)));

@@ -50,6 +50,7 @@ impl IntoFuture for Redrive {
                 steps: self.steps,
                 action: self.action.map(Into::into),
                 output: self.output.transpose()?.map(Into::into),
+                ..Default::default()
             };
             rpc!(self.execution.client, redrive_execution, request, IfUnapplied).map(drop)
         })

@@ -1,0 +1,117 @@
+//! Migrates one execution, and previews commands. The caller validates the requests.
+
+use bytes::Bytes;
+use orbit_raft::Environment;
+use orbit_wire::api as pb;
+use workflow::command::{Cancel, SendSignal};
+use workflow::state::Execution;
+use workflow::value::Payload;
+
+use super::Engine;
+use crate::api::Redrive;
+use crate::error::{Code, Error, Result};
+use crate::execution::request::{Migrate, redrive_command};
+use crate::routing::migration::public_effect;
+use crate::storage::{annotations, read};
+
+impl<E: Environment> Engine<E> {
+    /// Migrates an execution. A refusal is a response with obstacles.
+    #[doc(hidden)]
+    pub async fn migrate(&self, request: &pb::MigrateExecutionRequest) -> Result<pb::MigrateExecutionResponse> {
+        let id = &request.execution_id;
+        let migrate = self.migration_to(id, &request.version, request.drop_compensations, None).await?;
+        let migrate = Migrate { at_next_run: request.at() == "next_run", ..migrate };
+        let shard = self.shard(id)?;
+        if request.dry_run { shard.check_migration(id, &migrate).await } else { shard.migrate(id, migrate).await }
+    }
+
+    /// Migrates and redrives an execution in one commit, or does neither.
+    #[doc(hidden)]
+    pub async fn migrate_and_redrive(
+        &self,
+        redrive: &Redrive,
+        version: &str,
+        drop_compensations: bool,
+    ) -> Result<pb::MigrateExecutionResponse> {
+        let id = &redrive.execution_id;
+        redrive_command(redrive)?;
+        let migrate = self.migration_to(id, version, drop_compensations, Some(redrive.clone())).await?;
+        self.shard(id)?.migrate(id, migrate).await
+    }
+
+    async fn migration_to(
+        &self,
+        id: &str,
+        version: &str,
+        drop_compensations: bool,
+        redrive: Option<Redrive>,
+    ) -> Result<Migrate> {
+        let record = self.shard(id)?.run_record(id, None).await?;
+        let definitions = &self.router()?.definitions;
+        // The current version is a valid target even if it is withdrawn, so that a pending migration can be cancelled.
+        let definition = match definitions.by_hash(&record.definition_hash)?.filter(|_| record.version == version) {
+            Some(current) => current,
+            None => definitions.resolve_target(&record.workflow, version).await?,
+        };
+        Ok(Migrate { definition, at_next_run: false, drop_compensations, redrive })
+    }
+
+    /// Says what a command would do. The inner error is the refusal of the migration before a redrive.
+    #[doc(hidden)]
+    pub async fn preview(
+        &self,
+        request: &pb::PreviewCommandRequest,
+    ) -> Result<Result<pb::PreviewCommandResponse, pb::MigrateExecutionResponse>> {
+        let (id, shard) = (&request.execution_id, self.shard(&request.execution_id)?);
+        let preview = match (request.action.as_str(), &request.version) {
+            ("cancel", _) => shard.preview(id, Cancel { reason: String::new(), force: request.force() }).await?,
+            ("signal", _) => {
+                let payload = payload(request.payload.as_ref())?.unwrap_or_else(|| Payload::stored("{}"));
+                shard.preview(id, SendSignal { name: request.signal().to_owned(), payload, dedup_id: None }).await?
+            }
+            ("redrive", None) => shard.preview(id, redrive_command(&redrive_of(request)?)?).await?,
+            ("redrive", Some(version)) => {
+                let redrive = Some(redrive_of(request)?);
+                let migrate = self.migration_to(id, version, request.drop_compensations(), redrive).await?;
+                match shard.preview_migration(id, &migrate).await? {
+                    (response, preview) if response.obstacles.is_empty() => preview,
+                    (refused, _) => return Ok(Err(refused)),
+                }
+            }
+            _ => return Err(Error::new(Code::InvalidRequest, "action must be cancel, redrive or signal")),
+        };
+        let state = Execution { head: preview.head, ..Execution::default() };
+        Ok(Ok(pb::PreviewCommandResponse {
+            execution_id: id.clone(),
+            run: state.head.run,
+            status: read::state::status_name(read::status(&state)).to_owned(),
+            effects: preview.effects.iter().map(public_effect).collect(),
+            events: preview.events.iter().map(|recorded| recorded.to_json().into()).collect(),
+            event_count: preview.event_count,
+            truncated: preview.truncated,
+        }))
+    }
+
+    /// The annotations of a run, oldest first.
+    #[doc(hidden)]
+    pub async fn annotations(&self, id: &str, run: u32) -> Result<Vec<pb::Annotation>> {
+        Ok(annotations::public(&self.shard(id)?.run_record(id, Some(run)).await?))
+    }
+}
+
+fn redrive_of(request: &pb::PreviewCommandRequest) -> Result<Redrive> {
+    Ok(Redrive {
+        execution_id: request.execution_id.clone(),
+        steps: (!request.steps.is_empty()).then(|| request.steps.clone()),
+        action: request.redrive_action.clone(),
+        output: payload(request.output.as_ref())?,
+    })
+}
+
+fn payload(json: Option<&Bytes>) -> Result<Option<Payload>> {
+    let parse = |json: &Bytes| {
+        let parsed = std::str::from_utf8(json).ok().and_then(|text| Payload::parse(text).ok());
+        parsed.ok_or_else(|| Error::new(Code::InvalidRequest, "a payload is not valid JSON"))
+    };
+    json.filter(|json| !json.is_empty()).map(parse).transpose()
+}

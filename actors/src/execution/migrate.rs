@@ -1,0 +1,168 @@
+//! Migrates an execution, in place or when its next run begins (decision 0316).
+
+use std::sync::Arc;
+
+use orbit_raft::Environment;
+use orbit_wire::api as pb;
+use orbit_wire::engine::run_annotation::Fact;
+use orbit_wire::engine::{Migration, RefusedMigration, RunAnnotation};
+use workflow::command::Run;
+use workflow::definition::Definition;
+use workflow::internal::{self, MigrationCheck, MigrationFinding, check_next_run, check_next_version};
+
+use super::ExecutionActorState;
+use super::commit_batch::CommitBatch;
+use super::decide::not_found;
+use super::loaded::{LoadedRun, RunNotes};
+use super::request::{Migrate, redrive_command};
+use crate::error::{Code, Error, Result};
+use crate::failure::of_refusal;
+use crate::storage::annotations::ANNOTATIONS_MAX;
+
+/// Maximum obstacles, and maximum warnings, in a response.
+const FINDINGS_MAX: usize = 20;
+
+impl Migrate {
+    pub(crate) fn command(&self) -> Result<internal::Migrate> {
+        let redrive = self.redrive.as_ref().map(redrive_command).transpose()?;
+        let definition = Arc::clone(&self.definition);
+        Ok(internal::Migrate { definition, drop_compensations: self.drop_compensations, redrive })
+    }
+
+    /// The response as far as it is known without running [`command`](Self::command), which only a migration in place
+    /// needs.
+    pub(crate) fn precheck(
+        &self,
+        run: &Run,
+        annotations: usize,
+        next_version: Option<&str>,
+    ) -> pb::MigrateExecutionResponse {
+        let version = self.definition.version.to_string();
+        let mut check = MigrationCheck::default();
+        let outcome = if run.definition().hash == self.definition.hash {
+            "unchanged"
+        } else if self.at_next_run {
+            check = check_next_version(run, &self.definition);
+            if next_version == Some(&version) { "unchanged" } else { "scheduled" }
+        } else {
+            if annotations >= ANNOTATIONS_MAX {
+                check.refuse(format!("the run has reached its limit of {ANNOTATIONS_MAX} migrations"));
+            }
+            "migrated"
+        };
+        let mut response = pb::MigrateExecutionResponse {
+            execution_id: run.execution_id().to_owned(),
+            run: run.state().head.run,
+            from_version: run.definition().version.to_string(),
+            version,
+            outcome: outcome.to_owned(),
+            ..Default::default()
+        };
+        add_findings(&mut response, &check);
+        response
+    }
+}
+
+pub(crate) fn add_findings(response: &mut pb::MigrateExecutionResponse, check: &MigrationCheck) {
+    let convert = |MigrationFinding { step, message }| pb::MigrationFinding { step, message };
+    if check.obstacles.is_empty() {
+        response.warnings.extend(check.warnings.iter().take(FINDINGS_MAX).cloned().map(convert));
+    } else {
+        response.obstacles.extend(check.obstacles.iter().take(FINDINGS_MAX).cloned().map(convert));
+        response.outcome = "refused".to_owned();
+    }
+}
+
+impl<E: Environment> ExecutionActorState<E> {
+    pub(super) fn migrate(
+        &mut self,
+        request: &Migrate,
+        commit: &mut CommitBatch,
+    ) -> Result<pb::MigrateExecutionResponse> {
+        let now_ms = self.context.group.now_ms();
+        let loaded = self.loaded.as_mut().ok_or_else(|| not_found(&self.id))?;
+        let LoadedRun { run, notes, .. } = loaded;
+        let mut response = request.precheck(run, notes.annotations.len(), notes.next_version.as_deref());
+        if !response.obstacles.is_empty() {
+            return Ok(response);
+        }
+        let (old, seq) = (Arc::clone(run.definition()), run.state().head.seq);
+        let is_other = old.hash != request.definition.hash;
+        if request.at_next_run {
+            notes.choose_next_version(is_other.then(|| response.version.clone()));
+            return Ok(response);
+        }
+        let (check, batch) = run.handle(now_ms, request.command()?).map_err(|refusal| of_refusal(&refusal))?;
+        add_findings(&mut response, &check);
+        if is_other && check.obstacles.is_empty() {
+            let migration = migration(&old, &request.definition, check.revised_steps.into_iter().collect());
+            notes.annotate(seq, now_ms, migration);
+        }
+        if check.obstacles.is_empty() {
+            notes.choose_next_version(None);
+        }
+        loaded.unfinished = batch.unfinished;
+        self.record_events(commit, batch.events);
+        Ok(response)
+    }
+
+    /// The definition and the notes of the run that follows `ended`. An operator's choice overrides the document's.
+    pub(super) fn next_definition(&self, ended: &LoadedRun) -> Result<(Arc<Definition>, RunNotes)> {
+        let (definitions, old) = (&self.context.definitions, ended.run.definition());
+        let mut notes = RunNotes::default();
+        let version = match &ended.notes.next_version {
+            Some(version) if definitions.local(&old.name, version)?.is_none() => {
+                let message = format!("version {version} has not reached this node yet; retry the request");
+                return Err(Error::new(Code::NoLeader, message));
+            }
+            Some(version) => Some(version.clone()),
+            None => definitions.extras(&old.hash)?.and_then(|extras| extras.next_version),
+        };
+        let Some(mut version) = version else { return Ok((Arc::clone(old), notes)) };
+        let target = match definitions.local_target(&old.name, &version) {
+            Ok(new) if new.hash == old.hash => return Ok((new, notes)),
+            Ok(new) => {
+                version = new.version.to_string();
+                check_next_run(&ended.run, &new).map(|()| new)
+            }
+            Err(error) if error.code == Code::WorkflowNotFound => Err(error.message),
+            Err(error) => return Err(error),
+        };
+        let (definition, fact) = match target {
+            Ok(new) => (Arc::clone(&new), migration(old, &new, Vec::new())),
+            Err(message) => {
+                notes.next_version.clone_from(&ended.notes.next_version);
+                (Arc::clone(old), Fact::RefusedMigration(RefusedMigration { version, message }))
+            }
+        };
+        notes.annotate(0, self.context.group.now_ms(), fact);
+        Ok((definition, notes))
+    }
+}
+
+impl RunNotes {
+    pub(super) fn annotate(&mut self, seq: u64, timestamp_ms: u64, fact: Fact) {
+        self.annotations.push(RunAnnotation { seq, timestamp_ms, fact: Some(fact) });
+        self.is_changed = true;
+    }
+
+    /// Another choice also dismisses the refusal of the previous one.
+    fn choose_next_version(&mut self, version: Option<String>) {
+        let is_obsolete = |annotation: &mut RunAnnotation| match &annotation.fact {
+            Some(Fact::RefusedMigration(refused)) => Some(&refused.version) != version.as_ref(),
+            _ => false,
+        };
+        self.is_changed |= self.annotations.pop_if(is_obsolete).is_some() || self.next_version != version;
+        self.next_version = version;
+    }
+}
+
+fn migration(old: &Definition, new: &Definition, revised_steps: Vec<String>) -> Fact {
+    Fact::Migration(Migration {
+        from_version: old.version.to_string(),
+        from_definition_hash: old.hash.clone(),
+        version: new.version.to_string(),
+        definition_hash: new.hash.clone(),
+        revised_steps,
+    })
+}
