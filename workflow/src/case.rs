@@ -15,7 +15,7 @@
 //!
 //! - `file`, `scalar`, `wording`: parse the test file; `names`: checks its names against the documents
 //! - `world`, `live`: the queue, the executions and each run's scheduled actions
-//! - `effects`, `outbox`, `worker`: timers, messages and mock workers
+//! - `effects`, `outbox`, `worker`: timers, messages and mock workers; `next_version`: the next run's version
 //! - `script`, `rejection`: client requests and their responses
 //! - `compare`, `waiting`, `report`: the comparison with the expectations, and its report
 
@@ -28,6 +28,7 @@ mod effects;
 mod file;
 mod live;
 mod names;
+mod next_version;
 mod outbox;
 mod rejection;
 mod report;

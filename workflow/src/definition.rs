@@ -12,6 +12,7 @@ use crate::contract::Contract;
 use crate::expression::{Expression, Template};
 use crate::value::Value;
 
+mod default_failure;
 mod extensions;
 pub(crate) mod extras;
 

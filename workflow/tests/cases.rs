@@ -62,12 +62,12 @@ fn webhook_cases_pass() {
 
 #[test]
 fn language_cases_pass() {
-    assert_eq!(run_all("language"), (134, 47), "cases and documents: none is lost");
+    assert_eq!(run_all("language"), (143, 50), "cases and documents: none is lost");
 }
 
 #[test]
 fn guide_cases_pass() {
-    assert_eq!(run_all("guide"), (98, 33), "cases and documents: none is lost");
+    assert_eq!(run_all("guide"), (100, 35), "cases and documents: none is lost");
 }
 
 #[test]

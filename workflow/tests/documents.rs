@@ -22,7 +22,7 @@ fn sources() -> BTreeMap<String, String> {
             found.insert(stem.to_owned(), fs::read_to_string(&path).unwrap());
         }
     }
-    assert_eq!(found.len(), 47);
+    assert_eq!(found.len(), 50);
     found
 }
 
@@ -237,6 +237,7 @@ fn plain_documents() -> Vec<(&'static str, String)> {
         ("a sleep", whole(json!({ "id": "a", "sleep": "${input.ms}", "x-why": "because" }))),
         ("a moment", whole(json!({ "id": "a", "sleep_until": "2027-01-31T08:00:00Z" }))),
         ("an undo", whole(json!({ "id": "a", "task": "t", "compensate": { "task": "u", "always": true } }))),
+        ("a next version", whole(json!({ "id": "a", "continue_as_new": { "input": {}, "version": "2.0.0" } }))),
         ("a wait", whole(json!({ "id": "a", "await": { "signal": ["s"], "on_timeout": "continue" } }))),
     ]
 }
@@ -282,6 +283,7 @@ fn plain_documents_that_are_refused() -> Vec<(&'static str, String, bool)> {
         ("an empty list of signals", whole(json!({ "id": "a", "await": {"signal": []} })), true),
         ("on_deadline alone", whole(json!({ "id": "a", "task": "orbit.http.request", "on_deadline": "fail" })), true),
         ("no CEL", whole(json!({ "id": "a", "compute": "1 +" })), false),
+        ("a bad next version", whole(json!({ "id": "a", "continue_as_new": { "input": {}, "version": "new" } })), true),
         ("an unknown step", whole(json!({ "id": "a", "compute": "steps.b.output" })), false),
         ("an undeclared task", whole(json!({ "id": "a", "task": "t" })), false),
         ("one of Orbit's codes", whole(json!({ "id": "a", "fail": {"code": "TIMEOUT"} })), false),
@@ -303,5 +305,17 @@ fn compiler_and_loader_build_the_same_definition_extras() {
         #[allow(deprecated)]
         let released = loaded.definition.checks_formats();
         assert_eq!(released, checks);
+    }
+}
+
+#[test]
+fn extras_have_the_next_version_and_the_default_on_failure() {
+    let sources = sources();
+    for (name, expected) in
+        [("next-run", (None, false)), ("next-version", (Some("latest"), false)), ("suspend-by-default", (None, true))]
+    {
+        let normal_form = compiled(name, &sources[name]).remove(0).normal_form;
+        let extras = workflow::internal::LoadedDefinition::from_normal_form(&normal_form).unwrap().extras;
+        assert_eq!((extras.next_version.as_deref(), extras.has_default_on_failure), expected, "{name}");
     }
 }

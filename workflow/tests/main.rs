@@ -18,6 +18,7 @@ mod golden_events;
 mod keys;
 mod language;
 mod limits;
+mod migration;
 mod outer_done_when;
 mod payload_references;
 mod properties;

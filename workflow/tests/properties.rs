@@ -6,6 +6,7 @@
 
 #![allow(clippy::disallowed_methods, reason = "the test itself decides on how many threads its cases run")]
 
+mod analysis;
 mod checker;
 mod closings;
 mod commands;

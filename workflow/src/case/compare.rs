@@ -21,7 +21,8 @@ pub(super) fn compare(case: &Case, mut world: World<'_>) -> Report {
     let id = expect.of.as_deref().unwrap_or(MAIN);
     let mut differences = std::mem::take(&mut world.differences);
     let (mut events, mut simulated_ms) = (0, world.now_ms);
-    let notes = world.mocks.notes();
+    let mut notes = world.mocks.notes();
+    notes.extend(std::mem::take(&mut world.next_versions.notes));
     match world.newest(id) {
         Some(at) => {
             let live = &world.lives[at.0];

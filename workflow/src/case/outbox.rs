@@ -8,6 +8,7 @@ use super::world::{Action, World};
 use crate::command::{Cancel, DeliveryResult, Start, end_of_child, undeliverable, unstartable};
 use crate::event::{Parent, TaskError};
 use crate::key::Key;
+use crate::migration::check_next_run;
 use crate::state::{RunStatus, Unit, Work};
 use crate::value::{Payload, Value};
 
@@ -146,7 +147,14 @@ impl World<'_> {
     fn next_run(&mut self, at: RunIndex) {
         let run = &self.lives[at.0].run;
         let command = Start::next_run(run.state());
-        let (definition, id) = (Arc::clone(run.definition()), run.execution_id().to_owned());
+        let definition = self.next_versions.after(run.definition(), self.definitions);
+        let id = run.execution_id().to_owned();
+        if definition.hash != run.definition().hash
+            && let Err(reason) = check_next_run(run, &definition)
+        {
+            let came = format!("a refusal by version {}: {reason}", definition.version);
+            return self.stop(Difference::new(format!("the next run of {id}"), "that it starts", came));
+        }
         let next = self.add_run(&definition, &id);
         self.runs.entry(id.clone()).or_default().push(next);
         if let Err(refusal) = self.give(next, command) {

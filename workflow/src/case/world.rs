@@ -7,6 +7,7 @@ use std::sync::Arc;
 use super::Checks;
 use super::file::Case;
 use super::live::{Cause, LiveRun, Offer, RunIndex};
+use super::next_version::NextVersions;
 use super::outbox::OutboxMessage;
 use super::rejection::Rejection;
 use super::report::{self, Difference, TimelineEvent};
@@ -54,6 +55,7 @@ pub(super) enum Action {
 
 pub(super) struct World<'c> {
     pub(super) definitions: &'c [Arc<Definition>],
+    pub(super) next_versions: NextVersions,
     pub(super) script: Vec<Step>,
     pub(super) mocks: Mocks<'c>,
     pub(super) now_ms: u64,
@@ -84,6 +86,7 @@ impl<'c> World<'c> {
     pub(super) fn new(case: &'c Case, definitions: &'c [Arc<Definition>], checks: Checks) -> Self {
         let mut world = Self {
             definitions,
+            next_versions: NextVersions::default(),
             script: Step::of(case),
             mocks: Mocks::new(&case.mocks),
             now_ms: 0,

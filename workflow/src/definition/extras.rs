@@ -13,6 +13,10 @@ use super::Definition;
 pub struct DefinitionExtras {
     /// True if contracts check the `format` keyword. Releases before 0.6.0 would ignore this setting.
     pub check_formats: bool,
+    /// The `version` of the `continue_as_new` steps: a version, or `latest`.
+    pub next_version: Option<String>,
+    /// True if the document has the top-level `on_failure: suspend`.
+    pub has_default_on_failure: bool,
 }
 
 /// A definition that was loaded from its normal form, together with its [`DefinitionExtras`].

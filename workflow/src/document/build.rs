@@ -96,11 +96,19 @@ pub(super) fn build(normal_form: &str) -> Result<(Definition, DefinitionExtras)>
         watchers: Vec::new(),
     };
     super::watches::find(&mut definition);
+    if extras.has_default_on_failure {
+        definition.apply_default_on_failure().or_else(|error| wrong(error.message))?;
+    }
     Ok((definition, extras))
 }
 
 pub(crate) fn extras(document: &Map<String, Json>) -> DefinitionExtras {
-    DefinitionExtras { check_formats: document.get("check_formats") == Some(&Json::Bool(true)) }
+    let mut steps = document.get("steps").and_then(Json::as_array).into_iter().flatten();
+    DefinitionExtras {
+        check_formats: document.get("check_formats") == Some(&Json::Bool(true)),
+        next_version: steps.find_map(|step| step["continue_as_new"]["version"].as_str()).map(str::to_owned),
+        has_default_on_failure: document.get("on_failure").and_then(Json::as_str) == Some("suspend"),
+    }
 }
 
 /// Collects all steps in one list. The steps of a block are adjacent, and come after the steps of the enclosing block.

@@ -15,6 +15,7 @@ pub(super) mod kinds;
 pub(super) mod limits;
 pub(super) mod literals;
 pub(super) mod members;
+pub(super) mod next_version;
 pub(super) mod numbers;
 pub(super) mod schemas;
 pub(super) mod scope;
@@ -101,6 +102,7 @@ pub(super) fn check<'a>(document: &'a Marked, report: &mut Report) -> Option<Che
     ids::check(&outline, report);
     kinds::check(&outline, report);
     failures::check(&outline, report);
+    next_version::check(&outline, report);
     compensations::check(&outline, report);
     contracts::check(document, report);
     tasks::check(&outline, report);

@@ -19,6 +19,8 @@ pub(super) enum Shape {
     Name(Form),
     /// Semantic version without build metadata.
     Version,
+    /// A [`Shape::Version`], or `latest`.
+    VersionOrLatest,
     Boolean,
     /// A whole number in this range.
     Integer(i64, i64),
@@ -152,6 +154,7 @@ pub(super) const DOCUMENT: Shape = Shape::Object(&[
     may("check_formats", Shape::Boolean),
     may("attributes", Shape::Named(Form::Id, &Shape::Object(ATTRIBUTE))),
     may("cancel_grace", FIXED),
+    may("on_failure", Shape::Choice(&["fail", "suspend"])),
     may("tasks", Shape::Named(Form::Task, &Shape::Object(TASK_CONTRACT))),
     may("workflows", Shape::Named(Form::Workflow, &Shape::Object(&[must("version", Shape::Version)]))),
     may("signals", Shape::Named(Form::Id, &Shape::Schema)),
@@ -194,7 +197,7 @@ pub(super) const STEP: &[Field] = &[
     may("signal", Shape::Object(SIGNAL)),
     may("steps", Shape::Steps),
     may("fail", Shape::Object(FAIL)),
-    may("continue_as_new", Shape::Object(&[must("input", Shape::Template)])),
+    may("continue_as_new", Shape::Object(&[must("input", Shape::Template), may("version", Shape::VersionOrLatest)])),
     may("when", Shape::Expression),
     may("after", Shape::List(&Shape::Name(Form::Id))),
     may("depends_on", Shape::List(&Shape::Name(Form::Id))),

@@ -87,6 +87,11 @@ impl Writer<'_, '_> {
                 written.insert(entry.key.clone(), value);
             }
         }
+        // Keep an explicit `fail` if it overrides the document's default.
+        if step.node.get("on_failure").is_some() && !is_default_failure(self.checked.outline.document.get("on_failure"))
+        {
+            written.entry("on_failure").or_insert_with(|| serde_json::json!([{ "then": "fail" }]));
+        }
         let waits_for = &self.checked.graph.depends_on[index];
         if !waits_for.is_empty() {
             let order = &self.checked.graph.order[step.block];

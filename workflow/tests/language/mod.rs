@@ -1,6 +1,7 @@
 //! Tests of the language reference: documents, expressions, scheduling, keys, events, error codes and test cases
 //! (L1–L3, L11–L13, L15). `tests/language-index.md` maps the rules to the tests.
 
+mod default_on_failure;
 mod durations_and_names;
 mod error_codes;
 mod events;
@@ -8,6 +9,7 @@ mod expression_scope;
 mod expressions;
 mod keys;
 mod large_integers;
+mod next_version;
 mod payloads;
 mod scheduling;
 mod step_attributes;

@@ -2,6 +2,7 @@
 
 use super::Report;
 use crate::document::marked::{Marked, Tree};
+use crate::document::normal_form::is_default_failure;
 use crate::document::outline::{Kind, Outline, StepNode};
 
 /// Versions of the normal form, oldest first.
@@ -43,7 +44,7 @@ pub(super) fn check(outline: &Outline<'_>, report: &mut Report) -> IrVersion {
 fn needed(outline: &Outline<'_>) -> IrVersion {
     let document = outline.document;
     let third = ["workflows", "done_when", "handlers"].iter().any(|field| document.get(field).is_some());
-    if third || outline.steps.iter().any(needs_ir_3) {
+    if third || !is_default_failure(document.get("on_failure")) || outline.steps.iter().any(needs_ir_3) {
         return IrVersion::Three;
     }
     let second = ["signals", "queries"].iter().any(|field| document.get(field).is_some());
@@ -63,7 +64,7 @@ fn needs_ir_3(step: &StepNode<'_>) -> bool {
     let undo = step.node.get("compensate");
     let always = undo.and_then(|undo| undo.get("always")).is_some_and(|flag| flag.tree == Tree::Boolean(true));
     matches!(step.kind, Some(Kind::Steps | Kind::Fail))
-        || has("on_failure") && !super::super::normal_form::is_default_failure(step.node.get("on_failure"))
+        || has("on_failure") && !is_default_failure(step.node.get("on_failure"))
         || has("repeat")
         || has("deadline")
         || has("for") && !plain

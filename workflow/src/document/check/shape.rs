@@ -43,6 +43,8 @@ pub(in crate::document) fn check(node: &Marked, shape: &Shape, path: &str, repor
             None => Some(format!("{}; put the expression in quotes", wanted("an expression", node))),
         },
         Shape::Version => version(node),
+        Shape::VersionOrLatest if node.text() == Some("latest") => None,
+        Shape::VersionOrLatest => version(node).map(|message| format!("{message} (`latest` is also allowed)")),
         Shape::Boolean => (!matches!(node.tree, Tree::Boolean(_))).then(|| wanted("true or false", node)),
         Shape::Integer(least, most) => match node.tree {
             Tree::Integer(number) if (*least..=*most).contains(&number) => None,
