@@ -13,6 +13,7 @@
 //! - [`messages`]: signals between executions, over all histories (I24);
 //! - [`signal`]: signals of one sender (I19), and [`runs`]: continue-as-new (I14, I19);
 //! - [`schedule`]: one execution per occurrence, no overlap (I31, I32), and delayed starts (I18);
+//! - [`migration`]: migrations are recorded once, and later work uses the new version (I33);
 //! - [`bank`]: transfers conserve the total balance (I29);
 //! - [`ledger`]: responses to clients and workers match the histories (I11, I15–I17, I21);
 //! - [`operation`]: recorded client operations, and [`linear`]: the linearizability checker;
@@ -40,6 +41,7 @@ pub mod ledger;
 pub mod linear;
 pub mod log;
 pub mod messages;
+pub mod migration;
 pub mod operation;
 pub mod order;
 pub mod pace;

@@ -137,6 +137,7 @@ impl Cluster {
             .env("ORBIT_TEST_CLOCK", clock::offset_file(node))
             .env("ORBIT_TEST_FAIL_SYNC", disk::sync_trigger(node))
             .env("ORBIT_SNAPSHOT_EVERY", SNAPSHOT_EVERY)
+            .env("ORBIT_LIMITS_BATCH_RATE", orbit_harness::load::migrations::BATCH_RATE.to_string())
             .env("ORBIT_PLANT", self.failpoint.as_deref().unwrap_or_default());
         Ok(node.start(&launch)?)
     }

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use orbit_cluster_tests::operation::Operation;
 use orbit_cluster_tests::race;
 use orbit_cluster_tests::report::{CheckerResult, FaultWindow};
+use orbit_harness::load::migrations;
 use serde::{Deserialize, Serialize};
 
 pub const OPERATIONS_UNDER_FAULTS: &str = "successful operations under faults";
@@ -19,7 +20,7 @@ pub const LEADERS_IN_MAJORITY: &str = "leaders in a majority partition";
 
 /// The minimum coverage counts that each run must reach.
 const RUN_MINIMUMS: [(&str, u64); 3] = [(OPERATIONS_UNDER_FAULTS, 30), (EXECUTIONS, 10), (TASK_RESULTS, 10)];
-/// The cases that a series of runs must cover, in addition to both outcomes of each race.
+/// The cases that a series of runs must cover, in addition to both outcomes of each race and the migrations.
 const SERIES_CASES: [&str; 6] =
     [MAJORITY_CHECKS, LEADER_CHANGES, LEADERS_HIT, LEADERS_SPARED, LEADERS_IN_MINORITY, LEADERS_IN_MAJORITY];
 
@@ -54,7 +55,7 @@ impl Coverage {
 
     /// The required cases that a series of runs has not covered.
     pub fn missing(&self) -> Vec<&'static str> {
-        let cases = SERIES_CASES.iter().chain(race::PAIRS.as_flattened());
+        let cases = SERIES_CASES.iter().chain(race::PAIRS.as_flattened()).chain(&migrations::CASES);
         cases.copied().filter(|name| self.count(name) == 0).collect()
     }
 }

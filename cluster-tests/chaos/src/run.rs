@@ -144,6 +144,7 @@ fn judge(
     coverage.add(coverage::TASK_RESULTS, results as u64);
     coverage.add(coverage::LEADER_CHANGES, elections.filter(|sample| sample.time_ns > first_fault).count() as u64);
     coverage.add_all(&race::orders(&ledger, &histories));
+    coverage.add_all(&cluster.shared.covered());
     run.checkers.push(coverage.check(&windows));
     (run.faults, run.coverage) = (windows, coverage.0);
 

@@ -18,6 +18,8 @@ pub struct Notebook {
     surprises: Mutex<Vec<String>>,
     /// Counts of refusals and other tolerated events, by code.
     refused: Mutex<BTreeMap<String, u64>>,
+    /// Counts of the cases that a workload has exercised.
+    covered: Mutex<BTreeMap<String, u64>>,
     /// The nodes that have been paused, by address. The value is `None` while the node is paused, and afterwards the
     /// time at which it resumed.
     still: Mutex<BTreeMap<String, Option<Instant>>>,
@@ -38,6 +40,7 @@ impl Default for Notebook {
             accepted: Mutex::default(),
             surprises: Mutex::default(),
             refused: Mutex::default(),
+            covered: Mutex::default(),
             still: Mutex::default(),
             streams: watch::Sender::new(0),
             acks: watch::Sender::new(0),
@@ -77,6 +80,17 @@ impl Notebook {
     /// Counts a refusal.
     pub fn refused(&self, code: &str) {
         *lock(&self.refused).entry(code.to_owned()).or_default() += 1;
+    }
+
+    /// Counts a case that a workload has exercised.
+    pub(crate) fn cover(&self, case: &str) {
+        *lock(&self.covered).entry(case.to_owned()).or_default() += 1;
+    }
+
+    /// The counts of all exercised cases.
+    #[must_use]
+    pub fn covered(&self) -> BTreeMap<String, u64> {
+        lock(&self.covered).clone()
     }
 
     /// Marks the node at this address as paused, so that request timeouts at that node are tolerated.

@@ -238,6 +238,7 @@ impl Machine {
             node_name: self.name.clone(),
             address: Some(address.clone()),
             knows,
+            batch_rate: orbit_harness::load::migrations::BATCH_RATE,
             ..Settings::default()
         };
         let engine = Engine::open_with(raft, settings, bootstraps.then_some(address), self.engine_options()).await?;

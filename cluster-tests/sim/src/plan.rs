@@ -45,6 +45,9 @@ pub struct Plan {
     /// True if the load includes schedules and delayed starts.
     #[serde(default)]
     pub schedules: bool,
+    /// True if the load includes migrations.
+    #[serde(default)]
+    pub migrations: bool,
     /// The fault schedule.
     pub faults: Vec<ScheduledFault>,
 }
@@ -71,6 +74,7 @@ impl Plan {
             trouble_ms: FAULT_PHASE_MS,
             backups: None,
             schedules: false,
+            migrations: false,
             faults: Vec::new(),
         };
         // Lose at most one disk, because an acknowledged write may be on only two disks. A node that leaves counts as a
@@ -105,6 +109,9 @@ impl Plan {
         plan.schedules = rng.random_ratio(1, 3);
         // The schedules replace a caller, to keep the load light.
         plan.callers -= usize::from(plan.schedules && plan.callers > 1);
+        // So do the migrations.
+        plan.migrations = plan.callers > 0 && rng.random_ratio(1, 3);
+        plan.callers -= usize::from(plan.migrations);
         plan.faults.sort_by_key(|trouble| trouble.at_ms);
         plan
     }

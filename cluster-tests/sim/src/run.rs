@@ -13,7 +13,7 @@ use std::time::Duration;
 use futures::future::join_all;
 use orbit_cluster_tests::ledger::Start;
 use orbit_cluster_tests::{History, race};
-use orbit_harness::load::{RetryingClient, Shared, caller, contest, random, schedules, workload};
+use orbit_harness::load::{RetryingClient, Shared, caller, contest, migrations, random, schedules, workload};
 use orbit_harness::{Client, Recorder, Request, Worker};
 use rand::SeedableRng;
 use rand::rngs::SmallRng;
@@ -270,6 +270,9 @@ async fn judge(state: Arc<RunState>, plan: Plan) -> turmoil::Result {
     if plan.schedules {
         callers.spawn(schedules::run(Arc::clone(&state.shared), plan.skew_ms()));
     }
+    if plan.migrations {
+        callers.spawn(migrations::run(Arc::clone(&state.shared), SmallRng::seed_from_u64(plan.seed)));
+    }
     for number in 0..plan.backups.as_ref().map_or(0, |backups| backups.messengers) {
         callers.spawn(messenger::run(Arc::clone(&state.shared), number));
     }
@@ -301,6 +304,7 @@ async fn judge(state: Arc<RunState>, plan: Plan) -> turmoil::Result {
             results: results as u64,
             orders: race::orders(&ledger, &histories),
             operations: state.shared.recorder.good(),
+            migrations: state.shared.covered(),
             raised: u64::from(state.is_format_upgraded()),
             ..Coverage::default()
         }

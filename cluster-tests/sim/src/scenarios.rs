@@ -9,7 +9,7 @@ use crate::faults::{Fault, ScheduledFault};
 type Scenario = fn() -> Plan;
 
 /// All scenarios by name.
-pub const ALL: [(&str, Scenario); 21] = [
+pub const ALL: [(&str, Scenario); 22] = [
     ("ack-before-disk", ack_before_disk),
     ("sync-good-after-bad", sync_good_after_bad),
     ("lost-disk-votes", lost_disk_votes),
@@ -31,6 +31,7 @@ pub const ALL: [(&str, Scenario); 21] = [
     ("response-overtakes-a-cut", response_overtakes_a_cut),
     ("backup-interrupted", backup_interrupted),
     ("schedules-catch-up", schedules_catch_up),
+    ("migrations-lose-their-leader", migrations_lose_their_leader),
 ];
 
 fn plan(seed: u64, faults: impl IntoIterator<Item = (u64, u64, Fault)>) -> Plan {
@@ -51,6 +52,7 @@ fn plan(seed: u64, faults: impl IntoIterator<Item = (u64, u64, Fault)>) -> Plan 
         trouble_ms: 15_000,
         backups: None,
         schedules: false,
+        migrations: false,
         faults,
     }
 }
@@ -279,4 +281,14 @@ fn schedules_catch_up() -> Plan {
         points_max: 2,
     });
     Plan { callers: 0, contestants: 0, trouble_ms: 14_000, schedules: true, backups, ..plan(21, faults) }
+}
+
+/// Migrations and their batches lose their leaders through transfers, kills and a power cut.
+fn migrations_lose_their_leader() -> Plan {
+    let transfers = (1..12).map(|round: u16| {
+        (700 * u64::from(round), 0, Fault::Transfer { node: usize::from(round % 3), shard: round % 2 })
+    });
+    let kills = (0..3).map(|node| (8_500 + 1_500 * node as u64, 500, Fault::Kill { node }));
+    let faults = transfers.chain(kills).chain([(13_500, 300, full_power_cut())]);
+    Plan { callers: 0, contestants: 0, snapshot_every: 40, migrations: true, ..plan(22, faults) }
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use orbit_cluster_tests::race;
+use orbit_harness::load::migrations;
 use serde::{Deserialize, Serialize};
 
 /// The kinds of client operation in [`Coverage::operations`].
@@ -47,6 +48,9 @@ pub struct Coverage {
     pub operations: BTreeMap<String, u64>,
     /// Number of times that each race outcome occurred.
     pub orders: BTreeMap<String, u64>,
+    /// Checked migrations, by case.
+    #[serde(default)]
+    pub migrations: BTreeMap<String, u64>,
 }
 
 impl Coverage {
@@ -75,6 +79,7 @@ impl Coverage {
             .into_iter()
             .chain(orders)
             .chain(operations)
+            .chain(migrations::CASES.map(|case| counted(&self.migrations, case)))
             .filter(|(_, count)| *count == 0)
             .map(|(what, _)| what)
             .collect()
@@ -92,6 +97,7 @@ impl std::ops::Add<&Self> for Coverage {
         Self {
             orders: sum(self.orders, &more.orders),
             operations: sum(self.operations, &more.operations),
+            migrations: sum(self.migrations, &more.migrations),
             left: self.left + more.left,
             raised: self.raised + more.raised,
             leaders_hit: self.leaders_hit + more.leaders_hit,
@@ -174,11 +180,12 @@ mod tests {
             messages_restored: 1,
             orders: once(race::PAIRS.as_flattened()),
             operations: once(&OPERATIONS),
+            migrations: once(&migrations::CASES),
             ..Coverage::default()
         };
         assert_eq!(one.missing(), ["a node that left"]);
         let two = one + &Coverage { left: 1, ..Coverage::default() };
         assert_eq!(two.missing(), [""; 0]);
-        assert_eq!(Coverage::default().missing().len(), 12 + 6 + OPERATIONS.len());
+        assert_eq!(Coverage::default().missing().len(), 12 + 6 + OPERATIONS.len() + migrations::CASES.len());
     }
 }

@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use orbit_harness::Worker;
-use orbit_harness::load::{RetryingClient, Shared, caller, contest, random, schedules, workload};
+use orbit_harness::load::{RetryingClient, Shared, caller, contest, migrations, random, schedules, workload};
 use rand::SeedableRng;
 use rand::rngs::SmallRng;
 use tokio::sync::watch;
@@ -49,7 +49,12 @@ impl Workload {
         client.deploy(liveness::DOCUMENT).await;
         let mut clients = JoinSet::new();
         clients.spawn(timers::run(Arc::clone(shared)));
-        for number in 0..CALLERS {
+        // Migrations replace a caller. With a failpoint, their checks could end the run before its expected symptom.
+        let migrates = !schedule.upgrades() && schedule.failpoint.is_none();
+        if migrates {
+            clients.spawn(migrations::run(Arc::clone(shared), fork()));
+        }
+        for number in usize::from(migrates)..CALLERS {
             clients.spawn(caller::run(Arc::clone(shared), number, fork()));
         }
         for number in CALLERS..CALLERS + CONTESTANTS {

@@ -5,6 +5,7 @@
 //! - [`caller`]: starts executions and waits for their ends;
 //! - [`contest`]: workloads with races;
 //! - [`schedules`]: schedules and delayed starts;
+//! - [`migrations`]: executions that move to another version;
 //! - [`random`]: generated workflows.
 //!
 //! If no node ever responds, the caller panics, which fails the test.
@@ -25,6 +26,7 @@ use crate::{Addresses, Dial, Notebook, Recorder};
 
 pub mod caller;
 pub mod contest;
+pub mod migrations;
 pub mod random;
 mod retrying_client;
 pub mod schedules;

@@ -7,6 +7,7 @@ use std::time::Duration;
 use orbit_cluster_tests::History;
 use serde_json::Value;
 use tokio::time::{Instant, sleep};
+use xxhash_rust::xxh3::xxh3_64;
 
 use super::{PATIENCE, Shared};
 use crate::{Client, Outcome, Pages, Request};
@@ -15,6 +16,8 @@ use crate::{Client, Outcome, Pages, Request};
 const PAUSE: Duration = Duration::from_millis(20);
 /// The request timeout. It exceeds every long poll in the workloads.
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(30);
+/// Number of hash slots, which are divided evenly among the shards.
+const SLOTS: u64 = 4096;
 
 /// An HTTP response.
 #[derive(Debug)]
@@ -91,6 +94,19 @@ impl RetryingClient {
             sleep(PAUSE).await;
         }
         unreachable!("the range is unbounded")
+    }
+
+    /// The leader of the shard of an execution or batch, according to the first healthy node.
+    pub(super) async fn leader_of(&mut self, id: &str) -> Option<u64> {
+        let (nodes, request) = (self.shared.at.borrow().clone(), Request::get("health", "", "/v1/health"));
+        for node in &nodes {
+            if let Outcome::Answered { status: 200, output } = self.http.call(node, &request).await {
+                let shards = output["shards"].as_array()?;
+                let shard = xxh3_64(id.as_bytes()) % SLOTS * shards.len() as u64 / SLOTS;
+                return shards.iter().find(|view| view["id"] == shard)?["leader"].as_u64();
+            }
+        }
+        None
     }
 
     /// Registers workflows.

@@ -6,7 +6,7 @@ use rand::Rng;
 use rand::rngs::SmallRng;
 use serde_json::{Value, json};
 
-use super::{contest, random};
+use super::{contest, migrations, random};
 use crate::{Job, Plan};
 
 /// The standard workflows. They cover task chains with transient failures, sagas that compensate, fan-outs, sleeps,
@@ -132,7 +132,7 @@ pub fn may_end(workflow: &str, end: &str, cancelled: bool) -> bool {
     if let Some(may) = contest::may_end(workflow, end) {
         return may;
     }
-    if random::is_generated(workflow) {
+    if random::is_generated(workflow) || workflow == migrations::WORKFLOW && end == "WorkflowContinuedAsNew" {
         return true;
     }
     if workflow == "leaf" && cancelled && end == "WorkflowCompleted" {
