@@ -204,7 +204,7 @@ def request(connection: http.client.HTTPConnection, path: str, body: Any) -> Any
         connection.request("POST", f"/v1/{path}", text, {"content-type": f"application/{kind}"})
     response = connection.getresponse()
     content = response.read()
-    require(response.status in (200, 201), f"{path} returned {response.status}: {content[:1000]!r}")
+    require(response.status in (200, 201, 202), f"{path} returned {response.status}: {content[:1000]!r}")
     return json.loads(content)
 
 
