@@ -1,0 +1,165 @@
+//! Plans a rerun: the events that give a new run the results of a finished one, its *origin*.
+//!
+//! - `select`: chooses the units to keep
+//! - `compatibility`: checks them against another version
+//! - `events`: writes them as events
+//!
+//! The events name no queue, child, signal or timer, so they have no outside effect.
+
+use std::collections::HashSet;
+
+use crate::definition::{Definition, Step};
+use crate::document::nearest;
+use crate::event::Event;
+use crate::key::{self, COMPENSATE, Key, ROOT};
+use crate::state::{Execution, Status, UndoOutcome, Unit};
+use crate::value::Payload;
+
+mod compatibility;
+mod events;
+mod select;
+
+/// Maximum number of events of a plan. They are committed together.
+const EVENTS_MAX: usize = 20_000;
+/// Maximum size of a plan's events and their keys.
+const BYTES_MAX: usize = 3 << 20;
+
+/// The work that a rerun keeps and repeats. A step with several units can be in both lists.
+#[derive(Clone, Debug, PartialEq)]
+pub struct RerunPlan {
+    /// The events to write between `WorkflowCreated` and `WorkflowStarted`.
+    pub events: Vec<Event>,
+    /// Ids of the steps whose results are kept.
+    pub kept_steps: Vec<String>,
+    /// Ids of the steps that had started and are not kept.
+    pub repeated_steps: Vec<String>,
+}
+
+/// A unit of the origin that the new run receives.
+struct KeptUnit<'a> {
+    /// The key in the origin.
+    source: Key,
+    /// The unit's step in the origin's definition.
+    step: &'a Step,
+    unit: &'a Unit,
+    output: Option<Payload>,
+    extent: Extent,
+}
+
+/// The part of a unit that is kept.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Extent {
+    /// The unit with its outcome.
+    Whole,
+    /// Some of a container's content. The container is open in the new run.
+    Partial,
+    /// Only the fact that a kept container ended without this unit, as with the loser of a race.
+    Abandoned,
+}
+
+/// Plans a run of `new` that repeats `from_step` and all that depends on it. `old` is the origin's last definition.
+///
+/// # Errors
+/// The reason for a refusal, for the user.
+pub fn plan_rerun(
+    origin: &Execution,
+    old: &Definition,
+    new: &Definition,
+    from_step: &str,
+) -> Result<RerunPlan, String> {
+    if !origin.is_over() {
+        return Err("the execution has not finished; wait for it, or migrate it".to_owned());
+    }
+    let kept = select::select(origin, old, new, find_step(new, from_step)?)?;
+    let kept = compatibility::adapt(kept, old, new)?;
+    let repeated = repeated_units(origin, &kept);
+    check_unknown_outcomes(origin, &repeated, [old, new], from_step)?;
+    let events = events::write(origin, &kept);
+    let bytes: usize = events.iter().map(|event| event.weight() + event.step().map_or(0, |key| key.len())).sum();
+    if events.len() > EVENTS_MAX || bytes > BYTES_MAX {
+        return Err(too_large());
+    }
+    let in_order = |ids: HashSet<&str>| -> Vec<String> {
+        new.steps.iter().filter(|step| ids.contains(&*step.id)).map(|step| step.id.clone()).collect()
+    };
+    let whole = kept.iter().filter(|kept| kept.extent == Extent::Whole);
+    let kept_steps = in_order(whole.map(|kept| &*kept.step.id).collect());
+    let repeated_steps = in_order(repeated.iter().map(|key| key::last_segment(key).id).collect());
+    Ok(RerunPlan { events, kept_steps, repeated_steps })
+}
+
+fn too_large() -> String {
+    format!("the results to keep exceed {} MiB or {EVENTS_MAX} events; rerun from an earlier step", BYTES_MAX >> 20)
+}
+
+fn find_step<'a>(definition: &'a Definition, id: &str) -> Result<&'a Step, String> {
+    let Some(step) = definition.step_named(id) else {
+        let advice = nearest(id, definition.steps.iter().map(|step| &*step.id))
+            .map_or_else(|| "name a step by its id".to_owned(), |nearest| format!("did you mean `{nearest}`?"));
+        return Err(format!("version {} has no step `{id:.100}`; {advice}", definition.version));
+    };
+    if is_in_handler(definition, step) {
+        return Err(format!("`{id}` belongs to a handler; name a step outside the handlers"));
+    }
+    Ok(step)
+}
+
+/// `step` and the block steps around it, innermost first.
+fn with_ancestors<'a>(definition: &'a Definition, step: &'a Step) -> impl Iterator<Item = &'a Step> {
+    std::iter::successors(Some(step), move |step| step.parent.map(|parent| definition.step(parent)))
+}
+
+fn is_in_handler(definition: &Definition, step: &Step) -> bool {
+    let top = with_ancestors(definition, step).last().unwrap_or(step);
+    definition.root.steps.get(top.position as usize) != definition.by_id.get(&top.id)
+}
+
+fn sources<'k>(kept: &'k [KeptUnit<'_>], extent: Extent) -> HashSet<&'k str> {
+    kept.iter().filter(|kept| kept.extent == extent).map(|kept| &*kept.source).collect()
+}
+
+/// Refuses to repeat work that may still be in effect, unless the user has asked for it with `from_step`.
+fn check_unknown_outcomes(
+    origin: &Execution,
+    repeated: &[&str],
+    versions: [&Definition; 2],
+    from_step: &str,
+) -> Result<(), String> {
+    let mut requested = HashSet::new();
+    for definition in versions {
+        if let Some(from) = definition.step_named(from_step) {
+            requested.extend(select::with_dependents(definition, from));
+        }
+    }
+    let outcome = |at: &str| origin.undos.get(at).and_then(|undo| undo.outcome);
+    let is_undoing = |at: &str| outcome(at).is_some() || origin.unit(&format!("{COMPENSATE}{at}")).is_some();
+    for key in repeated {
+        let id = key::last_segment(key).id;
+        let Some(unit) = origin.unit(key).filter(|unit| unit.idempotency_key.is_some()) else { continue };
+        if !requested.contains(id)
+            && (unit.unknown || unit.is_in_flight() || unit.happened() && key::chain(key).any(is_undoing))
+            && !key::chain(key).any(|at| outcome(at) == Some(UndoOutcome::Done))
+        {
+            return Err(format!(
+                "`{key}` may have taken effect and was not compensated; to repeat it, rerun from `{id}` or earlier"
+            ));
+        }
+    }
+    Ok(())
+}
+
+/// The keys of the origin's units that had started and are not kept.
+fn repeated_units<'a>(origin: &'a Execution, kept: &[KeptUnit<'_>]) -> Vec<&'a str> {
+    let (whole, partial) = (sources(kept, Extent::Whole), sources(kept, Extent::Partial));
+    let is_earlier_attempt = |path: &str| {
+        let attempt = key::last_segment(path).attempt;
+        attempt.is_some() && attempt != origin.unit(key::unit_of(path)).map(|unit| unit.attempt)
+    };
+    let started = origin.units.under(ROOT).filter(|(_, unit)| unit.status != Status::Skipped).map(|(key, _)| &**key);
+    started
+        .filter(|key| !partial.contains(key) && !key::chain(key).any(|at| whole.contains(at) || is_earlier_attempt(at)))
+        .collect()
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,110 @@
+//! Writes kept units as events. They keep the origin's order, which determines the order of compensations.
+
+use std::collections::HashSet;
+
+use super::{Extent, KeptUnit};
+use crate::command::BATCH_BYTES_MAX;
+use crate::event::{
+    Event, RedriveAction, Seq, SkipReason, StepAttemptFailed, StepCancelled, StepFailed, StepFanOut, StepOpened,
+    StepScheduled, StepSkipped, StepSucceeded, WorkflowRedriven,
+};
+use crate::key::{self, Key};
+use crate::state::{Execution, FanOut, Status};
+
+pub(super) fn write(origin: &Execution, units: &[KeptUnit<'_>]) -> Vec<Event> {
+    let mut ordered: Vec<(Seq, Event)> = Vec::new();
+    for kept in units {
+        let (step, unit) = (new_key(&kept.source), kept.unit);
+        let done = unit.done.unwrap_or(unit.since);
+        if kept.extent == Extent::Abandoned {
+            ordered.push((done, StepCancelled { step }.into()));
+            continue;
+        }
+        if let Some(fan_out) = &unit.fan_out {
+            ordered.extend(items(origin, &kept.source, fan_out).into_iter().map(|event| (unit.since, event)));
+        } else if unit.opened {
+            ordered.push((unit.since, StepOpened { step: step.clone(), attempt: 1 }.into()));
+        }
+        if kept.extent == Extent::Whole {
+            ordered.extend(outcome(step, kept).into_iter().map(|event| (done, event)));
+        }
+    }
+    ordered.sort_by_key(|(seq, _)| *seq);
+    let mut events: Vec<Event> = ordered.into_iter().map(|(_, event)| event).collect();
+    // A `for` continues after its highest element. Only a redrive makes it return to lower ones.
+    let steps = missing_elements(units);
+    if !steps.is_empty() {
+        events.extend(steps.iter().map(|step| Event::from(StepCancelled { step: step.clone() })));
+        events.push(WorkflowRedriven { steps, action: RedriveAction::Retry, output: None }.into());
+    }
+    events
+}
+
+/// The key in the new run, where every block is in its first attempt and so has all its retries left.
+fn new_key(source: &str) -> Key {
+    let renumber = |text: &str| text.split_once('~').map_or_else(|| text.to_owned(), |(unit, _)| format!("{unit}~1"));
+    key::segments(source).map(renumber).collect::<Vec<_>>().join(".").into()
+}
+
+fn items(origin: &Execution, source: &str, fan_out: &FanOut) -> Vec<Event> {
+    let (concurrency, max_failures) = (fan_out.concurrency, Some(fan_out.max_failures));
+    let event = |items, more| Event::from(StepFanOut { step: new_key(source), items, concurrency, max_failures, more });
+    let (mut events, mut chunk, mut bytes) = (Vec::new(), Vec::new(), 0);
+    for item in (0..fan_out.total).filter_map(|index| origin.items.get(&key::element(source, index))) {
+        if !chunk.is_empty() && bytes + item.len() > BATCH_BYTES_MAX {
+            events.push(event(std::mem::take(&mut chunk), true));
+            bytes = 0;
+        }
+        bytes += item.len();
+        chunk.push(item.clone());
+    }
+    events.push(event(chunk, false));
+    events
+}
+
+fn outcome(step: Key, kept: &KeptUnit<'_>) -> Vec<Event> {
+    let unit = kept.unit;
+    let mut events: Vec<Event> = unit.idempotency_key.iter().map(|key| idempotency_key(&step, key)).collect();
+    match (unit.status, unit.error.clone()) {
+        (Status::Skipped, _) => events.push(StepSkipped { step, reason: SkipReason::When }.into()),
+        (Status::Failed, Some(error)) => {
+            if unit.unknown {
+                let attempt = StepAttemptFailed { step: step.clone(), attempt: 1, error: error.clone(), unknown: true };
+                events.push(attempt.into());
+            }
+            events.push(StepFailed { step, error, handled: unit.handled }.into());
+        }
+        _ => events.push(StepSucceeded { step, attempt: 1, output: kept.output.clone() }.into()),
+    }
+    events
+}
+
+/// Records the key under which the origin did the work, for its compensation. The event has no recipient.
+fn idempotency_key(step: &Key, key: &str) -> Event {
+    Event::from(StepScheduled {
+        step: step.clone(),
+        attempt: 1,
+        input: None,
+        idempotency_key: key.to_owned(),
+        redelivery: false,
+        queue: None,
+        child: None,
+        signal: None,
+        timeout_ms: None,
+        queue_timeout_ms: None,
+        heartbeat_timeout_ms: None,
+    })
+}
+
+/// The elements that must run although a later element of their `for` is kept.
+fn missing_elements(units: &[KeptUnit<'_>]) -> Vec<Key> {
+    let present: HashSet<&Key> = units.iter().map(|kept| &kept.source).collect();
+    let mut missing = Vec::new();
+    for kept in units.iter().filter(|kept| kept.extent == Extent::Partial) {
+        let started = kept.unit.fan_out.as_ref().map_or(0, |fan_out| fan_out.started);
+        let element = |index: u32| key::element(&kept.source, index);
+        let last = (0..started).rfind(|index| present.contains(&element(*index))).unwrap_or(0);
+        missing.extend((0..last).map(element).filter(|key| !present.contains(key)).map(|key| new_key(&key)));
+    }
+    missing
+}

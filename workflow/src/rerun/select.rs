@@ -1,0 +1,201 @@
+//! Chooses the units that a rerun keeps, by walking the origin with its own definition.
+
+use std::collections::HashSet;
+
+use super::{EVENTS_MAX, Extent, KeptUnit, too_large, with_ancestors};
+use crate::definition::{Block, Definition, Kind, Step};
+use crate::key::{self, COMPENSATE, Key, ROOT};
+use crate::state::{Execution, Status, Unit};
+
+/// The units to keep, each container before its content. `from` is a step of `new`.
+pub(super) fn select<'a>(
+    origin: &'a Execution,
+    old: &'a Definition,
+    new: &'a Definition,
+    from: &'a Step,
+) -> Result<Vec<KeptUnit<'a>>, String> {
+    let repeated = with_dependents(new, from);
+    let around = repeated.iter().filter_map(|id| old.step_named(id)).flat_map(|step| with_ancestors(old, step));
+    let reopened = around.chain(with_ancestors(new, from)).map(|step| &*step.id).collect();
+    let mut selection = Selection { origin, old, repeated, reopened, kept: Vec::new() };
+    selection.visit_steps(selection.steps(ROOT, &old.root))?;
+    Ok(selection.kept)
+}
+
+/// Ids of `from`, of all steps that wait for it or for a block around it, and of the steps inside those.
+pub(super) fn with_dependents<'a>(definition: &'a Definition, from: &'a Step) -> HashSet<&'a str> {
+    let waiting = with_ancestors(definition, from).flat_map(|step| &step.dependents);
+    let mut pending: Vec<&Step> = waiting.map(|index| definition.step(*index)).chain([from]).collect();
+    let mut ids = HashSet::new();
+    while let Some(step) = pending.pop() {
+        if ids.insert(&*step.id) {
+            let inner = step.block().into_iter().flat_map(|block| &block.steps);
+            pending.extend(step.dependents.iter().chain(inner).map(|index| definition.step(*index)));
+        }
+    }
+    ids
+}
+
+/// A unit of the origin.
+struct Node<'a> {
+    key: Key,
+    step: &'a Step,
+    unit: &'a Unit,
+}
+
+impl Node<'_> {
+    fn is_for(&self) -> bool {
+        self.step.for_each.is_some() && key::last_segment(&self.key).element.is_none()
+    }
+
+    fn is_repeat(&self) -> bool {
+        !self.is_for() && self.step.repeat.is_some() && key::last_segment(&self.key).iteration.is_none()
+    }
+
+    /// The path of the last attempt, if this is a block.
+    fn instance(&self) -> Key {
+        if self.step.retry.is_some() { format!("{}~{}", self.key, self.unit.attempt).into() } else { self.key.clone() }
+    }
+}
+
+struct Selection<'a> {
+    origin: &'a Execution,
+    old: &'a Definition,
+    /// Ids of the steps of which nothing is kept.
+    repeated: HashSet<&'a str>,
+    /// Ids of the steps that contain a repeated step.
+    reopened: HashSet<&'a str>,
+    kept: Vec<KeptUnit<'a>>,
+}
+
+impl<'a> Selection<'a> {
+    /// Keeps as much as possible of a unit whose dependencies are kept.
+    fn visit(&mut self, node: &Node<'a>) -> Result<Option<Extent>, String> {
+        if self.repeated.contains(&*node.step.id) || self.is_compensated(node) {
+            return Ok(None);
+        }
+        if node.unit.lets_go() && !self.reopened.contains(&*node.step.id) && self.is_intact(node) {
+            return self.keep_whole(node).map(|()| Some(Extent::Whole));
+        }
+        let (first, children) = (self.kept.len(), self.children(node));
+        self.keep(node, Extent::Partial)?;
+        if node.is_for() {
+            self.visit_elements(node, children)?;
+        } else if node.is_repeat() {
+            self.visit_iterations(children)?;
+        } else {
+            self.visit_steps(children)?;
+        }
+        if self.kept[first..].iter().any(is_work) {
+            return Ok(Some(Extent::Partial));
+        }
+        self.kept.truncate(first);
+        Ok(None)
+    }
+
+    fn visit_steps(&mut self, steps: Vec<Node<'a>>) -> Result<(), String> {
+        let mut whole = HashSet::new();
+        for node in steps {
+            let is_ready = node.step.depends_on.iter().all(|index| whole.contains(&self.old.step(*index).position));
+            if is_ready && self.visit(&node)? == Some(Extent::Whole) {
+                whole.insert(node.step.position);
+            }
+        }
+        Ok(())
+    }
+
+    /// Each iteration depends on the one before it.
+    fn visit_iterations(&mut self, iterations: Vec<Node<'a>>) -> Result<(), String> {
+        for node in iterations {
+            if self.visit(&node)? != Some(Extent::Whole) {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// A partly kept element is in flight from the start, so it must be within the concurrency limit.
+    fn visit_elements(&mut self, parent: &Node<'a>, elements: Vec<Node<'a>>) -> Result<(), String> {
+        let concurrency = parent.unit.fan_out.as_ref().map_or(0, |fan_out| fan_out.concurrency());
+        let mut whole = 0;
+        for node in elements {
+            let unfinished_before = key::last_segment(&node.key).element.unwrap_or(0).saturating_sub(whole);
+            match self.visit(&node)? {
+                Some(Extent::Whole) => whole += 1,
+                Some(_) if unfinished_before >= concurrency => {
+                    let id = &node.step.id;
+                    return Err(format!(
+                        "`{id}` would resume more elements than its concurrency of {concurrency}; rerun from `{id}`"
+                    ));
+                }
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+
+    /// Keeps a unit with its content, which later compensations need.
+    fn keep_whole(&mut self, node: &Node<'a>) -> Result<(), String> {
+        self.keep(node, Extent::Whole)?;
+        self.children(node).iter().try_for_each(|child| {
+            if self.is_abandoned(child) { self.keep(child, Extent::Abandoned) } else { self.keep_whole(child) }
+        })
+    }
+
+    fn keep(&mut self, node: &Node<'a>, extent: Extent) -> Result<(), String> {
+        let (source, output) = (node.key.clone(), node.unit.output.clone());
+        self.kept.push(KeptUnit { source, step: node.step, unit: node.unit, output, extent });
+        if self.kept.len() > EVENTS_MAX { Err(too_large()) } else { Ok(()) }
+    }
+
+    /// True if no work that led to the unit's outcome was compensated.
+    fn is_intact(&self, node: &Node<'a>) -> bool {
+        self.origin.head.undo_total == 0
+            || !self.is_compensated(node)
+                && self.children(node).iter().all(|child| self.is_abandoned(child) || self.is_intact(child))
+    }
+
+    /// True if the unit's compensation has begun. Even a failed one may have taken effect.
+    fn is_compensated(&self, node: &Node<'a>) -> bool {
+        [node.key.clone(), node.instance()].iter().any(|key| {
+            let undo = self.origin.undos.get(key);
+            undo.is_some_and(|undo| undo.outcome.is_some() || self.origin.unit(&format!("{COMPENSATE}{key}")).is_some())
+        })
+    }
+
+    /// True if the unit had no outcome when its container began to close.
+    fn is_abandoned(&self, node: &Node<'a>) -> bool {
+        let path = key::enclosing(&node.key).unwrap_or(ROOT);
+        let mut closings = [path, key::unit_of(path)].into_iter().filter_map(|at| self.origin.closing(at));
+        node.unit.status == Status::Cancelled
+            || node.unit.done.is_none_or(|done| closings.any(|closing| closing.seq < done))
+    }
+
+    /// The elements of a `for`, the iterations of a `repeat` or the steps of a block, in order.
+    fn children(&self, node: &Node<'a>) -> Vec<Node<'a>> {
+        if node.is_for() {
+            let started = node.unit.fan_out.as_ref().map_or(0, |fan_out| fan_out.started);
+            (0..started).filter_map(|index| self.node(key::element(&node.key, index), node.step)).collect()
+        } else if node.is_repeat() {
+            (1..u32::MAX).map_while(|number| self.node(format!("{}#{number}", node.key).into(), node.step)).collect()
+        } else {
+            node.step.block().map(|block| self.steps(&node.instance(), block)).unwrap_or_default()
+        }
+    }
+
+    fn steps(&self, path: &str, block: &Block) -> Vec<Node<'a>> {
+        let steps = block.steps.iter().map(|index| self.old.step(*index));
+        steps.filter_map(|step| self.node(key::join(path, &step.id), step)).collect()
+    }
+
+    fn node(&self, key: Key, step: &'a Step) -> Option<Node<'a>> {
+        Some(Node { unit: self.origin.unit(&key)?, key, step })
+    }
+}
+
+/// False for a unit that the new run can decide again at no cost.
+fn is_work(kept: &KeptUnit<'_>) -> bool {
+    kept.extent == Extent::Whole
+        && kept.unit.status != Status::Skipped
+        && !matches!(kept.step.kind, Kind::Compute(_) | Kind::Steps(_) | Kind::Fail { .. })
+}
