@@ -111,7 +111,16 @@ impl<E: Environment> ExecutionActorState<E> {
 
     /// Applies a command to the newest run and records the resulting events.
     pub(super) fn command<C: Command>(&mut self, commit: &mut CommitBatch, command: C) -> Result<C::Answer> {
-        let now_ms = self.context.group.now_ms();
+        self.command_at(commit, self.context.group.now_ms(), command)
+    }
+
+    /// For a command that was computed from the current time, which may have advanced since.
+    pub(super) fn command_at<C: Command>(
+        &mut self,
+        commit: &mut CommitBatch,
+        now_ms: u64,
+        command: C,
+    ) -> Result<C::Answer> {
         let loaded = self.loaded.as_mut().ok_or_else(|| not_found(&self.id))?;
         let (answer, batch) = loaded.run.handle(now_ms, command).map_err(|refusal| of_refusal(&refusal))?;
         loaded.unfinished = batch.unfinished;

@@ -79,7 +79,9 @@ impl<E: Environment> ExecutionActorState<E> {
                 loaded.notes.annotate(0, now_ms, fact);
                 self.command(commit, internal::Rerun { start: command, kept })
             }
-            (None, Some(time)) => self.command(commit, DelayedStart { start: command, at_ms: time.at_ms(now_ms) }),
+            (None, Some(time)) => {
+                self.command_at(commit, now_ms, DelayedStart { start: command, at_ms: time.at_ms(now_ms) })
+            }
             (None, None) => self.command(commit, command),
         };
         if let Err(refused) = started {
