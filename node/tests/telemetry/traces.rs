@@ -218,3 +218,31 @@ fn the_last_spans_are_exported_at_shutdown() {
     node.stop();
     assert_eq!(tree(&spans(&collector, &trace, 2), &[], 0), "workflow echo\n  step copy\n");
 }
+
+#[test]
+fn migrated_run_keeps_its_trace_and_a_rerun_gets_its_own() {
+    let collector = Collector::start();
+    let node = NodeProcess::dev(&collector.settings());
+    let document = |version: &str, last: &str| {
+        format!(
+            "{{name: fixed, version: {version}, signals: {{go: {{}}}}, steps: [{{id: one, compute: '1'}},\
+             {{id: pause, await: {{signal: go}}}}, {{id: last, after: [pause], {last}}}]}}"
+        )
+    };
+    node.deploy(&document("1.0.0", "compute: '1'"));
+    node.ok(start("fixed", "f"));
+    let trace = trace_id(&node, "f");
+    spans(&collector, &trace, 1);
+    node.deploy(&document("2.0.0", "sleep: 10ms"));
+    node.cli("migrate f --to 2.0.0").unwrap();
+    signal(&node, "f");
+    let migrated = spans(&collector, &trace, 5);
+    let expected = "workflow fixed\n  step last\n    timer sleep\n  step one\n  wait pause\n";
+    assert_eq!(tree(&migrated, &[], 0), expected);
+    assert_times_match_history(&node, &migrated);
+    let root = migrated.iter().find(|span| span.name == "workflow fixed").unwrap();
+    assert_eq!(attribute(&root.attributes, "orbit.workflow.version").unwrap(), "2.0.0");
+
+    node.cli("rerun f --from last --id again").unwrap();
+    assert_eq!(tree(&spans(&collector, &trace_id(&node, "again"), 5), &[], 0), expected);
+}
