@@ -81,7 +81,10 @@ uiTest("a scoped token sees only its workflows and its actions", async (tab) => 
   await tab.button("Pause").click();
   await tab.confirm("Pause");
   await client.reaches("payout-1", "PAUSED");
-  assert.equal(await tab.button(/Redrive|Cancel/).count(), 0);
+  assert.equal(await tab.button(/Redrive|Cancel|Migrate/).count(), 0);
+  await tab.open("workflows/payout?tab=versions");
+  await tab.link("1 paused").waitFor();
+  assert.equal(await tab.button(/Withdraw/).count(), 0);
   await tab.open("executions/invoice-1");
   await tab.sees(/You do not have permission|Execution not found/);
   await tab.open("cluster");

@@ -123,13 +123,14 @@ uiTest("failing a suspended unit starts the compensation", async (tab) => {
   await suspendedPayout(client, "abandoned");
   await tab.open("executions/abandoned?unit=transfer");
   await tab.button("Fail unit").click();
+  await tab.sees("compensates debit", tab.region("Preview"));
   await tab.confirm("Fail");
   await client.reaches("abandoned", "FAILED");
   await tab.button("compensate:debit").waitFor();
 });
 
 uiTest("the start and signal forms keep large integers exact, and their input after an error", async (tab) => {
-  tab.expectedFailures = /status of 400.*executions$/;
+  tab.expectedFailures = /status of 400.*(executions|preview)$/;
   await tab.open("workflows/invoice");
   await tab.button("Start execution…").click();
   await tab.dialog.getByLabel("Execution id").fill("not an id");
@@ -143,6 +144,7 @@ uiTest("the start and signal forms keep large integers exact, and their input af
   await tab.confirm("Start");
   await tab.button("Send signal", tab.region("Explanation")).click();
   await tab.dialog.getByLabel("number").fill(BIG_INTEGER);
+  await tab.sees("payment", tab.region("Preview"));
   await tab.confirm("Send signal");
   await client.reaches("started", "COMPLETED");
   for (const payload of ["input", "output"]) {

@@ -2,45 +2,72 @@
 <script lang="ts">
   import { onMount, untrack } from "svelte";
   import ActionDialog from "../components/ActionDialog.svelte";
+  import DryRun from "../components/DryRun.svelte";
   import JsonField from "../components/JsonField.svelte";
   import Banner from "../components/Banner.svelte";
   import { ApiError, send } from "../lib/api";
+  import { watchDryRun } from "../lib/dryRun.svelte";
   import { parseJson } from "../lib/json";
   import { href, navigate } from "../lib/router.svelte";
-  import { ACTIONS, executionCount } from "./actions";
+  import { checkMigration } from "../migration/check";
+  import CheckReport from "../migration/CheckReport.svelte";
+  import { targetFields, type MigrationTarget } from "../migration/target";
+  import TargetFields from "../migration/TargetFields.svelte";
+  import { ACTIONS, executionCount, isPermitted } from "./actions";
   import { dryRun, type BulkRequest, type Preview } from "./preview";
   import PreviewSummary from "./PreviewSummary.svelte";
+  import WorkflowField from "./WorkflowField.svelte";
 
   let { request, onclose }: { request: BulkRequest; onclose: () => void } = $props();
 
   // The dialog keeps its first request and never polls, so the set cannot change after the user has seen it.
-  const { action, target, force: initialForce = false } = untrack(() => request);
+  const { action, target, ...initial } = untrack(() => request);
   const { label, effect, danger } = ACTIONS[action];
+  const isMigration = action === "migrate";
+  const filter = "filter" in target ? target.filter : undefined;
+  const knownWorkflow = filter?.workflow ?? initial.workflow;
 
   let preview = $state.raw<Preview>();
   let previewError = $state<string>();
   let outcomeUnknown = $state(false);
   let note = $state("");
-  let force = $state(initialForce);
+  let force = $state(initial.force ?? false);
   let signal = $state("");
   let payload = $state("{}");
+  let workflow = $state(knownWorkflow);
+  let migration = $state<MigrationTarget>({ version: initial.version ?? "", at: isMigration ? "now" : undefined });
   const ids = $derived(preview?.execution_ids ?? []);
+  const check = watchDryRun(() => {
+    const fields = targetFields(migration);
+    return isMigration && fields && ids.length ? { ...fields, execution_ids: ids } : undefined;
+  }, checkMigration);
+  const count = $derived(isMigration ? !check.loading && check.data?.movable : ids.length);
 
   async function load() {
-    previewError = undefined;
+    const requested = workflow;
+    preview = previewError = undefined;
+    if (isMigration && !workflow) return;
     try {
-      preview = await dryRun({ action, target });
+      const found = await dryRun({ action, target, workflow });
+      if (requested === workflow) preview = found;
     } catch (error) {
       previewError = (error as Error).message;
     }
   }
   onMount(load);
 
+  function chooseWorkflow(name: string) {
+    workflow = name;
+    migration.version = "";
+    void load();
+  }
+
   async function onconfirm() {
     const body = {
       action,
       execution_ids: ids,
       note: note.trim(),
+      ...targetFields(migration),
       ...(action === "cancel" && { reason: note.trim(), force }),
       ...(action === "signal" && { signal: signal.trim(), payload: parseJson(payload.trim() || "{}") }),
     };
@@ -58,13 +85,14 @@
 
 <ActionDialog
   title="{label} executions"
-  confirm={preview ? `${label} ${executionCount(ids.length)}` : label}
+  confirm={count ? `${label} ${executionCount(count)}` : label}
   {danger}
-  disabled={ids.length === 0}
+  disabled={!count}
   {onconfirm}
   {onclose}
 >
   <p>{force ? "The executions end immediately, and nothing is compensated. This cannot be undone." : effect}</p>
+  {#if isMigration && !knownWorkflow}<WorkflowField onchange={chooseWorkflow} />{/if}
   {#if preview}
     <PreviewSummary {preview} {target} />
   {:else if previewError}
@@ -72,10 +100,24 @@
       The dry run failed: {previewError}
       <button type="button" class="button small" onclick={load}>Try again</button>
     </Banner>
-  {:else}
+  {:else if workflow || !isMigration}
     <p class="muted" role="status">Dry run: finding the executions…</p>
   {/if}
-  {#if action === "signal"}
+  {#if workflow && isMigration}
+    <TargetFields {workflow} current={filter?.version} bind:target={migration} />
+    {#if ids.length}
+      <DryRun result={check} hint="Choose a version to see which executions can move.">
+        {#snippet children(check)}<CheckReport {check} />{/snippet}
+      </DryRun>
+    {/if}
+  {:else if workflow && action === "redrive" && isPermitted("migrate")}
+    <TargetFields {workflow} current={filter?.version} bind:target={migration} />
+    {#if migration.version}
+      <Banner>
+        A step whose input changes gets a new idempotency key. An execution that cannot move is not redriven.
+      </Banner>
+    {/if}
+  {:else if action === "signal"}
     <label class="field">Signal name <input type="text" required bind:value={signal} /></label>
     <JsonField label="Payload" bind:text={payload} />
   {/if}

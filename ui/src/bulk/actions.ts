@@ -1,12 +1,17 @@
 import { formatCount } from "../lib/format";
 import { can, canCall } from "../lib/session.svelte";
 
-export type BulkAction = "redrive" | "resume" | "pause" | "signal" | "cancel" | "delete";
+export type BulkAction = "redrive" | "migrate" | "resume" | "pause" | "signal" | "cancel" | "delete";
 
 export const ACTIONS: Record<BulkAction, { label: string; effect: string; danger?: boolean }> = {
   redrive: {
     label: "Redrive",
     effect: "Failed and suspended steps run again with a fresh retry budget. Completed steps are kept.",
+  },
+  migrate: {
+    label: "Migrate",
+    effect:
+      "Open executions continue on another version. They keep their histories and timers, and repeat no finished work.",
   },
   resume: { label: "Resume", effect: "Paused executions continue where they stopped." },
   pause: { label: "Pause", effect: "No further tasks are dispatched until you resume. Deadlines are not extended." },
@@ -34,6 +39,7 @@ export function executionCount(count: number, atLeast = false): string {
 
 const APPLIES_TO: Record<BulkAction, string[]> = {
   redrive: ["RUNNING", "PAUSED", "FAILED", "TIMED_OUT"],
+  migrate: ["RUNNING", "PAUSED"],
   resume: ["PAUSED"],
   pause: ["RUNNING"],
   signal: ["RUNNING", "PAUSED"],

@@ -11,6 +11,10 @@ export interface BulkRequest {
   target: { filter: Filter; task?: string } | { ids: string[] };
   /** Initial choice for a cancellation. */
   force?: boolean;
+  /** The workflow of all the executions, if it is known although no filter names it. */
+  workflow?: string;
+  /** Initial choice for a migration. */
+  version?: string;
 }
 
 export interface Preview {
@@ -22,16 +26,23 @@ export interface Preview {
 export const MAX_IDS = 10_000;
 const MAX_PAGES = 100;
 
-export function dryRun({ action, target }: BulkRequest): Promise<Preview> {
-  if ("filter" in target) {
+/** The workflow that all rows have, if there is one. */
+export function commonWorkflow(rows: { workflow: string }[]): string | undefined {
+  return rows.every(({ workflow }) => workflow === rows[0].workflow) ? rows.at(0)?.workflow : undefined;
+}
+
+export function dryRun({ action, target, workflow }: BulkRequest): Promise<Preview> {
+  const filter = "filter" in target ? target.filter : undefined;
+  if ("filter" in target && action !== "migrate") {
     // A batch filter cannot express a task, nor the set of workflows that a scoped caller sees. A list can.
     const needsScope = !target.filter.workflow && !session.caller?.workflows?.includes("*");
     if (target.task || needsScope) return listMatches(target.filter, target.task);
   }
   return send<Preview>("POST", "executions:batch", {
-    ...("ids" in target ? { execution_ids: target.ids } : { filter: target.filter }),
-    // The API requires a signal name, although the matches do not depend on it.
+    ...("ids" in target ? { execution_ids: target.ids } : { filter }),
+    // The API requires a signal name or a version, although the matches do not depend on it.
     ...(action === "signal" && { signal: "preview" }),
+    ...(action === "migrate" && { version: "latest", filter: { ...filter, workflow } }),
     action,
     dry_run: true,
     list_ids: true,

@@ -1,4 +1,4 @@
-<!-- @component An error, with the validation faults that it lists. -->
+<!-- @component An error, with the validation faults or the obstacles that it lists. -->
 <script lang="ts">
   import type { Snippet } from "svelte";
   import { headline, toApiError } from "../lib/errors";
@@ -13,7 +13,9 @@
 
   let { error, tone = "danger", onretry, children }: Props = $props();
   const failure = $derived(toApiError(error));
-  const faults = $derived((failure.details?.faults ?? []) as { message: string; path?: string }[]);
+  const faults = $derived(
+    (failure.details?.faults ?? failure.details?.obstacles ?? []) as { message: string; path?: string }[],
+  );
 </script>
 
 <Banner {tone}>

@@ -4,6 +4,7 @@
   import CopyButton from "../../components/CopyButton.svelte";
   import Loaded from "../../components/Loaded.svelte";
   import Banner from "../../components/Banner.svelte";
+  import Message from "../../components/Message.svelte";
   import Page from "../../components/Page.svelte";
   import Table from "../../components/Table.svelte";
   import Time from "../../components/Time.svelte";
@@ -66,6 +67,8 @@
       <div class="card card-body stack">
         <BatchProgress batch={data} />
         <dl class="facts">
+          {#if data.version}<dt>Target version</dt>
+            <dd>{data.version}</dd>{/if}
           <dt>Reason</dt>
           <dd>{data.note || "–"}</dd>
           <dt>Started</dt>
@@ -94,7 +97,7 @@
                   <td><ExecutionLink id={error.execution_id} row /></td><td class="mono">{error.code}</td><td
                     class="sentence"
                   >
-                    {error.message}
+                    <Message text={error.message} />
                   </td>
                 </tr>
               {/each}

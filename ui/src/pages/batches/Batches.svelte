@@ -31,6 +31,7 @@
                     <a href={href(["batches", batch.batch_id])} data-row>
                       {actionLabel(batch.action)}
                       {executionCount(batch.total, batch.at_least)}
+                      {#if batch.version}to {batch.version}{/if}
                     </a>
                   </th>
                   <td><BatchStatus {batch} /></td>

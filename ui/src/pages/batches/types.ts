@@ -11,6 +11,8 @@ export interface Batch {
   created_at_ms: number;
   finished_at_ms?: number;
   note?: string;
+  /** The target of a migration. */
+  version?: string;
 }
 
 export interface BatchPage {

@@ -13,6 +13,7 @@
   import Dialogs from "./actions/Dialogs.svelte";
   import Facts from "./Facts.svelte";
   import Headline from "./Headline.svelte";
+  import PendingMigration from "./PendingMigration.svelte";
   import { Run, setRun } from "./run.svelte";
   import Views from "./Views.svelte";
 
@@ -60,6 +61,7 @@
 
   {#if run.source.data}
     <Headline />
+    <PendingMigration />
     <Facts />
     <Views />
     <Dialogs />

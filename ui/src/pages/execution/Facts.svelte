@@ -18,6 +18,8 @@
   const hasChildren = $derived(
     run.steps.some(({ step, unit }) => unit?.child_execution_id || run.definitions.get(step)?.workflow),
   );
+  const migration = $derived(run.annotations.findLast((annotation) => annotation.type === "migration"));
+  const origin = $derived(run.annotations.find((annotation) => annotation.type === "rerun"));
   const traceUrl = $derived(expandLink(session.config?.trace_url, run.explanation));
   const logsUrl = $derived(expandLink(session.config?.logs_url, run.explanation));
 </script>
@@ -44,6 +46,14 @@
     `${summary.workflow} ${summary.version}`,
     href(["workflows", summary.workflow], { version: summary.version }),
   )}
+  {#if migration}
+    {const version = $derived(migration.from_version)}
+    {@render link("Migrated from", version, href(["workflows", summary.workflow], { version }))}
+  {/if}
+  {#if origin}
+    {const id = $derived(origin.origin_execution_id)}
+    {@render link("Rerun of", id, href(["executions", id], { run: origin.origin_run }))}
+  {/if}
   <div>
     <dt>Started</dt>
     <dd><Time ms={summary.created_at_ms} /></dd>

@@ -54,7 +54,7 @@
       <p>Root cause in <span class="mono">{root_cause.execution_id}</span>: {root_cause.message}</p>
     {/if}
     {#if hasFailed(run.explanation) && wasCompensated(run.explanation)}
-      <p class="muted">Compensations have run, so it cannot be redriven. Start a new execution instead.</p>
+      <p class="muted">Compensations have run, so it cannot be redriven. Rerun it as a new execution instead.</p>
     {:else if hasFailed(run.explanation) && parent_execution_id}
       <p class="muted">
         To run it again, <a href={href(["executions", parent_execution_id], { unit: parent_unit })}>

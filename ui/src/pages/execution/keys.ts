@@ -17,6 +17,11 @@ export function unitOfEvent(step = ""): string | undefined {
   return step.replace(/^(deadline|grace|start):/, "") || undefined;
 }
 
+/** True for the key of a whole step outside any loop, handler or compensation. */
+export function isPlainStep(key: string): boolean {
+  return /^[\w.]+$/.test(key);
+}
+
 /** The name of the enclosing step or handler, or the empty string. */
 export function parentOf(step: string): string {
   return step.slice(0, Math.max(0, step.lastIndexOf(".")));

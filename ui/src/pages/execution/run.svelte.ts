@@ -15,6 +15,7 @@ import type { Explanation } from "./types";
 const POLL_MS = 2000;
 /** A finished execution can still be redriven or deleted. */
 const FINISHED_POLL_MS = 10_000;
+const ANNOTATION_TYPES = ["migration", "migration_refused", "rerun"];
 
 /** State shared by the page's components. Most fields are valid only once `source` has data. */
 export class Run {
@@ -32,11 +33,14 @@ export class Run {
   readonly number = $derived(this.summary.run);
   /** Distinguishes runs, also after an id has been reused. */
   readonly identity = $derived(`${this.number}:${this.summary.created_at_ms}`);
-  /** Changes with each event, and when a wait changes without one, as when the last worker leaves. */
+  /** Changes with each event, and without one after a migration or when the reason of a wait changes. */
   readonly revision = $derived(
-    `${this.explanation.last_seq}:${this.explanation.units?.map((unit) => unit.wait?.reason)}`,
+    `${this.explanation.last_seq}:${this.summary.version}:${this.explanation.units?.map((unit) => unit.wait?.reason)}`,
   );
   readonly steps = $derived(this.explanation.steps ?? []);
+  readonly annotations = $derived(
+    this.explanation.annotations?.filter(({ type }) => ANNOTATION_TYPES.includes(type)) ?? [],
+  );
   readonly endMs = $derived(
     this.summary.finished_at_ms ?? Math.max(this.explanation.as_of_ms, this.summary.updated_at_ms),
   );

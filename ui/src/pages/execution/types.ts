@@ -36,7 +36,38 @@ export interface Explanation {
   compensation?: string;
   internal_error?: Failure;
   trace_id?: string;
+  annotations?: Annotation[];
+  next_version?: string;
   as_of_ms: number;
+}
+
+/** A fact that is stored beside the history. It follows the event `seq`, which is 0 at the start of the run. */
+export type Annotation = { seq: number; timestamp_ms: number } & (
+  | { type: "migration"; from_version: string; version: string; revised_steps?: string[] }
+  | { type: "migration_refused"; version: string; message: string }
+  | { type: "rerun"; origin_execution_id: string; origin_run: number; from_step: string }
+);
+
+export interface Effect {
+  kind: string;
+  message: string;
+}
+
+export interface Migration {
+  outcome: string;
+  from_version: string;
+  version: string;
+  obstacles?: { message: string }[];
+  warnings?: { message: string }[];
+  effects?: Effect[];
+}
+
+export interface Rerun {
+  execution_id: string;
+  version: string;
+  created?: boolean;
+  kept_steps?: string[];
+  repeated_steps?: string[];
 }
 
 export interface StepSummary {

@@ -14,17 +14,17 @@
     columns?: string[];
     /** Absent if the order is fixed. */
     oldestFirst?: boolean;
-    /** Statuses of the selected executions by id. Absent if the caller has no bulk action. */
-    selection?: SvelteMap<string, string>;
+    /** The selected executions by id. Absent if the caller has no bulk action. */
+    selection?: SvelteMap<string, ExecutionSummary>;
   }
   let { rows, columns = [], oldestFirst, selection }: Props = $props();
 
   const selectedHere = $derived(rows.filter((row) => selection?.has(row.execution_id)).length);
 
   function select(changed: ExecutionSummary[], selected: boolean) {
-    for (const { execution_id, status } of changed) {
-      if (selected) selection?.set(execution_id, status);
-      else selection?.delete(execution_id);
+    for (const row of changed) {
+      if (selected) selection?.set(row.execution_id, row);
+      else selection?.delete(row.execution_id);
     }
   }
 

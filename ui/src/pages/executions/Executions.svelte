@@ -2,7 +2,7 @@
   import { SvelteMap } from "svelte/reactivity";
   import { ACTIONS, actionsFor, executionCount, type BulkAction } from "../../bulk/actions";
   import BulkDialog from "../../bulk/BulkDialog.svelte";
-  import type { BulkRequest } from "../../bulk/preview";
+  import { commonWorkflow, type BulkRequest } from "../../bulk/preview";
   import Empty from "../../components/Empty.svelte";
   import Loaded from "../../components/Loaded.svelte";
   import Page from "../../components/Page.svelte";
@@ -15,7 +15,7 @@
   import Filters from "./Filters.svelte";
   import { loadPage } from "./load";
   import Pager from "./Pager.svelte";
-  import type { Count } from "./types";
+  import type { Count, ExecutionSummary } from "./types";
 
   // Text compares by value, so a change of page or columns does not count as a new filter.
   const filterText = $derived(JSON.stringify(readFilter(route.query)));
@@ -28,7 +28,7 @@
   // Each filter starts with an empty selection.
   const selection = $derived.by(() => {
     void filter;
-    return new SvelteMap<string, string>();
+    return new SvelteMap<string, ExecutionSummary>();
   });
   let request = $state.raw<BulkRequest>();
 
@@ -44,12 +44,13 @@
   );
   const canAct = $derived(actionsFor(STATUSES).length > 0);
   const actions = $derived.by(() => {
-    if (selection.size > 0) return actionsFor([...selection.values()]);
+    if (selection.size > 0) return actionsFor([...selection.values()].map((row) => row.status));
     return isFiltered && rows.length > 0 ? actionsFor(possibleStatuses(filter)) : [];
   });
 
   function begin(action: BulkAction) {
-    request = { action, target: selection.size > 0 ? { ids: [...selection.keys()] } : { filter } };
+    const workflow = commonWorkflow([...selection.values()]);
+    request = { action, workflow, target: selection.size > 0 ? { ids: [...selection.keys()] } : { filter } };
   }
 </script>
 

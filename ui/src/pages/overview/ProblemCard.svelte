@@ -1,7 +1,7 @@
 <!-- The executions with one kind of problem: their causes, and the actions that apply. -->
 <script lang="ts">
   import { ACTIONS, executionCount, isPermitted, type BulkAction } from "../../bulk/actions";
-  import type { BulkRequest } from "../../bulk/preview";
+  import { commonWorkflow, type BulkRequest } from "../../bulk/preview";
   import Icon from "../../components/Icon.svelte";
   import Time from "../../components/Time.svelte";
   import { formatCount, plural } from "../../lib/format";
@@ -36,7 +36,8 @@
   }
 
   function begin(action: BulkAction, target: BulkRequest["target"]) {
-    onaction({ action, target, force: group.kind === "internal_error" });
+    const workflow = unlisted > 0 || group.at_least ? undefined : commonWorkflow(causes);
+    onaction({ action, target, workflow, force: group.kind === "internal_error" });
   }
 </script>
 

@@ -31,6 +31,11 @@ export const REMEDIES: Record<string, Remedy | undefined> = {
     fix: "resume",
     others: ["cancel"],
   },
+  refused_migration: {
+    advice: "A new run could not begin on its chosen version, and stayed on the old one. Deploy a fix, then migrate.",
+    fix: "migrate",
+    others: [],
+  },
   compensation_failed: {
     advice: "Some work was not undone. Open each execution, undo the rest manually, then delete it.",
     others: ["delete"],

@@ -13,7 +13,7 @@
   import TimingPreview from "./TimingPreview.svelte";
   import type { Schedule } from "./types";
 
-  type Catalog = { workflows?: { name: string; version: string }[] };
+  type Catalog = { workflows?: { name: string; version: string; withdrawn_at_ms?: number }[] };
 
   const ZONES = ["UTC", ...Intl.supportedValuesOf("timeZone")];
   const PRIORITIES = ["1 (highest)", "2", "3", "4", "5 (lowest)"];
@@ -24,7 +24,7 @@
   const original = untrack(() => schedule);
   const draft = $state(toDraft(original));
   const catalog = resource<Catalog>(async (signal) => (canCall("workflows") ? get("workflows", {}, signal) : {}));
-  const workflows = $derived(catalog.data?.workflows ?? []);
+  const workflows = $derived(catalog.data?.workflows?.filter((workflow) => !workflow.withdrawn_at_ms) ?? []);
   const versions = $derived(workflows.filter(({ name }) => name === draft.workflow).map(({ version }) => version));
 
   async function save() {

@@ -1,6 +1,8 @@
 <!-- Workflows, or the versions of one, with counts of their executions. -->
 <script lang="ts">
+  import type { Snippet } from "svelte";
   import Banner from "../../components/Banner.svelte";
+  import Status from "../../components/Status.svelte";
   import Table from "../../components/Table.svelte";
   import { get } from "../../lib/api";
   import { formatCount } from "../../lib/format";
@@ -8,15 +10,23 @@
   import { href } from "../../lib/router.svelte";
   import { can } from "../../lib/session.svelte";
   import type { Count } from "../executions/types";
+  import { latest } from "./load";
   import type { WorkflowSummary } from "./types";
 
-  /** With `workflow`, the rows are its versions. */
-  let { rows, workflow }: { rows: WorkflowSummary[]; workflow?: string } = $props();
+  interface Props {
+    rows: WorkflowSummary[];
+    /** If set, the rows are its versions. */
+    workflow?: string;
+    actions?: Snippet<[row: WorkflowSummary, hasOpen: boolean]>;
+  }
+
+  let { rows, workflow, actions }: Props = $props();
 
   const PAGE_SIZE = 100;
   const MAX_GROUPS = 1000;
   const COLUMNS = [
     { label: "Running", filter: { status: "RUNNING" }, tone: "info" },
+    { label: "Paused", filter: { status: "PAUSED" }, tone: "neutral" },
     { label: "Stuck", filter: { problem: "stuck" }, tone: "warning" },
     { label: "Failed", filter: { problem: "failed" }, tone: "danger" },
     { label: "Completed", filter: { status: "COMPLETED" }, tone: "ok" },
@@ -36,6 +46,11 @@
     const group = groups.find((candidate) => candidate[groupBy] === key);
     return formatCount(group?.count ?? 0, at_least || (!group && groups.length >= MAX_GROUPS));
   }
+
+  /** False only if it is certain that no execution is running or paused. */
+  function hasOpen(key: string): boolean {
+    return !!counts.error || !!counts.data?.slice(0, 2).some((count) => countOf(count, key) !== "0");
+  }
 </script>
 
 {#if counts.error}<Banner tone="warning">The executions could not be counted. {counts.error.message}</Banner>{/if}
@@ -48,6 +63,7 @@
         Steps
       </th>
       {#each COLUMNS as { label } (label)}<th class="number">{label}</th>{/each}
+      {#if actions}<th><span class="visually-hidden">Actions</span></th>{/if}
     </tr>
   </thead>
   <tbody>
@@ -59,6 +75,9 @@
           {#if can("read")}<a href={href(["workflows", row.name], { version })} data-row>
               <strong>{key}</strong>
             </a>{:else}<strong>{key}</strong>{/if}
+          {#if row.withdrawn_at_ms}<Status status="withdrawn" />{:else if workflow && row === latest(rows)}<Status
+              status="latest"
+            />{/if}
           {#if row.description}<div class="muted" title={row.description}>{row.description}</div>{/if}
         </td>
         <td class="mono" title={row.definition_hash}>
@@ -80,6 +99,7 @@
             {:else}{text ?? "–"}{/if}
           </td>
         {/each}
+        {#if actions}<td><div class="actions">{@render actions(row, hasOpen(key))}</div></td>{/if}
       </tr>
     {/each}
   </tbody>
@@ -94,10 +114,18 @@
 
 <style>
   .name div {
-    max-width: 26rem;
+    max-width: min(26rem, 22vw);
     overflow: hidden;
     text-overflow: ellipsis;
     white-space: nowrap;
+  }
+  .name strong {
+    margin-right: 4px;
+  }
+  .actions {
+    display: flex;
+    justify-content: end;
+    gap: 6px;
   }
   .count {
     margin-right: -8px;

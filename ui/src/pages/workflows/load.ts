@@ -1,5 +1,6 @@
 import { get } from "../../lib/api";
 import { can } from "../../lib/session.svelte";
+import { href } from "../../lib/url";
 import type { WorkflowSummary } from "./types";
 
 /** The versions of each workflow, newest first. Empty if the caller may not list them. */
@@ -11,9 +12,19 @@ export async function loadWorkflows(signal: AbortSignal): Promise<Map<string, Wo
   return byName;
 }
 
-/** The default version of a start: the highest release, or else the highest pre-release. */
+/** The highest release, or else the highest pre-release. It is a withdrawn one only if all are withdrawn. */
 export function latest(versions: WorkflowSummary[]): WorkflowSummary {
-  return versions.find(({ version }) => !version.split("+")[0].includes("-")) ?? versions[0];
+  const active = versions.filter(({ withdrawn_at_ms }) => !withdrawn_at_ms);
+  return active.find(({ version }) => !version.split("+")[0].includes("-")) ?? active[0] ?? versions[0];
+}
+
+export function versionLabel(summary: WorkflowSummary, versions: WorkflowSummary[]): string {
+  if (summary.withdrawn_at_ms) return `${summary.version} (withdrawn)`;
+  return summary === latest(versions) ? `${summary.version} (latest)` : summary.version;
+}
+
+export function diffLink(name: string, from: string, to: string): string {
+  return href(["workflows", name], { tab: "compare", from, version: to });
 }
 
 export function workflowPath(name: string, version?: string): string {

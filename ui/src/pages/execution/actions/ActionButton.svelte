@@ -1,10 +1,11 @@
 <!-- @component A button that opens an action's dialog. It is absent if the action is not allowed. -->
 <script lang="ts">
   import { getRun } from "../run.svelte";
-  import type { Action } from "./rules";
+  import { isRedrive, type Action } from "./rules";
 
   const LABELS = {
     retry: "Redrive",
+    retry_now: "Retry now",
     resolve: "Resolve",
     fail: "Fail",
     pause: "Pause",
@@ -12,10 +13,14 @@
     cancel: "Cancel",
     delete: "Delete",
     signal: "Send signal",
+    migrate: "Migrate",
+    stay: "Keep current version",
+    rerun: "Rerun",
   };
 
   let { action, primary = false }: { action: Action; primary?: boolean } = $props();
   const run = getRun();
+  const unitSuffix = $derived(isRedrive(action.kind) ? " unit" : action.kind === "rerun" ? " from here" : "");
 </script>
 
 {#if run.allows(action)}
@@ -23,6 +28,6 @@
     class={["button", { primary, danger: ["fail", "cancel", "delete"].includes(action.kind) }]}
     onclick={() => (run.action = action)}
   >
-    {LABELS[action.kind]}{action.unit ? " unit" : ""}
+    {LABELS[action.kind]}{action.unit ? unitSuffix : ""}
   </button>
 {/if}

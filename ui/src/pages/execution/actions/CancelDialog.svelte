@@ -4,6 +4,7 @@
   import Command from "../../../components/Command.svelte";
   import Banner from "../../../components/Banner.svelte";
   import { getRun } from "../run.svelte";
+  import CommandPreview from "./CommandPreview.svelte";
   import { perform } from "./perform";
 
   let { onclose }: { onclose: () => void } = $props();
@@ -19,5 +20,6 @@
   <label class="field">Reason (optional)<input bind:value={reason} /></label>
   <label class="row"><input type="checkbox" bind:checked={force} />Force: end at once, without compensation</label>
   {#if force}<Banner tone="warning">Work that has taken effect is not undone, also in child executions.</Banner>{/if}
+  <CommandPreview request={{ action: "cancel", force }} />
   <Command text={run.command("cancel", ...(reason ? [`--reason=${reason}`] : []), ...(force ? ["--force"] : []))} />
 </ActionDialog>

@@ -3,9 +3,13 @@
   import { getRun } from "../run.svelte";
   import CancelDialog from "./CancelDialog.svelte";
   import ControlDialog from "./ControlDialog.svelte";
+  import MigrateDialog from "./MigrateDialog.svelte";
   import RedriveDialog from "./RedriveDialog.svelte";
+  import RerunDialog from "./RerunDialog.svelte";
+  import RetryNowDialog from "./RetryNowDialog.svelte";
   import { isRedrive } from "./rules";
   import SignalDialog from "./SignalDialog.svelte";
+  import StayDialog from "./StayDialog.svelte";
 
   const run = getRun();
   const kind = $derived(run.action?.kind);
@@ -16,6 +20,14 @@
   <CancelDialog {onclose} />
 {:else if kind === "signal"}
   <SignalDialog initial={run.action?.signal} {onclose} />
+{:else if kind === "migrate"}
+  <MigrateDialog {onclose} />
+{:else if kind === "stay"}
+  <StayDialog {onclose} />
+{:else if kind === "rerun"}
+  <RerunDialog unit={run.action?.unit} {onclose} />
+{:else if kind === "retry_now"}
+  <RetryNowDialog key={run.action?.unit?.key ?? ""} {onclose} />
 {:else if kind && isRedrive(kind)}
   <RedriveDialog {kind} unit={run.action?.unit} {onclose} />
 {:else if kind}

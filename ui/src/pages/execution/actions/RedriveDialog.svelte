@@ -1,12 +1,16 @@
-<!-- @component Redrives the execution, or redrives, resolves or fails one unit. -->
+<!-- @component Redrives the execution, or redrives, resolves or fails one unit. It can migrate first. -->
 <script lang="ts">
   import ActionDialog from "../../../components/ActionDialog.svelte";
   import Command from "../../../components/Command.svelte";
   import JsonField from "../../../components/JsonField.svelte";
   import Banner from "../../../components/Banner.svelte";
-  import { parseJson } from "../../../lib/json";
+  import { jsonError, parseJson } from "../../../lib/json";
+  import { canCall } from "../../../lib/session.svelte";
+  import { targetFields, targetFlags, type MigrationTarget } from "../../../migration/target";
+  import TargetFields from "../../../migration/TargetFields.svelte";
   import { getRun } from "../run.svelte";
   import type { UnitSummary } from "../types";
+  import CommandPreview from "./CommandPreview.svelte";
   import { perform } from "./perform";
   import type { RedriveKind } from "./rules";
 
@@ -15,19 +19,32 @@
   let { kind, unit, onclose }: { kind: RedriveKind; unit?: UnitSummary; onclose: () => void } = $props();
   const run = getRun();
   let text = $state("");
+  let migration = $state<MigrationTarget>({ version: "" });
   const output = $derived(text.trim());
   const [verb, outcome] = $derived(VERBS[kind]);
   const target = $derived(unit?.key ?? run.id);
   const uncertain = $derived((unit ? [unit] : run.explanation.units)?.find((unit) => unit.outcome_unknown));
+  const isMigrated = $derived(
+    migration.version || run.annotations.some(({ type, seq }) => type === "migration" && seq),
+  );
+  const exception = $derived(isMigrated ? ", unless the new version changes the input" : "");
   const flags = $derived([
     ...(unit ? ["--step", unit.key] : []),
     ...(kind === "retry" ? [] : ["--action", kind]),
     ...(output ? [`--value=${output}`] : []),
+    ...targetFlags("--version", migration),
   ]);
+  const fields = () => ({
+    steps: unit && [unit.key],
+    output: output ? parseJson(output) : undefined,
+    ...targetFields(migration),
+  });
+  const request = $derived(
+    output && jsonError(output) ? undefined : { action: "redrive", redrive_action: kind, ...fields() },
+  );
 
   async function onconfirm() {
-    const body = { action: kind, steps: unit && [unit.key], output: output ? parseJson(output) : undefined };
-    await perform(run, { route: "redrive", body }, `${outcome} ${target}`);
+    await perform(run, { route: "redrive", body: { action: kind, ...fields() } }, `${outcome} ${target}`);
   }
 </script>
 
@@ -38,15 +55,19 @@
   {:else if kind === "fail"}
     <p>The unit fails with its last error. This can fail the execution and start its compensations.</p>
   {:else if unit}
-    <p>The unit runs again, with a fresh retry budget and the same idempotency key.</p>
+    <p>The unit runs again, with a fresh retry budget and the same idempotency key{exception}.</p>
   {:else}
     <p>
       All {run.summary.finished_at_ms ? "failed and cancelled" : "suspended"} units run again, with fresh retry budgets and
-      the same idempotency keys.
+      the same idempotency keys{exception}.
     </p>
   {/if}
   {#if uncertain}<Banner tone="warning">
       The outcome of <code>{uncertain.key}</code> is unknown. An earlier attempt may have taken effect.
     </Banner>{/if}
+  {#if canCall("migrateExecution")}
+    <TargetFields workflow={run.summary.workflow} current={run.summary.version} bind:target={migration} />
+  {/if}
+  <CommandPreview {request} />
   <Command text={run.command("redrive", ...flags)} />
 </ActionDialog>

@@ -6,6 +6,7 @@
   import SchemaForm from "../../../form/SchemaForm.svelte";
   import { formatJson, jsonError, parseJson } from "../../../lib/json";
   import { getRun } from "../run.svelte";
+  import CommandPreview from "./CommandPreview.svelte";
   import { perform } from "./perform";
 
   let { initial, onclose }: { initial?: string; onclose: () => void } = $props();
@@ -16,6 +17,7 @@
   let name = $state(untrack(() => initial ?? Object.keys(schemas ?? {}).at(0) ?? ""));
   let text = $state("{}");
   const payload = $derived(text.trim() || "{}");
+  const isComplete = $derived(name && !jsonError(payload));
 
   async function onconfirm() {
     const route = `signals/${encodeURIComponent(name)}`;
@@ -35,5 +37,6 @@
     {/if}
   </label>
   {#key name}<SchemaForm label="Payload" schema={schemas?.[name]} bind:text />{/key}
+  <CommandPreview request={isComplete ? { action: "signal", signal: name, payload: parseJson(payload) } : undefined} />
   <Command text={run.command("signal", name, jsonError(payload) ? payload : formatJson(parseJson(payload)))} />
 </ActionDialog>

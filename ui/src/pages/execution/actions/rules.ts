@@ -1,13 +1,14 @@
 // The actions that fit the state of a run. The node has the last word on each.
 
+import { isPlainStep } from "../keys";
 import type { Explanation, UnitSummary } from "../types";
 
 export type RedriveKind = "retry" | "resolve" | "fail";
 export type ControlKind = "pause" | "resume" | "delete";
 
 export interface Action {
-  kind: RedriveKind | ControlKind | "cancel" | "signal";
-  /** The only unit to redrive. */
+  kind: RedriveKind | ControlKind | "cancel" | "signal" | "retry_now" | "migrate" | "stay" | "rerun";
+  /** The only unit to redrive, or the step to rerun from. */
   unit?: UnitSummary;
   /** The signal to offer first. */
   signal?: string;
@@ -18,7 +19,9 @@ export function isRedrive(kind: Action["kind"]): kind is RedriveKind {
 }
 
 export function operationOf({ kind }: Action): string {
-  return isRedrive(kind) ? "redrive" : kind;
+  if (kind === "migrate" || kind === "stay") return "migrateExecution";
+  if (kind === "rerun") return "rerunExecution";
+  return isRedrive(kind) || kind === "retry_now" ? "redrive" : kind;
 }
 
 export function hasFailed({ summary }: Explanation): boolean {
@@ -33,9 +36,11 @@ export function isPossible(action: Action, explanation: Explanation): boolean {
   const { status, run } = explanation.summary;
   if (run !== explanation.latest_run) return false;
   if (isRedrive(action.kind)) return canRedrive(action, explanation);
+  if (action.kind === "retry_now") return status === "RUNNING" && action.unit?.status === "RETRY_WAIT";
   if (action.kind === "pause") return status === "RUNNING";
   if (action.kind === "resume") return status === "PAUSED";
   const unfinished = status === "RUNNING" || status === "PAUSED";
+  if (action.kind === "rerun") return !unfinished && (!action.unit || isPlainStep(action.unit.key));
   return action.kind === "delete" ? !unfinished : unfinished;
 }
 
@@ -50,8 +55,9 @@ function canRedrive({ kind, unit }: Action, explanation: Explanation): boolean {
 
 /** The action most likely to get the run going. */
 export function suggestedAction(explanation: Explanation): Action | undefined {
-  const signal = explanation.units?.at(0)?.wait?.signals?.at(0);
-  const candidates: Action[] = [{ kind: "resume" }, { kind: "retry" }];
+  const unit = explanation.units?.at(0);
+  const signal = unit?.wait?.signals?.at(0);
+  const candidates: Action[] = [{ kind: "resume" }, { kind: "retry" }, { kind: "retry_now", unit }];
   if (signal) candidates.push({ kind: "signal", signal });
   return candidates.find((action) => isPossible(action, explanation));
 }

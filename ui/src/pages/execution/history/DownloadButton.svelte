@@ -6,6 +6,7 @@
   import { getText } from "../../../lib/api";
   import { download } from "../../../lib/download";
   import { toast } from "../../../lib/toast.svelte";
+  import { workflowPath } from "../../workflows/load";
   import { getRun } from "../run.svelte";
   import { exportHistory } from "./export";
 
@@ -19,6 +20,8 @@
     // The page may move on to the next run during the download.
     const { id, number, explanation } = run;
     const { signal } = (request = new AbortController());
+    const { workflow, version } = explanation.summary;
+    const readDefinition = (version: string) => getText(workflowPath(workflow, version), {}, signal);
     const readPage = (from: number) => {
       percent = Math.min(99, Math.floor((100 * (from - 1)) / explanation.last_seq));
       return getText(`${run.path}/history`, { run: number, from, limit: 5000 }, signal);
@@ -26,9 +29,8 @@
     error = undefined;
     percent = 0;
     try {
-      const definition = await getText(run.documentPath, {}, signal);
       const name = `${id.replace(/[^\w.-]/g, "_")}-run-${number}.json`;
-      download(name, await exportHistory({ id, run: number, definition, readPage }));
+      download(name, await exportHistory({ id, run: number, version, readDefinition, readPage }));
       toast(`Saved. To replay it: orbit replay ${name}`);
     } catch (failure) {
       if (!signal.aborted) error = failure;

@@ -5,6 +5,7 @@
   import Time from "../../../components/Time.svelte";
   import { formatDuration } from "../../../lib/format";
   import { route, setQuery } from "../../../lib/router.svelte";
+  import AnnotationText from "../AnnotationText.svelte";
   import { unitOfEvent } from "../keys";
   import Pager from "../Pager.svelte";
   import RemotePayload from "../RemotePayload.svelte";
@@ -27,6 +28,17 @@
   const to = $derived(events.at(0)?.seq === from ? Math.min(last, from + events.length - 1) : last);
   let opened = $state(0);
 </script>
+
+{#snippet annotationsAfter(seq: number)}
+  {#each run.annotations.filter((annotation) => annotation.seq === seq) as annotation, index (index)}
+    <tr class="annotation">
+      <td></td>
+      <td colspan="3"><p><AnnotationText {annotation} /></p></td>
+      <td class="muted"><Time ms={annotation.timestamp_ms} /></td>
+      <td class="number muted">{formatDuration(annotation.timestamp_ms - run.summary.created_at_ms)}</td>
+    </tr>
+  {/each}
+{/snippet}
 
 <div class="card">
   <div class="card-header">
@@ -51,6 +63,7 @@
         </tr>
       </thead>
       <tbody>
+        {#if from === 1}{@render annotationsAfter(0)}{/if}
         {#each events as event (event.seq)}
           {const key = $derived(unitOfEvent(event.step))}
           {const open = $derived(opened === event.seq)}
@@ -80,6 +93,7 @@
               </td>
             </tr>
           {/if}
+          {@render annotationsAfter(event.seq)}
         {/each}
       </tbody>
     </table>
@@ -102,6 +116,10 @@
     border: 0;
     background: none;
     font-weight: 550;
+  }
+  .annotation {
+    background: var(--accent-bg);
+    line-height: 24px;
   }
   .failure {
     color: var(--danger);

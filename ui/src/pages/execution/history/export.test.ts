@@ -4,15 +4,25 @@ import { exportHistory } from "./export";
 
 async function join(pages: string[]): Promise<string> {
   const readPage = async (from: number) => pages[from - 1];
-  return new Blob(await exportHistory({ id: "a", run: 2, definition: "{}", readPage })).text();
+  const readDefinition = async (version: string) => `"${version}"`;
+  return new Blob(await exportHistory({ id: "a", run: 2, version: "3.0.0", readDefinition, readPage })).text();
 }
 
 test("events keep their text", async () => {
   const event = '{"2":9007199254740993,"1":1.0}';
   assert.equal(
     await join([`{"events":[${event}]}`]),
-    `{"execution_id":"a","run":2,"events":[${event}],"definition":{}}\n`,
+    `{"execution_id":"a","run":2,"events":[${event}],"definition":"3.0.0"}\n`,
   );
+});
+
+test("a migrated history has the definition that it began on, then the later ones", async () => {
+  const annotations = [
+    { type: "migration", seq: 0, from_version: "1.0.0", version: "2.0.0" },
+    { type: "migration", seq: 4, from_version: "2.0.0", version: "3.0.0" },
+  ];
+  const file = JSON.parse(await join([JSON.stringify({ events: [], annotations })]));
+  assert.deepEqual([file.definition, file.definitions, file.annotations], ["2.0.0", ["3.0.0"], annotations]);
 });
 
 test("a truncated page is an error", () => assert.rejects(join(['{"events":[{"a":"]']), /incomplete/));

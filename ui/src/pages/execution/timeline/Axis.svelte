@@ -1,11 +1,14 @@
-<!-- @component The timeline's header. Its grid lines and folds reach `height` pixels down. -->
+<!-- @component The timeline's header. Its grid lines, folds and markers reach `height` pixels down. -->
 <script lang="ts">
   import { formatDuration } from "../../../lib/format";
-  import { ticks, type Scale } from "./scale";
+  import { getRun } from "../run.svelte";
+  import Marker from "./Marker.svelte";
+  import { position, ticks, type Scale } from "./scale";
 
   const LABEL_WIDTH = 56;
 
   let { scale, height }: { scale: Scale; height: number } = $props();
+  const run = getRun();
   let trackWidth = $state(0);
   const room = $derived((100 * LABEL_WIDTH) / Math.max(1, trackWidth));
 </script>
@@ -21,6 +24,9 @@
       <span class="fold" style:left="{left}%" style:width="{width}%">
         {#if width > room * 0.7}{formatDuration(toMs - fromMs)}{width > room * 1.4 ? " idle" : ""}{/if}
       </span>
+    {/each}
+    {#each run.annotations as { timestamp_ms }, index (index)}
+      <span class="marker" style:left="{position(scale, timestamp_ms)}%"><Marker {index} /></span>
     {/each}
   </div>
   <span class="duration">Duration</span>
@@ -65,5 +71,13 @@
     border-inline: 1px dashed color-mix(in srgb, var(--muted) 50%, transparent);
     background: color-mix(in srgb, var(--muted) 6%, transparent);
     text-align: center;
+  }
+  .marker {
+    position: absolute;
+    top: 23px;
+    height: calc(var(--height) - 23px);
+    background: linear-gradient(var(--accent), var(--accent)) center / 1.5px 100% no-repeat;
+    translate: -50%;
+    pointer-events: none;
   }
 </style>

@@ -8,6 +8,7 @@
   import { selection } from "../selection.svelte";
   import type { UnitPage } from "../types";
   import { busyIntervals } from "./activity";
+  import Annotations from "./Annotations.svelte";
   import Legend from "./Legend.svelte";
   import RowList from "./RowList.svelte";
   import { buildEntries, listId, rowCount, type Entry } from "./rows";
@@ -59,7 +60,6 @@
   {#if matches.error}<ErrorBanner error={matches.error} onretry={matches.refresh} />{/if}
   {#if rowCount(entries)}
     {#key matches.data?.id}<RowList {entries} {scale} {opened} />{/key}
-    <Legend />
   {:else if matches.data}
     <Empty title="No matching units">Enter the beginning of a key, such as <code>ship[12]</code>.</Empty>
   {:else}
@@ -67,6 +67,8 @@
       {run.summary.finished_at_ms ? "The history shows how the run ended." : "Steps appear here as they start."}
     </Empty>
   {/if}
+  <Annotations />
+  {#if rowCount(entries)}<Legend />{/if}
 </section>
 
 <style>

@@ -17,6 +17,7 @@
   import UnitFacts from "./UnitFacts.svelte";
   import WaitDetails from "./WaitDetails.svelte";
 
+  const ACTIONS = ["retry", "retry_now", "resolve", "fail", "rerun"] as const;
   const PAYLOADS: [PayloadName, string][] = [
     ["error_details", "Error details"],
     ["heartbeat_details", "Heartbeat details"],
@@ -54,6 +55,7 @@
       {const data = $derived(details.data)}
       {const unit = $derived(polled ?? data.summary)}
       {const error = $derived(data.summary.error)}
+      {const actions = $derived(ACTIONS.filter((kind) => run.allows({ kind, unit })))}
       <div class="row">
         <Status status={unitStatus(unit)} />
         {#if unit.outcome_unknown}<Status status="unknown" label="Outcome unknown" />{/if}
@@ -68,11 +70,12 @@
           <p class="message">{error.message}</p>
         </Banner>{/if}
       {#if unit.outcome_unknown}<p>The work may have taken effect, although no success was reported.</p>{/if}
-      {#if run.allows({ kind: "retry", unit })}
+      {#if actions.length}
         <div class="row">
-          <ActionButton action={{ kind: "retry", unit }} primary />
-          <ActionButton action={{ kind: "resolve", unit }} />
-          <ActionButton action={{ kind: "fail", unit }} />
+          {#each actions as kind (kind)}<ActionButton
+              action={{ kind, unit }}
+              primary={kind === "retry" || kind === "retry_now"}
+            />{/each}
         </div>
       {/if}
       <UnitFacts {unit} idempotencyKey={data.idempotency_key} />

@@ -1,0 +1,70 @@
+<!-- @component Starts a new execution that keeps this one's results up to a step. -->
+<script lang="ts">
+  import { untrack } from "svelte";
+  import ActionDialog from "../../../components/ActionDialog.svelte";
+  import Command from "../../../components/Command.svelte";
+  import DryRun from "../../../components/DryRun.svelte";
+  import Finding from "../../../components/Finding.svelte";
+  import TextField from "../../../components/TextField.svelte";
+  import { send } from "../../../lib/api";
+  import { watchDryRun } from "../../../lib/dryRun.svelte";
+  import { href, navigate } from "../../../lib/router.svelte";
+  import { toast } from "../../../lib/toast.svelte";
+  import VersionField from "../../../migration/VersionField.svelte";
+  import { isPlainStep } from "../keys";
+  import { getRun } from "../run.svelte";
+  import type { Rerun, UnitSummary } from "../types";
+
+  let { unit, onclose }: { unit?: UnitSummary; onclose: () => void } = $props();
+  const run = getRun();
+  // The id is fixed when the dialog opens, so that a retry after a lost response starts no second execution.
+  const generatedId = `${run.summary.workflow}-${crypto.getRandomValues(new BigUint64Array(1))[0].toString(36)}`;
+  const steps = run.steps.map(({ step }) => step).filter(isPlainStep);
+  const suggested = untrack(() => unit ?? run.explanation.units?.at(0))?.step;
+  const idOf = (name = "") => name.slice(name.lastIndexOf(".") + 1);
+  let step = $state(idOf(steps.find((name) => name === suggested)));
+  let version = $state("");
+  let id = $state("");
+  const rerun = (body: object) => send<Rerun>("POST", `${run.path}/rerun`, body);
+  const result = watchDryRun(
+    () => (step ? { from_step: step, version: version || undefined, dry_run: true } : undefined),
+    rerun,
+  );
+  const flags = $derived([...(version ? ["--version", version] : []), ...(id.trim() ? ["--id", id.trim()] : [])]);
+  const list = (names: string[]) => names.map((name) => `\`${name}\``).join(", ");
+
+  async function onconfirm() {
+    const body = { from_step: step, version: result.data?.version, new_execution_id: id.trim() || generatedId };
+    const { execution_id, created } = await rerun(body);
+    toast(created ? `Started ${execution_id}.` : `${execution_id} had already been started.`);
+    navigate(href(["executions", execution_id]));
+  }
+</script>
+
+<ActionDialog title="Rerun {run.id}" confirm="Rerun" disabled={result.loading || !result.data} {onconfirm} {onclose}>
+  <p>A new execution repeats a step and all that depends on it, with new idempotency keys. This one stays as it is.</p>
+  <div class="field-grid">
+    <label class="field">
+      From step
+      <select required bind:value={step}>
+        <option value="" disabled>Choose a step</option>
+        {#each steps as name (name)}<option value={idOf(name)}>{name}</option>{/each}
+      </select>
+    </label>
+    <VersionField workflow={run.summary.workflow} current={run.summary.version} bind:value={version} />
+  </div>
+  <TextField label="New execution id" placeholder={generatedId} bind:value={id} />
+  <DryRun {result} hint="Choose a step to see which results are kept.">
+    {#snippet children({ kept_steps = [], repeated_steps = [] })}
+      {#if kept_steps.length}
+        <Finding status="succeeded" message="Keeps the results of {list(kept_steps)}">
+          <p class="muted">If the new execution fails or is cancelled, it compensates this work.</p>
+        </Finding>
+      {:else}
+        <Finding status="warning" message="Keeps no results" />
+      {/if}
+      {#if repeated_steps.length}<Finding status="retry" message="Repeats {list(repeated_steps)}" />{/if}
+    {/snippet}
+  </DryRun>
+  {#if step}<Command text={run.command("rerun", "--from", step, ...flags)} />{/if}
+</ActionDialog>
