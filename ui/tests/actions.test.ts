@@ -79,7 +79,7 @@ uiTest("the keyboard alone finds and redrives a suspended execution", async (tab
   await keyboard.type("jj\n");
   await tab.button("Redrive unit").waitFor();
   await activate("Redrive unit");
-  await tab.dialog.waitFor();
+  await tab.sees("transfer", tab.region("Preview"));
   await activate("Redrive");
   await tab.dialog.waitFor({ state: "detached" });
   await client.reaches("keys-2", "COMPLETED");

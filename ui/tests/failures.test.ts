@@ -88,6 +88,7 @@ test("a form survives a node that goes away and returns", async (t) => {
     await tab.sees("Times out", tab.region("Unit details"));
     await tab.button("Cancel").click();
     await tab.dialog.getByLabel("Reason").fill("Issued twice");
+    await tab.sees("payment", tab.region("Preview"));
     await node.kill();
     await tab.button("Cancel execution").click();
     await tab.sees("The node cannot be reached", tab.dialog);

@@ -10,7 +10,7 @@
 <section class="stack" aria-label="Preview" aria-live="polite" aria-busy={result.loading}>
   <div class="row spread">
     <h3>Preview</h3>
-    <small class="muted">{result.loading ? "Loading…" : "Nothing has changed yet"}</small>
+    <small class="muted">{result.loading ? "Loading…" : "A preview changes nothing"}</small>
   </div>
   {#if result.error}
     <ErrorBanner error={result.error} tone="warning" />

@@ -95,6 +95,8 @@ export class Tab {
 
   /** Submits the open dialog, and waits until it closes. */
   async confirm(name: string) {
+    // A preview moves the button when it arrives, and is refused if the action overtakes it.
+    await this.dialog.locator("[aria-busy=true]").waitFor({ state: "detached" });
     await this.button(name, this.dialog).click();
     await this.dialog.waitFor({ state: "detached" });
   }

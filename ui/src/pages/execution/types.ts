@@ -43,7 +43,7 @@ export interface Explanation {
 
 /** A fact that is stored beside the history. It follows the event `seq`, which is 0 at the start of the run. */
 export type Annotation = { seq: number; timestamp_ms: number } & (
-  | { type: "migration"; from_version: string; version: string; revised_steps?: string[] }
+  | { type: "migration"; from_version: string; version: string }
   | { type: "migration_refused"; version: string; message: string }
   | { type: "rerun"; origin_execution_id: string; origin_run: number; from_step: string }
 );

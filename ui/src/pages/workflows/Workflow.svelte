@@ -78,7 +78,7 @@
   {/snippet}
   {#if shown?.withdrawn_at_ms}
     <Banner tone="warning">
-      Version {shown.version} was withdrawn <Time ms={shown.withdrawn_at_ms} relative />. It takes no new top-level
+      Version {shown.version} was withdrawn at <Time ms={shown.withdrawn_at_ms} />. It takes no new top-level
       executions.
       {#snippet action()}
         {#if canCall("reinstateWorkflow")}<button class="button small" onclick={() => (toggled = shown)}>

@@ -24,7 +24,7 @@
 <form class="card card-body stack" {onsubmit}>
   <p class="muted">
     A backtest runs a document over stored histories, with their recorded results, signals and times. It runs no task
-    and changes nothing.
+    and changes nothing. Steps that depend on a new or changed call are not tested, because its result is unknown.
   </p>
   <div class="field-grid">
     <label class="field">

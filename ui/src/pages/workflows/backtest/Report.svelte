@@ -4,7 +4,6 @@
   import Figures from "../../../components/Figures.svelte";
   import Finding from "../../../components/Finding.svelte";
   import LongTable from "../../../components/LongTable.svelte";
-  import Message from "../../../components/Message.svelte";
   import { formatCount } from "../../../lib/format";
   import ExecutionLink from "../../executions/ExecutionLink.svelte";
   import { total, type Report } from "./state.svelte";
@@ -29,7 +28,7 @@
         <td class="text"><Finding status={kind === "untested" ? "skipped" : "warning"} {message} /></td>
         <td class="text">
           {#each examples as { execution_id, detail }, index (index)}
-            <p><ExecutionLink id={execution_id} /> <span class="muted"><Message text={detail ?? ""} /></span></p>
+            <p><ExecutionLink id={execution_id} /> <span class="muted">{detail}</span></p>
           {/each}
         </td>
       {/snippet}
