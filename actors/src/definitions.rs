@@ -25,9 +25,11 @@ use crate::api::{RegisteredWorkflow, StoredWorkflow, TaskVersion, WorkflowSummar
 use crate::error::{Code, Error, Result};
 use crate::failure::of_storage;
 use crate::format;
+use crate::limit::Catalog;
 use crate::peer::PeerClient;
 use crate::storage::table;
 
+mod limits;
 pub(crate) mod withdrawal;
 
 /// Cache size at which unused definitions are evicted.
@@ -40,6 +42,7 @@ pub(crate) struct Definitions<E: Environment> {
     meta: Group<E>,
     peers: PeerClient<E>,
     compiled: Arc<Mutex<Cache>>,
+    limits: Arc<Mutex<Arc<Catalog>>>,
 }
 
 /// A cache of compiled definitions. Definitions are immutable, so starting an execution never rereads a cached one.
@@ -69,7 +72,12 @@ impl Cache {
 
 impl<E: Environment> Clone for Definitions<E> {
     fn clone(&self) -> Self {
-        Self { meta: self.meta.clone(), peers: self.peers.clone(), compiled: Arc::clone(&self.compiled) }
+        Self {
+            meta: self.meta.clone(),
+            peers: self.peers.clone(),
+            compiled: Arc::clone(&self.compiled),
+            limits: Arc::clone(&self.limits),
+        }
     }
 }
 
@@ -81,7 +89,7 @@ impl<E: Environment> fmt::Debug for Definitions<E> {
 
 impl<E: Environment> Definitions<E> {
     pub(crate) fn new(meta: Group<E>, peers: PeerClient<E>) -> Self {
-        Self { meta, peers, compiled: Arc::default() }
+        Self { meta, peers, compiled: Arc::default(), limits: Arc::default() }
     }
 
     /// The metadata group.

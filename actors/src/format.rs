@@ -11,7 +11,8 @@
 //!                   rows for large payloads and consumed signals, and references to them in events and rows;
 //!                   compressed log entries of shards;
 //!                   migrations: annotations of runs, batches that migrate, withdrawn versions, and definitions with a
-//!                   version for the next run or a default `on_failure`
+//!                   version for the next run or a default `on_failure`;
+//!                   limits: tables 20, 21 and 38, and their messages; retry delays that workers request
 //! ```
 //!
 //! The format is in the cluster record in the metadata group. A new cluster starts with the newest. An operator
@@ -58,13 +59,15 @@ pub(crate) const BATCH_OPTIONS: u32 = 4;
 pub(crate) const PAYLOAD_ROWS: u32 = 4;
 /// The first format with migrations, reruns and withdrawn versions.
 pub(crate) const MIGRATIONS: u32 = 4;
+/// The first format with concurrency and rate limits, and with retry delays that workers request.
+pub(crate) const LIMITS: u32 = 4;
 
 /// The rules versions that this binary supports. They are part of the format: supporting a format implies supporting
 /// all rules that its runs may use.
 const RULES_KNOWN: [u32; 1] = [RULES];
 
 /// Each table's id, and the format that introduced it.
-const TABLES: [(u8, u32); 25] = [
+const TABLES: [(u8, u32); 28] = [
     (1, 1),
     (2, 1),
     (3, 1),
@@ -84,6 +87,8 @@ const TABLES: [(u8, u32); 25] = [
     (17, BACKUPS),
     (18, SCHEDULES),
     (19, BATCH_OPTIONS),
+    (20, LIMITS),
+    (21, LIMITS),
     (32, 1),
     (33, 1),
     (34, 1),
@@ -91,6 +96,7 @@ const TABLES: [(u8, u32); 25] = [
     // Cached registrations, which may be missing. Earlier releases of this format replicate them without reading them.
     (36, CLUSTERS),
     (37, BACKUPS),
+    (38, LIMITS),
 ];
 
 /// The leading byte of the cluster record in format 1. Later formats use [`FENCED`], so that Orbit versions without

@@ -14,12 +14,13 @@
 //! - `context`: state that these two actors share
 //! - `budget`: node-wide limits on background work, large payloads and reads
 //! - `telemetry`: metrics and traces
+//! - `permits`: grants the permits of limits, and tracks those of one task or execution
 //! - `dispatch`: task queues and worker sessions
 //! - `definitions`: deployed workflows
 //! - `peer`: calls to other nodes; `detach`: writes that outlive their caller
 //! - `explain`: says what a run waits for, or why it failed
 //! - `storage`: keys, rows, indexes and queries; [`history`]: the encoding of events
-//! - `schedule`: the rules of schedules, as a pure state machine
+//! - `schedule`: the rules of schedules, as a pure state machine; `limit`: the settings and keys of limits
 //! - `settings`, [`mod@format`], `failure`, [`api`], [`health`], [`disk`], `id`, `random`, [`error`]: shared types
 
 #![warn(missing_docs, unreachable_pub)]
@@ -50,7 +51,9 @@ pub mod history;
 mod id;
 #[doc(hidden)]
 pub mod internal;
+mod limit;
 mod peer;
+mod permits;
 mod random;
 #[doc(hidden)]
 pub mod recovery;

@@ -55,8 +55,13 @@ pub mod named {
     pub const SENDER_IGNORES_EPOCH: &str = "sender-ignores-epoch";
     /// A schedule that catches up after downtime drops the first missed occurrence.
     pub const SCHEDULE_FIRING_LOST: &str = "schedule-firing-lost";
+    /// A task that leaves its queue without a dispatch does not release its permits.
+    pub const PERMIT_LEAKED: &str = "permit-leaked";
+    /// A limit key with several waiters grants one permit too many.
+    pub const PERMIT_OVER_ADMITTED: &str = "permit-over-admitted";
     /// All names.
-    pub const ALL: [&str; 3] = [RECEIVER_IGNORES_EPOCH, SENDER_IGNORES_EPOCH, SCHEDULE_FIRING_LOST];
+    pub const ALL: [&str; 5] =
+        [RECEIVER_IGNORES_EPOCH, SENDER_IGNORES_EPOCH, SCHEDULE_FIRING_LOST, PERMIT_LEAKED, PERMIT_OVER_ADMITTED];
 
     /// Returns true if this build has failpoints and `ORBIT_PLANT` selects this one.
     #[must_use]

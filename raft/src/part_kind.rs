@@ -35,6 +35,8 @@ pub enum PartKind {
     Backup = 12,
     /// A change of a schedule, with the messages that it sends.
     Schedule = 13,
+    /// A change of a limit or of its permits.
+    Limit = 14,
 }
 
 impl From<PartKind> for u32 {

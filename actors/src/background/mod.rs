@@ -4,6 +4,7 @@
 //! - `retention`: deletes expired runs, signals and batches
 //! - `batch_runner`: runs batch operations; `batch_action`: applies one to a chunk of executions
 //! - `scheduler`: fires due schedules
+//! - `permit_owner`: grants the permits of limits; `claim_reviewer`: applies new limits to existing work
 //! - `registration_pruner`: deletes the registrations of ended worker sessions
 //! - `trace_exporter`: derives spans from the log
 //!
@@ -19,7 +20,9 @@ use crate::settings::Settings;
 
 mod batch_action;
 mod batch_runner;
+mod claim_reviewer;
 mod outbox_sender;
+mod permit_owner;
 mod registration_pruner;
 mod retention;
 mod scheduler;
@@ -33,6 +36,8 @@ pub(crate) fn spawn<E: Environment>(router: &Arc<Router<E>>, settings: &Settings
         tasks.push(tokio::spawn(outbox_sender::run(Arc::clone(router), Arc::clone(shard))));
         tasks.push(tokio::spawn(batch_runner::run(Arc::clone(router), Arc::clone(shard), settings.batch_rate)));
         tasks.push(tokio::spawn(scheduler::run(Arc::clone(router), Arc::clone(shard))));
+        tasks.push(tokio::spawn(permit_owner::run(Arc::clone(shard))));
+        tasks.push(tokio::spawn(claim_reviewer::run(Arc::clone(shard))));
         let tracing = shard.context.telemetry.tracing.clone();
         tasks.extend(tracing.map(|tracing| tokio::spawn(trace_exporter::run(Arc::clone(shard), tracing))));
     }

@@ -1,17 +1,18 @@
 //! Sends the messages in a shard's outbox while this node leads the shard. The messages of one slot are sent in order,
 //! and different slots are sent concurrently.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::ops::ControlFlow;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use orbit_raft::failpoint::{self, Failpoint};
 use orbit_raft::internal::PartKind;
-use orbit_raft::{Environment, Part, Write};
+use orbit_raft::{Environment, Part};
 use orbit_wire::engine::Message;
+use tokio::sync::Notify;
 
 use crate::error::{Error, Result};
 use crate::execution::outbox::{MESSAGES_MAX, MessageBatch};
@@ -27,11 +28,18 @@ const BYTES_MAX: usize = 1 << 20;
 /// resent, and the receiver deduplicates them.
 const SEND_TIMEOUT: Duration = Duration::from_secs(15);
 const RETRY_DELAY: Duration = Duration::from_millis(200);
+/// Delay and maximum size of a commit that deletes delivered permit messages.
+const DELETE_DELAY: Duration = Duration::from_millis(500);
+const DELETES_MAX: usize = 10_000;
 
 /// Sends the outbox whenever this node leads the shard. The engine aborts this task at shutdown.
 pub(super) async fn run<E: Environment>(router: Arc<Router<E>>, source: Arc<Shard<E>>) {
     let sender = OutboxSender { source, router };
-    sender.source.while_leader(|| sender.send_loop()).await;
+    let work = || async {
+        let undeleted = Undeleted::default();
+        tokio::join!(sender.send_loop(&undeleted), sender.delete_loop(&undeleted));
+    };
+    sender.source.while_leader(work).await;
 }
 
 struct OutboxSender<E: Environment> {
@@ -48,7 +56,7 @@ struct OutboxBatch {
 }
 
 impl<E: Environment> OutboxSender<E> {
-    async fn send_loop(&self) {
+    async fn send_loop(&self, undeleted: &Undeleted) {
         let outbox = &self.source.context.outbox;
         match self.slots() {
             Ok(_) if failpoint::is_active(Failpoint::OutboxForgotten) => {}
@@ -56,14 +64,16 @@ impl<E: Environment> OutboxSender<E> {
             Err(error) => tracing::error!(shard = self.source.context.shard, %error, "the outbox cannot be read"),
         }
         let (mut under_way, mut busy) = (FuturesUnordered::new(), HashSet::new());
+        // The key of the last delivered message of each slot.
+        let mut delivered = HashMap::<u16, Vec<u8>>::new();
         loop {
             // Skip outbox slots with a delivery in progress. They are checked again when that delivery ends.
             for slot in outbox.take().into_iter().filter(|slot| !busy.contains(slot)).collect::<Vec<_>>() {
-                match self.next_batch(slot) {
+                match self.next_batch(slot, delivered.get(&slot).map(Vec::as_slice)) {
                     Ok(None) => {}
                     Ok(Some(batch)) => {
                         busy.insert(slot);
-                        under_way.push(self.deliver(batch));
+                        under_way.push(self.deliver(batch, undeleted));
                     }
                     Err(error) => {
                         tracing::error!(shard = self.source.context.shard, %error, "the outbox cannot be read");
@@ -72,7 +82,8 @@ impl<E: Environment> OutboxSender<E> {
             }
             tokio::select! {
                 () = outbox.more() => {}
-                Some(slot) = under_way.next() => {
+                Some((slot, last)) = under_way.next() => {
+                    delivered.extend(last.map(|last| (slot, last)));
                     busy.remove(&slot);
                     outbox.add([slot]);
                 }
@@ -95,11 +106,15 @@ impl<E: Environment> OutboxSender<E> {
         }
     }
 
-    /// Reads the next batch of an outbox slot: its oldest messages, as long as they have the same receiver.
-    fn next_batch(&self, slot: u16) -> Result<Option<OutboxBatch>> {
+    /// Reads the next batch of an outbox slot: its oldest undelivered messages that have the same receiver.
+    fn next_batch(&self, slot: u16, delivered: Option<&[u8]>) -> Result<Option<OutboxBatch>> {
+        let mut range = table::outbox_of(slot);
+        if let Some(last) = delivered {
+            range.from = [last, &[0]].concat();
+        }
         let (mut rows, mut bytes) = (Vec::new(), 0);
         let scanned = self.source.context.group.read(|reader| {
-            reader.scan(&table::outbox_of(slot), |key, value| {
+            reader.scan(&range, |key, value| {
                 if rows.len() >= MESSAGES_MAX || bytes >= BYTES_MAX {
                     return ControlFlow::Break(());
                 }
@@ -131,10 +146,10 @@ impl<E: Environment> OutboxSender<E> {
     }
 
     /// Sends a batch and deletes it from the outbox. After a failure, it leaves the batch there and pauses. Returns the
-    /// batch's slot.
-    async fn deliver(&self, outbox_batch: OutboxBatch) -> u16 {
+    /// batch's slot and, after a success, its last key.
+    async fn deliver(&self, outbox_batch: OutboxBatch, undeleted: &Undeleted) -> (u16, Option<Vec<u8>>) {
         let OutboxBatch { slot, to, keys, batch } = outbox_batch;
-        let remove = |key| -> Write { table::delete(key) };
+        let deletes_later = batch.has_only_permit_messages();
         let share = self.router.budgets.background.acquire(batch.cost()).await;
         let sent = tokio::time::timeout(SEND_TIMEOUT, self.router.shard(&to).send_messages(&to, batch)).await;
         let sent = sent.unwrap_or_else(|_| Err(outcome_unknown(&to)));
@@ -146,20 +161,58 @@ impl<E: Environment> OutboxSender<E> {
             Ok(epoch) => self.router.shard_at(self.source.context.shard).epochs().raise(epoch).await,
             Err(error) => Err(error),
         };
-        let arrived = match sent {
-            Ok(()) => {
-                let writes = keys.into_iter().map(remove).collect();
-                let part = Part { kind: PartKind::Delivered.into(), writes, ..Part::default() };
-                // If this commit fails, the messages are resent and the receiver deduplicates them.
-                self.source.context.group.propose(vec![part]).await.map(drop).map_err(|error| error.to_string())
+        let last = keys.last().cloned();
+        let delivered = match sent {
+            Ok(()) if deletes_later => {
+                undeleted.add(keys);
+                Ok(())
             }
+            // If this commit fails, the messages are resent and the receiver deduplicates them.
+            Ok(()) => self.delete(keys).await,
             Err(error) => Err(error.to_string()),
         };
-        if let Err(error) = arrived {
+        if let Err(error) = &delivered {
             tracing::debug!(execution = %to, error, "resending messages");
             tokio::time::sleep(RETRY_DELAY).await;
         }
-        slot
+        (slot, delivered.ok().and(last))
+    }
+
+    async fn delete_loop(&self, undeleted: &Undeleted) {
+        loop {
+            undeleted.added.notified().await;
+            tokio::time::sleep(DELETE_DELAY).await;
+            for keys in undeleted.take().chunks(DELETES_MAX) {
+                while self.delete(keys.to_vec()).await.is_err() {
+                    tokio::time::sleep(RETRY_DELAY).await;
+                }
+            }
+        }
+    }
+
+    async fn delete(&self, keys: Vec<Vec<u8>>) -> Result<(), String> {
+        let writes = keys.into_iter().map(table::delete).collect();
+        let part = Part { kind: PartKind::Delivered.into(), writes, ..Part::default() };
+        self.source.context.group.propose(vec![part]).await.map(drop).map_err(|error| error.to_string())
+    }
+}
+
+/// The outbox keys of delivered permit messages. They are deleted in groups, because a task waits for the next message
+/// in their slot. A new leader resends them, and the receiver drops them as duplicates.
+#[derive(Default)]
+struct Undeleted {
+    keys: Mutex<Vec<Vec<u8>>>,
+    added: Notify,
+}
+
+impl Undeleted {
+    fn add(&self, keys: Vec<Vec<u8>>) {
+        self.keys.lock().unwrap_or_else(PoisonError::into_inner).extend(keys);
+        self.added.notify_one();
+    }
+
+    fn take(&self) -> Vec<Vec<u8>> {
+        std::mem::take(&mut self.keys.lock().unwrap_or_else(PoisonError::into_inner))
     }
 }
 

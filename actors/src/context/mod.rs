@@ -2,8 +2,8 @@
 //!
 //! - `timers`, `short_timers`, `heartbeat_timeouts`: the next deadlines
 //! - `waiters`: callers that wait for an execution to change or end
-//! - `pending_outbox`: outbox slots with unsent messages
-//! - `pause`: the pause of a restored cluster
+//! - `pending_outbox`: outbox slots with unsent messages; `limits`: permit requests
+//! - `pause`: the pause of a restored cluster; `lost_tasks`: dispatches that paused executions have lost
 //! - `set_aside`: faulty or slow executions, which take no requests
 //! - `crash_journal`: decisions in progress, to find one that kills the process
 
@@ -31,6 +31,8 @@ use crate::telemetry::Telemetry;
 use crate::telemetry::trace::ExportProgress;
 use due_schedules::DueSchedules;
 use heartbeat_timeouts::HeartbeatTimeouts;
+use limits::LimitWork;
+use lost_tasks::LostTasks;
 use pending_outbox::PendingOutbox;
 use set_aside::SetAside;
 use timers::Timers;
@@ -39,6 +41,8 @@ use waiters::Waiters;
 mod crash_journal;
 mod due_schedules;
 mod heartbeat_timeouts;
+mod limits;
+mod lost_tasks;
 mod pause;
 mod pending_outbox;
 mod set_aside;
@@ -47,6 +51,7 @@ mod timers;
 mod waiters;
 
 pub(crate) use crash_journal::{CrashJournal, InputKinds};
+pub(crate) use limits::PermitRequests;
 pub(crate) use pause::ClusterPause;
 pub(crate) use set_aside::{Reason, SLOW_DECISION};
 
@@ -101,6 +106,8 @@ pub(crate) struct Context<E: Environment> {
     /// Notified after a commit that may have written an expiry row.
     pub(crate) expiries: Notify,
     pub(crate) due_schedules: DueSchedules,
+    pub(crate) lost_tasks: LostTasks,
+    pub(crate) limits: LimitWork,
     pub(crate) random: RandomSource,
     pub(crate) telemetry: Arc<Telemetry>,
     pub(crate) trace_progress: ExportProgress,
@@ -155,6 +162,8 @@ impl<E: Environment> Context<E> {
             batches: Notify::new(),
             expiries: Notify::new(),
             due_schedules: DueSchedules::default(),
+            lost_tasks: LostTasks::default(),
+            limits: LimitWork::default(),
             random: settings.dice,
             telemetry: Arc::clone(&services.telemetry),
             trace_progress: ExportProgress::default(),

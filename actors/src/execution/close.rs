@@ -51,14 +51,7 @@ impl<E: Environment> ExecutionActorState<E> {
     pub(super) fn close_run(&mut self, commit: &mut CommitBatch) -> Result<()> {
         let mut writes = std::mem::take(&mut commit.extra_writes);
         writes.extend(commit.watermarks.drain().map(|(key, number)| table::put_watermark(key, number)));
-        let Some(loaded) = self.loaded.as_mut() else {
-            // The execution does not exist, so these writes come from messages that were sent to it. Commit them on the
-            // condition that it still does not exist.
-            if !writes.is_empty() {
-                commit.parts.push(self.part(1, ExpectedPosition::Absent, Vec::new(), writes));
-            }
-            return Ok(());
-        };
+        let Some(loaded) = self.loaded.as_mut() else { return self.close_unchanged(commit, writes) };
         if let Some(error) = loaded.row_failure() {
             return Err(error);
         }
@@ -66,10 +59,7 @@ impl<E: Environment> ExecutionActorState<E> {
         let details = commit.flush && loaded.run.has_unwritten_details();
         let nothing_beside = !loaded.run.has_new_results() && loaded.unfinished == loaded.stored_unfinished;
         if commit.events.is_empty() && !details && nothing_beside && !loaded.notes.is_changed {
-            if !writes.is_empty() {
-                commit.parts.push(self.part(number, expected, Vec::new(), writes));
-            }
-            return Ok(());
+            return self.close_unchanged(commit, writes);
         }
         let events = std::mem::take(&mut commit.events);
         commit.effects.measurements.push(Measurements::of(&loaded.run, &events));
@@ -79,6 +69,21 @@ impl<E: Environment> ExecutionActorState<E> {
         let encoded = self.loaded.as_mut().map(|loaded| loaded.encode_events(events, &mut writes)).unwrap_or_default();
         commit.parts.push(self.part(number, expected, encoded, writes));
         Ok(())
+    }
+
+    /// Builds a part for writes that leave the run as it is. If they come from messages to an execution that does not
+    /// exist, they apply only if it still does not.
+    fn close_unchanged(&self, commit: &mut CommitBatch, mut writes: Vec<Write>) -> Result<()> {
+        let loaded = self.loaded.as_ref();
+        let (number, expected) =
+            loaded.map_or((1, ExpectedPosition::Absent), |loaded| (loaded.number, loaded.expected));
+        let changes = self.close_claims(commit, Vec::new(), &mut writes)?;
+        writes.extend(changes.iter().map(|change| index_write(&self.id, number, change, |_| HeldRow::default())));
+        commit.effects.changes.extend(changes);
+        if !writes.is_empty() {
+            commit.parts.push(self.part(number, expected, Vec::new(), writes));
+        }
+        loaded.and_then(LoadedRun::row_failure).map_or(Ok(()), Err)
     }
 
     /// The write that stores the run's record, if the run has begun or its notes have changed.
@@ -136,6 +141,10 @@ impl<E: Environment> ExecutionActorState<E> {
         let everything = needs_full_diff(loaded.stored_flags, state);
         let mut before = StoredState::new(loaded.rows.clone());
         let differences = loaded.index.differences(&id, &mut before, state, &changes, everything);
+        let workflow_permits = self.update_execution_claim(commit);
+        let differences = self.close_claims(commit, differences, writes)?;
+        let Some(loaded) = self.loaded.as_mut() else { return Ok(()) };
+        let state = loaded.run.state();
         for change in &differences {
             // Failpoint: skip the deletion of the queue row, so that the next leader dispatches the task again.
             if failpoint::is_active(Failpoint::SecondToken) && matches!(change, Change::NotReady(..)) {
@@ -146,6 +155,7 @@ impl<E: Environment> ExecutionActorState<E> {
         for mut message in outbox::outgoing(&loaded.run, events, loaded.stored_flags.1) {
             if let Some(Body::Start(start)) = &mut message.body {
                 start.key_seed = self.context.formats.storable_key_seed(start.key_seed);
+                start.ancestor_permits.clone_from(&workflow_permits);
             }
             writes.push(table::put_message(&message.to, table::encode(&message)));
             commit.effects.outbox_slots.push(table::slot(&message.to));
@@ -286,8 +296,12 @@ fn new_record(run: &Run, created: &WorkflowCreated) -> RunRecord {
 fn note_settled(commit: &mut CommitBatch, run: &Run, differences: &[Change]) {
     for change in differences {
         let Change::NotInFlight(_, seq) = change else { continue };
-        let token = run.state().hand_overs.get(seq).and_then(|dispatch| dispatch.token.parse::<Token>().ok());
-        if let Some(token) = token {
+        let Some(dispatch) = run.state().hand_overs.get(seq) else { continue };
+        let Ok(token) = dispatch.token.parse::<Token>() else { continue };
+        if commit.claims.is_stopping(&dispatch.token) {
+            // The dispatcher keeps tracking the task, and reports when its worker has stopped.
+            commit.effects.stop.push(token);
+        } else {
             let tell = !commit.reported.contains(&token);
             commit.effects.settled.push((token, tell));
         }

@@ -9,6 +9,7 @@ use workflow::event::Recorded;
 use workflow::key::Key;
 
 use super::Response;
+use super::claims::ClaimBatch;
 use super::mailbox::{Input, Permit, Reply};
 use crate::dispatch::Slot;
 use crate::error::Error;
@@ -45,6 +46,7 @@ pub(crate) struct CommitBatch {
     pub(crate) signals: HashMap<Vec<u8>, SignalRecord>,
     /// Inbox watermarks that are not applied yet: the last message received from each shard.
     pub(crate) watermarks: HashMap<Vec<u8>, MessageNumber>,
+    pub(crate) claims: ClaimBatch,
     /// The log entry parts that have been built so far.
     pub(crate) parts: Vec<Part>,
     pub(crate) responses: Vec<(Reply, Result<Response, Error>)>,
@@ -80,6 +82,10 @@ pub(crate) struct CommitBatch {
 pub(crate) struct Effects {
     pub(crate) tasks: Vec<(Slot, Box<crate::api::Task>)>,
     pub(crate) changes: Vec<Change>,
+    /// Worker slots that were offered to tasks which must wait for a permit. They are freed after the changes.
+    pub(crate) unused_slots: Vec<Slot>,
+    /// True if the commit leaves claims to the reviewer.
+    pub(crate) needs_review: bool,
     /// Dispatches no longer in flight, and whether to send their worker a cancel.
     pub(crate) settled: Vec<(Token, bool)>,
     /// Dispatches whose worker should stop.
@@ -103,7 +109,7 @@ impl std::fmt::Debug for CommitBatch {
 
 impl CommitBatch {
     pub(crate) fn is_full(&self) -> bool {
-        self.inputs >= INPUTS_MAX || self.bytes >= BYTES_MAX
+        self.inputs >= INPUTS_MAX || self.bytes >= BYTES_MAX || self.claims.is_full()
     }
 
     /// Queues a response, which is sent once the commit has succeeded.

@@ -2,11 +2,12 @@
 
 use orbit_raft::Environment;
 use workflow::command::{
-    Cancel, Command, Complete, DispatchTask, Expire, Expiry, Fail, Heartbeat, HeartbeatAnswer, Pause, Redrive,
-    ResultAnswer, Resume, Run, Start, TimeoutDue, TimerDue, Token, Uncertain,
+    Cancel, Command, Complete, DispatchTask, Expire, Expiry, Fail, Heartbeat, HeartbeatAnswer, Redrive, ResultAnswer,
+    Run, Start, TimeoutDue, TimerDue, Token, Uncertain,
 };
 use workflow::decide::Limits;
 use workflow::event::{Event, Recorded, UncertainReason};
+use workflow::internal::START_TIMER;
 use workflow::key::Key;
 use workflow::state::{RowKind, RunStatus, Status};
 use workflow::value::Payload;
@@ -53,6 +54,10 @@ impl<E: Environment> ExecutionActorState<E> {
             Input::Offer(ready, slot) => self.handle_offer(commit, *ready, slot),
             Input::Timer(timer) => self.fire_timer(commit, &timer),
             Input::HeartbeatTimeout(token) => self.heartbeat_timed_out(commit, &token),
+            Input::ReviewClaims(units) => {
+                let reviewed = self.review_claims(commit, &units);
+                commit.respond(reply, reviewed.map(|()| Response::Done));
+            }
             Input::Proceed => {}
         }
     }
@@ -72,12 +77,12 @@ impl<E: Environment> ExecutionActorState<E> {
             Request::TaskHeartbeat { token, details } => {
                 self.heartbeat(commit, &token, details).map(Response::Heartbeat)
             }
-            Request::Cancel { reason, force } => self.load_and_command(commit, Cancel { reason, force }).map(done),
+            Request::Cancel { reason, force } => self.cancel(commit, Cancel { reason, force }).map(done),
             Request::Signal(signal) => self.signal(*signal, commit).map(Response::Signalled),
-            Request::Pause => self.load_and_command(commit, Pause).map(done),
-            Request::Resume => self.load_and_command(commit, Resume).map(done),
+            Request::Pause => self.pause(commit).map(done),
+            Request::Resume => self.resume(commit).map(done),
             Request::Redrive { steps, action, output } => {
-                self.load_and_command(commit, Redrive { steps, action, output }).map(done)
+                self.command(commit, Redrive { steps, action, output }).map(done)
             }
             Request::Migrate(migrate) => self.migrate(&migrate, commit).map(Box::new).map(Response::Migrated),
             Request::Rerun(rerun) => self.rerun(*rerun, commit).map(Response::Started),
@@ -121,16 +126,9 @@ impl<E: Environment> ExecutionActorState<E> {
         now_ms: u64,
         command: C,
     ) -> Result<C::Answer> {
-        let loaded = self.loaded.as_mut().ok_or_else(|| not_found(&self.id))?;
-        let (answer, batch) = loaded.run.handle(now_ms, command).map_err(|refusal| of_refusal(&refusal))?;
-        loaded.unfinished = batch.unfinished;
-        self.record_events(commit, batch.events);
+        let (answer, events) = self.apply_command(commit, now_ms, command)?;
+        self.record_events(commit, events);
         Ok(answer)
-    }
-
-    fn load_and_command<C: Command>(&mut self, commit: &mut CommitBatch, command: C) -> Result<C::Answer> {
-        self.load()?;
-        self.command(commit, command)
     }
 
     pub(super) fn record_events(&mut self, commit: &mut CommitBatch, events: Vec<Recorded>) {
@@ -154,6 +152,7 @@ impl<E: Environment> ExecutionActorState<E> {
         token: &Token,
         command: C,
     ) -> Result<ResultAnswer> {
+        self.worker_stopped(commit, token);
         if let Some(dispatch) = self.loaded.as_ref().and_then(|loaded| loaded.run.dispatch_of(token)) {
             self.count_rewrite(commit, &dispatch.unit);
         }
@@ -220,7 +219,10 @@ impl<E: Environment> ExecutionActorState<E> {
         // If the task is no longer ready, dropping the slot frees it.
         if self.load().is_ok_and(|loaded| loaded.is_some_and(waits)) {
             // No retry is recorded for this dispatch: if the commit fails, the dispatcher rereads the queue's rows.
-            if self.fits(&slot, &ready.unit.unit) {
+            if !self.update_task_claim(commit, &ready.unit.unit) {
+                commit.effects.changes.push(index::Change::NotReady(ready.queue, ready.order, ready.unit));
+                commit.effects.unused_slots.push(slot);
+            } else if self.fits(&slot, &ready.unit.unit) {
                 self.count_rewrite(commit, &ready.unit.unit);
                 self.dispatch(commit, &ready.unit.unit, slot);
             } else {
@@ -235,10 +237,21 @@ impl<E: Environment> ExecutionActorState<E> {
     fn dispatch_eagerly(&mut self, commit: &mut CommitBatch, unit: &Key) {
         let Some(loaded) = self.loaded.as_ref() else { return };
         let Some((queue, order, _)) = index::unit_entries(loaded.run.state(), unit).ready else { return };
+        if commit.claims.is_full() || !self.update_task_claim(commit, unit) {
+            return;
+        }
         let may_dispatch = self.context.is_dispatching.load(std::sync::atomic::Ordering::Acquire);
         let slot = may_dispatch.then(|| self.context.dispatcher.try_take(&queue, &order)).flatten();
         if let Some(slot) = slot.filter(|slot| self.fits(slot, unit)) {
             self.dispatch(commit, unit, slot);
+        }
+    }
+
+    /// Dispatches a task in the commit that receives its last permit, if the commit has room and a slot is free.
+    pub(super) fn dispatch_granted(&mut self, commit: &mut CommitBatch, unit: &Key) {
+        if commit.bytes < BYTES_MAX {
+            self.count_rewrite(commit, unit);
+            self.dispatch_eagerly(commit, unit);
         }
     }
 
@@ -273,12 +286,18 @@ impl<E: Environment> ExecutionActorState<E> {
         loaded.unfinished = batch.unfinished;
         commit.extend(batch.events);
         commit.dispatches.push(PendingDispatch { slot, unit: unit.clone(), token });
+        self.update_task_claim(commit, unit);
     }
 
     fn requeue(&mut self, commit: &mut CommitBatch, token: &Token, reason: UncertainReason) {
-        if self.load().is_ok_and(|loaded| loaded.is_some_and(|loaded| loaded.number == token.run)) {
-            // Ignore a refusal: it means that the attempt has already ended.
-            let _ = self.command(commit, Uncertain { token, reason });
+        self.worker_stopped(commit, token);
+        let is_newest = self.loaded.as_ref().is_some_and(|loaded| loaded.number == token.run);
+        // Any other refusal means that the attempt has already ended.
+        if is_newest && self.command(commit, Uncertain { token, reason }).is_err() && self.is_paused() {
+            self.context.lost_tasks.add(token.clone(), reason);
+            if let Some(dispatch) = self.loaded.as_ref().and_then(|loaded| loaded.run.dispatch_of(token)) {
+                self.update_task_claim(commit, &dispatch.unit);
+            }
         }
     }
 
@@ -311,6 +330,7 @@ impl<E: Environment> ExecutionActorState<E> {
         self.count_rewrite(commit, unit);
         // If the timer is obsolete, the run rejects the command and nothing changes.
         let refused = match timer.kind {
+            TimerKind::Timer if &**unit == START_TIMER => return self.admit_execution(commit),
             TimerKind::Timer => self.command(commit, TimerDue { timer: unit }).err(),
             TimerKind::Run => self.command(commit, TimeoutDue).err(),
             TimerKind::Attempt if self.is_current_timer(timer, Status::Dispatched) => {
@@ -386,6 +406,10 @@ impl<E: Environment> ExecutionActorState<E> {
             run.use_references();
         }
         run.with_limits(Limits { output_bytes_max: self.context.output_bytes_max, ..Limits::default() })
+    }
+
+    pub(super) fn is_paused(&self) -> bool {
+        self.loaded.as_ref().is_some_and(|loaded| loaded.run.state().head.paused && !loaded.run.state().is_over())
     }
 
     /// True if heartbeat details await a commit.

@@ -3,8 +3,8 @@
 
 use orbit_raft::Environment;
 
-use super::ExecutionActorState;
 use super::commit_batch::Effects;
+use super::{ExecutionActorState, Input, Request, ShardMsg};
 use crate::storage::index::Change;
 
 impl<E: Environment> ExecutionActorState<E> {
@@ -34,6 +34,16 @@ impl<E: Environment> ExecutionActorState<E> {
                 Change::Ready(ready) => dispatcher.enqueue(shard, ready),
                 Change::NotReady(queue, order, unit) => dispatcher.withdraw(shard, &queue, &order, &unit),
                 Change::InFlight(..) | Change::NotInFlight(..) | Change::Timer(_) | Change::NoTimer(_) => {}
+            }
+        }
+        drop(effects.unused_slots);
+        if effects.needs_review {
+            self.context.limits.needs_review.notify_one();
+        }
+        if !self.is_paused() {
+            for (token, reason) in self.context.lost_tasks.take(&self.id) {
+                let requeue = Input::Request(Request::Requeue { token, reason });
+                let _ = self.shard.cast(ShardMsg::notify(self.id.clone(), requeue, None));
             }
         }
         for measurements in effects.measurements {

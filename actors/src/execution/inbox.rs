@@ -23,13 +23,14 @@ use crate::storage::table::{self, MessageNumber};
 
 impl<E: Environment> ExecutionActorState<E> {
     pub(super) fn receive_batch(&mut self, batch: MessageBatch, commit: &mut CommitBatch) -> Result<()> {
-        if let Some(reason) = self.context.set_aside.stop_reason(&self.id).filter(|_| self.loaded.is_some()) {
+        let stop_reason = self.context.set_aside.stop_reason(&self.id);
+        if let Some(reason) = stop_reason.filter(|_| self.loaded.is_some() && !batch.has_only_permit_messages()) {
             return Err(reason.error());
         }
         batch.messages.into_iter().try_for_each(|(number, message)| {
             // Stop if a decision was split over several commits, because it must finish first. The sender resends the
             // remaining messages.
-            match self.loaded.as_ref().is_some_and(|loaded| loaded.unfinished) {
+            match self.must_proceed() {
                 true => Err(Error::new(Code::NoLeader, "a batch is not finished yet")),
                 false => self.receive_message(batch.source, number, message, batch.parent_trace, commit),
             }
@@ -47,10 +48,7 @@ impl<E: Environment> ExecutionActorState<E> {
         let key = table::inbox(&self.id, source);
         let last = match commit.watermarks.get(&key) {
             Some(last) => Some(*last),
-            None => {
-                let row = self.context.group.read(|reader| reader.get(&key)).map_err(of_storage)?;
-                row.as_deref().and_then(|row| row.get(1..)).and_then(|row| MessageNumber::try_from(row).ok())
-            }
+            None => self.context.group.read(|reader| table::watermark(reader, &key))?,
         };
         if last.is_some_and(|last| number <= last) {
             return Ok(());
@@ -63,7 +61,10 @@ impl<E: Environment> ExecutionActorState<E> {
             Some(Body::Answer(answer)) => self.receive_answer(answer, commit)?,
             Some(Body::StartScheduled(start)) => self.start_scheduled(&from, start, commit)?,
             Some(Body::CheckScheduled(check)) => self.check_scheduled(&from, &check, commit)?,
-            Some(Body::ScheduleReport(_)) | None => return Err(of_storage("unsupported message type")),
+            Some(Body::PermitResponse(response)) => self.receive_permit(response, commit)?,
+            Some(Body::ScheduleReport(_) | Body::PermitRequest(_)) | None => {
+                return Err(of_storage("unsupported message type"));
+            }
         }
         if !failpoint::is_active(Failpoint::InboxMarkForgotten) {
             commit.watermarks.insert(key, number);
@@ -79,7 +80,7 @@ impl<E: Environment> ExecutionActorState<E> {
         trace: Option<TraceId>,
         commit: &mut CommitBatch,
     ) -> Result<()> {
-        let StartChild { workflow, version, input, parent, key_seed } = start;
+        let StartChild { workflow, version, input, parent, key_seed, ancestor_permits } = start;
         let parent = decode_parent(parent.unwrap_or_default());
         let (run, step, attempt) = (parent.run, parent.step.to_string(), parent.attempt);
         let stop_reason = self.context.set_aside.stop_reason(&self.id);
@@ -106,7 +107,7 @@ impl<E: Environment> ExecutionActorState<E> {
                 let version = Some(version);
                 let request = StartExecution { workflow, version, input, traceparent, ..StartExecution::default() };
                 let key_seed = self.context.formats.storable_key_seed(key_seed);
-                let origin = Origin { parent: Some(parent), key_seed, ..Origin::default() };
+                let origin = Origin { parent: Some(parent), key_seed, ancestor_permits, ..Origin::default() };
                 match self.begin(&Start { request, definition, time: None }, origin, commit) {
                     Ok(_) => None,
                     Err(error) if matches!(error.code, Code::InvalidInput | Code::PayloadTooLarge) => Some(error),

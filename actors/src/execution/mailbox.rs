@@ -14,8 +14,8 @@ use crate::budget::Share;
 use crate::context::InputKinds;
 use crate::dispatch::Slot;
 use crate::error::{Error, Result};
-use crate::storage::Ready;
 use crate::storage::table::Timer;
+use crate::storage::{Ready, UnitRef};
 
 /// The channel for a response. The caller may have stopped waiting.
 pub(crate) type Reply = oneshot::Sender<Result<Response>>;
@@ -37,6 +37,8 @@ pub(crate) enum Input {
     },
     /// The last decision was split over several commits and must continue.
     Proceed,
+    /// The claims of these units may not agree with the state or the limits.
+    ReviewClaims(Vec<UnitRef>),
 }
 
 impl Input {
@@ -66,7 +68,7 @@ impl Input {
             Self::Timer(_) | Self::HeartbeatTimeout(_) => 4,
             Self::Proceed => 5,
             Self::Offer(..) | Self::Request(Request::TaskHeartbeat { .. } | Request::Requeue { .. }) => 6,
-            Self::Request(_) | Self::Expire { .. } => 7,
+            Self::Request(_) | Self::Expire { .. } | Self::ReviewClaims(_) => 7,
         }
     }
 
@@ -82,7 +84,7 @@ impl Input {
             Self::Timer(timer) => Some(Self::Timer(timer.clone())),
             Self::HeartbeatTimeout(token) => Some(Self::HeartbeatTimeout(token.clone())),
             Self::Proceed => Some(Self::Proceed),
-            Self::Request(_) | Self::Offer(..) | Self::Expire { .. } => None,
+            Self::Request(_) | Self::Offer(..) | Self::Expire { .. } | Self::ReviewClaims(_) => None,
         }
     }
 }

@@ -16,7 +16,6 @@ use super::decide::not_found;
 use super::loaded::{LoadedRun, RunNotes};
 use super::request::{Migrate, redrive_command};
 use crate::error::{Code, Error, Result};
-use crate::failure::of_refusal;
 use crate::storage::annotations::ANNOTATIONS_MAX;
 
 /// Maximum obstacles, and maximum warnings, in a response.
@@ -92,7 +91,8 @@ impl<E: Environment> ExecutionActorState<E> {
             notes.choose_next_version(is_other.then(|| response.version.clone()));
             return Ok(response);
         }
-        let (check, batch) = run.handle(now_ms, request.command()?).map_err(|refusal| of_refusal(&refusal))?;
+        let (check, events) = self.apply_command(commit, now_ms, request.command()?)?;
+        let notes = &mut self.loaded.as_mut().ok_or_else(|| not_found(&self.id))?.notes;
         add_findings(&mut response, &check);
         if is_other && check.obstacles.is_empty() {
             let migration = migration(&old, &request.definition, check.revised_steps.into_iter().collect());
@@ -101,8 +101,7 @@ impl<E: Environment> ExecutionActorState<E> {
         if check.obstacles.is_empty() {
             notes.choose_next_version(None);
         }
-        loaded.unfinished = batch.unfinished;
-        self.record_events(commit, batch.events);
+        self.record_events(commit, events);
         Ok(response)
     }
 

@@ -29,6 +29,7 @@ use decide::Interrupt;
 use inbox::requested_cancel;
 use loaded::LoadedRun;
 
+mod claims;
 mod close;
 mod commit_batch;
 mod decide;
@@ -294,7 +295,9 @@ impl<E: Environment> ExecutionActorState<E> {
                 Input::Request(Request::Messages(batch)) => batch
                     .messages
                     .iter()
-                    .find_map(|(_, message)| requested_cancel(&loaded.run, message))
+                    .find_map(|(_, message)| {
+                        requested_cancel(&loaded.run, message).or_else(|| self.cancel_by_limit(commit, message))
+                    })
                     .map(Interrupt::Cancel),
                 _ => None,
             });
@@ -416,7 +419,10 @@ impl<E: Environment> ExecutionActorState<E> {
     fn finish(&mut self, mut commit: CommitBatch, failed: Option<&Error>) {
         let _span = failed.is_none().then(|| commit.dispatch_span());
         match failed {
-            None => self.do_effects(std::mem::take(&mut commit.effects)),
+            None => {
+                self.review_if_outdated(&commit);
+                self.do_effects(std::mem::take(&mut commit.effects));
+            }
             Some(_) => self.retry_later(std::mem::take(&mut commit.retries)),
         }
         if let Some(ending) = commit.ending.filter(|_| failed.is_none()) {

@@ -77,7 +77,7 @@ impl<E: Environment> ExecutionActorState<E> {
             self.add_to_outbox(report, commit);
         } else if let Some(cancel) = cancel(&loaded.run, schedule, check) {
             // Ignore a refusal: the execution is finishing, and will report its end.
-            let _ = self.command(commit, cancel);
+            let _ = self.cancel(commit, cancel);
         }
         Ok(())
     }

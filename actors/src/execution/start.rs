@@ -29,6 +29,8 @@ pub(super) struct Origin {
     pub(super) schedule: Option<(String, u64)>,
     /// The seed of the idempotency keys of a child or a scheduled execution.
     pub(super) key_seed: Option<u64>,
+    /// The workflow permits of a child's ancestors.
+    pub(super) ancestor_permits: Vec<engine::LimitKey>,
     /// The annotation of a rerun, and the results that it keeps.
     pub(super) rerun: Option<(Fact, Vec<Event>)>,
 }
@@ -74,6 +76,7 @@ impl<E: Environment> ExecutionActorState<E> {
             schedule: origin.schedule,
             ..command::Start::with_input(request.input.clone())
         };
+        commit.claims.ancestor_permits = origin.ancestor_permits;
         let started = match (origin.rerun, start.time) {
             (Some((fact, kept)), _) => {
                 loaded.notes.annotate(0, now_ms, fact);

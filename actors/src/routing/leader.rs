@@ -68,7 +68,12 @@ impl<E: Environment> ShardClient<E> {
         }
         self.receive_reports(id, &mut batch).await?;
         self.drop_blocked_checks(id, &mut batch);
-        if !batch.messages.is_empty() {
+        if batch.is_for_permit_owner() {
+            self.local.request_permits(*batch).await?;
+        } else if !batch.messages.is_empty() {
+            if let Some(revision) = batch.limits_revision() {
+                self.router.definitions.limits_since(revision).await?;
+            }
             self.resolve_scheduled_starts(&mut batch).await?;
             batch.parent_trace = self.parent_trace(&batch).await;
             self.local.submit(id, Request::Messages(batch)).await?;

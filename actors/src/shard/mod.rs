@@ -241,6 +241,7 @@ impl<E: Environment> ShardState<E> {
     /// Recovers the previous leader's pending work. In a paused cluster, tasks and timers are recovered later, by
     /// [`Self::end_pause`].
     fn recover(&self, myself: &ActorRef<ShardMsg>, is_paused: bool) {
+        recovery::detect_claims(&self.context);
         let tasks = if is_paused { Ok(()) } else { recovery::recover_tasks_and_timers(&self.context, myself) };
         if let Err(error) = tasks.and_then(|()| recovery::recover_executions(&self.context, myself)) {
             tracing::error!(shard = self.context.shard, %error, "the new leader failed to recover pending work");
@@ -266,6 +267,7 @@ impl<E: Environment> ShardState<E> {
         leading.residents.resign();
         self.context.dispatcher.resign(self.context.shard);
         self.context.heartbeats.clear();
+        self.context.lost_tasks.clear();
         self.context.set_aside.clear();
         // Reset the number of active executions: the next leader counts them, and a sum over all nodes must not count
         // any twice.

@@ -46,7 +46,7 @@ pub(crate) fn policy_for(input: &Input) -> ReadOnlyPolicy {
             Request::Messages(_) | Request::Requeue { .. } => ReadOnlyPolicy::Defer,
         },
         Input::Expire { .. } => ReadOnlyPolicy::Accept,
-        Input::Timer(_) | Input::HeartbeatTimeout(_) | Input::Proceed => ReadOnlyPolicy::Defer,
+        Input::Timer(_) | Input::HeartbeatTimeout(_) | Input::Proceed | Input::ReviewClaims(_) => ReadOnlyPolicy::Defer,
         Input::Offer(..) => ReadOnlyPolicy::Discard,
     }
 }

@@ -22,7 +22,7 @@ use crate::error::Result;
 use crate::execution::{Input, ShardMsg};
 use crate::failure::of_storage;
 use crate::storage::rows::RunRows;
-use crate::storage::{Ready, search_index, table};
+use crate::storage::{Ready, claims, search_index, table};
 
 /// Tasks read from one queue at a time.
 const WINDOW: usize = 1_000;
@@ -49,6 +49,16 @@ pub(crate) fn recover_tasks_and_timers<E: Environment>(
 pub(crate) fn recover_executions<E: Environment>(context: &Context<E>, shard: &ActorRef<ShardMsg>) -> Result<()> {
     resume_unfinished(context, shard)?;
     count_active(context)
+}
+
+/// Notes whether the shard has claims, and wakes the loops that serve them, which may have missed the new term.
+pub(crate) fn detect_claims<E: Environment>(context: &Context<E>) {
+    let is_empty = context.group.read(|reader| reader.range(&claims::all(), 1)).is_ok_and(|rows| rows.is_empty());
+    context.limits.had_claims.store(!is_empty, std::sync::atomic::Ordering::Release);
+    let revision = context.group.read(claims::adopted_revision).unwrap_or_default();
+    context.limits.reviewed_revision.fetch_max(revision, std::sync::atomic::Ordering::AcqRel);
+    context.limits.requested.notify_one();
+    context.limits.needs_review.notify_one();
 }
 
 fn restore_in_flight<E: Environment>(context: &Context<E>) -> Result<()> {

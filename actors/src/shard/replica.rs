@@ -9,8 +9,9 @@ use ractor::ActorRef;
 use tokio::sync::{oneshot, watch};
 
 use super::read_only::{self, ReadOnlyPolicy, policy_for};
-use crate::context::Context;
+use crate::context::{Context, PermitRequests};
 use crate::error::{Code, Error, Result};
+use crate::execution::outbox::MessageBatch;
 use crate::execution::{Envelope, Input, Permit, Request, Response, ShardMsg};
 use crate::failure::{self, not_leader, outcome_unknown, shutting_down};
 use crate::settings::Settings;
@@ -87,6 +88,17 @@ impl<E: Environment> Shard<E> {
             permits.acquire_owned().await.map_err(|_| outcome_unknown(id))?
         };
         self.call(id, input, Some(Permit::new(permit, None))).await
+    }
+
+    /// Passes requests to the owner of the shard's limit keys, and waits until they are committed.
+    pub(crate) async fn request_permits(&self, batch: MessageBatch) -> Result<()> {
+        let ((reply, committed), mut leads) = (oneshot::channel(), self.leads.subscribe());
+        self.context.limits.push(PermitRequests { source: batch.source, messages: batch.messages, reply });
+        tokio::select! {
+            biased;
+            committed = committed => committed.unwrap_or_else(|_| Err(not_leader())),
+            _ = leads.wait_for(|leads| !leads) => Err(not_leader()),
+        }
     }
 
     /// Queues an input without admission checks and waits for the response.

@@ -7,6 +7,7 @@ use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
 use workflow::event::{Queue, Seq};
+use workflow::internal::waits_to_start;
 use workflow::key::{Key, ROOT};
 use workflow::state::{Execution, RowChange, RowKind, Status, Unit, Work};
 
@@ -222,7 +223,7 @@ pub(crate) fn timer(state: &Execution, name: &Key) -> Option<u64> {
 
 /// The due time of the run timeout, if it is active.
 pub(crate) fn run_timeout(state: &Execution) -> Option<u64> {
-    state.head.timeout_at_ms.filter(|_| !is_inactive(state) && state.closing(ROOT).is_none())
+    state.head.timeout_at_ms.filter(|_| !is_inactive(state) && !waits_to_start(state) && state.closing(ROOT).is_none())
 }
 
 fn compare(was: &UnitEntries, now: &UnitEntries, unit: &UnitRef, out: &mut Vec<Change>) {

@@ -5,6 +5,7 @@
 //! - `payloads`: the large payloads of a run; `annotations`: its migrations and its origin
 //! - `search_index`, `expiry`: the indexes for lists and retention
 //! - `batch`: records of batch operations; `schedule`: schedules and their due index; `backup`: epochs and progress
+//! - `limits`: limits; `permits`: their holders and waiters; `claims`: the permits of each task and execution
 //! - `read`, `run_snapshot`, `awaited`: queries on one replica
 
 use bytes::Bytes;
@@ -17,9 +18,12 @@ pub(crate) mod annotations;
 pub(crate) mod awaited;
 pub(crate) mod backup;
 pub(crate) mod batch;
+pub(crate) mod claims;
 pub(crate) mod expiry;
 pub(crate) mod index;
+pub(crate) mod limits;
 pub(crate) mod payloads;
+pub(crate) mod permits;
 pub(crate) mod read;
 pub(crate) mod rows;
 pub(crate) mod run_snapshot;
@@ -32,7 +36,7 @@ pub(crate) mod unit_step;
 pub(crate) use task_order::{Order, Ready, UnitRef};
 
 /// Builds a log entry part whose writes apply only if the row `key` still equals `stored`.
-fn part_if(kind: PartKind, key: Vec<u8>, stored: Option<Bytes>, writes: Vec<Write>) -> Part {
+pub(crate) fn part_if(kind: PartKind, key: Vec<u8>, stored: Option<Bytes>, writes: Vec<Write>) -> Part {
     let key = Bytes::from(key);
     let check = stored
         .map_or_else(|| Check::RowAbsent(key.clone()), |value| Check::RowEquals(RowEquals { key: key.clone(), value }));

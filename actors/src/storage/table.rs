@@ -31,6 +31,7 @@
 //! Names, versions and ids hold no zero byte.
 
 mod meta;
+mod row;
 
 use std::sync::Arc;
 
@@ -38,19 +39,22 @@ use bytes::Bytes;
 use orbit_raft::Write;
 use orbit_raft::disk::KeyRange;
 use orbit_raft::state_store::key::{Table, hashed, ordered, slot_of};
+use orbit_raft::state_store::read::Reader;
 use orbit_wire::store::{Put, write};
-use prost::Message;
 use workflow::event::Queue;
 use workflow::key::Key;
 use workflow::state::RowKind;
 
 use super::{Order, UnitRef};
+use crate::failure::of_storage;
 use crate::id::ShardId;
+use row::FORMAT;
 
 pub(crate) use meta::{
     by_hash, cluster, definition, definition_parts, definitions, node, node_number, nodes, registration,
     registration_session, registrations,
 };
+pub(crate) use row::{UnreadableRow, decode, delete, encode, get, put, put_or_delete};
 
 /// The table with this number. Panics if the Raft layer has reserved the number.
 pub(crate) const fn table(number: u8) -> Table {
@@ -74,41 +78,6 @@ const SIGNAL: Table = table(13);
 pub(crate) const SEARCH: Table = table(14);
 pub(crate) const EXPIRY: Table = table(15);
 const BATCH: Table = table(16);
-
-/// The format byte that this release writes in front of protobuf rows.
-const FORMAT: u8 = 1;
-
-/// A stored row that this release cannot decode.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("a row of the {table} is damaged or was written by a newer release: {reason}")]
-pub(crate) struct UnreadableRow {
-    table: &'static str,
-    reason: String,
-}
-
-/// Encodes a protobuf row, preceded by its format byte.
-pub(crate) fn encode(row: &impl Message) -> Bytes {
-    let mut bytes = Vec::with_capacity(1 + row.encoded_len());
-    bytes.push(FORMAT);
-    // Writing to a vector does not fail.
-    let written = row.encode(&mut bytes);
-    debug_assert!(written.is_ok());
-    bytes.into()
-}
-
-/// Reads what [`encode`] wrote.
-pub(crate) fn decode<M: Message + Default>(table: &'static str, value: &[u8]) -> Result<M, UnreadableRow> {
-    match value.split_first() {
-        Some((&FORMAT, row)) => M::decode(row).map_err(|error| UnreadableRow { table, reason: error.to_string() }),
-        Some((format, _)) => Err(UnreadableRow { table, reason: format!("its format is {format}") }),
-        None => Err(UnreadableRow { table, reason: "it is empty".to_owned() }),
-    }
-}
-
-/// Sets a row.
-pub(crate) fn put(key: Vec<u8>, value: impl Into<Bytes>) -> Write {
-    Write { op: Some(write::Op::Put(Put { key: key.into(), value: value.into(), numbered: false })) }
-}
 
 /// The slot of an execution: the fixed hash bucket of its id, which also determines its shard.
 pub(crate) fn slot(id: &str) -> u16 {
@@ -158,6 +127,11 @@ pub(crate) fn put_watermark(key: Vec<u8>, number: MessageNumber) -> Write {
     put(key, [&[FORMAT], &number[..]].concat())
 }
 
+/// Reads the watermark under an [`inbox`] key.
+pub(crate) fn watermark(reader: &Reader<'_>, key: &[u8]) -> crate::error::Result<Option<MessageNumber>> {
+    Ok(reader.get(key).map_err(of_storage)?.and_then(|row| row.get(1..)?.try_into().ok()))
+}
+
 /// All inbox watermarks.
 pub(crate) fn all_inbox() -> KeyRange {
     KeyRange::prefix(&ordered(INBOX, &[]))
@@ -171,11 +145,6 @@ pub(crate) fn inbox_parts(key: &[u8]) -> Option<(u16, ShardId)> {
 
 /// A message's position in the log of its source shard. Increases monotonically.
 pub(crate) type MessageNumber = [u8; 12];
-
-/// Removes a row.
-pub(crate) fn delete(key: Vec<u8>) -> Write {
-    Write { op: Some(write::Op::Delete(key.into())) }
-}
 
 /// The key of one state row of a run. With a partial `key`, it is a prefix of the rows of that kind.
 pub(crate) fn run_state(id: &str, run: u32, kind: RowKind, key: &[u8]) -> Vec<u8> {
@@ -274,7 +243,7 @@ fn queue_bytes(queue: &Queue) -> Vec<u8> {
     bytes
 }
 
-fn unit_bytes(unit: &UnitRef) -> Vec<u8> {
+pub(super) fn unit_bytes(unit: &UnitRef) -> Vec<u8> {
     let mut bytes = unit.execution_id.as_bytes().to_vec();
     bytes.push(0);
     bytes.extend(unit.run.to_be_bytes());
@@ -329,7 +298,7 @@ pub(crate) fn text(bytes: &[u8]) -> Option<(&str, &[u8])> {
     Some((std::str::from_utf8(&bytes[..end]).ok()?, &bytes[end + 1..]))
 }
 
-fn unit_ref(bytes: &[u8]) -> Option<UnitRef> {
+pub(super) fn unit_ref(bytes: &[u8]) -> Option<UnitRef> {
     let (id, rest) = text(bytes)?;
     let (run, key) = rest.split_first_chunk::<4>()?;
     let unit = Key::from(std::str::from_utf8(key).ok()?);

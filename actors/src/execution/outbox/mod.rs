@@ -16,6 +16,7 @@ use orbit_wire::engine::message::Body;
 use orbit_wire::engine::{Message, StartChild};
 
 use crate::id::ShardId;
+use crate::permits;
 use crate::storage::table::MessageNumber;
 
 pub(crate) use outgoing::{NO_SUCH_EXECUTION, answer, outgoing, request, result, stop_request};
@@ -40,6 +41,19 @@ impl MessageBatch {
             Some(Body::Start(start)) => Some(start),
             _ => None,
         })
+    }
+
+    pub(crate) fn is_for_permit_owner(&self) -> bool {
+        self.messages.first().is_some_and(|(_, message)| matches!(message.body, Some(Body::PermitRequest(_))))
+    }
+
+    pub(crate) fn has_only_permit_messages(&self) -> bool {
+        self.messages.iter().all(|(_, message)| permits::is_permit_message(message))
+    }
+
+    /// The revision of the limits that the receiver needs.
+    pub(crate) fn limits_revision(&self) -> Option<u64> {
+        self.messages.iter().filter_map(|(_, message)| permits::revision_of(message)).max()
     }
 
     /// The number of background operations that a delivery counts as. The messages of schedules count more, because

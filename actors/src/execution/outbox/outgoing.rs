@@ -123,6 +123,7 @@ fn delivery(id: &str, state: &Execution, step: &str, attempt: u32) -> Option<(St
                 input: input(unit).unwrap_or_default().as_str().to_owned().into(),
                 parent: Some(parent),
                 key_seed: unit.idempotency_key.as_ref().map(|own| key::child_key_seed(own, attempt)),
+                ancestor_permits: Vec::new(),
             };
             Some((child.id.clone(), Body::Start(start)))
         }

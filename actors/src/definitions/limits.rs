@@ -1,0 +1,47 @@
+//! This node's view of the limits.
+
+use std::sync::{Arc, PoisonError};
+
+use orbit_raft::Environment;
+
+use super::Definitions;
+use crate::error::Result;
+use crate::limit::Catalog;
+use crate::storage::limits;
+
+impl<E: Environment> Definitions<E> {
+    /// The limits in the local replica. It reads one row unless they have changed.
+    pub(crate) fn limits(&self) -> Result<Arc<Catalog>> {
+        self.meta.read(|reader| {
+            let revision = limits::revision(reader)?;
+            let mut cached = self.limits.lock().unwrap_or_else(PoisonError::into_inner);
+            if cached.revision < revision {
+                *cached = Arc::new(limits::catalog(reader)?);
+            }
+            Ok(Arc::clone(&cached))
+        })
+    }
+
+    /// The limits at a revision that another node has seen, or at a later one.
+    pub(crate) async fn limits_since(&self, revision: u64) -> Result<Arc<Catalog>> {
+        let catalog = self.limits()?;
+        if catalog.revision >= revision {
+            return Ok(catalog);
+        }
+        self.catch_up().await?;
+        self.limits()
+    }
+
+    /// Waits until the local replica has a later revision of the limits.
+    pub(crate) async fn limits_changed(&self, revision: u64) {
+        loop {
+            let applied = self.meta.read(|reader| reader.applied()).ok().flatten();
+            if self.meta.read(limits::revision).is_ok_and(|current| current > revision) {
+                return;
+            }
+            if self.meta.wait_applied(applied.map_or(0, |applied| applied.log_id.index + 1)).await.is_none() {
+                return std::future::pending().await;
+            }
+        }
+    }
+}

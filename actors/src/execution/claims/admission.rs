@@ -1,0 +1,158 @@
+//! The claim of a whole execution. A new execution waits before its start, and a redriven one waits paused.
+
+use orbit_raft::Environment;
+use orbit_wire::engine::message::Body;
+use orbit_wire::engine::{Claim, Claimant, HeldRedrive, LimitKey, Message};
+use workflow::command::{Cancel, Command, Pause, Resume, TimerDue};
+use workflow::event::Recorded;
+use workflow::internal::{START_TIMER, waits_to_start};
+
+use super::new_claim;
+use crate::error::Result;
+use crate::execution::ExecutionActorState;
+use crate::execution::commit_batch::CommitBatch;
+use crate::execution::decide::not_found;
+use crate::failure::of_refusal;
+use crate::limit::{Catalog, Target};
+use crate::permits::Work;
+use crate::storage::claims::whole_execution;
+use crate::storage::index;
+use crate::storage::read::has_ended;
+
+/// Maximum permits of ancestors that a child knows, nearest first. Each start message carries them.
+const ANCESTOR_PERMITS_MAX: usize = 16;
+
+impl<E: Environment> ExecutionActorState<E> {
+    /// Applies a command and returns its events. If it starts or reopens a limited execution, no step runs yet.
+    pub(in crate::execution) fn apply_command<C: Command>(
+        &mut self,
+        commit: &mut CommitBatch,
+        now_ms: u64,
+        command: C,
+    ) -> Result<(C::Answer, Vec<Recorded>)> {
+        let loaded = self.loaded.as_mut().ok_or_else(|| not_found(&self.id))?;
+        let run = &mut loaded.run;
+        let (is_new, had_ended) = (loaded.number == 1 && run.state().head.seq == 0, has_ended(run.state()));
+        let catalog = (is_new || had_ended).then(|| commit.claims.catalog(&self.context)).flatten();
+        let target = Target::Workflow(&run.definition().name);
+        let is_limited = catalog.as_ref().is_some_and(|catalog| catalog.matching(target).next().is_some());
+        run.set_needs_admission(is_limited);
+        let (answer, batch) = run.handle(now_ms, command).map_err(|refusal| of_refusal(&refusal))?;
+        loaded.unfinished = batch.unfinished;
+        if catalog.is_some() && !has_ended(run.state()) {
+            let execution = whole_execution(&self.id);
+            // The run may have ended earlier in this commit.
+            if let Some(mut former) = commit.claims.get(&self.context, &execution) {
+                commit.claims.requests.release(&mut former);
+            }
+            let ancestor_permits = std::mem::take(&mut commit.claims.ancestor_permits);
+            let redrive = (had_ended && is_limited).then(HeldRedrive::default);
+            commit.claims.set(&execution, Claim { ancestor_permits, redrive, ..Claim::default() });
+            self.update_claim(commit, &execution);
+        }
+        Ok((answer, batch.events))
+    }
+
+    /// The claim that the execution's state requires, given its current claim.
+    pub(super) fn execution_claim(&self, commit: &mut CommitBatch, catalog: &Catalog, mut claim: Claim) -> Claim {
+        let requests = &mut commit.claims.requests;
+        let Some(run) = self.loaded.as_ref().map(|loaded| &loaded.run).filter(|run| !has_ended(run.state())) else {
+            requests.release(&mut claim);
+            return Claim::default();
+        };
+        let (state, head) = (run.state(), &run.state().head);
+        let start_ms = waits_to_start(state).then(|| index::timer(state, &START_TIMER.into())).flatten();
+        if claim.claimant.is_none() {
+            let started_ms = if claim.redrive.is_some() { head.updated_at_ms } else { head.first_created_at_ms };
+            let claimant = Claimant { since_ms: start_ms.unwrap_or(started_ms), ..Claimant::default() };
+            let new = new_claim(run, claimant, !claim.ancestor_permits.is_empty());
+            claim = Claim { ancestor_permits: claim.ancestor_permits, redrive: claim.redrive, ..new };
+        }
+        let (target, input) = (Target::Workflow(&run.definition().name), head.input.as_ref());
+        let work = Work { catalog, target, run, input, random: self.context.random };
+        let now_ms = self.context.group.now_ms().max(head.updated_at_ms);
+        if claim.redrive.is_some() || start_ms.is_some_and(|start_ms| start_ms <= now_ms) {
+            requests.acquire(&mut claim, &work);
+        } else if waits_to_start(state) {
+            // The execution is paused, or its start time has not come.
+            requests.release(&mut claim);
+        } else {
+            requests.adopt(&mut claim, &work);
+        }
+        claim
+    }
+
+    /// Updates the execution's claim. Returns the workflow permits that it and its ancestors hold.
+    pub(in crate::execution) fn update_execution_claim(&self, commit: &mut CommitBatch) -> Vec<LimitKey> {
+        let execution = whole_execution(&self.id);
+        self.update_claim(commit, &execution);
+        let claim = commit.claims.get(&self.context, &execution).unwrap_or_default();
+        let mut keys: Vec<_> = claim.permits.into_iter().filter_map(|permit| permit.key).collect();
+        let inherited: Vec<_> = claim.ancestor_permits.into_iter().filter(|key| !keys.contains(key)).collect();
+        keys.extend(inherited);
+        keys.truncate(ANCESTOR_PERMITS_MAX);
+        keys
+    }
+
+    /// The cancel command, if this is a message in which a limit replaces the execution.
+    pub(in crate::execution) fn cancel_by_limit(&self, commit: &mut CommitBatch, message: &Message) -> Option<Cancel> {
+        let Some(Body::PermitResponse(response)) = &message.body else { return None };
+        let reason = response.cancel_reason.clone()?;
+        let claim = commit.claims.get(&self.context, &whole_execution(&self.id))?;
+        claim.permits.iter().any(|permit| permit.ticket == response.ticket).then_some(Cancel { reason, force: false })
+    }
+
+    /// Starts a waiting execution, or resumes a redriven one, if it has all its permits.
+    pub(in crate::execution) fn admit_execution(&mut self, commit: &mut CommitBatch) {
+        // Read the time first, so that the start timer cannot become due after the claim was updated.
+        let (now_ms, execution) = (self.context.group.now_ms(), whole_execution(&self.id));
+        if !self.update_claim(commit, &execution) {
+            return;
+        }
+        let mut claim = commit.claims.get(&self.context, &execution).unwrap_or_default();
+        let redrive = claim.redrive.take();
+        commit.claims.requests.spend_tokens(&mut claim);
+        commit.claims.set(&execution, claim);
+        // Ignore a refusal: the execution has already started, or is paused.
+        let _ = match redrive {
+            None => self.command_at(commit, now_ms, TimerDue { timer: START_TIMER }),
+            Some(HeldRedrive { cancel_reason: Some(reason), .. }) => {
+                self.command(commit, Cancel { reason, force: false })
+            }
+            Some(HeldRedrive { stays_paused: true, .. }) => Ok(()),
+            Some(_) => self.command(commit, Resume),
+        };
+    }
+
+    pub(in crate::execution) fn cancel(&mut self, commit: &mut CommitBatch, cancel: Cancel) -> Result<()> {
+        if cancel.force {
+            return self.command(commit, cancel);
+        }
+        let reason = cancel.reason.clone();
+        self.command_or_defer(commit, cancel, |held| _ = held.cancel_reason.get_or_insert(reason))
+    }
+
+    pub(in crate::execution) fn pause(&mut self, commit: &mut CommitBatch) -> Result<()> {
+        self.command_or_defer(commit, Pause, |held| held.stays_paused = true)
+    }
+
+    pub(in crate::execution) fn resume(&mut self, commit: &mut CommitBatch) -> Result<()> {
+        self.command_or_defer(commit, Resume, |held| held.stays_paused = false)
+    }
+
+    /// Defers a command while a redrive waits, because steps or compensations would run without a permit.
+    fn command_or_defer(
+        &mut self,
+        commit: &mut CommitBatch,
+        command: impl Command<Answer = ()>,
+        defer: impl FnOnce(&mut HeldRedrive),
+    ) -> Result<()> {
+        let execution = whole_execution(&self.id);
+        let mut claim = commit.claims.get(&self.context, &execution).unwrap_or_default();
+        let Some(held) = &mut claim.redrive else { return self.command(commit, command) };
+        defer(held);
+        commit.claims.set(&execution, claim);
+        self.admit_execution(commit);
+        Ok(())
+    }
+}

@@ -1,0 +1,141 @@
+//! The claims that one commit has read or changed. A failed read is reported when the commit is built.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use orbit_raft::{Environment, Write};
+use orbit_wire::engine::{Claim, LimitKey};
+use workflow::command::Token;
+
+use crate::context::Context;
+use crate::error::{Code, Error, Result};
+use crate::limit::Catalog;
+use crate::permits::Requests;
+use crate::storage::{UnitRef, claims, table};
+
+/// Approximate maximum bytes of requests per commit. The claim rows take about as much again.
+const BYTES_MAX: usize = 512 << 10;
+/// The maximum for ended dispatches. It is higher, because a later review cannot learn when their workers stop.
+const ENDED_BYTES_MAX: usize = 2 << 20;
+/// Approximate maximum bytes of inputs per commit whose keys are evaluated.
+const INPUT_BYTES_MAX: usize = 16 << 20;
+
+#[derive(Debug, Default)]
+struct Edit {
+    stored: Option<Claim>,
+    claim: Option<Claim>,
+}
+
+impl Edit {
+    fn waiting(&self) -> (bool, bool) {
+        [&self.stored, &self.claim].map(|claim| claim.as_ref().and_then(claims::awaited).is_some()).into()
+    }
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct ClaimBatch {
+    catalog: Option<Arc<Catalog>>,
+    oldest_revision: Option<u64>,
+    edits: BTreeMap<Vec<u8>, Edit>,
+    error: Option<Error>,
+    pub(super) requests: Requests,
+    /// Dispatches whose worker has finished or is lost.
+    pub(super) stopped: Vec<Token>,
+    /// The workflow permits of the ancestors of the child that is being started.
+    pub(crate) ancestor_permits: Vec<LimitKey>,
+}
+
+impl ClaimBatch {
+    pub(crate) fn is_full(&self) -> bool {
+        self.requests.bytes >= BYTES_MAX || self.requests.input_bytes >= INPUT_BYTES_MAX
+    }
+
+    pub(super) fn is_full_for_ended_dispatches(&self) -> bool {
+        self.requests.bytes >= ENDED_BYTES_MAX
+    }
+
+    /// True if a review for newer limits has begun since the decision, so that it may have missed this commit.
+    pub(super) fn is_outdated<E: Environment>(&self, context: &Context<E>) -> bool {
+        let reviewed = context.limits.reviewed_revision.load(Ordering::Acquire);
+        self.oldest_revision.is_some_and(|revision| revision < reviewed)
+    }
+
+    /// The limits. `None` if the cluster has never had any, so that there are no claims to read.
+    pub(super) fn catalog<E: Environment>(&mut self, context: &Context<E>) -> Option<Arc<Catalog>> {
+        if self.catalog.is_none() {
+            self.catalog = current_limits(context).map_err(|error| self.error = Some(error)).ok();
+            self.oldest_revision = self.oldest_revision.or(self.catalog.as_ref().map(|catalog| catalog.revision));
+        }
+        self.catalog.clone().filter(|catalog| catalog.revision > 0 || context.limits.had_claims.load(Ordering::Acquire))
+    }
+
+    /// Reads the limits again if they are older than this revision.
+    pub(super) fn require_revision(&mut self, revision: u64) {
+        self.catalog.take_if(|catalog| catalog.revision < revision);
+    }
+
+    fn edit<E: Environment>(&mut self, context: &Context<E>, key: Vec<u8>) -> &mut Edit {
+        self.edits.entry(key).or_insert_with_key(|key| {
+            let stored = context.group.read(|reader| table::get(reader, "claims", key));
+            let stored = stored.map_err(|error| self.error = Some(error)).unwrap_or_default();
+            Edit { claim: stored.clone(), stored }
+        })
+    }
+
+    pub(super) fn get<E: Environment>(&mut self, context: &Context<E>, unit: &UnitRef) -> Option<Claim> {
+        self.catalog(context)?;
+        self.edit(context, claims::claim_key(unit)).claim.clone()
+    }
+
+    /// Replaces a claim that was read with [`Self::get`]. An empty claim is deleted.
+    pub(super) fn set(&mut self, unit: &UnitRef, claim: Claim) {
+        let has_permits = !claim.permits.is_empty() || !claim.ancestor_permits.is_empty();
+        let is_needed = has_permits || claim.is_worker_lost || claim.has_queued || claim.redrive.is_some();
+        self.edits.entry(claims::claim_key(unit)).or_default().claim = is_needed.then_some(claim);
+    }
+
+    /// Keeps the claim of an ended dispatch until [`Self::take_stopping`].
+    pub(super) fn keep_stopping(&mut self, token: &Token, claim: Claim) {
+        self.requests.bytes += prost::Message::encoded_len(&claim);
+        self.edits.entry(claims::stopping_key(&token.to_string())).or_default().claim = Some(claim);
+    }
+
+    pub(super) fn take_stopping<E: Environment>(&mut self, context: &Context<E>, token: &Token) -> Option<Claim> {
+        self.edit(context, claims::stopping_key(&token.to_string())).claim.take()
+    }
+
+    /// True if this commit ends the dispatch but keeps its permits.
+    pub(crate) fn is_stopping(&self, token: &str) -> bool {
+        self.edits.get(&claims::stopping_key(token)).is_some_and(|edit| edit.claim.is_some())
+    }
+
+    /// Tells whether a claim waits, before and after the changes.
+    pub(super) fn waiting<E: Environment>(&mut self, context: &Context<E>, unit: &UnitRef) -> (bool, bool) {
+        self.edit(context, claims::claim_key(unit)).waiting()
+    }
+
+    /// The claims that have begun (true) or ceased (false) to wait.
+    pub(super) fn toggled(&self) -> BTreeMap<UnitRef, bool> {
+        let edits = self.edits.iter().map(|(key, edit)| (key, edit.waiting()));
+        let toggled = edits.filter(|(_, (waited, waits))| waited != waits);
+        toggled.filter_map(|(key, (_, waits))| Some((claims::claim_unit(key)?, waits))).collect()
+    }
+
+    /// Turns the changes into writes. From then on they count as stored.
+    pub(super) fn flush(&mut self, writes: &mut Vec<Write>) -> Result<()> {
+        for (key, edit) in self.edits.iter_mut().filter(|(_, edit)| edit.claim != edit.stored) {
+            writes.push(table::put_or_delete(key.clone(), edit.claim.as_ref()));
+            edit.stored.clone_from(&edit.claim);
+        }
+        let messages = self.requests.messages.drain(..);
+        writes.extend(messages.map(|message| table::put_message(&message.to, table::encode(&message))));
+        self.error.clone().map_or(Ok(()), Err)
+    }
+}
+
+fn current_limits<E: Environment>(context: &Context<E>) -> Result<Arc<Catalog>> {
+    let reviewed = context.limits.reviewed_revision.load(Ordering::Acquire);
+    let catalog = Some(context.definitions.limits()?).filter(|catalog| catalog.revision >= reviewed);
+    catalog.ok_or_else(|| Error::new(Code::NoLeader, "a limit has not reached this node yet; retry the request"))
+}

@@ -1,0 +1,93 @@
+//! The claims of tasks. A claim lasts from the moment that a task is ready until its worker has stopped.
+
+use orbit_raft::Environment;
+use orbit_raft::failpoint::named as failpoints;
+use orbit_wire::engine::{Claim, Claimant};
+use workflow::command::{Run, Token};
+use workflow::key::{self, Key};
+use workflow::state;
+
+use super::new_claim;
+use crate::execution::ExecutionActorState;
+use crate::execution::commit_batch::CommitBatch;
+use crate::limit::{Catalog, Target};
+use crate::permits::Work;
+use crate::storage::{UnitRef, index};
+
+/// Maximum time for which a task keeps its permits after a timeout or cancel, while its worker still reports it.
+const STOP_GRACE_MS: u64 = 30_000;
+
+impl<E: Environment> ExecutionActorState<E> {
+    /// Updates the claim of a task of the newest run. Returns false if the task must wait.
+    pub(in crate::execution) fn update_task_claim(&self, commit: &mut CommitBatch, unit: &Key) -> bool {
+        self.unit_ref(unit).is_none_or(|unit| self.update_claim(commit, &unit))
+    }
+
+    /// The claim that a unit's state requires, given its current claim.
+    pub(super) fn task_claim(
+        &self,
+        commit: &mut CommitBatch,
+        catalog: &Catalog,
+        at: &UnitRef,
+        mut claim: Option<Claim>,
+    ) -> Claim {
+        let run = self.loaded.as_ref().filter(|loaded| loaded.number == at.run).map(|loaded| &loaded.run);
+        let entries = run.map(|run| index::unit_entries(run.state(), &at.unit)).unwrap_or_default();
+        let is_active = entries.ready.is_some() || entries.in_flight.is_some();
+        let unit = run.filter(|_| is_active).and_then(|run| run.state().unit(&at.unit));
+        let run_of = |claim: &Claim| run.filter(|run| run.state().head.first_created_at_ms == claim.created_at_ms);
+        let is_current = |claim: &Claim| {
+            run_of(claim).and(unit).is_some_and(|unit| unit.attempt == claim.attempt)
+                && claim.dispatch_seq.is_none_or(|seq| entries.in_flight == Some(seq))
+        };
+        if let Some(ended) = claim.take_if(|claim| !is_current(claim)) {
+            self.end_claim(commit, run_of(&ended), ended);
+        }
+        let Some((run, unit)) = run.zip(unit) else { return Claim::default() };
+        let Some(state::Work::Task(queue)) = &unit.work else { return Claim::default() };
+        let mut claim = claim.unwrap_or_else(|| {
+            let (since_ms, seq) = (unit.queued_at_ms, unit.since);
+            let claimant = Claimant { run: at.run, unit: at.unit.to_string(), since_ms, seq, ..Claimant::default() };
+            Claim { attempt: unit.attempt, ..new_claim(run, claimant, key::is_undo(&at.unit)) }
+        });
+        claim.dispatch_seq = entries.in_flight;
+        let (target, input) = (Target::Task(&queue.task), unit.input.as_ref());
+        let work = Work { catalog, target, run, input, random: self.context.random };
+        match claim.dispatch_seq {
+            None => commit.claims.requests.acquire(&mut claim, &work),
+            // A lost dispatch stays in flight while its run is paused.
+            Some(seq) if claim.is_worker_lost || self.context.lost_tasks.contains(&self.id, at.run, seq) => {
+                claim.is_worker_lost = true;
+                commit.claims.requests.release(&mut claim);
+            }
+            Some(_) => commit.claims.requests.adopt(&mut claim, &work),
+        }
+        claim
+    }
+
+    /// Releases the permits of an attempt that has ended, unless a worker may still be running it.
+    fn end_claim(&self, commit: &mut CommitBatch, run: Option<&Run>, mut claim: Claim) {
+        let token = claim.dispatch_seq.and_then(|seq| run?.state().hand_overs.get(&seq)?.token.parse::<Token>().ok());
+        match token {
+            Some(token) if !claim.permits.is_empty() && !commit.claims.stopped.contains(&token) => {
+                claim.release_at_ms = self.context.group.now_ms() + STOP_GRACE_MS;
+                commit.claims.keep_stopping(&token, claim);
+                commit.effects.needs_review = true;
+            }
+            None if failpoints::is_active(failpoints::PERMIT_LEAKED) => {}
+            _ => commit.claims.requests.release(&mut claim),
+        }
+    }
+
+    /// Notes that the worker of a dispatch has sent a result, has dropped the task, or is lost.
+    pub(in crate::execution) fn worker_stopped(&self, commit: &mut CommitBatch, token: &Token) {
+        if commit.claims.catalog(&self.context).is_none() {
+            return;
+        }
+        commit.claims.stopped.push(token.clone());
+        if let Some(mut claim) = commit.claims.take_stopping(&self.context, token) {
+            commit.claims.requests.release(&mut claim);
+            commit.effects.settled.push((token.clone(), false));
+        }
+    }
+}

@@ -1,0 +1,120 @@
+//! Concurrency and rate limits: the work that each applies to, its keys and their capacities (decision 0317).
+//!
+//! - `settings`: validation of requests, and the API form; `rate`: rates as text
+
+use std::cmp::Reverse;
+
+use orbit_wire::engine::{Capacity, LimitKey, LimitRecord};
+use workflow::command::Run;
+use workflow::decide::StartScope;
+use workflow::expression::Expression;
+use workflow::value::{Payload, Value};
+
+pub(crate) mod rate;
+pub(crate) mod settings;
+
+/// The key that all work shares whose key expression fails.
+pub(crate) const INVALID_KEY: &str = "(invalid)";
+pub(crate) const KEY_BYTES_MAX: usize = 256;
+const KEY_ERROR_CHARS_MAX: usize = 200;
+/// Number of addresses per limit. Keys share them, so that their messages travel in batches. It is part of the format.
+const ADDRESSES: u64 = 32;
+
+/// The work that needs permits.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Target<'a> {
+    Task(&'a str),
+    Workflow(&'a str),
+}
+
+#[derive(Debug)]
+pub(crate) struct Limit {
+    pub(crate) name: String,
+    pub(crate) record: LimitRecord,
+    key: Option<Result<Expression, String>>,
+}
+
+impl Limit {
+    pub(crate) fn new(name: String, record: LimitRecord) -> Self {
+        let key = record.key.as_deref().map(|text| Expression::compile(text).map_err(|error| error.message));
+        Self { name, record, key }
+    }
+
+    pub(crate) fn applies_to(&self, target: Target<'_>) -> bool {
+        match target {
+            Target::Workflow(name) => self.record.workflow.as_deref() == Some(name),
+            Target::Task(name) => self.record.task.as_deref().is_some_and(|pattern| {
+                pattern.strip_suffix('*').map_or(pattern == name, |prefix| name.starts_with(prefix))
+            }),
+        }
+    }
+
+    /// The values that apply to a key, with its override.
+    pub(crate) fn capacity(&self, key: &str) -> Capacity {
+        let default = self.record.capacity.unwrap_or_default();
+        self.record.overrides.get(key).map_or(default, |own| Capacity {
+            concurrency: own.concurrency.or(default.concurrency),
+            rate: own.rate.or(default.rate),
+            burst: own.burst.or(default.burst),
+        })
+    }
+
+    /// Evaluates the key for a task's or run's input. A value other than a string counts as its JSON text.
+    pub(crate) fn key_of(&self, run: &Run, input: Option<&Payload>) -> Result<String, String> {
+        let Some(expression) = &self.key else { return Ok(String::new()) };
+        let head = &run.state().head;
+        let scope = StartScope {
+            input: input.map_or(Value::Null, Payload::value),
+            execution_id: run.execution_id(),
+            run: head.run,
+            started_at_ms: head.started_at_ms.unwrap_or(head.created_at_ms),
+            scheduled_at_ms: head.scheduled_at_ms,
+            parent_id: head.parent.as_ref().map(|parent| parent.execution_id.as_str()),
+            definition: run.definition(),
+        };
+        let key = match expression.as_ref()?.evaluate(&scope) {
+            Err(error) => return Err(error.message.chars().take(KEY_ERROR_CHARS_MAX).collect()),
+            Ok(Value::Null) => return Err("the key is null".to_owned()),
+            Ok(value) => value.as_str().map_or_else(|| value.to_json(), str::to_owned),
+        };
+        match key.len() {
+            0..=KEY_BYTES_MAX => Ok(key),
+            bytes => Err(format!("the key has {bytes} bytes; the maximum is {KEY_BYTES_MAX}")),
+        }
+    }
+
+    /// The order of acquisition. Narrow limits come first, so that work which waits for its own key holds no permit
+    /// that other keys need. The order of two limit ids never changes, which rules out deadlocks.
+    fn order(&self) -> impl Ord + '_ {
+        let prefix = self.record.task.as_deref().and_then(|task| task.strip_suffix('*'));
+        (self.key.is_none(), prefix.map(|prefix| Reverse(prefix.len())), &self.name)
+    }
+}
+
+/// All limits at one revision.
+#[derive(Debug, Default)]
+pub(crate) struct Catalog {
+    pub(crate) revision: u64,
+    /// In the order of acquisition.
+    pub(crate) limits: Vec<Limit>,
+}
+
+impl Catalog {
+    pub(crate) fn new(revision: u64, mut limits: Vec<Limit>) -> Self {
+        limits.sort_by(|one, other| one.order().cmp(&other.order()));
+        Self { revision, limits }
+    }
+
+    pub(crate) fn by_id(&self, id: u64) -> Option<&Limit> {
+        self.limits.iter().find(|limit| limit.record.id == id)
+    }
+
+    pub(crate) fn matching(&self, target: Target<'_>) -> impl Iterator<Item = &Limit> {
+        self.limits.iter().filter(move |limit| limit.applies_to(target))
+    }
+}
+
+/// The receiver of the messages about a key. Like an execution id, it determines a shard. No id contains a slash.
+pub(crate) fn address(key: &LimitKey) -> String {
+    format!("limit/{}/{}", key.limit_id, xxhash_rust::xxh3::xxh3_64(key.key.as_bytes()) % ADDRESSES)
+}

@@ -1,0 +1,152 @@
+//! Makes the permits of one claim agree with the limits, and collects the requests to their owners.
+
+use orbit_wire::engine::message::Body;
+use orbit_wire::engine::{Claim, ClaimedPermit, LimitKey, Message, PermitAction, PermitRequest};
+use workflow::command::Run;
+use workflow::value::Payload;
+
+use crate::limit::{Catalog, INVALID_KEY, Limit, Target, address};
+use crate::random::RandomSource;
+use crate::storage::claims::awaited;
+
+/// A task or execution, and the limits that may apply to it.
+pub(crate) struct Work<'a> {
+    pub(crate) catalog: &'a Catalog,
+    pub(crate) target: Target<'a>,
+    pub(crate) run: &'a Run,
+    pub(crate) input: Option<&'a Payload>,
+    pub(crate) random: RandomSource,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Requests {
+    pub(crate) messages: Vec<Message>,
+    /// The size of all messages so far.
+    pub(crate) bytes: usize,
+    /// The size of all inputs whose key was evaluated.
+    pub(crate) input_bytes: usize,
+    /// The name of the limit for each key that failed to evaluate.
+    pub(crate) failed_keys: Vec<String>,
+}
+
+impl Requests {
+    /// Requests the next permit of work that is ready to run. Permits that were granted before their limit changed are
+    /// requested again.
+    ///
+    /// A waiting claim is left alone, because its owner answers even if the limit is gone. So is a claim that an
+    /// earlier leader made under limits that this node has not seen yet.
+    pub(crate) fn acquire(&mut self, claim: &mut Claim, work: &Work<'_>) {
+        if awaited(claim).is_some() || claim.revision > work.catalog.revision {
+            return;
+        }
+        let limits: Vec<_> = work.catalog.matching(work.target).collect();
+        let is_current = |(permit, limit): &(&ClaimedPermit, &&Limit)| {
+            is_of(permit, limit) && permit.granted_revision >= Some(limit.record.revision)
+        };
+        let kept = claim.permits.iter().zip(&limits).take_while(is_current).count();
+        self.release_from(claim, kept);
+        let Some(limit) = limits.get(kept) else { return };
+        let permit = self.new_permit(claim, limit, work);
+        // Later limits count too: the holders of this one may be waiting for the ancestor's permit.
+        let action = if limits[kept..].iter().any(|limit| is_held_by_ancestor(claim, limit, work)) {
+            PermitAction::AcquireNested
+        } else if claim.has_queued || claim.redrive.is_some() {
+            PermitAction::Enqueue
+        } else {
+            PermitAction::Acquire
+        };
+        self.send(claim, &permit, action);
+        claim.permits.push(permit);
+    }
+
+    /// Makes running work count for exactly the limits that apply to it now.
+    pub(crate) fn adopt(&mut self, claim: &mut Claim, work: &Work<'_>) {
+        self.spend_tokens(claim);
+        claim.has_queued = false;
+        if claim.revision > work.catalog.revision {
+            return;
+        }
+        let mut former = std::mem::take(&mut claim.permits);
+        for limit in work.catalog.matching(work.target) {
+            let held = former.iter().position(|permit| is_of(permit, limit)).map(|index| former.remove(index));
+            let permit = held.unwrap_or_else(|| {
+                let granted_revision = Some(work.catalog.revision);
+                let permit = ClaimedPermit { granted_revision, ..self.new_permit(claim, limit, work) };
+                self.send(claim, &permit, PermitAction::Adopt);
+                permit
+            });
+            claim.permits.push(permit);
+        }
+        former.iter().for_each(|permit| self.send(claim, permit, PermitAction::Release));
+    }
+
+    /// Reports that the work has started.
+    pub(crate) fn spend_tokens(&mut self, claim: &mut Claim) {
+        for index in 0..claim.permits.len() {
+            if std::mem::take(&mut claim.permits[index].reserves_token) {
+                self.send(claim, &claim.permits[index], PermitAction::Use);
+            }
+        }
+    }
+
+    pub(crate) fn release(&mut self, claim: &mut Claim) {
+        self.release_from(claim, 0);
+    }
+
+    fn release_from(&mut self, claim: &mut Claim, first: usize) {
+        claim.has_queued |= first < claim.permits.len() && claim.claimant.as_ref().is_some_and(|own| own.run == 0);
+        claim.permits.split_off(first).iter().for_each(|permit| self.send(claim, permit, PermitAction::Release));
+    }
+
+    fn new_permit(&mut self, claim: &mut Claim, limit: &Limit, work: &Work<'_>) -> ClaimedPermit {
+        claim.revision = work.catalog.revision;
+        self.input_bytes += limit.record.key.as_ref().and(work.input).map_or(0, Payload::len);
+        let (key, key_error) = match limit.key_of(work.run, work.input) {
+            Ok(key) => (key, None),
+            Err(error) => {
+                self.failed_keys.push(limit.name.clone());
+                (INVALID_KEY.to_owned(), Some(error))
+            }
+        };
+        ClaimedPermit {
+            key: Some(LimitKey { limit_id: limit.record.id, key }),
+            name: limit.name.clone(),
+            ticket: u64::from_be_bytes(work.random.eight_bytes()),
+            key_error,
+            ..ClaimedPermit::default()
+        }
+    }
+
+    fn send(&mut self, claim: &Claim, permit: &ClaimedPermit, action: PermitAction) {
+        let message = request(claim, permit, action);
+        self.bytes += prost::Message::encoded_len(&message);
+        self.messages.push(message);
+    }
+}
+
+fn is_held_by_ancestor(claim: &Claim, limit: &Limit, work: &Work<'_>) -> bool {
+    let (limit_id, held) = (limit.record.id, &claim.ancestor_permits);
+    let key = || limit.key_of(work.run, work.input).unwrap_or_else(|_| INVALID_KEY.to_owned());
+    !held.is_empty() && held.contains(&LimitKey { limit_id, key: key() })
+}
+
+fn is_of(permit: &ClaimedPermit, limit: &Limit) -> bool {
+    permit.key.as_ref().is_some_and(|key| key.limit_id == limit.record.id)
+}
+
+/// Builds a message to the owner of a permit's key.
+pub(crate) fn request(claim: &Claim, permit: &ClaimedPermit, action: PermitAction) -> Message {
+    let request = PermitRequest {
+        action: action.into(),
+        key: permit.key.clone(),
+        claimant: claim.claimant.clone(),
+        ticket: permit.ticket,
+        revision: claim.revision,
+        key_error: permit.key_error.clone(),
+    };
+    Message {
+        to: permit.key.as_ref().map(address).unwrap_or_default(),
+        from: claim.claimant.as_ref().map(|claimant| claimant.execution_id.clone()).unwrap_or_default(),
+        body: Some(Body::PermitRequest(request)),
+    }
+}

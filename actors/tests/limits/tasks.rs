@@ -1,0 +1,161 @@
+//! Task limits.
+
+use orbit_actors::api::StartExecution;
+use orbit_wire::api::{GetLimitRequest, LimitOverride, LimitSettings};
+
+use super::{Setup, task_limit};
+use crate::support::{self, begin, register, start};
+
+fn per_tenant(concurrency: u32) -> LimitSettings {
+    LimitSettings { key: Some("input.tenant".into()), ..task_limit(concurrency) }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn waiters_survive_a_restart_and_run_one_at_a_time_by_priority() {
+    let test = Setup::new().await;
+    test.set("one", task_limit(0)).await;
+    for (id, priority) in [("c", 5), ("a", 1), ("b", 3)] {
+        begin(&test.node, StartExecution { priority: Some(priority), ..start("job", id, "{}") }).await;
+    }
+    test.usage("one", 0, 3).await;
+    support::close(test.node).await;
+    let test = Setup::open(test.home).await;
+    test.set("one", task_limit(1)).await;
+    for id in ["a", "b", "c"] {
+        let task = test.take(id).await;
+        test.assert_nothing_is_ready().await;
+        test.complete(&task).await;
+    }
+    test.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn waiters_of_one_key_hold_no_permit_of_an_overall_limit() {
+    let test = Setup::new().await;
+    let overrides = [("stopped".to_owned(), LimitOverride { concurrency: Some(0), ..Default::default() })].into();
+    test.set("all", task_limit(1)).await;
+    test.set("tenant", LimitSettings { overrides, ..per_tenant(1) }).await;
+    test.start("fan", "many", r#"{"tenant": "stopped", "n": 3}"#).await;
+    test.usage("tenant", 0, 3).await;
+    test.start("job", "other", r#"{"tenant": 7}"#).await;
+    test.run("other").await;
+    test.node.delete_limit("tenant").await.unwrap();
+    for waiting in [2, 1, 0] {
+        test.usage("all", 1, waiting).await;
+        test.run("many").await;
+    }
+    test.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn missing_and_huge_keys_share_one_key_until_the_expression_is_fixed() {
+    let test = Setup::new().await;
+    test.set("tenant", per_tenant(1)).await;
+    test.start("job", "missing", "{}").await;
+    let first = test.take("missing").await;
+    test.start("job", "huge", &format!(r#"{{"tenant": "{}"}}"#, "x".repeat(1_000_000))).await;
+    test.usage("tenant", 1, 1).await;
+    let shown = test.node.limit(&GetLimitRequest { name: "tenant".into(), key: None }).await.unwrap();
+    assert_eq!(shown.keys[0].key, "(invalid)");
+    assert!(shown.limit.unwrap().usage.unwrap().key_error.unwrap().contains("1000000 bytes"));
+    test.set("tenant", LimitSettings { key: Some("execution.id".into()), ..task_limit(1) }).await;
+    test.run("huge").await;
+    test.complete(&first).await;
+    test.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_limit_counts_running_tasks_and_a_change_stops_granted_ones() {
+    let test = Setup::new().await;
+    test.start("fan", "a", r#"{"n": 3}"#).await;
+    let running = test.take("a").await;
+    test.set("late", task_limit(2)).await;
+    test.usage("late", 2, 1).await;
+    test.set("late", task_limit(0)).await;
+    test.assert_nothing_is_ready().await;
+    test.complete(&running).await;
+    test.set("late", task_limit(1)).await;
+    test.run("a").await;
+    test.run("a").await;
+    test.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn back_off_holds_no_permit() {
+    let test = Setup::new().await;
+    test.set("one", task_limit(1)).await;
+    test.start("job", "a", "{}").await;
+    test.fail(&test.take("a").await, true).await;
+    test.start("job", "b", "{}").await;
+    test.run("b").await;
+    test.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_deleted_execution_keeps_its_permit_until_its_worker_stops() {
+    let test = Setup::new().await;
+    test.set("one", task_limit(1)).await;
+    test.start("job", "a", "{}").await;
+    let cancelled = test.take("a").await;
+    test.node.cancel("a", "", true).await.unwrap();
+    test.node.delete("a").await.unwrap();
+    test.start("job", "a", "{}").await;
+    test.usage("one", 1, 1).await;
+    test.assert_nothing_is_ready().await;
+    test.fail(&cancelled, true).await;
+    test.run("a").await;
+    test.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_worker_lost_during_a_pause_frees_its_permit_and_its_task_runs_after_the_resume() {
+    let test = Setup::new().await;
+    test.set("one", task_limit(1)).await;
+    test.start("job", "a", "{}").await;
+    let lost = register(&test.node, "lost", &["work"]).await;
+    support::poll(&test.node, &lost).await;
+    test.node.pause("a").await.unwrap();
+    test.node.unregister(&lost.worker_session_id).await.unwrap();
+    test.usage("one", 0, 0).await;
+    test.node.resume("a").await.unwrap();
+    let again = test.take("a").await;
+    assert!(again.redelivery);
+    test.complete(&again).await;
+    test.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn claims_that_do_not_fit_in_one_commit_follow_a_pause_a_resume_and_a_cancel() {
+    let (test, id) = (Setup::new().await, "x".repeat(200));
+    test.set("none", per_tenant(0)).await;
+    test.start("fan", &id, &format!(r#"{{"n": 2000, "tenant": "{id}"}}"#)).await;
+    test.usage("none", 0, 2_000).await;
+    test.node.pause(&id).await.unwrap();
+    test.usage("none", 0, 0).await;
+    test.node.resume(&id).await.unwrap();
+    test.usage("none", 0, 2_000).await;
+    test.assert_nothing_is_ready().await;
+    test.node.cancel(&id, "", true).await.unwrap();
+    test.node.delete(&id).await.unwrap();
+    test.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_rate_allows_its_burst_and_a_higher_rate_reaches_the_waiters() {
+    let test = Setup::new().await;
+    let rate =
+        |rate: &str| LimitSettings { concurrency: None, rate: Some(rate.into()), burst: Some(2), ..task_limit(0) };
+    test.set("slow", rate("1/h")).await;
+    test.start("fan", "a", r#"{"n": 5}"#).await;
+    test.run("a").await;
+    test.run("a").await;
+    test.usage("slow", 0, 3).await;
+    test.assert_nothing_is_ready().await;
+    test.set("slow", rate("20/s")).await;
+    for _ in 0..3 {
+        test.run("a").await;
+    }
+    let keys = async || test.node.limits().await.unwrap().limits[0].usage.clone().filter(|usage| usage.keys == 0);
+    support::eventually("the deletion of the idle key", keys).await;
+    test.close().await;
+}
