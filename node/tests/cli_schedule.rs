@@ -11,14 +11,14 @@ const QUICK: &str = "{name: quick, version: 1.0.0, steps: [{id: a, sleep: 1ms}]}
 const SLOW: &str = "{name: slow, version: 1.0.0, steps: [{id: a, sleep: 1h}]}";
 
 #[track_caller]
-fn assert_contains(text: &str, parts: &[&str]) {
+pub fn assert_contains(text: &str, parts: &[&str]) {
     for part in parts {
         assert!(text.contains(part), "{part:?} in {text}");
     }
 }
 
 #[track_caller]
-fn wait_for_output(node: &NodeProcess, command: &str, part: &str) -> String {
+pub fn wait_for_output(node: &NodeProcess, command: &str, part: &str) -> String {
     eventually(part, || node.cli(command).ok().filter(|out| out.contains(part)))
 }
 

@@ -63,6 +63,8 @@ pub(crate) enum Error {
     Json { from: String, why: String },
     #[error("INVALID_SCHEDULE: {location}: {why}; nothing was applied")]
     InvalidSchedule { location: String, why: String },
+    #[error("INVALID_LIMIT: {location}: {why}; nothing was applied")]
+    InvalidLimit { location: String, why: String },
     #[error("NO_DOCUMENT: only test case files were given, which are for `orbit test`; pass the workflow documents")]
     OnlyCases,
     #[error(

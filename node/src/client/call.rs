@@ -60,6 +60,11 @@ impl Call {
         Self { method: Method::POST, ..Self::get(path) }
     }
 
+    /// A PUT request.
+    pub(crate) fn put<'a>(path: impl IntoIterator<Item = &'a str>) -> Self {
+        Self::new(Method::PUT, path, Idempotency::Idempotent)
+    }
+
     /// A PATCH request.
     pub(crate) fn patch<'a>(path: impl IntoIterator<Item = &'a str>, idempotency: Idempotency) -> Self {
         Self::new(Method::PATCH, path, idempotency)
@@ -86,6 +91,11 @@ impl Call {
     pub(crate) fn json(self, body: &impl Serialize) -> Self {
         // Request bodies have only string keys, so serializing cannot fail.
         self.body("application/json", serde_json::to_vec(body).unwrap_or_default())
+    }
+
+    /// Marks a request that changes nothing, such as a dry run.
+    pub(crate) fn read_only(self) -> Self {
+        Self { is_read: true, ..self }
     }
 
     /// Sets the response timeout.

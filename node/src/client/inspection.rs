@@ -3,6 +3,8 @@
 use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;
 
+use super::limits::LimitWait;
+use super::migration::Annotation;
 use super::responses::ErrorSummary;
 
 #[derive(Debug, Deserialize)]
@@ -14,6 +16,25 @@ pub(crate) struct Explanation {
     pub(crate) steps: Vec<StepSummary>,
     pub(crate) parent_execution_id: Option<String>,
     pub(crate) as_of_ms: u64,
+}
+
+/// The parts of an explanation that every form of `orbit show` prints.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct RunNotes {
+    pub(crate) annotations: Vec<Annotation>,
+    pub(crate) next_version: Option<String>,
+    limit: Option<LimitWait>,
+    units: Vec<UnitSummary>,
+    steps: Vec<StepSummary>,
+}
+
+impl RunNotes {
+    /// The permits that the execution and its units wait for, with repetitions.
+    pub(crate) fn limit_waits(&self) -> impl Iterator<Item = &LimitWait> {
+        let units = self.units.iter().chain(self.steps.iter().filter_map(|step| step.unit.as_ref()));
+        self.limit.iter().chain(units.filter_map(UnitSummary::limit_wait))
+    }
 }
 
 #[derive(Debug, Deserialize)]
@@ -54,9 +75,16 @@ pub(crate) struct UnitSummary {
     pub(crate) wait: Option<Wait>,
 }
 
+impl UnitSummary {
+    pub(crate) fn limit_wait(&self) -> Option<&LimitWait> {
+        self.wait.as_ref()?.limit.as_ref()
+    }
+}
+
 #[derive(Debug, Deserialize)]
 pub(crate) struct Wait {
     pub(crate) message: String,
+    pub(crate) limit: Option<LimitWait>,
 }
 
 #[derive(Debug, Deserialize)]

@@ -31,14 +31,6 @@ impl Annotation {
     }
 }
 
-/// The annotations of a run and the version of the next run, from an explanation.
-#[derive(Debug, Default, Deserialize)]
-#[serde(default)]
-pub(crate) struct RunNotes {
-    pub(crate) annotations: Vec<Annotation>,
-    pub(crate) next_version: Option<String>,
-}
-
 /// An obstacle, a warning or an effect.
 #[derive(Debug, Deserialize)]
 pub(crate) struct Finding {

@@ -25,6 +25,7 @@ mod call;
 mod credentials;
 mod error;
 pub(crate) mod inspection;
+pub(crate) mod limits;
 pub(crate) mod migration;
 pub(crate) mod responses;
 

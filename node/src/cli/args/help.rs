@@ -45,7 +45,7 @@ Examples:
 
 pub(crate) const SHOW: &str = "\
 If an execution is stuck, look at the status of its steps (units):
-  SCHEDULED   needs a free worker; see `orbit queues`
+  SCHEDULED   needs a worker (`orbit queues`) or a permit (`orbit limit list`)
   DISPATCHED  is with a worker; see `orbit workers`
   RETRY_WAIT  failed and will be retried
   WAITING     sleeps, or needs `orbit signal ID NAME`
@@ -165,6 +165,9 @@ fn tip(command: &str, word: &str) -> Option<&'static str> {
             "`orbit schedule create` makes a schedule, and `orbit schedule list` lists them"
         }
         "--cron" | "--interval" if command == "start" => "`orbit schedule create` starts a workflow repeatedly",
+        "limits" | "throttle" | "rate-limit" | "concurrency" | "mutex" | "semaphore" => {
+            "`orbit limit set` limits concurrency or rates, and `orbit limit list` lists the limits"
+        }
         "--stuck" | "stuck" => STUCK,
         "-f" | "--file" | "--filename" if command == "start" => {
             "register a workflow file with `orbit deploy FILE`, then start it by name with `--input JSON` or \

@@ -66,6 +66,13 @@ pub(crate) fn schedule_id(text: &str) -> Result<String, String> {
     execution_id(text).ok().filter(|id| id.len() <= 175).ok_or_else(|| rule.to_owned())
 }
 
+/// A limit name. It is validated here because it becomes part of a URL path.
+pub(crate) fn limit_name(text: &str) -> Result<String, String> {
+    let rule = "a limit name must have 1 to 100 characters of A-Z a-z 0-9 - _ . and begin with a letter or digit";
+    let is_valid = text.len() <= 100 && text.starts_with(char::is_alphanumeric) && !text.contains(':');
+    execution_id(text).ok().filter(|_| is_valid).ok_or_else(|| rule.to_owned())
+}
+
 /// Validates a name that will be used as a URL path segment.
 pub(crate) fn name(text: &str) -> Result<String, String> {
     if text.is_empty() || text.bytes().all(|byte| byte == b'.') {

@@ -4,10 +4,12 @@
 //! method by implementing [`RemoteCommand`](super::args::remote::RemoteCommand).
 
 mod admin;
+mod apply;
 mod backup;
 mod cluster;
 mod credentials;
 mod execution;
+mod limit;
 mod node;
 mod schedule;
 pub(super) mod tool;
@@ -88,6 +90,7 @@ commands! {
         Delete(execution::delete::Delete),
         Batch(execution::batch::Batch),
         Batches(execution::batches::Batches),
+        Limit(limit::Limit),
     }
     "Workers" {
         Worker(worker::exec::Worker),

@@ -9,6 +9,7 @@ pub(crate) mod confirm;
 pub(crate) mod event;
 pub(crate) mod event_details;
 pub(crate) mod json;
+pub(crate) mod permit;
 pub(crate) mod progress;
 pub(crate) mod table;
 pub(crate) mod time;
@@ -49,6 +50,13 @@ impl Output {
     /// Prints exactly one line of text.
     pub(crate) fn line(&mut self, text: impl Display) {
         self.write(&escape(&text.to_string()));
+    }
+
+    /// Prints one line per value, with the label on the first.
+    pub(crate) fn field(&mut self, label: &str, values: impl IntoIterator<Item = String>) {
+        for (index, value) in values.into_iter().enumerate() {
+            self.line(format_args!("{:<10}{value}", if index == 0 { label } else { "" }));
+        }
     }
 
     /// Prints a label and a JSON value, which stays valid and keeps its own line breaks.
@@ -94,6 +102,13 @@ impl Output {
     /// Prints an error to stderr, after flushing stdout.
     pub(crate) fn error(&mut self, error: &impl Display) {
         self.note(format_args!("error: {error}"));
+    }
+
+    /// Prints warnings about the resource `name` to stderr.
+    pub(crate) fn warnings(&mut self, name: &str, warnings: &[String]) {
+        for warning in warnings {
+            self.note(format_args!("warning: {name}: {warning}"));
+        }
     }
 
     /// Prints a tip or progress to stderr, so that it does not mix with the result.

@@ -5,7 +5,7 @@ use workflow::case;
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::values;
-use crate::cli::output::{Output, table, time};
+use crate::cli::output::{Output, permit, table, time};
 use crate::client::inspection::{UnitDetails, UnitMatches, UnitSummary};
 use crate::client::{Call, Client};
 
@@ -67,6 +67,7 @@ impl RemoteCommand for Units {
             .query("limit", self.limit);
         self.remote.show(&client.send(&call).await?, output, |output, UnitMatches { units, total }| {
             print_table(output, &units);
+            permit::print_waits(output, units.iter().filter_map(UnitSummary::limit_wait));
             let next = u64::from(self.offset.unwrap_or(0)) + units.len() as u64;
             if next < total {
                 output.note(format_args!("{} of {total} units; --offset {next} shows the next ones", units.len()));
@@ -111,8 +112,8 @@ fn print_payload(output: &mut Output, unit: UnitDetails) {
 fn print_unit(output: &mut Output, unit: UnitDetails) {
     let (error, summary) = (error(&unit.summary), unit.summary);
     output.line(format_args!("{}: {}{}", summary.key, summary.status, if summary.handled { " (handled)" } else { "" }));
-    if let Some(wait) = summary.wait {
-        output.line(wait.message);
+    if let Some(wait) = &summary.wait {
+        output.line(&wait.message);
     }
     let facts = [
         ("task", summary.task_name),
@@ -139,4 +140,5 @@ fn print_unit(output: &mut Output, unit: UnitDetails) {
     for name in unit.omitted {
         output.line(format_args!("{name:<16} too large to be shown here; use --only {name}"));
     }
+    permit::print_waits(output, &summary.wait.and_then(|wait| wait.limit));
 }

@@ -2,7 +2,7 @@
 
 use workflow::internal::Zone;
 
-use super::summary::{self, print_field};
+use super::summary;
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::values;
@@ -36,7 +36,7 @@ fn print(output: &mut Output, schedule: Schedule) {
     summary::print_warnings(output, &schedule);
     output.line(format_args!("{}: {}", schedule.schedule_id, summary::status(&schedule)));
     let version = schedule.version.as_deref().unwrap_or("(latest version)");
-    print_field(output, "workflow", [format!("{} {version}", schedule.workflow)]);
+    output.field("workflow", [format!("{} {version}", schedule.workflow)]);
     if let Some(input) = &schedule.input {
         output.labelled_json("input    ", input.get());
     }
@@ -45,18 +45,18 @@ fn print(output: &mut Output, schedule: Schedule) {
         "0s" => "none".to_owned(),
         age => format!("missed occurrences up to {age} old"),
     });
-    print_field(output, "overlap", [schedule.overlap]);
-    print_field(output, "catch-up", [window.unwrap_or_else(|| "the latest missed occurrence".to_owned())]);
-    print_field(output, "jitter", schedule.jitter);
-    print_field(output, "fairness", schedule.fairness_key);
-    print_field(output, "priority", schedule.priority.map(|priority| priority.to_string()));
-    print_field(output, "revision", [format!("{}, since {}", schedule.revision, zone.display(schedule.updated_at_ms))]);
-    print_field(output, "running", schedule.running);
-    print_field(output, "buffered", schedule.buffered_at_ms.map(|at_ms| zone.display(at_ms)));
+    output.field("overlap", [schedule.overlap]);
+    output.field("catch-up", [window.unwrap_or_else(|| "the latest missed occurrence".to_owned())]);
+    output.field("jitter", schedule.jitter);
+    output.field("fairness", schedule.fairness_key);
+    output.field("priority", schedule.priority.map(|priority| priority.to_string()));
+    output.field("revision", [format!("{}, since {}", schedule.revision, zone.display(schedule.updated_at_ms))]);
+    output.field("running", schedule.running);
+    output.field("buffered", schedule.buffered_at_ms.map(|at_ms| zone.display(at_ms)));
     let period = |Backlog { cause, from_ms, to_ms }| {
         format!("{cause} from {} to {}", zone.display(from_ms), zone.display(to_ms))
     };
-    print_field(output, "backlog", schedule.backlog.into_iter().map(period));
+    output.field("backlog", schedule.backlog.into_iter().map(period));
     output.line("");
     let rows = schedule.recent.into_iter().map(|occurrence| row(occurrence, &zone)).collect();
     table::print(output, &["SCHEDULED", "THROUGH", "CAUSE", "OUTCOME", "DETAILS"], rows, "No occurrences yet.");

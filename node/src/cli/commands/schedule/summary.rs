@@ -31,21 +31,14 @@ pub(super) fn outcome(occurrence: &Occurrence) -> String {
     }
 }
 
-/// Prints one line per value, with the label on the first.
-pub(super) fn print_field(output: &mut Output, label: &str, values: impl IntoIterator<Item = String>) {
-    for (index, value) in values.into_iter().enumerate() {
-        output.line(format_args!("{:<10}{value}", if index == 0 { label } else { "" }));
-    }
-}
-
 /// Prints the timing and the next times.
 pub(super) fn print_times(output: &mut Output, schedule: &Schedule) {
     let zone = zone(schedule.timezone.as_deref());
-    print_field(output, "when", [timing(schedule)]);
+    output.field("when", [timing(schedule)]);
     if schedule.paused {
-        print_field(output, "next", [format!("none until `orbit schedule resume {}`", schedule.schedule_id)]);
+        output.field("next", [format!("none until `orbit schedule resume {}`", schedule.schedule_id)]);
     }
-    print_field(output, "next", schedule.next_at_ms.iter().map(|at_ms| zone.display(*at_ms)));
+    output.field("next", schedule.next_at_ms.iter().map(|at_ms| zone.display(*at_ms)));
 }
 
 /// Prints the result of a change. `verb` describes it, unless the response does.
@@ -55,7 +48,5 @@ pub(super) fn print_change(output: &mut Output, schedule: &Schedule, verb: &str)
 }
 
 pub(super) fn print_warnings(output: &mut Output, schedule: &Schedule) {
-    for warning in &schedule.warnings {
-        output.note(format_args!("warning: {}: {warning}", schedule.schedule_id));
-    }
+    output.warnings(&schedule.schedule_id, &schedule.warnings);
 }

@@ -4,9 +4,8 @@ use workflow::case;
 
 use super::{print_attention, print_facts, print_title};
 use crate::cli::commands::execution::units;
-use crate::cli::output::{Output, table};
-use crate::client::inspection::{Explanation, StepSummary};
-use crate::client::migration::RunNotes;
+use crate::cli::output::{Output, permit, table};
+use crate::client::inspection::{Explanation, RunNotes, StepSummary};
 use crate::client::responses::State;
 
 /// Maximum length of the input and the output, in characters.
@@ -37,6 +36,7 @@ pub(super) fn print(
     if let Some(link) = link {
         output.line(format_args!("web UI    {link}"));
     }
+    permit::print_waits(output, notes.limit_waits());
     output.line("");
     let rows = steps.iter().map(|step| row(step, state.finished_at_ms.unwrap_or(as_of_ms))).collect();
     table::print(output, &["STEP", "STATUS", "DURATION", "DETAILS"], rows, "No steps have started.");

@@ -11,8 +11,8 @@ use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::{help, values};
 use crate::cli::commands::worker::queues;
 use crate::cli::output::json::members;
-use crate::cli::output::{Output, OutputFormat, annotation, table, time, wording};
-use crate::client::migration::RunNotes;
+use crate::cli::output::{Output, OutputFormat, annotation, permit, table, time, wording};
+use crate::client::inspection::RunNotes;
 use crate::client::responses::{ErrorSummary, State, Unit, UnitPage};
 use crate::client::{self, Call, Client};
 
@@ -168,6 +168,7 @@ fn print(output: &mut Output, notes: &RunNotes, state: State) {
             .line(format_args!("waits for {}", state.waiting_for.iter().map(describe).collect::<Vec<_>>().join(", ")));
     }
     print_attention(output, &state);
+    permit::print_waits(output, notes.limit_waits());
     output.line("");
     print_units(output, state);
 }

@@ -13,6 +13,7 @@ use crate::cli::args::remote::Remote;
 use crate::cli::args::syntax;
 use crate::cli::args::values::execution_id;
 use crate::cli::commands::execution::list::STATUSES;
+use crate::client::limits::Limits;
 use crate::client::responses::{ExecutionPage, Schedule, SchedulePage, Summary, WorkflowSummary, Workflows};
 use crate::client::{self, Call, Client};
 
@@ -30,6 +31,7 @@ enum Source {
     /// The versions of the workflows that the line names, or else of all workflows.
     Versions,
     Schedules,
+    Limits,
     /// Executions with one of these statuses. `None` matches all.
     Executions(&'static [Option<&'static str>]),
 }
@@ -52,6 +54,7 @@ fn with_completer(command: &str, argument: Arg, line: &[OsString]) -> Arg {
         ("start", "name", _) | (_, "workflow" | "start_workflow", _) => Source::Workflows,
         (_, _, "VERSION") | ("diff", "from" | "to", _) => Source::Versions,
         (_, "schedule", _) => Source::Schedules,
+        (_, "name", "LIMIT") => Source::Limits,
         ("cancel" | "migrate", "id", _) | ("signal", "words", _) => {
             Source::Executions(&[Some("running"), Some("paused")])
         }
@@ -92,7 +95,7 @@ fn payload_files(word: &OsStr) -> Vec<CompletionCandidate> {
     PathCompleter::file().complete(path.as_ref()).into_iter().map(|file| file.add_prefix("@")).collect()
 }
 
-/// Completes workflow names, versions, schedule ids or execution ids by asking the node that the command would use.
+/// Completes names, versions or ids by asking the node that the command would use.
 struct FromNode {
     source: Source,
     line: Vec<OsString>,
@@ -136,6 +139,10 @@ impl Source {
             let call = Call::get(["v1", "schedules"]).query("limit", Some(SCHEDULES_MAX));
             let page: SchedulePage<Schedule> = client.send(&call).await?.read()?;
             return Ok(page.schedules.into_iter().map(|one| (one.schedule_id, Some(one.workflow))).collect());
+        }
+        if matches!(self, Self::Limits) {
+            let Limits { limits } = client.send(&Call::get(["v1", "limits"])).await?.read()?;
+            return Ok(limits.into_iter().map(|one| (one.name, one.settings.task.or(one.settings.workflow))).collect());
         }
         let Self::Executions(statuses) = self else {
             let Workflows { workflows } = client.send(&Call::get(["v1", "workflows"])).await?.read()?;

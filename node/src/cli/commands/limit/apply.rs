@@ -1,0 +1,131 @@
+//! `orbit limit apply -f FILE`: creates or replaces the limits of files.
+//!
+//! The node validates every limit in a dry run before the first change. Each limit is then a request of its own.
+
+use std::collections::BTreeSet;
+
+use orbit_actors::internal::LIMITS_MAX;
+use serde_json::{Map, Value};
+use workflow::value::Payload;
+
+use super::{DRY_RUN_NOTE, SetRequest};
+use crate::cli::Error;
+use crate::cli::args::remote::{Remote, RemoteCommand};
+use crate::cli::args::values;
+use crate::cli::commands::apply::{Document, Files, send_each};
+use crate::cli::output::Output;
+use crate::client::limits::{LimitChange, Limits};
+use crate::client::{self, Call, Client, Response};
+use crate::parse_error;
+
+const FIELDS: [&str; 9] = ["name", "task", "workflow", "key", "concurrency", "rate", "burst", "when_full", "overrides"];
+
+const EXAMPLES: &str = "\
+Example file:
+  {name: bank, task: 'payments.*', rate: 50/s, burst: 10}
+  ---
+  name: sync
+  workflow: sync
+  key: input.customer
+  concurrency: 1
+  when_full: queue
+  overrides:
+    acme: {concurrency: 5}
+
+A setting or override that the file omits is removed. No limit is deleted.";
+
+/// Create or replace limits from files; if any is invalid, nothing changes.
+#[derive(Debug, clap::Args)]
+#[command(after_help = EXAMPLES)]
+pub(crate) struct Apply {
+    #[command(flatten)]
+    files: Files,
+    /// Validate and print the outcomes, but change nothing.
+    #[arg(long)]
+    dry_run: bool,
+    #[command(flatten)]
+    remote: Remote,
+}
+
+impl RemoteCommand for Apply {
+    fn remote(&self) -> &Remote {
+        &self.remote
+    }
+
+    async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
+        let limits = self.files.load::<LimitDocument>()?;
+        validate(client, &limits).await?;
+        let call = |LimitDocument { name, settings }: &LimitDocument| {
+            SetRequest { settings, revision: None, dry_run: self.dry_run }.call(name)
+        };
+        send_each(&limits, call, client, &self.remote, output).await?;
+        if self.dry_run {
+            output.note(DRY_RUN_NOTE);
+        }
+        Ok(())
+    }
+}
+
+/// Reports every limit that the node would refuse.
+async fn validate(client: &Client, limits: &[(String, LimitDocument)]) -> Result<(), Error> {
+    // A dry run sees only one new limit, so the total is checked here.
+    let existing: Limits = client.send(&Call::get(["v1", "limits"])).await?.read()?;
+    let mut names: BTreeSet<_> = existing.limits.iter().map(|limit| &limit.name).collect();
+    let mut errors = Vec::new();
+    for (location, LimitDocument { name, settings }) in limits {
+        let invalid = |why| LimitDocument::invalid(format!("{location} ({name})"), why);
+        if names.insert(name) && names.len() > LIMITS_MAX {
+            errors.push(invalid(format!("a cluster can have at most {LIMITS_MAX} limits")));
+            break;
+        }
+        match client.send(&SetRequest { settings, revision: None, dry_run: true }.call(name)).await {
+            Ok(_) => {}
+            Err(client::Error::Refused(refusal)) if refusal.code == "INVALID_REQUEST" => {
+                errors.push(invalid(refusal.message));
+            }
+            Err(error) => {
+                let code = error.code().unwrap_or_default().to_owned();
+                errors
+                    .push(Error::from(error).with_hint(&code, &format!("stopped at {name}, and nothing was applied")));
+                break;
+            }
+        }
+    }
+    if errors.is_empty() { Ok(()) } else { Err(Error::Several(errors)) }
+}
+
+/// A limit in a file. The node validates the values of its settings.
+struct LimitDocument {
+    name: String,
+    settings: Map<String, Value>,
+}
+
+impl Document for LimitDocument {
+    const NOUN: &str = "limit";
+    const ID_TERM: &str = "name";
+
+    fn parse(json: &Payload) -> Result<Self, String> {
+        let mut settings: Map<String, Value> = serde_json::from_str(json.as_str())
+            .map_err(|_| "expected an object with `name`, `task` or `workflow`, and `concurrency` or `rate`")?;
+        if let Some(field) = settings.keys().find(|field| !FIELDS.contains(&field.as_str())) {
+            return Err(parse_error::unknown("field", field, FIELDS.into_iter()));
+        }
+        match settings.remove("name") {
+            Some(Value::String(name)) => Ok(Self { name: values::limit_name(&name)?, settings }),
+            Some(_) => Err("`name` must be a string".to_owned()),
+            None => Err("`name` is required".to_owned()),
+        }
+    }
+
+    fn id(&self) -> &str {
+        &self.name
+    }
+
+    fn invalid(location: String, why: String) -> Error {
+        Error::InvalidLimit { location, why }
+    }
+
+    fn outcome(response: &Response) -> Result<(String, Vec<String>), client::Error> {
+        response.read().map(|LimitChange { outcome, warnings, .. }| (outcome, warnings))
+    }
+}

@@ -1,0 +1,99 @@
+//! The options of `orbit limit set`, and their effect on a limit's settings.
+
+use crate::cli::Error;
+use crate::client::limits::{Capacity, Settings};
+
+/// A setting that `--clear` removes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+enum Field {
+    Key,
+    Concurrency,
+    Rate,
+    Burst,
+    Overrides,
+}
+
+#[derive(Debug, Default, PartialEq, Eq, clap::Args)]
+pub(super) struct Changes {
+    /// Task name, or the beginning of task names followed by *, in quotes.
+    #[arg(long, value_name = "NAME", conflicts_with = "workflow")]
+    task: Option<String>,
+    /// Workflow name.
+    #[arg(long, value_name = "NAME")]
+    workflow: Option<String>,
+    /// Expression over `input` and `execution`; the limit applies to each of its values separately.
+    #[arg(long, value_name = "EXPRESSION")]
+    key: Option<String>,
+    /// Maximum running tasks or executions; with 0, all new ones wait.
+    #[arg(long, value_name = "COUNT", allow_negative_numbers = true)]
+    concurrency: Option<u32>,
+    /// Maximum dispatches or starts per period, such as 50/s, 1/min or 100/15m.
+    #[arg(long)]
+    rate: Option<String>,
+    /// Dispatches or starts that the rate allows at once after an idle time; defaults to 1.
+    #[arg(long, value_name = "COUNT", allow_negative_numbers = true)]
+    burst: Option<u32>,
+    /// Policy for a new execution that finds a workflow limit full; defaults to queue.
+    #[arg(long, value_name = "POLICY", value_parser = ["queue", "skip", "cancel_running"])]
+    when_full: Option<String>,
+    /// Apply --concurrency, --rate, --burst and --clear only to this value of the key.
+    #[arg(long = "override", value_name = "KEY", allow_hyphen_values = true)]
+    #[arg(conflicts_with_all = ["task", "workflow", "key", "when_full"])]
+    override_key: Option<String>,
+    /// Return this value of the key to the limit's own settings; may be repeated.
+    #[arg(long, value_name = "KEY", allow_hyphen_values = true)]
+    pub(super) remove_override: Vec<String>,
+    /// Remove these settings before the other options apply; a rate takes its burst with it.
+    #[arg(long, value_name = "SETTING", value_delimiter = ',')]
+    clear: Vec<Field>,
+}
+
+impl Changes {
+    /// Refuses options that make no sense for any limit.
+    pub(super) fn validate(&self) -> Result<(), Error> {
+        let is_override = self.override_key.is_some();
+        let sets_capacity = self.concurrency.is_some() || self.rate.is_some() || self.burst.is_some();
+        let mistake = if *self == Self::default() {
+            "specify a setting, such as --concurrency"
+        } else if is_override && !sets_capacity && self.clear.is_empty() {
+            "--override needs --concurrency, --rate, --burst or --clear"
+        } else if is_override && self.clear.iter().any(|field| matches!(field, Field::Key | Field::Overrides)) {
+            "with --override, --clear takes only concurrency, rate and burst"
+        } else if [&self.key, &self.rate].iter().any(|text| text.as_deref() == Some("")) {
+            "--key and --rate must not be empty; remove one with `--clear key` or `--clear rate`"
+        } else {
+            return Ok(());
+        };
+        Err(Error::Usage(mistake.to_owned()))
+    }
+
+    /// True if the options name a task or workflow, as a new limit requires.
+    pub(super) fn has_target(&self) -> bool {
+        self.task.is_some() || self.workflow.is_some()
+    }
+
+    pub(super) fn apply(&self, mut settings: Settings) -> Settings {
+        if self.has_target() {
+            settings.task.clone_from(&self.task);
+            settings.workflow.clone_from(&self.workflow);
+        }
+        settings.when_full = self.when_full.clone().or(settings.when_full.filter(|_| self.task.is_none()));
+        settings.key = self.key.clone().or(self.kept(Field::Key, settings.key));
+        let clears_overrides = self.clear.contains(&Field::Overrides);
+        settings.overrides.retain(|key, _| !clears_overrides && !self.remove_override.contains(key));
+        let capacity = match &self.override_key {
+            Some(key) => settings.overrides.entry(key.clone()).or_default(),
+            None => &mut settings.capacity,
+        };
+        capacity.concurrency = self.concurrency.or(self.kept(Field::Concurrency, capacity.concurrency));
+        capacity.rate = self.rate.clone().or(self.kept(Field::Rate, capacity.rate.take()));
+        capacity.burst = self.burst.or(self.kept(Field::Rate, self.kept(Field::Burst, capacity.burst)));
+        settings.overrides.retain(|_, capacity| *capacity != Capacity::default());
+        settings
+    }
+
+    /// The current value of a field, unless `--clear` names it.
+    fn kept<T>(&self, field: Field, value: Option<T>) -> Option<T> {
+        value.filter(|_| !self.clear.contains(&field))
+    }
+}
