@@ -62,7 +62,7 @@ fn webhook_cases_pass() {
 
 #[test]
 fn language_cases_pass() {
-    assert_eq!(run_all("language"), (143, 50), "cases and documents: none is lost");
+    assert_eq!(run_all("language"), (149, 51), "cases and documents: none is lost");
 }
 
 #[test]
@@ -72,5 +72,5 @@ fn guide_cases_pass() {
 
 #[test]
 fn recipe_cases_pass() {
-    assert_eq!(run_all("recipes"), (64, 17), "cases and documents: none is lost");
+    assert_eq!(run_all("recipes"), (64, 18), "cases and documents: none is lost");
 }
