@@ -82,6 +82,7 @@ pub struct Run {
     uses_references: bool,
     /// Replaces the creation time in idempotency keys. See [`key::child_key_seed`].
     key_seed: Option<u64>,
+    needs_admission: bool,
 }
 
 /// The reason for refusing a command. Nothing was written.
@@ -213,6 +214,7 @@ impl Run {
             consumed_rows: ConsumedRows::default(),
             uses_references: false,
             key_seed: None,
+            needs_admission: false,
         }
     }
 
@@ -235,6 +237,12 @@ impl Run {
     #[must_use]
     pub fn key_seed(&self) -> Option<u64> {
         self.key_seed
+    }
+
+    /// While this is set, a new run waits for its start timer, and a finished run that is redriven is paused.
+    #[doc(hidden)]
+    pub fn set_needs_admission(&mut self, needs_admission: bool) {
+        self.needs_admission = needs_admission;
     }
 
     /// Restores a run from its state. `unfinished` means that its last batch ended before the command was fully
@@ -302,8 +310,12 @@ impl Run {
     /// [`Refusal`]: nothing was written.
     pub fn handle<C: Command>(&mut self, at_ms: u64, command: C) -> Result<(C::Answer, Batch), Refusal> {
         debug_assert!(self.work_queue.is_empty(), "a batch of {} was not finished", self.execution_id);
+        let is_held_if_reopened = self.needs_admission && self.state.is_over();
         let mut context = self.context(at_ms);
         let answer = command.decide(&mut context)?;
+        if is_held_if_reopened && !context.state().is_over() {
+            Pause.decide(&mut context)?;
+        }
         Ok((answer, context.settle()))
     }
 

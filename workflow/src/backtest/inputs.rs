@@ -3,7 +3,6 @@
 use super::simulation::{Simulation, UNRECORDED};
 use crate::command::{Redrive, Refusal};
 use crate::decide::violation;
-use crate::delay::delayed_until;
 use crate::event::{
     CloseReason, Event, Recorded, RedriveAction, Seq, SignalReceived, StepAttemptFailed, StepAttemptUncertain,
     StepSucceeded, TimerFired, UncertainReason, WorkflowRedriven, WorkflowTimeoutReached,
@@ -45,14 +44,13 @@ impl<'a> Simulation<'a> {
         }
     }
 
-    pub(super) fn is_timeout_due(&self, at_ms: u64) -> bool {
+    fn is_timeout_due(&self, at_ms: u64) -> bool {
         self.state.head.timeout_at_ms.is_some_and(|due_ms| due_ms <= at_ms) && self.state.closing(ROOT).is_none()
     }
 
     pub(super) fn apply(&mut self, input: Input<'a>) {
-        let is_held = self.state.head.paused || delayed_until(&self.state).is_some();
         match input {
-            Input::Timer(..) | Input::Timeout(_) if is_held => self.deferred.push(input),
+            Input::Timer(..) | Input::Timeout(_) if self.state.head.paused => self.deferred.push(input),
             Input::Timer(step, _) => self.emit(TimerFired { step }.into()),
             Input::Timeout(_) => self.emit(WorkflowTimeoutReached {}.into()),
             Input::Command(recorded) => self.command(recorded),
@@ -68,7 +66,10 @@ impl<'a> Simulation<'a> {
             Event::WorkflowRedriven(redriven) => self.redrive(redriven),
             event => self.emit(event.clone()),
         }
-        if matches!(recorded.event, Event::WorkflowResumed(_) | Event::WorkflowStarted(_)) {
+        if matches!(recorded.event, Event::WorkflowStarted(_)) {
+            self.mock_run_timeout();
+        }
+        if matches!(recorded.event, Event::WorkflowResumed(_)) {
             for input in std::mem::take(&mut self.deferred) {
                 self.enqueue(self.now_ms, UNRECORDED, input);
             }

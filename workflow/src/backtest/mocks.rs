@@ -6,7 +6,7 @@ use super::recording::Call;
 use super::report::{change, is_same, payload_change};
 use super::simulation::{Simulation, UNRECORDED};
 use crate::case::duration;
-use crate::delay::timeout_origin_ms;
+use crate::delay::{timeout_origin_ms, waits_to_start};
 use crate::event::{Event, Recorded, StepScheduled};
 use crate::key::{DEADLINE, GRACE, Key};
 
@@ -99,7 +99,7 @@ impl<'a> Simulation<'a> {
     /// Queues the run's timeout. If it is unchanged, the history shows whether it fired before the last event.
     pub(super) fn mock_run_timeout(&mut self) {
         let (recording, head) = (self.recording, &self.state.head);
-        let Some(at_ms) = head.timeout_at_ms else { return };
+        let Some(at_ms) = head.timeout_at_ms.filter(|_| !waits_to_start(&self.state)) else { return };
         let recorded_ms = recording.created.timeout_at_ms.map(|at_ms| at_ms.saturating_sub(timeout_origin_ms(head)));
         let earliest_ms =
             if recorded_ms == self.candidate.timeout_ms { recording.end_ms().saturating_add(1) } else { 0 };

@@ -99,7 +99,7 @@ impl<'a> Simulation<'a> {
 
     /// Makes all decisions that follow input `seq`. Returns false if the simulation must stop.
     fn settle(&mut self, seq: Seq) -> bool {
-        if self.is_interrupted_start(seq) {
+        if self.is_interrupted(seq) {
             return true;
         }
         while let Some(event) = self.decide() {
@@ -121,14 +121,14 @@ impl<'a> Simulation<'a> {
         true
     }
 
-    /// True if event `seq` started the recorded run, and a command came before its first decision.
-    fn is_interrupted_start(&self, seq: Seq) -> bool {
+    /// True if event `seq` started or redrove the recorded run, and a command came before its next decision.
+    fn is_interrupted(&self, seq: Seq) -> bool {
         let after = |seq: Seq| self.recording.after(seq).map(|recorded| &recorded.event);
-        matches!(after(seq - 1), Some(Event::WorkflowStarted(_)))
-            && match after(seq) {
-                Some(Event::WorkflowTimeoutReached(_)) => self.is_timeout_due(self.now_ms),
-                next => matches!(next, Some(Event::CancelRequested(_) | Event::WorkflowPaused(_))),
-            }
+        matches!(
+            (after(seq - 1), after(seq)),
+            (Some(Event::WorkflowStarted(_)), Some(Event::CancelRequested(_) | Event::WorkflowPaused(_)))
+                | (Some(Event::WorkflowRedriven(_)), Some(Event::WorkflowPaused(_)))
+        )
     }
 
     fn exceeds_budget(&self) -> bool {

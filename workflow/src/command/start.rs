@@ -151,7 +151,7 @@ impl Start {
             context.emit(SignalReceived { signal, payload, dedup_id });
         }
         kept.into_iter().for_each(|event| context.emit(event));
-        if start_ms > context.now_ms {
+        if start_ms > context.now_ms || context.run.needs_admission {
             context.emit(TimerStarted { step: START_TIMER.into(), fire_at_ms: start_ms });
         } else {
             context.emit(WorkflowStarted {});

@@ -1,7 +1,7 @@
 //! Fires timers, attempt timeouts and the run timeout.
 
 use super::{Command, CommandContext, Refusal};
-use crate::delay::{self, START_TIMER, delayed_until};
+use crate::delay::{self, START_TIMER, waits_to_start};
 use crate::event::{TaskError, TimerFired, WorkflowTimeoutReached};
 use crate::key::{Key, ROOT};
 use crate::state::Status;
@@ -41,12 +41,8 @@ impl Command for TimeoutDue {
     fn decide(self, context: &mut CommandContext<'_>) -> Result<(), Refusal> {
         let state = context.state();
         let due = state.head.timeout_at_ms.is_some_and(|at| at <= context.now_ms);
-        if state.head.paused || state.is_over() || state.closing(ROOT).is_some() || !due {
+        if state.head.paused || state.is_over() || state.closing(ROOT).is_some() || waits_to_start(state) || !due {
             return Err(Refusal::NotDue);
-        }
-        // After a pause or an outage, the timeout may arrive before the start timer, which is also due.
-        if delayed_until(state).is_some() {
-            delay::start_now(context);
         }
         context.emit(WorkflowTimeoutReached {});
         Ok(())

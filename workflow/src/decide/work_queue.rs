@@ -8,7 +8,7 @@ use super::undo::UndoProgress;
 use super::waiting::SignalMatcher;
 use super::watching::WatchIndex;
 use super::{Corrections, Facts, Next, Role, Walk, WalkResult};
-use crate::delay::{self, delayed_until};
+use crate::delay::{self, waits_to_start};
 use crate::event::{Event, Recorded};
 use crate::key::{self, COMPENSATE, DEADLINE, GRACE, Key};
 use crate::state::{Execution, Status};
@@ -69,7 +69,7 @@ impl WorkQueue {
             self.nodes.clear();
             return None;
         }
-        if delayed_until(facts.state).is_some() {
+        if waits_to_start(facts.state) {
             self.nodes.clear();
             return delay::next_event(facts.state);
         }
@@ -104,7 +104,7 @@ impl WorkQueue {
 
     /// Queues every node that `recorded` can affect. `facts` already includes the event.
     pub fn note(&mut self, facts: &Facts<'_>, recorded: &Recorded) {
-        if delayed_until(facts.state).is_some() {
+        if waits_to_start(facts.state) {
             return self.add(facts, Node::Root);
         }
         self.memo.note(facts.state, &recorded.event);

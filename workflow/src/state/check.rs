@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::{Execution, Progress, Status};
-use crate::delay::{START_TIMER, delayed_until};
+use crate::delay::{START_TIMER, delayed_until, waits_to_start};
 use crate::key::{self, Key};
 
 impl Execution {
@@ -82,7 +82,9 @@ impl Execution {
         if self.is_over() {
             return faults;
         }
-        if delayed_until(self).is_some() && !self.timer_runs(START_TIMER) {
+        // A state folded from only some of the start command's events has no timer yet.
+        let has_waited = waits_to_start(self) && self.head.updated_at_ms > self.head.created_at_ms;
+        if (has_waited || delayed_until(self).is_some()) && !self.timer_runs(START_TIMER) {
             faults.push("the start is delayed and its timer does not run".to_owned());
         }
         for (name, timer) in self.timers.iter() {
@@ -104,7 +106,7 @@ impl Execution {
 
     fn has_use_for(&self, timer: &str) -> bool {
         if timer == START_TIMER {
-            return delayed_until(self).is_some();
+            return waits_to_start(self);
         }
         if let Some(closing) = timer.strip_prefix(key::GRACE) {
             return self.closings.contains(closing);

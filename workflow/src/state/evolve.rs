@@ -3,7 +3,7 @@
 use super::{
     Closing, ConsumedSignal, Dispatch, Execution, Handler, RunStatus, Signal, Status, Undo, UndoOutcome, Unit, Work,
 };
-use crate::delay::START_TIMER;
+use crate::delay::{self, START_TIMER};
 use crate::event::{
     CompensationStarted, Event, Recorded, Seq, StepFanOut, StepScheduled, TaskError, UncertainReason, WorkflowCreated,
 };
@@ -27,7 +27,7 @@ impl Execution {
         self.head.history_bytes += recorded.event.weight() as u64;
         match &recorded.event {
             Event::WorkflowCreated(e) => self.created(e, at),
-            Event::WorkflowStarted(_) => self.head.started_at_ms = Some(at.now_ms),
+            Event::WorkflowStarted(_) => delay::record_start(&mut self.head, at.now_ms),
             Event::WorkflowPaused(_) => self.head.paused = true,
             Event::WorkflowResumed(_) => self.head.paused = false,
             Event::WorkflowTimeoutReached(_) => self.head.timed_out = true,

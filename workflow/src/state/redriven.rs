@@ -3,7 +3,6 @@
 
 use super::evolve::EventPosition;
 use super::{Execution, Progress, RunStatus, Status};
-use crate::delay::timeout_origin_ms;
 use crate::event::{RedriveAction, WorkflowRedriven};
 use crate::key::{DEADLINE, GRACE, Key, ROOT};
 
@@ -30,7 +29,8 @@ impl Execution {
     fn take_back_the_end(&mut self, at: EventPosition) {
         let head = &mut self.head;
         if let Some(timeout_at) = head.timeout_at_ms {
-            head.timeout_at_ms = Some(at.now_ms + timeout_at.saturating_sub(timeout_origin_ms(head)));
+            let started_ms = head.started_at_ms.unwrap_or(head.created_at_ms);
+            head.timeout_at_ms = Some(at.now_ms + timeout_at.saturating_sub(started_ms));
         }
         head.status = RunStatus::Running;
         head.cancel = None;

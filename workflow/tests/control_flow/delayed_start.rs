@@ -98,14 +98,14 @@ fn delayed_run_starts_only_when_due_and_not_paused() {
 
 #[test]
 fn timeout_excludes_the_delay_also_after_a_redrive() {
-    for timer_is_first in [true, false] {
+    for late_ms in [0, 20_000] {
         let mut play = delayed(TASK, AT_MS);
-        play.now_ms = AT_MS + 9_999;
+        play.now_ms = AT_MS + late_ms;
+        assert_eq!(play.tell(TimeoutDue), Err(Refusal::NotDue));
+        play.fire(START_TIMER);
+        play.now_ms += 9_999;
         assert_eq!(play.tell(TimeoutDue), Err(Refusal::NotDue));
         play.now_ms += 1;
-        if timer_is_first {
-            play.fire(START_TIMER);
-        }
         play.tell(TimeoutDue).unwrap();
         assert_eq!(play.run.state().head.status, RunStatus::TimedOut);
         play.redrive(&[], RedriveAction::Retry, None).unwrap();

@@ -1,6 +1,7 @@
 //! Tests of the language reference: blocks, failure, closing, loops, signals, children, compensations, handlers, runs,
 //! pitfalls and edge cases (L4–L10, L14, L16). `tests/language-index.md` maps the rules to the tests.
 
+mod admission;
 mod blocks;
 mod children;
 mod closing;
