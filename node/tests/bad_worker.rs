@@ -138,7 +138,7 @@ impl Transport {
 }
 
 /// Starts an execution and polls for its task.
-async fn task(node: &Node, session: &str, workflow: &str, id: &str) -> Value {
+pub(crate) async fn task(node: &Node, session: &str, workflow: &str, id: &str) -> Value {
     let start = json!({"workflow": workflow, "execution_id": id}).to_string();
     assert_eq!(node.ask(Ask::new("POST", "/v1/executions").json(&start)).await.status, 201);
     let poll = json!({"worker_session_id": session, "wait_ms": 30_000}).to_string();
@@ -151,7 +151,7 @@ async fn final_state(node: &Node, id: &str) -> Value {
     node.ask(Ask::new("GET", &format!("/v1/executions/{id}/wait?timeout_ms=30000"))).await.json()
 }
 
-async fn ready() -> (Node, String) {
+pub(crate) async fn ready() -> (Node, String) {
     let node = Node::start().await;
     let deployed = node.ask(Ask::new("POST", "/v1/workflows").body("application/yaml", DOCUMENT)).await;
     assert_eq!(deployed.status, 201, "{}", deployed.text());

@@ -121,6 +121,12 @@ fn empty_stdout_becomes_a_null_task_output() {
 }
 
 #[test]
+fn retry_after_line_on_stderr_becomes_the_delay() {
+    assert_eq!(report("echo ORBIT_RETRY_AFTER=30 >&2; exit 1", &[], "/v1/tasks/fail")["retry_after_ms"], 30_000);
+    assert_eq!(report("exit 1", &[], "/v1/tasks/fail").get("retry_after_ms"), None);
+}
+
+#[test]
 fn stderr_is_relayed_in_order() {
     let node = Node::new(vec![task("t1", "{}")], |_| None);
     let log = tempfile::NamedTempFile::new().unwrap();

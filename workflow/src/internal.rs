@@ -5,7 +5,7 @@ pub use crate::calendar::{Cron, Zone};
 pub use crate::command::migrate::Migrate;
 pub use crate::command::rerun::Rerun;
 pub use crate::definition::extras::{DefinitionExtras, LoadedDefinition};
-pub use crate::delay::{DelayedStart, START_TIMER, delayed_until};
+pub use crate::delay::{DelayedStart, START_TIMER, delayed_until, waits_to_start};
 pub use crate::diff::*;
 pub use crate::document::compiler::{CompiledDocument, compile_documents};
 pub use crate::document::data::yaml_payloads;
@@ -15,6 +15,7 @@ pub use crate::migration::{Migration, MigrationCheck, MigrationFinding, check_ne
 pub use crate::preview::{Effect, Preview, preview};
 pub use crate::replay::replay_migrated;
 pub use crate::rerun::*;
+pub use crate::retry_after::with_retry_after;
 pub use crate::rfc3339::parse_rfc3339_ms;
 pub use crate::state::references::RowDetail;
 pub use crate::value::payload::WeakPayload;

@@ -47,6 +47,7 @@ mod pattern;
 mod preview;
 pub mod replay;
 mod rerun;
+mod retry_after;
 mod rfc3339;
 pub mod state;
 pub mod value;

@@ -7,6 +7,7 @@ use tokio::time::Instant;
 use uuid::Uuid;
 use workflow::command::Token;
 use workflow::event::TaskError;
+use workflow::internal::with_retry_after;
 use workflow::value::Payload;
 
 use super::{Connection, Engine, warnings};
@@ -15,6 +16,7 @@ use crate::detach::detached;
 use crate::error::{Code, Error, Result};
 use crate::execution::{Request, Response};
 use crate::failure::unexpected_response;
+use crate::format;
 use crate::id::valid_id;
 
 impl<E: Environment> Engine<E> {
@@ -81,9 +83,16 @@ impl<E: Environment> Engine<E> {
     /// # Errors
     /// `INVALID_REQUEST` for an empty token or a reserved error code.
     pub async fn fail(&self, request: Fail) -> Result<ResultAnswer> {
+        self.fail_with_delay(request, 0).await
+    }
+
+    /// Like [`fail`](Self::fail), with a minimum delay before the next attempt. The delay is ignored while the cluster
+    /// format allows nodes that would replay the history without it.
+    #[doc(hidden)]
+    pub async fn fail_with_delay(&self, request: Fail, retry_after_ms: u64) -> Result<ResultAnswer> {
         let router = self.router()?;
         let Fail { token, worker_session_id, free_slots, unknown, .. } = request;
-        let error = TaskError {
+        let mut error = TaskError {
             code: request.error_code,
             message: request.error_message,
             retryable: request.retryable,
@@ -93,8 +102,13 @@ impl<E: Environment> Engine<E> {
             let message = format!("{} is a reserved error code; use another one", error.code);
             return Err(Error::new(Code::InvalidRequest, message));
         }
+        let token = parse(&token)?;
+        let has_format = |token: &Token| router.shard(&token.execution_id).require_format(format::LIMITS).is_ok();
+        if retry_after_ms > 0 && token.as_ref().is_some_and(has_format) {
+            error.details = with_retry_after(error.details, retry_after_ms);
+        }
         let request = |token, free| Request::Fail { token, error, unknown, free };
-        router.send_result(parse(&token)?, worker_session_id, free_slots, request).await
+        router.send_result(token, worker_session_id, free_slots, request).await
     }
 
     /// Connects this node as the worker `orbit`, which runs built-in tasks (L12). The session id is `incarnation`.

@@ -331,9 +331,9 @@ async fn result_of<E: Environment>(service: &Service<E>, result: WorkerResult) -
             (token, answer)
         }
         Some(Outcome::Fail(fail)) => {
-            let token = fail.token.clone();
+            let (token, retry_after_ms) = (fail.token.clone(), fail.retry_after_ms());
             let answer = match convert_result(fail, tasks::decode_fail).await {
-                Ok(request) => tasks::fail(service, request).await,
+                Ok(request) => tasks::fail_with_delay(service, request, retry_after_ms).await,
                 Err(error) => Err(error),
             };
             (token, answer)

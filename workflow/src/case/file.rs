@@ -113,6 +113,9 @@ pub(super) struct MockError {
     /// The task may have taken effect despite the error.
     #[serde(default)]
     pub(super) unknown: bool,
+    /// Minimum delay before the next attempt.
+    #[serde(default)]
+    pub(super) retry_after: Ms,
 }
 
 fn yes() -> bool {

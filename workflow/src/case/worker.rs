@@ -11,6 +11,7 @@ use super::world::{Action, World};
 use crate::command::{Complete, DispatchTask, Expire, Expiry, Fail, Token, Uncertain};
 use crate::event::{TaskError, UncertainReason};
 use crate::key::Key;
+use crate::retry_after::with_retry_after;
 use crate::state::{Unit, Work};
 use crate::value::{Payload, Value};
 
@@ -199,13 +200,14 @@ impl World<'_> {
     }
 
     fn report_failure(&mut self, at: RunIndex, key: &Key, token: &Token, error: &MockError) {
+        let details = error.details.clone().map(|sent| sent.0).filter(|details| !details.is_null());
         let fail = Fail {
             token,
             error: TaskError {
                 code: error.code.clone(),
                 message: error.message.clone(),
                 retryable: error.retryable,
-                details: error.details.clone().map(|sent| sent.0).filter(|details| !details.is_null()),
+                details: with_retry_after(details, error.retry_after.0),
             },
             unknown: error.unknown,
         };

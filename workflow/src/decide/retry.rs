@@ -4,7 +4,7 @@ use super::{Walk, WalkResult, next};
 use crate::definition::Retry;
 use crate::event::{RetryScheduled, TaskError};
 use crate::key::{self, Key};
-use crate::value::{Payload, Value};
+use crate::retry_after::retry_after_ms;
 
 /// Default number of attempts: for a task, and for any step whose `retry` has no `max_attempts`.
 const ATTEMPTS: u32 = 3;
@@ -12,8 +12,6 @@ const INITIAL_DELAY_MS: f64 = 1_000.0;
 const MAX_DELAY_MS: f64 = 60_000.0;
 const MULTIPLIER: f64 = 2.0;
 const JITTER: f64 = 0.1;
-/// Maximum retry delay that a `Retry-After` header can request. Longer values are capped.
-const RETRY_AFTER_MS_MAX: u64 = 3_600_000;
 
 impl Walk<'_> {
     /// Schedules the next attempt of unit `key`, if its error is retryable and it has attempts left.
@@ -59,13 +57,4 @@ impl Walk<'_> {
         let u = key::jitter(self.execution_id, self.state.head.run, key, attempt);
         Ok((delay.min(cap) * (1.0 + jitter * u)) as u64)
     }
-}
-
-/// The `Retry-After` of an HTTP task's response in ms, or 0 (L13). It is read from the error's details, so the delay
-/// depends only on the recorded event. Workers cannot request a delay this way, because they cannot report
-/// `HTTP_ERROR`.
-fn retry_after_ms(error: &TaskError) -> u64 {
-    let details = error.details.as_ref().filter(|_| error.code == "HTTP_ERROR").map(Payload::value);
-    let asked = details.as_ref().and_then(|details| details.get("retry_after_ms")).and_then(Value::as_i64);
-    asked.and_then(|ms| u64::try_from(ms).ok()).unwrap_or(0).min(RETRY_AFTER_MS_MAX)
 }

@@ -4,6 +4,7 @@ use serde_json::json as js;
 use workflow::command::{Fail, Refusal};
 use workflow::document::OWN_CODES;
 use workflow::event::{CODES, TaskError};
+use workflow::internal::with_retry_after;
 
 use super::support::*;
 
@@ -85,5 +86,18 @@ fn dynamic_task_name_cannot_select_a_built_in_task() {
         let document = format!("steps: [{{id: x, task: \"${{'{name}' + ''}}\", on_failure: continue}}]\n");
         let driven = Driven::start(&document);
         assert_eq!(driven.last_of("StepFailed")["error"]["code"], "UNKNOWN_TASK", "{name}");
+    }
+}
+
+#[test]
+fn retry_after_never_loses_the_details() {
+    let deepest = format!("{}{}", "[".repeat(127), "]".repeat(127));
+    for (details, delay_ms, expected) in [
+        (r#"{"n":18446744073709551617}"#, 5, r#"{"$retry_after_ms":5,"n":18446744073709551617}"#),
+        ("null", u64::MAX, r#"{"$retry_after_ms":3600000}"#),
+        ("[1]", 0, "[1]"),
+        (deepest.as_str(), 5, deepest.as_str()),
+    ] {
+        assert_eq!(with_retry_after(Some(json(details)), delay_ms).unwrap().as_str(), expected);
     }
 }

@@ -168,13 +168,22 @@ pub(crate) fn decode_complete(request: pb::CompleteRequest) -> Result<Complete> 
 }
 
 pub(crate) async fn fail<E: Environment>(service: &Service<E>, request: Fail) -> Result<ResultAnswer> {
+    fail_with_delay(service, request, 0).await
+}
+
+pub(crate) async fn fail_with_delay<E: Environment>(
+    service: &Service<E>,
+    request: Fail,
+    retry_after_ms: u64,
+) -> Result<ResultAnswer> {
     service.check_task(&request.token).await?;
     let worker_session_id = service.session_for_result(request.worker_session_id)?;
     if let Some(details) = &request.details {
         service.check_payload("details", details)?;
     }
     let free_slots = request.free_slots.min(TASKS_PER_RESPONSE.max as u32);
-    Ok(service.engine().fail(task_failure::normalize(Fail { free_slots, worker_session_id, ..request })?).await?)
+    let request = task_failure::normalize(Fail { free_slots, worker_session_id, ..request })?;
+    Ok(service.engine().fail_with_delay(request, retry_after_ms).await?)
 }
 
 async fn fail_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
@@ -185,6 +194,7 @@ async fn fail_http<E: Environment>(service: Service<E>, call: Call) -> Result<Re
         error_message: Option<String>,
         retryable: Option<bool>,
         unknown: Option<bool>,
+        retry_after_ms: Option<Number>,
         details: Option<Payload>,
         worker_session_id: Option<String>,
         free_slots: Option<Number>,
@@ -201,11 +211,14 @@ async fn fail_http<E: Environment>(service: Service<E>, call: Call) -> Result<Re
         worker_session_id: body.worker_session_id,
         free_slots: body.free_slots.map_or(0, Number::small),
     };
-    response::ok(&fail(&service, request).await?)
+    response::ok(&fail_with_delay(&service, request, body.retry_after_ms.map_or(0, |ms| ms.0)).await?)
 }
 
 async fn fail_grpc<E: Environment>(service: Service<E>, request: pb::FailRequest) -> Result<pb::ResultResponse> {
-    fail(&service, grpc::within_budget(request, decode_fail).await?).await.map(result_message)
+    let retry_after_ms = request.retry_after_ms();
+    fail_with_delay(&service, grpc::within_budget(request, decode_fail).await?, retry_after_ms)
+        .await
+        .map(result_message)
 }
 
 pub(crate) fn decode_fail(request: pb::FailRequest) -> Result<Fail> {

@@ -72,6 +72,8 @@ impl Worker {
 /// Empty stdout means null. A non-zero exit code n fails the task with the code EXIT_n and the end of stderr as the
 /// message. ORBIT_EXECUTION_ID, ORBIT_UNIT, ORBIT_ATTEMPT, ORBIT_REDELIVERY and ORBIT_IDEMPOTENCY_KEY are set in the
 /// command's environment. If the task is cancelled, the command gets SIGTERM, then SIGKILL after the grace period.
+///
+/// To delay the next attempt, a failing command prints the line ORBIT_RETRY_AFTER=SECONDS on stderr.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Exec {
     /// Task to serve, as NAME or NAME@VERSION; NAME alone serves every version that a workflow uses. May be repeated.

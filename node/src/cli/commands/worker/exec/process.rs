@@ -7,7 +7,7 @@ use std::ffi::OsString;
 use std::os::unix::process::ExitStatusExt;
 use std::process::{ExitStatus, Stdio};
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use rustix::process::{Pid, Signal, kill_process_group};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt, stderr};
@@ -18,6 +18,7 @@ use workflow::value::Payload;
 
 use crate::client::responses::Task;
 use crate::encoding;
+use crate::util::{retry_after, unix_time};
 
 /// Maximum size of a command's output. It equals the size limit of a payload.
 const OUTPUT_BYTES_MAX: usize = 2 << 20;
@@ -49,6 +50,7 @@ pub(super) enum Outcome {
         message: String,
         retryable: bool,
         unknown: bool,
+        retry_after_ms: Option<u64>,
     },
     /// The task was cancelled, or the worker is shutting down.
     Stopped,
@@ -67,6 +69,7 @@ impl Process<'_> {
                 message: format!("{}: {error}", self.command[0].display()),
                 retryable: true,
                 unknown: false,
+                retry_after_ms: None,
             },
         }
     }
@@ -156,9 +159,19 @@ impl Process<'_> {
             (_, stderr_tail) => stderr_tail.to_owned(),
         };
         let retryable = !self.fatal.contains(&exit);
+        let retry_after_ms = requested_delay_ms(&stderr_tail, UNIX_EPOCH + unix_time());
         // The outcome is unknown if a signal killed the command, because it may have done its work.
-        Outcome::Failed { code: format!("EXIT_{exit}"), message, retryable, unknown: signal.is_some() }
+        Outcome::Failed { code: format!("EXIT_{exit}"), message, retryable, unknown: signal.is_some(), retry_after_ms }
     }
+}
+
+/// The delay in the last line `ORBIT_RETRY_AFTER=VALUE`, whose value is a number of seconds or an HTTP date.
+fn requested_delay_ms(stderr_tail: &str, now: SystemTime) -> Option<u64> {
+    let mut lines = stderr_tail.trim_start_matches('\u{feff}').lines().rev();
+    let value = lines.find_map(|line| line.strip_prefix("ORBIT_RETRY_AFTER="))?.trim();
+    let seconds = value.parse().ok().and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
+    let delay = seconds.or_else(|| retry_after(value, None, now))?;
+    Some(u64::try_from(delay.as_millis()).unwrap_or(u64::MAX))
 }
 
 /// The process group of a command.
@@ -194,7 +207,7 @@ fn too_large() -> Outcome {
 
 /// Builds a non-retryable failure for a task that may have taken effect.
 fn unknown(code: &str, message: String) -> Outcome {
-    Outcome::Failed { code: code.to_owned(), message, retryable: false, unknown: true }
+    Outcome::Failed { code: code.to_owned(), message, retryable: false, unknown: true, retry_after_ms: None }
 }
 
 /// The bytes read so far.
@@ -245,4 +258,24 @@ async fn read_tail(from: Option<impl AsyncRead + Unpin>, into: Shared) {
 fn text_of(bytes: Vec<u8>) -> String {
     let begin = bytes.iter().position(|byte| byte & 0xC0 != 0x80).unwrap_or(0);
     String::from_utf8_lossy(&bytes[begin..]).into_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn retry_after_line_has_seconds_or_a_date() {
+        for (stderr_tail, expected) in [
+            ("ORBIT_RETRY_AFTER=1\nORBIT_RETRY_AFTER=30\nbusy\n", Some(30_000)),
+            ("\u{feff}ORBIT_RETRY_AFTER=1.5\r\n", Some(1_500)),
+            ("ORBIT_RETRY_AFTER=Thu, 01 Jan 1970 00:00:07 GMT", Some(7_000)),
+            ("ORBIT_RETRY_AFTER=", None),
+            ("ORBIT_RETRY_AFTER=-1", None),
+            ("ORBIT_RETRY_AFTER=NaN", None),
+            ("+ echo ORBIT_RETRY_AFTER=5", None),
+        ] {
+            assert_eq!(requested_delay_ms(stderr_tail, UNIX_EPOCH), expected, "{stderr_tail}");
+        }
+    }
 }

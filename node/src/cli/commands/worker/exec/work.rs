@@ -60,13 +60,15 @@ struct Fail<'a> {
     error_message: &'a str,
     retryable: bool,
     unknown: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    retry_after_ms: Option<u64>,
 }
 
 /// Builds the failure report for a task whose command was stopped. A step that is being cancelled may be waiting for
 /// this report before it compensates (language rule L6). If no step is waiting, the node ignores the report.
 fn stopped(token: &str) -> Fail<'_> {
     let (error_code, error_message) = ("STOPPED", "the command was stopped because the node asked for it");
-    Fail { token, error_code, error_message, retryable: false, unknown: true }
+    Fail { token, error_code, error_message, retryable: false, unknown: true, retry_after_ms: None }
 }
 
 /// The reason why a reported result was not accepted, or `None` if it was accepted.
@@ -170,12 +172,11 @@ impl TaskRunner {
             outcome = process.run() => outcome,
             never = self.send_task_heartbeats(&task, &stop) => match never {},
         };
-        let (what, result) = match &outcome {
-            Outcome::Done(output) => self.complete(&task, output).await,
-            Outcome::Failed { code, message, retryable, unknown } => {
-                let (retryable, unknown) = (*retryable, *unknown);
-                let request = Fail { token: &task.token, error_code: code, error_message: message, retryable, unknown };
-                self.fail(&task, &request).await
+        let (what, result) = match outcome {
+            Outcome::Done(output) => self.complete(&task, &output).await,
+            Outcome::Failed { code, message, retryable, unknown, retry_after_ms } => {
+                let (token, error_code, error_message) = (&task.token, &code, &message);
+                self.fail(&task, &Fail { token, error_code, error_message, retryable, unknown, retry_after_ms }).await
             }
             // Do not report a task that was stopped by shutdown, so that the node dispatches it again.
             Outcome::Stopped if self.0.in_flight.is_shutting_down() => ("was stopped".to_owned(), None),
@@ -206,7 +207,11 @@ impl TaskRunner {
             _ => return ("succeeded".to_owned(), rejection(reported)),
         };
         let error_message = &format!("the command succeeded, but the node refused its output: {error}");
-        self.fail(task, &Fail { token, error_code, error_message, retryable: false, unknown: true }).await
+        self.fail(
+            task,
+            &Fail { token, error_code, error_message, retryable: false, unknown: true, retry_after_ms: None },
+        )
+        .await
     }
 
     /// Reports a failure. Returns the text to log, and the reason if the node did not accept the result.
