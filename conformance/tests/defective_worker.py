@@ -51,10 +51,14 @@ async def wait(name: str, request: dict[str, Any]) -> str:
     return "slept" if name == "sleep" else "blocked"
 
 
-def fail(mode: str, **fields: Any) -> float:
+def fail(mode: str, retry_after_ms: int = 0, **fields: Any) -> float:
     if mode == "invalid_output":
         return float("nan")
-    raise Failure(**fields) if mode == "failure" else RuntimeError(fields["message"])
+    if mode != "failure":
+        raise RuntimeError(fields["message"])
+    failure = Failure(**fields)
+    failure.request.retry_after_ms = retry_after_ms // (1000 if DEFECT == "delay-in-seconds" else 1)
+    raise failure
 
 
 class Worker:

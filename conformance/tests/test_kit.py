@@ -50,6 +50,7 @@ DEFECTS = {
     "ignores-grace": (29, "waiting for the worker to exit"),
     "ignores-session-file": (30, "did not resume session-1"),
     "trusts-proxy": (31, r"exited \(exit status: 1\)"),
+    "delay-in-seconds": (32, "a delay of 1 ms instead of 1500 ms"),
 }
 
 
@@ -75,7 +76,7 @@ def runs():
 
 def test_the_correct_worker_passes(runs):
     assert runs[None].returncode == 0, runs[None].stdout + runs[None].stderr
-    assert "31 passed, 0 failed" in runs[None].stdout
+    assert "32 passed, 0 failed" in runs[None].stdout
 
 
 @pytest.mark.parametrize("defect", DEFECTS)
@@ -109,7 +110,7 @@ def test_selects_by_name_or_number():
     ("arguments", "error"),
     [
         ([], "COMMAND"),
-        (["--only", "32", "--", "true"], "a number from 1 to 31"),
+        (["--only", "33", "--", "true"], "a number from 1 to 32"),
         (["--jobs", "0", "--", "true"], "--jobs"),
         (["--time-scale", "NaN", "--", "true"], "a number from 0.01"),
         (["--", "./no-such-worker"], "cannot start ./no-such-worker: No such file"),

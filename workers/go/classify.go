@@ -136,6 +136,9 @@ func (t *errorTree) declared() Failure {
 	chosen := *t.failures[max(0, slices.IndexFunc(t.failures, func(f *Failure) bool { return f.NonRetryable }))]
 	unknown := slices.ContainsFunc(t.failures, func(f *Failure) bool { return f.OutcomeUnknown })
 	chosen.OutcomeUnknown = unknown || t.others
+	for _, failure := range t.failures {
+		chosen.RetryAfter = max(chosen.RetryAfter, failure.RetryAfter)
+	}
 	return chosen
 }
 

@@ -48,6 +48,19 @@ func TestWrappedFailures(t *testing.T) {
 	equal(t, a.OutcomeUnknown, false)
 }
 
+func TestRetryAfter(t *testing.T) {
+	busy := Fail("BUSY", nil)
+	for want, err := range map[uint64]error{
+		0:    busy.WithRetryAfter(-time.Second),
+		1500: busy.WithRetryAfter(1500 * time.Millisecond),
+		9000: errors.Join(busy.WithRetryAfter(time.Second), busy.WithRetryAfter(9*time.Second), busy),
+	} {
+		reported := result{failure: failureOf(t, func() error { return err })}
+		equal(t, reported.message("t", newLimits(1<<20, 1<<10)).GetFail().GetRetryAfterMs(), want)
+	}
+	equal(t, busy.RetryAfter, 0)
+}
+
 func TestMessagesOfUnhandledErrors(t *testing.T) {
 	cycle, reset := &terseError{}, errors.New("reset")
 	cycle.cause = cycle

@@ -1,10 +1,13 @@
 package orbit
 
+import "time"
+
 // Failure is a task error with a code that the workflow can branch on.
 //
 // A handler may return it wrapped, joined with other errors, or embedded in its own error type. In a chain, the
 // outermost failure is reported. Of joined errors, the first final failure is reported, or else the first failure.
 // Its outcome is unknown if that of another is, or if one of the errors is not a failure.
+// It has the longest RetryAfter of them all.
 type Failure struct {
 	// Code must match [A-Z][A-Z0-9_]* and must not be reserved by Orbit.
 	Code    string
@@ -15,6 +18,8 @@ type Failure struct {
 	OutcomeUnknown bool
 	// Details is sent as JSON.
 	Details any
+	// RetryAfter, if positive, is the minimum delay before the next attempt. Orbit caps it at one hour.
+	RetryAfter time.Duration
 
 	cause error
 	stack string // of a panic, for the log
@@ -47,6 +52,13 @@ func (f *Failure) Unknown() *Failure {
 func (f *Failure) WithDetails(details any) *Failure {
 	changed := *f
 	changed.Details = details
+	return &changed
+}
+
+// WithRetryAfter returns a copy with RetryAfter set.
+func (f *Failure) WithRetryAfter(delay time.Duration) *Failure {
+	changed := *f
+	changed.RetryAfter = delay
 	return &changed
 }
 

@@ -45,10 +45,14 @@ func (r result) message(token string, l limits) *workerpb.Result {
 		text += fmt.Sprintf(" (details dropped: %d bytes; the limit is %d)", len(details), l.payload)
 		details = nil
 	}
-	return &workerpb.Result{Result: &workerpb.Result_Fail{Fail: &workerpb.FailRequest{
+	fail := &workerpb.FailRequest{
 		Token: token, ErrorCode: truncate(r.failure.Code, 256), ErrorMessage: truncate(text, l.text), Details: details,
 		Retryable: proto.Bool(!r.failure.NonRetryable), Unknown: proto.Bool(r.failure.OutcomeUnknown),
-	}}}
+	}
+	if ms := r.failure.RetryAfter.Milliseconds(); ms > 0 {
+		fail.RetryAfterMs = proto.Uint64(uint64(ms))
+	}
+	return &workerpb.Result{Result: &workerpb.Result_Fail{Fail: fail}}
 }
 
 // truncate also replaces invalid UTF-8, which protobuf refuses to encode.

@@ -183,4 +183,9 @@ pub(crate) const SITUATIONS: &[Situation] = &[
         expected: "keeps trying after a status without an Orbit error code",
         script: |kit| Box::pin(connection::proxy_error(kit)),
     },
+    Situation {
+        name: "retry-after",
+        expected: "reports the delay that a failure requests",
+        script: |kit| Box::pin(results::retry_after(kit)),
+    },
 ];

@@ -151,3 +151,19 @@ pub(super) async fn typed_failure(kit: &mut Fixture) -> Verdict {
     }
     Ok("reported code, message and details with each combination of retryable and unknown".to_owned())
 }
+
+pub(super) async fn retry_after(kit: &mut Fixture) -> Verdict {
+    kit.start().await?;
+    let code = "RATE_LIMITED";
+    for delay_ms in [Some(1_500_u64), None] {
+        let mut input = json!({"mode": "failure", "code": code, "message": "too many requests"});
+        if let Some(delay_ms) = delay_ms {
+            input["retry_after_ms"] = delay_ms.into();
+        }
+        let task = kit.dispatch("fail", &input).await?;
+        let failure = kit.expect_failure(&task, ExpectedFailure { code, retryable: true, unknown: false }).await?;
+        let (reported, expected) = (failure.retry_after_ms(), delay_ms.unwrap_or(0));
+        ensure(reported == expected, format!("reported a delay of {reported} ms instead of {expected} ms"))?;
+    }
+    Ok("reported the delay, and none for a failure without one".to_owned())
+}

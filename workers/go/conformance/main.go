@@ -24,6 +24,7 @@ type failInput struct {
 	Retryable           *bool
 	Unknown             bool
 	Details             any
+	RetryAfterMs        int64 `json:"retry_after_ms"`
 }
 
 func fail(_ context.Context, in failInput) (float64, error) {
@@ -36,6 +37,7 @@ func fail(_ context.Context, in failInput) (float64, error) {
 	return 0, &orbit.Failure{
 		Code: in.Code, Message: in.Message, Details: in.Details,
 		NonRetryable: in.Retryable != nil && !*in.Retryable, OutcomeUnknown: in.Unknown,
+		RetryAfter: time.Duration(in.RetryAfterMs) * time.Millisecond,
 	}
 }
 

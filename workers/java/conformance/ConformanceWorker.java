@@ -1,3 +1,4 @@
+import com.fasterxml.jackson.annotation.JsonProperty;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -15,7 +16,14 @@ final class ConformanceWorker {
     private static final String VERSION = "1.0.0";
     private static final long POLL_MS = 20;
 
-    record Fail(String mode, String code, String message, Boolean retryable, Boolean unknown, Object details) {}
+    record Fail(
+            String mode,
+            String code,
+            String message,
+            Boolean retryable,
+            Boolean unknown,
+            Object details,
+            @JsonProperty("retry_after_ms") Long retryAfterMs) {}
 
     record Wait(long ms, String until, String log) {}
 
@@ -48,6 +56,7 @@ final class ConformanceWorker {
                 throw new Failure(input.code(), input.message())
                         .retryable(!Boolean.FALSE.equals(input.retryable()))
                         .unknown(Boolean.TRUE.equals(input.unknown()))
+                        .retryAfter(input.retryAfterMs() == null ? null : Duration.ofMillis(input.retryAfterMs()))
                         .details(input.details());
             default -> throw new IllegalStateException(input.message());
         };

@@ -27,6 +27,7 @@ class Fail:
     retryable: bool = True
     unknown: bool = False
     details: Any = None
+    retry_after_ms: int = 0
 
 
 @dataclass
@@ -64,7 +65,14 @@ async def echo(value: Any) -> Any:
 @worker.task("fail")
 async def fail(spec: Fail) -> float:
     if spec.mode == "failure":
-        raise Failure(spec.code, spec.message, retryable=spec.retryable, unknown=spec.unknown, details=spec.details)
+        raise Failure(
+            spec.code,
+            spec.message,
+            retryable=spec.retryable,
+            unknown=spec.unknown,
+            details=spec.details,
+            retry_after=spec.retry_after_ms / 1000,
+        )
     if spec.mode == "exception":
         raise RuntimeError(spec.message)
     return math.nan

@@ -20,6 +20,7 @@ struct Fail {
     retryable: Option<bool>,
     unknown: bool,
     details: Option<Value>,
+    retry_after_ms: Option<u64>,
 }
 
 async fn fail(input: Fail, _: Context) -> Result<BTreeMap<[u8; 1], u8>, Failure> {
@@ -32,7 +33,10 @@ async fn fail(input: Fail, _: Context) -> Result<BTreeMap<[u8; 1], u8>, Failure>
             failure.retryable = input.retryable.unwrap_or(true);
             failure.unknown = input.unknown;
             failure.details = input.details;
-            Err(failure)
+            Err(match input.retry_after_ms {
+                Some(ms) => failure.retry_after(Duration::from_millis(ms)),
+                None => failure,
+            })
         }
     }
 }

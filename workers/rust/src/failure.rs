@@ -1,6 +1,7 @@
 //! The error type of handlers.
 
 use std::error::Error;
+use std::time::Duration;
 use std::{fmt, io};
 
 use serde_json::Value;
@@ -26,6 +27,8 @@ pub struct Failure {
     pub unknown: bool,
     /// Additional data for the workflow.
     pub details: Option<Value>,
+    /// Minimum delay before the next attempt.
+    pub retry_after: Option<Duration>,
     pub(crate) stack: Stack,
 }
 
@@ -33,7 +36,15 @@ impl Failure {
     /// A retryable failure that had no side effect.
     pub fn new(code: impl Into<String>, message: impl fmt::Display) -> Self {
         let (code, message) = (code.into(), message.to_string());
-        Self { code, message, retryable: true, unknown: false, details: None, stack: Stack::default() }
+        Self {
+            code,
+            message,
+            retryable: true,
+            unknown: false,
+            details: None,
+            retry_after: None,
+            stack: Stack::default(),
+        }
     }
 
     /// Prevents further attempts.
@@ -49,6 +60,11 @@ impl Failure {
     /// Attaches data for the workflow.
     pub fn details(self, details: impl Into<Value>) -> Self {
         Self { details: Some(details.into()), ..self }
+    }
+
+    /// Delays the next attempt by at least `delay`, which Orbit caps at one hour.
+    pub fn retry_after(self, delay: Duration) -> Self {
+        Self { retry_after: Some(delay), ..self }
     }
 
     /// Converts to a standard error. `?` restores the failure, even from the causes of another error.

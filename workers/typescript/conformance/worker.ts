@@ -17,6 +17,7 @@ const Fail = z.object({
   retryable: z.boolean().optional(),
   unknown: z.boolean().optional(),
   details: z.unknown().optional(),
+  retry_after_ms: z.int().optional(),
 });
 
 /** Logs the start, then yields pauses until the wait is over. */
@@ -36,9 +37,9 @@ const worker = new Worker(env.ORBIT_ADDRESSES ?? "127.0.0.1:7401", {
 
 worker.task("echo", { version }, (input) => input);
 
-worker.task("fail", { version, input: Fail }, ({ mode, code, ...options }) => {
+worker.task("fail", { version, input: Fail }, ({ mode, code, retry_after_ms: retryAfterMs, ...options }) => {
   if (mode === "invalid_output") return NaN;
-  throw mode === "failure" ? new Failure(code, options) : new Error(options.message);
+  throw mode === "failure" ? new Failure(code, { ...options, retryAfterMs }) : new Error(options.message);
 });
 
 worker.task("sleep", { version, input: Wait }, async (wait, { signal }) => {

@@ -9,6 +9,8 @@ export interface FailureOptions extends ErrorOptions {
   unknown?: boolean;
   /** Any JSON value. */
   details?: unknown;
+  /** Minimum delay before the next attempt. Orbit caps it at one hour. Ignored unless it is positive. */
+  retryAfterMs?: number;
 }
 
 /** Thrown by a handler to fail the attempt with a code that the workflow can branch on. */
@@ -17,6 +19,7 @@ export class Failure extends Error {
   readonly retryable: boolean;
   readonly unknown: boolean;
   readonly details: unknown;
+  declare readonly retryAfterMs?: number;
 
   constructor(
     readonly code: string,
@@ -27,6 +30,7 @@ export class Failure extends Error {
     this.retryable = Boolean(options.retryable ?? true);
     this.unknown = Boolean(options.unknown);
     this.details = options.details;
+    if (options.retryAfterMs !== undefined) this.retryAfterMs = options.retryAfterMs;
   }
 }
 

@@ -5,6 +5,8 @@ export interface FailureReport {
   retryable: boolean;
   unknown: boolean;
   details?: Uint8Array;
+  /** A positive safe integer. */
+  retryAfterMs?: number;
   /** Stack trace for the worker's log. It is sent only as part of `details`. */
   stack?: string;
 }

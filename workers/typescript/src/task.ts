@@ -108,8 +108,8 @@ export function report(error: unknown, signal: AbortSignal, { stackTraces = true
     const details = stack && stackTraces ? encode({ stack }) : undefined;
     return { ...sdkFailure("UNHANDLED_ERROR", describe(error)), details, stack };
   }
-  const { code, message, retryable, unknown, details } = declared;
-  const failure = { errorCode: code, errorMessage: message, retryable, unknown };
+  const { code, message, retryable, unknown, details, retryAfterMs } = declared;
+  const failure = { errorCode: code, errorMessage: message, retryable, unknown, retryAfterMs };
   try {
     return details === undefined ? failure : { ...failure, details: encode(details) };
   } catch (cause) {

@@ -35,6 +35,6 @@ export async function run(
   };
   const outcome = await scope.run({ ctx }, () => execute(task, encode(input), ctx, options));
   if ("output" in outcome) return decode(outcome.output);
-  const { errorCode, errorMessage, retryable, unknown, details } = outcome;
-  throw new Failure(errorCode, { message: errorMessage, retryable, unknown, details: details && decode(details) });
+  const { errorCode, errorMessage: message, retryable, unknown, retryAfterMs, details } = outcome;
+  throw new Failure(errorCode, { message, retryable, unknown, retryAfterMs, details: details && decode(details) });
 }

@@ -9,7 +9,7 @@ const STACK_BYTES = 8 << 10;
 /** Bounds the search through cycles and generated causes. */
 const MAX_ERRORS = 10_000;
 
-export type FailureFields = Pick<Failure, "code" | "message" | "retryable" | "unknown" | "details">;
+export type FailureFields = Pick<Failure, "code" | "message" | "retryable" | "unknown" | "details" | "retryAfterMs">;
 
 /** The failure that `error` is or wraps, in a chain of causes or an AggregateError. Never throws. */
 export function declaredFailure(error: unknown): FailureFields | undefined {
@@ -23,8 +23,22 @@ export function declaredFailure(error: unknown): FailureFields | undefined {
     // Another member of the group may have had its side effect.
     const unknown = failures.length < leaves.length || failures.some((failure) => failure.unknown);
     const details = attempt(() => chosen.details);
-    return { code: chosen.code, message: messageOf(chosen), retryable: Boolean(chosen.retryable), unknown, details };
+    const retryAfterMs = Math.max(...failures.map(delayOf)) || undefined;
+    return {
+      code: chosen.code,
+      message: messageOf(chosen),
+      retryable: Boolean(chosen.retryable),
+      unknown,
+      details,
+      retryAfterMs,
+    };
   });
+}
+
+/** The requested delay in whole milliseconds, or 0 if there is no usable one. */
+function delayOf(failure: Failure): number {
+  const ms = attempt(() => Number(failure.retryAfterMs)) ?? 0;
+  return ms > 0 ? Math.min(Math.ceil(ms), Number.MAX_SAFE_INTEGER) : 0;
 }
 
 /** `TYPE: MESSAGE` for the error and its causes. Never throws. */

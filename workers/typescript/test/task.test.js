@@ -51,6 +51,20 @@ test("a failure keeps its code when its details are not JSON", async () => {
   await assert.rejects(run(task, null), { code: "REFUSED", retryable: false, message: /details dropped/ });
 });
 
+test("a failure carries a usable retry delay, and a group its longest", async () => {
+  const busy = (retryAfterMs) => new Failure("BUSY", { retryAfterMs });
+  for (const [thrown, expected] of [
+    [busy(1499.5), 1500],
+    [busy(Infinity), Number.MAX_SAFE_INTEGER],
+    [busy(NaN), undefined],
+    [busy(-1), undefined],
+    [new AggregateError([busy(1), busy(9), busy()]), 9],
+  ]) {
+    const { code, retryAfterMs } = await run(throwing(thrown), null).catch((failure) => failure);
+    assert.deepEqual([code, retryAfterMs], ["BUSY", expected]);
+  }
+});
+
 test("any thrown value is an unhandled error, unless the task was cancelled", async () => {
   for (const value of [new Error("boom"), "text", null, Object.create(null)]) {
     await assert.rejects(run(throwing(value), null), { code: "UNHANDLED_ERROR", retryable: true, unknown: true });

@@ -1,5 +1,6 @@
 """Exceptions of tasks, requests and executions."""
 
+from datetime import timedelta
 from typing import TYPE_CHECKING, Any
 
 TRANSIENT_CODES = frozenset({"NO_LEADER", "OVERLOADED", "OUTCOME_UNKNOWN"})
@@ -18,21 +19,38 @@ class Failure(_CodedError):
     """Raised by a handler to fail its task.
 
     `code` has the form `[A-Z][A-Z0-9_]*`. Set `unknown` if the side effect may have happened, so that Orbit
-    compensates the step. `details` is any JSON value. A subclass, such as a dataclass, may define these as attributes
+    compensates the step. `details` is any JSON value. `retry_after` is the minimum delay before the next attempt, as a
+    timedelta or in seconds; Orbit caps it at one hour. A subclass, such as a dataclass, may define these as attributes
     instead of calling this constructor. The failure keeps its code inside an exception group, or as the cause of
     `raise … from`.
     """
 
     def __init__(
-        self, code: str, message: str = "", *, retryable: bool = True, unknown: bool = False, details: Any = None
+        self,
+        code: str,
+        message: str = "",
+        *,
+        retryable: bool = True,
+        unknown: bool = False,
+        details: Any = None,
+        retry_after: timedelta | float | None = None,
     ) -> None:
         super().__init__(code, message)
         self.retryable, self.unknown, self.details = retryable, unknown, details
+        if retry_after is not None:  # A subclass may have its own attribute or property of this name.
+            self.retry_after: timedelta | float | None = retry_after
 
     if not TYPE_CHECKING:
         # Class attributes would become the defaults of a dataclass's fields.
         def __getattr__(self, name):
-            defaults = {"code": None, "message": "", "retryable": True, "unknown": False, "details": None}
+            defaults = {
+                "code": None,
+                "message": "",
+                "retryable": True,
+                "unknown": False,
+                "details": None,
+                "retry_after": None,
+            }
             if name not in defaults:
                 raise AttributeError(f"{type(self).__name__!r} object has no attribute {name!r}")
             return defaults[name]

@@ -3,6 +3,7 @@
 import asyncio
 import traceback
 from collections.abc import Iterator
+from datetime import timedelta
 from itertools import islice
 
 from ._errors import Failure
@@ -11,6 +12,7 @@ STACK_BYTES = 8 << 10
 MAX_CAUSES = 8
 CAUSE_CHARACTERS = 1000
 MAX_DEPTH = 32
+MAX_DELAY_MS = 2**53
 
 
 def declared(error: BaseException) -> Failure | None:
@@ -22,10 +24,29 @@ def declared(error: BaseException) -> Failure | None:
     if not failures:
         return None
     chosen = next((failure for failure in failures if not failure.retryable), failures[0])
-    if chosen.unknown or (len(failures) == len(leaves) and not any(failure.unknown for failure in failures)):
+    # Another member of the group may have had its side effect, or may ask for a longer delay.
+    unknown = len(failures) < len(leaves) or any(failure.unknown for failure in failures)
+    delay_ms = max(map(retry_after_ms, failures))
+    if unknown == bool(chosen.unknown) and delay_ms == retry_after_ms(chosen):
         return chosen
-    # Another member of the group may have had its side effect.
-    return Failure(chosen.code, chosen.message, retryable=chosen.retryable, unknown=True, details=chosen.details)
+    return Failure(
+        chosen.code,
+        chosen.message,
+        retryable=chosen.retryable,
+        unknown=unknown,
+        details=chosen.details,
+        retry_after=delay_ms / 1000 or None,
+    )
+
+
+def retry_after_ms(failure: Failure) -> int:
+    """The delay that `failure` requests, or 0 if it has no usable one."""
+    try:
+        delay = failure.retry_after
+        seconds = delay.total_seconds() if isinstance(delay, timedelta) else float(delay or 0)
+    except Exception:  # noqa: BLE001 - an unusable delay must not replace the failure
+        return 0
+    return round(min(seconds * 1000, MAX_DELAY_MS)) if seconds > 0 else 0
 
 
 def unhandled(error: BaseException, *, stack_trace: bool) -> Failure:

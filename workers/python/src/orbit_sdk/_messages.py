@@ -5,6 +5,7 @@ from dataclasses import dataclass
 
 from . import _json
 from ._errors import Failure
+from ._failures import retry_after_ms
 from ._gen import worker_pb2 as pb
 from ._handler import Outcome
 
@@ -41,6 +42,7 @@ def _failure(token: str, outcome: Failure) -> pb.Result:
         error_message=_text(outcome.message),
         retryable=bool(outcome.retryable),
         unknown=bool(outcome.unknown),
+        retry_after_ms=retry_after_ms(outcome) or None,
     )
     if outcome.details is not None:
         try:

@@ -59,6 +59,7 @@ impl Outbox {
             retryable: Some(failure.retryable),
             unknown: Some(failure.unknown),
             details,
+            retry_after_ms: failure.retry_after.map(|delay| u64::try_from(delay.as_millis()).unwrap_or(u64::MAX)),
             ..Default::default()
         }
     }

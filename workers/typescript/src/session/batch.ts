@@ -58,7 +58,8 @@ export class Batch {
       const message = `${errorMessage} (details dropped: ${details.length} bytes exceed the limit)`;
       return this.result(token, { ...outcome, errorMessage: message, details: undefined });
     }
-    const value = { ...outcome, token, errorCode, errorMessage };
+    const retryAfterMs = outcome.retryAfterMs ? BigInt(outcome.retryAfterMs) : undefined;
+    const value = { ...outcome, token, errorCode, errorMessage, retryAfterMs };
     this.#add(textBytes + (details?.length ?? 0), { result: { case: "fail", value } });
   }
 

@@ -8140,6 +8140,7 @@ type Explanation struct {
 	AsOfMs            uint64                 `protobuf:"varint,15,opt,name=as_of_ms,json=asOfMs,proto3" json:"as_of_ms,omitempty"`
 	Annotations       []*Annotation          `protobuf:"bytes,16,rep,name=annotations,proto3" json:"annotations,omitempty"`
 	NextVersion       *string                `protobuf:"bytes,17,opt,name=next_version,json=nextVersion,proto3,oneof" json:"next_version,omitempty"`
+	Limit             *LimitWait             `protobuf:"bytes,18,opt,name=limit,proto3" json:"limit,omitempty"`
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -8291,6 +8292,13 @@ func (x *Explanation) GetNextVersion() string {
 		return *x.NextVersion
 	}
 	return ""
+}
+
+func (x *Explanation) GetLimit() *LimitWait {
+	if x != nil {
+		return x.Limit
+	}
+	return nil
 }
 
 type RootCause struct {
@@ -8661,6 +8669,7 @@ type Wait struct {
 	Signals        []string               `protobuf:"bytes,4,rep,name=signals,proto3" json:"signals,omitempty"`
 	Unmatched      []*BufferedSignal      `protobuf:"bytes,5,rep,name=unmatched,proto3" json:"unmatched,omitempty"`
 	UnmatchedCount uint64                 `protobuf:"varint,6,opt,name=unmatched_count,json=unmatchedCount,proto3" json:"unmatched_count,omitempty"`
+	Limit          *LimitWait             `protobuf:"bytes,7,opt,name=limit,proto3" json:"limit,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -8735,6 +8744,13 @@ func (x *Wait) GetUnmatchedCount() uint64 {
 		return x.UnmatchedCount
 	}
 	return 0
+}
+
+func (x *Wait) GetLimit() *LimitWait {
+	if x != nil {
+		return x.Limit
+	}
+	return nil
 }
 
 type BufferedSignal struct {
@@ -11289,6 +11305,970 @@ func (x *BacktestExample) GetDetail() string {
 	return ""
 }
 
+type LimitSettings struct {
+	state         protoimpl.MessageState    `protogen:"open.v1"`
+	Task          *string                   `protobuf:"bytes,1,opt,name=task,proto3,oneof" json:"task,omitempty"`
+	Workflow      *string                   `protobuf:"bytes,2,opt,name=workflow,proto3,oneof" json:"workflow,omitempty"`
+	Key           *string                   `protobuf:"bytes,3,opt,name=key,proto3,oneof" json:"key,omitempty"`
+	Concurrency   *uint32                   `protobuf:"varint,4,opt,name=concurrency,proto3,oneof" json:"concurrency,omitempty"`
+	Rate          *string                   `protobuf:"bytes,5,opt,name=rate,proto3,oneof" json:"rate,omitempty"`
+	Burst         *uint32                   `protobuf:"varint,6,opt,name=burst,proto3,oneof" json:"burst,omitempty"`
+	WhenFull      *string                   `protobuf:"bytes,7,opt,name=when_full,json=whenFull,proto3,oneof" json:"when_full,omitempty"`
+	Overrides     map[string]*LimitOverride `protobuf:"bytes,8,rep,name=overrides,proto3" json:"overrides,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LimitSettings) Reset() {
+	*x = LimitSettings{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[165]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LimitSettings) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LimitSettings) ProtoMessage() {}
+
+func (x *LimitSettings) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[165]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LimitSettings.ProtoReflect.Descriptor instead.
+func (*LimitSettings) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{165}
+}
+
+func (x *LimitSettings) GetTask() string {
+	if x != nil && x.Task != nil {
+		return *x.Task
+	}
+	return ""
+}
+
+func (x *LimitSettings) GetWorkflow() string {
+	if x != nil && x.Workflow != nil {
+		return *x.Workflow
+	}
+	return ""
+}
+
+func (x *LimitSettings) GetKey() string {
+	if x != nil && x.Key != nil {
+		return *x.Key
+	}
+	return ""
+}
+
+func (x *LimitSettings) GetConcurrency() uint32 {
+	if x != nil && x.Concurrency != nil {
+		return *x.Concurrency
+	}
+	return 0
+}
+
+func (x *LimitSettings) GetRate() string {
+	if x != nil && x.Rate != nil {
+		return *x.Rate
+	}
+	return ""
+}
+
+func (x *LimitSettings) GetBurst() uint32 {
+	if x != nil && x.Burst != nil {
+		return *x.Burst
+	}
+	return 0
+}
+
+func (x *LimitSettings) GetWhenFull() string {
+	if x != nil && x.WhenFull != nil {
+		return *x.WhenFull
+	}
+	return ""
+}
+
+func (x *LimitSettings) GetOverrides() map[string]*LimitOverride {
+	if x != nil {
+		return x.Overrides
+	}
+	return nil
+}
+
+type LimitOverride struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Concurrency   *uint32                `protobuf:"varint,1,opt,name=concurrency,proto3,oneof" json:"concurrency,omitempty"`
+	Rate          *string                `protobuf:"bytes,2,opt,name=rate,proto3,oneof" json:"rate,omitempty"`
+	Burst         *uint32                `protobuf:"varint,3,opt,name=burst,proto3,oneof" json:"burst,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LimitOverride) Reset() {
+	*x = LimitOverride{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[166]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LimitOverride) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LimitOverride) ProtoMessage() {}
+
+func (x *LimitOverride) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[166]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LimitOverride.ProtoReflect.Descriptor instead.
+func (*LimitOverride) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{166}
+}
+
+func (x *LimitOverride) GetConcurrency() uint32 {
+	if x != nil && x.Concurrency != nil {
+		return *x.Concurrency
+	}
+	return 0
+}
+
+func (x *LimitOverride) GetRate() string {
+	if x != nil && x.Rate != nil {
+		return *x.Rate
+	}
+	return ""
+}
+
+func (x *LimitOverride) GetBurst() uint32 {
+	if x != nil && x.Burst != nil {
+		return *x.Burst
+	}
+	return 0
+}
+
+type Limit struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Settings      *LimitSettings         `protobuf:"bytes,2,opt,name=settings,proto3" json:"settings,omitempty"`
+	Revision      uint64                 `protobuf:"varint,3,opt,name=revision,proto3" json:"revision,omitempty"`
+	CreatedAtMs   uint64                 `protobuf:"varint,4,opt,name=created_at_ms,json=createdAtMs,proto3" json:"created_at_ms,omitempty"`
+	UpdatedAtMs   uint64                 `protobuf:"varint,5,opt,name=updated_at_ms,json=updatedAtMs,proto3" json:"updated_at_ms,omitempty"`
+	Usage         *LimitUsage            `protobuf:"bytes,6,opt,name=usage,proto3" json:"usage,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Limit) Reset() {
+	*x = Limit{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[167]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Limit) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Limit) ProtoMessage() {}
+
+func (x *Limit) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[167]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Limit.ProtoReflect.Descriptor instead.
+func (*Limit) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{167}
+}
+
+func (x *Limit) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Limit) GetSettings() *LimitSettings {
+	if x != nil {
+		return x.Settings
+	}
+	return nil
+}
+
+func (x *Limit) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *Limit) GetCreatedAtMs() uint64 {
+	if x != nil {
+		return x.CreatedAtMs
+	}
+	return 0
+}
+
+func (x *Limit) GetUpdatedAtMs() uint64 {
+	if x != nil {
+		return x.UpdatedAtMs
+	}
+	return 0
+}
+
+func (x *Limit) GetUsage() *LimitUsage {
+	if x != nil {
+		return x.Usage
+	}
+	return nil
+}
+
+type LimitUsage struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Held          uint64                 `protobuf:"varint,1,opt,name=held,proto3" json:"held,omitempty"`
+	Waiting       uint64                 `protobuf:"varint,2,opt,name=waiting,proto3" json:"waiting,omitempty"`
+	Keys          uint64                 `protobuf:"varint,3,opt,name=keys,proto3" json:"keys,omitempty"`
+	Partial       bool                   `protobuf:"varint,4,opt,name=partial,proto3" json:"partial,omitempty"`
+	KeyError      *string                `protobuf:"bytes,5,opt,name=key_error,json=keyError,proto3,oneof" json:"key_error,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LimitUsage) Reset() {
+	*x = LimitUsage{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[168]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LimitUsage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LimitUsage) ProtoMessage() {}
+
+func (x *LimitUsage) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[168]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LimitUsage.ProtoReflect.Descriptor instead.
+func (*LimitUsage) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{168}
+}
+
+func (x *LimitUsage) GetHeld() uint64 {
+	if x != nil {
+		return x.Held
+	}
+	return 0
+}
+
+func (x *LimitUsage) GetWaiting() uint64 {
+	if x != nil {
+		return x.Waiting
+	}
+	return 0
+}
+
+func (x *LimitUsage) GetKeys() uint64 {
+	if x != nil {
+		return x.Keys
+	}
+	return 0
+}
+
+func (x *LimitUsage) GetPartial() bool {
+	if x != nil {
+		return x.Partial
+	}
+	return false
+}
+
+func (x *LimitUsage) GetKeyError() string {
+	if x != nil && x.KeyError != nil {
+		return *x.KeyError
+	}
+	return ""
+}
+
+type SetLimitRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Settings      *LimitSettings         `protobuf:"bytes,2,opt,name=settings,proto3" json:"settings,omitempty"`
+	Revision      *uint64                `protobuf:"varint,3,opt,name=revision,proto3,oneof" json:"revision,omitempty"`
+	DryRun        bool                   `protobuf:"varint,4,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetLimitRequest) Reset() {
+	*x = SetLimitRequest{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[169]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetLimitRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetLimitRequest) ProtoMessage() {}
+
+func (x *SetLimitRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[169]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetLimitRequest.ProtoReflect.Descriptor instead.
+func (*SetLimitRequest) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{169}
+}
+
+func (x *SetLimitRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *SetLimitRequest) GetSettings() *LimitSettings {
+	if x != nil {
+		return x.Settings
+	}
+	return nil
+}
+
+func (x *SetLimitRequest) GetRevision() uint64 {
+	if x != nil && x.Revision != nil {
+		return *x.Revision
+	}
+	return 0
+}
+
+func (x *SetLimitRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+type SetLimitResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Limit         *Limit                 `protobuf:"bytes,1,opt,name=limit,proto3" json:"limit,omitempty"`
+	Outcome       string                 `protobuf:"bytes,2,opt,name=outcome,proto3" json:"outcome,omitempty"`
+	Warnings      []string               `protobuf:"bytes,3,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetLimitResponse) Reset() {
+	*x = SetLimitResponse{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[170]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetLimitResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetLimitResponse) ProtoMessage() {}
+
+func (x *SetLimitResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[170]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetLimitResponse.ProtoReflect.Descriptor instead.
+func (*SetLimitResponse) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{170}
+}
+
+func (x *SetLimitResponse) GetLimit() *Limit {
+	if x != nil {
+		return x.Limit
+	}
+	return nil
+}
+
+func (x *SetLimitResponse) GetOutcome() string {
+	if x != nil {
+		return x.Outcome
+	}
+	return ""
+}
+
+func (x *SetLimitResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
+type ListLimitsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListLimitsRequest) Reset() {
+	*x = ListLimitsRequest{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[171]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListLimitsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListLimitsRequest) ProtoMessage() {}
+
+func (x *ListLimitsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[171]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListLimitsRequest.ProtoReflect.Descriptor instead.
+func (*ListLimitsRequest) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{171}
+}
+
+type ListLimitsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Limits        []*Limit               `protobuf:"bytes,1,rep,name=limits,proto3" json:"limits,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListLimitsResponse) Reset() {
+	*x = ListLimitsResponse{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[172]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListLimitsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListLimitsResponse) ProtoMessage() {}
+
+func (x *ListLimitsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[172]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListLimitsResponse.ProtoReflect.Descriptor instead.
+func (*ListLimitsResponse) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{172}
+}
+
+func (x *ListLimitsResponse) GetLimits() []*Limit {
+	if x != nil {
+		return x.Limits
+	}
+	return nil
+}
+
+type GetLimitRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Key           *string                `protobuf:"bytes,2,opt,name=key,proto3,oneof" json:"key,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetLimitRequest) Reset() {
+	*x = GetLimitRequest{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[173]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetLimitRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetLimitRequest) ProtoMessage() {}
+
+func (x *GetLimitRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[173]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetLimitRequest.ProtoReflect.Descriptor instead.
+func (*GetLimitRequest) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{173}
+}
+
+func (x *GetLimitRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *GetLimitRequest) GetKey() string {
+	if x != nil && x.Key != nil {
+		return *x.Key
+	}
+	return ""
+}
+
+type GetLimitResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Limit         *Limit                 `protobuf:"bytes,1,opt,name=limit,proto3" json:"limit,omitempty"`
+	Keys          []*LimitKey            `protobuf:"bytes,2,rep,name=keys,proto3" json:"keys,omitempty"`
+	Sampled       bool                   `protobuf:"varint,3,opt,name=sampled,proto3" json:"sampled,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetLimitResponse) Reset() {
+	*x = GetLimitResponse{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[174]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetLimitResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetLimitResponse) ProtoMessage() {}
+
+func (x *GetLimitResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[174]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetLimitResponse.ProtoReflect.Descriptor instead.
+func (*GetLimitResponse) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{174}
+}
+
+func (x *GetLimitResponse) GetLimit() *Limit {
+	if x != nil {
+		return x.Limit
+	}
+	return nil
+}
+
+func (x *GetLimitResponse) GetKeys() []*LimitKey {
+	if x != nil {
+		return x.Keys
+	}
+	return nil
+}
+
+func (x *GetLimitResponse) GetSampled() bool {
+	if x != nil {
+		return x.Sampled
+	}
+	return false
+}
+
+type LimitKey struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Key           string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	Concurrency   *uint32                `protobuf:"varint,2,opt,name=concurrency,proto3,oneof" json:"concurrency,omitempty"`
+	Rate          *string                `protobuf:"bytes,3,opt,name=rate,proto3,oneof" json:"rate,omitempty"`
+	Held          uint64                 `protobuf:"varint,4,opt,name=held,proto3" json:"held,omitempty"`
+	Waiting       uint64                 `protobuf:"varint,5,opt,name=waiting,proto3" json:"waiting,omitempty"`
+	Holders       []*Permit              `protobuf:"bytes,6,rep,name=holders,proto3" json:"holders,omitempty"`
+	Waiters       []*Permit              `protobuf:"bytes,7,rep,name=waiters,proto3" json:"waiters,omitempty"`
+	NextGrantAtMs *uint64                `protobuf:"varint,8,opt,name=next_grant_at_ms,json=nextGrantAtMs,proto3,oneof" json:"next_grant_at_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LimitKey) Reset() {
+	*x = LimitKey{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[175]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LimitKey) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LimitKey) ProtoMessage() {}
+
+func (x *LimitKey) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[175]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LimitKey.ProtoReflect.Descriptor instead.
+func (*LimitKey) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{175}
+}
+
+func (x *LimitKey) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *LimitKey) GetConcurrency() uint32 {
+	if x != nil && x.Concurrency != nil {
+		return *x.Concurrency
+	}
+	return 0
+}
+
+func (x *LimitKey) GetRate() string {
+	if x != nil && x.Rate != nil {
+		return *x.Rate
+	}
+	return ""
+}
+
+func (x *LimitKey) GetHeld() uint64 {
+	if x != nil {
+		return x.Held
+	}
+	return 0
+}
+
+func (x *LimitKey) GetWaiting() uint64 {
+	if x != nil {
+		return x.Waiting
+	}
+	return 0
+}
+
+func (x *LimitKey) GetHolders() []*Permit {
+	if x != nil {
+		return x.Holders
+	}
+	return nil
+}
+
+func (x *LimitKey) GetWaiters() []*Permit {
+	if x != nil {
+		return x.Waiters
+	}
+	return nil
+}
+
+func (x *LimitKey) GetNextGrantAtMs() uint64 {
+	if x != nil && x.NextGrantAtMs != nil {
+		return *x.NextGrantAtMs
+	}
+	return 0
+}
+
+type Permit struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	ExecutionId   string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
+	Workflow      string                 `protobuf:"bytes,2,opt,name=workflow,proto3" json:"workflow,omitempty"`
+	Unit          *string                `protobuf:"bytes,3,opt,name=unit,proto3,oneof" json:"unit,omitempty"`
+	SinceMs       uint64                 `protobuf:"varint,4,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Permit) Reset() {
+	*x = Permit{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[176]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Permit) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Permit) ProtoMessage() {}
+
+func (x *Permit) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[176]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Permit.ProtoReflect.Descriptor instead.
+func (*Permit) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{176}
+}
+
+func (x *Permit) GetExecutionId() string {
+	if x != nil {
+		return x.ExecutionId
+	}
+	return ""
+}
+
+func (x *Permit) GetWorkflow() string {
+	if x != nil {
+		return x.Workflow
+	}
+	return ""
+}
+
+func (x *Permit) GetUnit() string {
+	if x != nil && x.Unit != nil {
+		return *x.Unit
+	}
+	return ""
+}
+
+func (x *Permit) GetSinceMs() uint64 {
+	if x != nil {
+		return x.SinceMs
+	}
+	return 0
+}
+
+type DeleteLimitRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeleteLimitRequest) Reset() {
+	*x = DeleteLimitRequest{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[177]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeleteLimitRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeleteLimitRequest) ProtoMessage() {}
+
+func (x *DeleteLimitRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[177]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeleteLimitRequest.ProtoReflect.Descriptor instead.
+func (*DeleteLimitRequest) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{177}
+}
+
+func (x *DeleteLimitRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+type DeleteLimitResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeleteLimitResponse) Reset() {
+	*x = DeleteLimitResponse{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[178]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeleteLimitResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeleteLimitResponse) ProtoMessage() {}
+
+func (x *DeleteLimitResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[178]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeleteLimitResponse.ProtoReflect.Descriptor instead.
+func (*DeleteLimitResponse) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{178}
+}
+
+func (x *DeleteLimitResponse) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+type LimitWait struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Key           string                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
+	KeyError      *string                `protobuf:"bytes,3,opt,name=key_error,json=keyError,proto3,oneof" json:"key_error,omitempty"`
+	Usage         *LimitKey              `protobuf:"bytes,4,opt,name=usage,proto3" json:"usage,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LimitWait) Reset() {
+	*x = LimitWait{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[179]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LimitWait) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LimitWait) ProtoMessage() {}
+
+func (x *LimitWait) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[179]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LimitWait.ProtoReflect.Descriptor instead.
+func (*LimitWait) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{179}
+}
+
+func (x *LimitWait) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *LimitWait) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *LimitWait) GetKeyError() string {
+	if x != nil && x.KeyError != nil {
+		return *x.KeyError
+	}
+	return ""
+}
+
+func (x *LimitWait) GetUsage() *LimitKey {
+	if x != nil {
+		return x.Usage
+	}
+	return nil
+}
+
 var File_orbit_api_v1_orbit_proto protoreflect.FileDescriptor
 
 const file_orbit_api_v1_orbit_proto_rawDesc = "" +
@@ -12144,7 +13124,7 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\x17ExplainExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x15\n" +
 	"\x03run\x18\x02 \x01(\rH\x00R\x03run\x88\x01\x01B\x06\n" +
-	"\x04_run\"\xc5\x06\n" +
+	"\x04_run\"\xf4\x06\n" +
 	"\vExplanation\x128\n" +
 	"\asummary\x18\x01 \x01(\v2\x1e.orbit.api.v1.ExecutionSummaryR\asummary\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12/\n" +
@@ -12167,7 +13147,8 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\btrace_id\x18\x0e \x01(\tH\x04R\atraceId\x88\x01\x01\x12\x18\n" +
 	"\bas_of_ms\x18\x0f \x01(\x04R\x06asOfMs\x12:\n" +
 	"\vannotations\x18\x10 \x03(\v2\x18.orbit.api.v1.AnnotationR\vannotations\x12&\n" +
-	"\fnext_version\x18\x11 \x01(\tH\x05R\vnextVersion\x88\x01\x01B\x16\n" +
+	"\fnext_version\x18\x11 \x01(\tH\x05R\vnextVersion\x88\x01\x01\x12-\n" +
+	"\x05limit\x18\x12 \x01(\v2\x17.orbit.api.v1.LimitWaitR\x05limitB\x16\n" +
 	"\x14_parent_execution_idB\x0e\n" +
 	"\f_parent_unitB\x0e\n" +
 	"\f_schedule_idB\x0f\n" +
@@ -12215,14 +13196,15 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"_task_nameB\f\n" +
 	"\n" +
 	"_worker_idB\x15\n" +
-	"\x13_child_execution_id\"\xe4\x01\n" +
+	"\x13_child_execution_id\"\x93\x02\n" +
 	"\x04Wait\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x1e\n" +
 	"\buntil_ms\x18\x03 \x01(\x04H\x00R\auntilMs\x88\x01\x01\x12\x18\n" +
 	"\asignals\x18\x04 \x03(\tR\asignals\x12:\n" +
 	"\tunmatched\x18\x05 \x03(\v2\x1c.orbit.api.v1.BufferedSignalR\tunmatched\x12'\n" +
-	"\x0funmatched_count\x18\x06 \x01(\x04R\x0eunmatchedCountB\v\n" +
+	"\x0funmatched_count\x18\x06 \x01(\x04R\x0eunmatchedCount\x12-\n" +
+	"\x05limit\x18\a \x01(\v2\x17.orbit.api.v1.LimitWaitR\x05limitB\v\n" +
 	"\t_until_ms\":\n" +
 	"\x0eBufferedSignal\x12\x16\n" +
 	"\x06signal\x18\x01 \x01(\tR\x06signal\x12\x10\n" +
@@ -12487,7 +13469,100 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\x0fBacktestExample\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x1b\n" +
 	"\x06detail\x18\x02 \x01(\tH\x00R\x06detail\x88\x01\x01B\t\n" +
-	"\a_detail2\xab-\n" +
+	"\a_detail\"\xd1\x03\n" +
+	"\rLimitSettings\x12\x17\n" +
+	"\x04task\x18\x01 \x01(\tH\x00R\x04task\x88\x01\x01\x12\x1f\n" +
+	"\bworkflow\x18\x02 \x01(\tH\x01R\bworkflow\x88\x01\x01\x12\x15\n" +
+	"\x03key\x18\x03 \x01(\tH\x02R\x03key\x88\x01\x01\x12%\n" +
+	"\vconcurrency\x18\x04 \x01(\rH\x03R\vconcurrency\x88\x01\x01\x12\x17\n" +
+	"\x04rate\x18\x05 \x01(\tH\x04R\x04rate\x88\x01\x01\x12\x19\n" +
+	"\x05burst\x18\x06 \x01(\rH\x05R\x05burst\x88\x01\x01\x12 \n" +
+	"\twhen_full\x18\a \x01(\tH\x06R\bwhenFull\x88\x01\x01\x12H\n" +
+	"\toverrides\x18\b \x03(\v2*.orbit.api.v1.LimitSettings.OverridesEntryR\toverrides\x1aY\n" +
+	"\x0eOverridesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x121\n" +
+	"\x05value\x18\x02 \x01(\v2\x1b.orbit.api.v1.LimitOverrideR\x05value:\x028\x01B\a\n" +
+	"\x05_taskB\v\n" +
+	"\t_workflowB\x06\n" +
+	"\x04_keyB\x0e\n" +
+	"\f_concurrencyB\a\n" +
+	"\x05_rateB\b\n" +
+	"\x06_burstB\f\n" +
+	"\n" +
+	"_when_full\"\x8d\x01\n" +
+	"\rLimitOverride\x12%\n" +
+	"\vconcurrency\x18\x01 \x01(\rH\x00R\vconcurrency\x88\x01\x01\x12\x17\n" +
+	"\x04rate\x18\x02 \x01(\tH\x01R\x04rate\x88\x01\x01\x12\x19\n" +
+	"\x05burst\x18\x03 \x01(\rH\x02R\x05burst\x88\x01\x01B\x0e\n" +
+	"\f_concurrencyB\a\n" +
+	"\x05_rateB\b\n" +
+	"\x06_burst\"\xe8\x01\n" +
+	"\x05Limit\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x127\n" +
+	"\bsettings\x18\x02 \x01(\v2\x1b.orbit.api.v1.LimitSettingsR\bsettings\x12\x1a\n" +
+	"\brevision\x18\x03 \x01(\x04R\brevision\x12\"\n" +
+	"\rcreated_at_ms\x18\x04 \x01(\x04R\vcreatedAtMs\x12\"\n" +
+	"\rupdated_at_ms\x18\x05 \x01(\x04R\vupdatedAtMs\x12.\n" +
+	"\x05usage\x18\x06 \x01(\v2\x18.orbit.api.v1.LimitUsageR\x05usage\"\x98\x01\n" +
+	"\n" +
+	"LimitUsage\x12\x12\n" +
+	"\x04held\x18\x01 \x01(\x04R\x04held\x12\x18\n" +
+	"\awaiting\x18\x02 \x01(\x04R\awaiting\x12\x12\n" +
+	"\x04keys\x18\x03 \x01(\x04R\x04keys\x12\x18\n" +
+	"\apartial\x18\x04 \x01(\bR\apartial\x12 \n" +
+	"\tkey_error\x18\x05 \x01(\tH\x00R\bkeyError\x88\x01\x01B\f\n" +
+	"\n" +
+	"_key_error\"\xa5\x01\n" +
+	"\x0fSetLimitRequest\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x127\n" +
+	"\bsettings\x18\x02 \x01(\v2\x1b.orbit.api.v1.LimitSettingsR\bsettings\x12\x1f\n" +
+	"\brevision\x18\x03 \x01(\x04H\x00R\brevision\x88\x01\x01\x12\x17\n" +
+	"\adry_run\x18\x04 \x01(\bR\x06dryRunB\v\n" +
+	"\t_revision\"s\n" +
+	"\x10SetLimitResponse\x12)\n" +
+	"\x05limit\x18\x01 \x01(\v2\x13.orbit.api.v1.LimitR\x05limit\x12\x18\n" +
+	"\aoutcome\x18\x02 \x01(\tR\aoutcome\x12\x1a\n" +
+	"\bwarnings\x18\x03 \x03(\tR\bwarnings\"\x13\n" +
+	"\x11ListLimitsRequest\"A\n" +
+	"\x12ListLimitsResponse\x12+\n" +
+	"\x06limits\x18\x01 \x03(\v2\x13.orbit.api.v1.LimitR\x06limits\"D\n" +
+	"\x0fGetLimitRequest\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x15\n" +
+	"\x03key\x18\x02 \x01(\tH\x00R\x03key\x88\x01\x01B\x06\n" +
+	"\x04_key\"\x83\x01\n" +
+	"\x10GetLimitResponse\x12)\n" +
+	"\x05limit\x18\x01 \x01(\v2\x13.orbit.api.v1.LimitR\x05limit\x12*\n" +
+	"\x04keys\x18\x02 \x03(\v2\x16.orbit.api.v1.LimitKeyR\x04keys\x12\x18\n" +
+	"\asampled\x18\x03 \x01(\bR\asampled\"\xc6\x02\n" +
+	"\bLimitKey\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12%\n" +
+	"\vconcurrency\x18\x02 \x01(\rH\x00R\vconcurrency\x88\x01\x01\x12\x17\n" +
+	"\x04rate\x18\x03 \x01(\tH\x01R\x04rate\x88\x01\x01\x12\x12\n" +
+	"\x04held\x18\x04 \x01(\x04R\x04held\x12\x18\n" +
+	"\awaiting\x18\x05 \x01(\x04R\awaiting\x12.\n" +
+	"\aholders\x18\x06 \x03(\v2\x14.orbit.api.v1.PermitR\aholders\x12.\n" +
+	"\awaiters\x18\a \x03(\v2\x14.orbit.api.v1.PermitR\awaiters\x12,\n" +
+	"\x10next_grant_at_ms\x18\b \x01(\x04H\x02R\rnextGrantAtMs\x88\x01\x01B\x0e\n" +
+	"\f_concurrencyB\a\n" +
+	"\x05_rateB\x13\n" +
+	"\x11_next_grant_at_ms\"\x84\x01\n" +
+	"\x06Permit\x12!\n" +
+	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x1a\n" +
+	"\bworkflow\x18\x02 \x01(\tR\bworkflow\x12\x17\n" +
+	"\x04unit\x18\x03 \x01(\tH\x00R\x04unit\x88\x01\x01\x12\x19\n" +
+	"\bsince_ms\x18\x04 \x01(\x04R\asinceMsB\a\n" +
+	"\x05_unit\"(\n" +
+	"\x12DeleteLimitRequest\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\")\n" +
+	"\x13DeleteLimitResponse\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\"\x8f\x01\n" +
+	"\tLimitWait\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
+	"\x03key\x18\x02 \x01(\tR\x03key\x12 \n" +
+	"\tkey_error\x18\x03 \x01(\tH\x00R\bkeyError\x88\x01\x01\x12,\n" +
+	"\x05usage\x18\x04 \x01(\v2\x16.orbit.api.v1.LimitKeyR\x05usageB\f\n" +
+	"\n" +
+	"_key_error2\xe6/\n" +
 	"\fOrbitService\x12d\n" +
 	"\x11RegisterWorkflows\x12&.orbit.api.v1.RegisterWorkflowsRequest\x1a'.orbit.api.v1.RegisterWorkflowsResponse\x12X\n" +
 	"\rListWorkflows\x12\".orbit.api.v1.ListWorkflowsRequest\x1a#.orbit.api.v1.ListWorkflowsResponse\x12R\n" +
@@ -12563,7 +13638,12 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\x10WithdrawWorkflow\x12%.orbit.api.v1.WithdrawWorkflowRequest\x1a&.orbit.api.v1.WithdrawWorkflowResponse\x12d\n" +
 	"\x11ReinstateWorkflow\x12&.orbit.api.v1.ReinstateWorkflowRequest\x1a'.orbit.api.v1.ReinstateWorkflowResponse\x12U\n" +
 	"\fDiffWorkflow\x12!.orbit.api.v1.DiffWorkflowRequest\x1a\".orbit.api.v1.DiffWorkflowResponse\x12a\n" +
-	"\x10BacktestWorkflow\x12%.orbit.api.v1.BacktestWorkflowRequest\x1a&.orbit.api.v1.BacktestWorkflowResponse2\xaf\x01\n" +
+	"\x10BacktestWorkflow\x12%.orbit.api.v1.BacktestWorkflowRequest\x1a&.orbit.api.v1.BacktestWorkflowResponse\x12I\n" +
+	"\bSetLimit\x12\x1d.orbit.api.v1.SetLimitRequest\x1a\x1e.orbit.api.v1.SetLimitResponse\x12O\n" +
+	"\n" +
+	"ListLimits\x12\x1f.orbit.api.v1.ListLimitsRequest\x1a .orbit.api.v1.ListLimitsResponse\x12I\n" +
+	"\bGetLimit\x12\x1d.orbit.api.v1.GetLimitRequest\x1a\x1e.orbit.api.v1.GetLimitResponse\x12R\n" +
+	"\vDeleteLimit\x12 .orbit.api.v1.DeleteLimitRequest\x1a!.orbit.api.v1.DeleteLimitResponse2\xaf\x01\n" +
 	"\x0ePayloadService\x12M\n" +
 	"\bGetInput\x12\x1f.orbit.api.v1.GetPayloadRequest\x1a .orbit.api.v1.GetPayloadResponse\x12N\n" +
 	"\tGetOutput\x12\x1f.orbit.api.v1.GetPayloadRequest\x1a .orbit.api.v1.GetPayloadResponseb\x06proto3"
@@ -12580,7 +13660,7 @@ func file_orbit_api_v1_orbit_proto_rawDescGZIP() []byte {
 	return file_orbit_api_v1_orbit_proto_rawDescData
 }
 
-var file_orbit_api_v1_orbit_proto_msgTypes = make([]protoimpl.MessageInfo, 167)
+var file_orbit_api_v1_orbit_proto_msgTypes = make([]protoimpl.MessageInfo, 183)
 var file_orbit_api_v1_orbit_proto_goTypes = []any{
 	(*GetPayloadRequest)(nil),          // 0: orbit.api.v1.GetPayloadRequest
 	(*GetPayloadResponse)(nil),         // 1: orbit.api.v1.GetPayloadResponse
@@ -12747,20 +13827,36 @@ var file_orbit_api_v1_orbit_proto_goTypes = []any{
 	(*BacktestWorkflowResponse)(nil),   // 162: orbit.api.v1.BacktestWorkflowResponse
 	(*BacktestGroup)(nil),              // 163: orbit.api.v1.BacktestGroup
 	(*BacktestExample)(nil),            // 164: orbit.api.v1.BacktestExample
-	nil,                                // 165: orbit.api.v1.ListExecutionsRequest.AttributesEntry
-	nil,                                // 166: orbit.api.v1.ExecutionFilter.AttributesEntry
+	(*LimitSettings)(nil),              // 165: orbit.api.v1.LimitSettings
+	(*LimitOverride)(nil),              // 166: orbit.api.v1.LimitOverride
+	(*Limit)(nil),                      // 167: orbit.api.v1.Limit
+	(*LimitUsage)(nil),                 // 168: orbit.api.v1.LimitUsage
+	(*SetLimitRequest)(nil),            // 169: orbit.api.v1.SetLimitRequest
+	(*SetLimitResponse)(nil),           // 170: orbit.api.v1.SetLimitResponse
+	(*ListLimitsRequest)(nil),          // 171: orbit.api.v1.ListLimitsRequest
+	(*ListLimitsResponse)(nil),         // 172: orbit.api.v1.ListLimitsResponse
+	(*GetLimitRequest)(nil),            // 173: orbit.api.v1.GetLimitRequest
+	(*GetLimitResponse)(nil),           // 174: orbit.api.v1.GetLimitResponse
+	(*LimitKey)(nil),                   // 175: orbit.api.v1.LimitKey
+	(*Permit)(nil),                     // 176: orbit.api.v1.Permit
+	(*DeleteLimitRequest)(nil),         // 177: orbit.api.v1.DeleteLimitRequest
+	(*DeleteLimitResponse)(nil),        // 178: orbit.api.v1.DeleteLimitResponse
+	(*LimitWait)(nil),                  // 179: orbit.api.v1.LimitWait
+	nil,                                // 180: orbit.api.v1.ListExecutionsRequest.AttributesEntry
+	nil,                                // 181: orbit.api.v1.ExecutionFilter.AttributesEntry
+	nil,                                // 182: orbit.api.v1.LimitSettings.OverridesEntry
 }
 var file_orbit_api_v1_orbit_proto_depIdxs = []int32{
 	4,   // 0: orbit.api.v1.RegisterWorkflowsResponse.workflows:type_name -> orbit.api.v1.RegisteredWorkflow
 	7,   // 1: orbit.api.v1.ListWorkflowsResponse.workflows:type_name -> orbit.api.v1.WorkflowSummary
-	165, // 2: orbit.api.v1.ListExecutionsRequest.attributes:type_name -> orbit.api.v1.ListExecutionsRequest.AttributesEntry
+	180, // 2: orbit.api.v1.ListExecutionsRequest.attributes:type_name -> orbit.api.v1.ListExecutionsRequest.AttributesEntry
 	14,  // 3: orbit.api.v1.ListExecutionsResponse.executions:type_name -> orbit.api.v1.ExecutionSummary
 	15,  // 4: orbit.api.v1.ExecutionSummary.error:type_name -> orbit.api.v1.Error
 	116, // 5: orbit.api.v1.ExecutionSummary.problems:type_name -> orbit.api.v1.Problem
 	14,  // 6: orbit.api.v1.ExecutionState.summary:type_name -> orbit.api.v1.ExecutionSummary
 	141, // 7: orbit.api.v1.GetHistoryResponse.annotations:type_name -> orbit.api.v1.Annotation
 	23,  // 8: orbit.api.v1.SignalExecutionRequest.start:type_name -> orbit.api.v1.SignalStart
-	166, // 9: orbit.api.v1.ExecutionFilter.attributes:type_name -> orbit.api.v1.ExecutionFilter.AttributesEntry
+	181, // 9: orbit.api.v1.ExecutionFilter.attributes:type_name -> orbit.api.v1.ExecutionFilter.AttributesEntry
 	32,  // 10: orbit.api.v1.StartBatchRequest.filter:type_name -> orbit.api.v1.ExecutionFilter
 	38,  // 11: orbit.api.v1.Batch.errors:type_name -> orbit.api.v1.BatchFault
 	41,  // 12: orbit.api.v1.Cluster.nodes:type_name -> orbit.api.v1.ClusterNode
@@ -12794,172 +13890,194 @@ var file_orbit_api_v1_orbit_proto_depIdxs = []int32{
 	125, // 40: orbit.api.v1.Explanation.steps:type_name -> orbit.api.v1.StepSummary
 	15,  // 41: orbit.api.v1.Explanation.internal_error:type_name -> orbit.api.v1.Error
 	141, // 42: orbit.api.v1.Explanation.annotations:type_name -> orbit.api.v1.Annotation
-	126, // 43: orbit.api.v1.StepSummary.counts:type_name -> orbit.api.v1.StatusCount
-	127, // 44: orbit.api.v1.StepSummary.unit:type_name -> orbit.api.v1.UnitSummary
-	15,  // 45: orbit.api.v1.UnitSummary.error:type_name -> orbit.api.v1.Error
-	128, // 46: orbit.api.v1.UnitSummary.wait:type_name -> orbit.api.v1.Wait
-	129, // 47: orbit.api.v1.Wait.unmatched:type_name -> orbit.api.v1.BufferedSignal
-	127, // 48: orbit.api.v1.SearchUnitsResponse.units:type_name -> orbit.api.v1.UnitSummary
-	127, // 49: orbit.api.v1.Unit.summary:type_name -> orbit.api.v1.UnitSummary
-	138, // 50: orbit.api.v1.CountStepsResponse.steps:type_name -> orbit.api.v1.StepCount
-	144, // 51: orbit.api.v1.MigrateExecutionResponse.obstacles:type_name -> orbit.api.v1.MigrationFinding
-	144, // 52: orbit.api.v1.MigrateExecutionResponse.warnings:type_name -> orbit.api.v1.MigrationFinding
-	152, // 53: orbit.api.v1.MigrateExecutionResponse.effects:type_name -> orbit.api.v1.Effect
-	32,  // 54: orbit.api.v1.CheckMigrationRequest.filter:type_name -> orbit.api.v1.ExecutionFilter
-	147, // 55: orbit.api.v1.CheckMigrationResponse.obstacles:type_name -> orbit.api.v1.FindingGroup
-	147, // 56: orbit.api.v1.CheckMigrationResponse.warnings:type_name -> orbit.api.v1.FindingGroup
-	152, // 57: orbit.api.v1.PreviewCommandResponse.effects:type_name -> orbit.api.v1.Effect
-	159, // 58: orbit.api.v1.DiffWorkflowResponse.from:type_name -> orbit.api.v1.ComparedVersion
-	159, // 59: orbit.api.v1.DiffWorkflowResponse.to:type_name -> orbit.api.v1.ComparedVersion
-	160, // 60: orbit.api.v1.DiffWorkflowResponse.changes:type_name -> orbit.api.v1.DefinitionChange
-	32,  // 61: orbit.api.v1.BacktestWorkflowRequest.filter:type_name -> orbit.api.v1.ExecutionFilter
-	163, // 62: orbit.api.v1.BacktestWorkflowResponse.groups:type_name -> orbit.api.v1.BacktestGroup
-	164, // 63: orbit.api.v1.BacktestGroup.examples:type_name -> orbit.api.v1.BacktestExample
-	2,   // 64: orbit.api.v1.OrbitService.RegisterWorkflows:input_type -> orbit.api.v1.RegisterWorkflowsRequest
-	5,   // 65: orbit.api.v1.OrbitService.ListWorkflows:input_type -> orbit.api.v1.ListWorkflowsRequest
-	8,   // 66: orbit.api.v1.OrbitService.GetWorkflow:input_type -> orbit.api.v1.GetWorkflowRequest
-	10,  // 67: orbit.api.v1.OrbitService.StartExecution:input_type -> orbit.api.v1.StartExecutionRequest
-	12,  // 68: orbit.api.v1.OrbitService.ListExecutions:input_type -> orbit.api.v1.ListExecutionsRequest
-	16,  // 69: orbit.api.v1.OrbitService.GetExecution:input_type -> orbit.api.v1.GetExecutionRequest
-	18,  // 70: orbit.api.v1.OrbitService.GetHistory:input_type -> orbit.api.v1.GetHistoryRequest
-	20,  // 71: orbit.api.v1.OrbitService.WaitExecution:input_type -> orbit.api.v1.WaitExecutionRequest
-	21,  // 72: orbit.api.v1.OrbitService.CancelExecution:input_type -> orbit.api.v1.CancelExecutionRequest
-	22,  // 73: orbit.api.v1.OrbitService.SignalExecution:input_type -> orbit.api.v1.SignalExecutionRequest
-	25,  // 74: orbit.api.v1.OrbitService.QueryExecution:input_type -> orbit.api.v1.QueryExecutionRequest
-	27,  // 75: orbit.api.v1.OrbitService.PauseExecution:input_type -> orbit.api.v1.PauseExecutionRequest
-	28,  // 76: orbit.api.v1.OrbitService.ResumeExecution:input_type -> orbit.api.v1.ResumeExecutionRequest
-	29,  // 77: orbit.api.v1.OrbitService.RedriveExecution:input_type -> orbit.api.v1.RedriveExecutionRequest
-	30,  // 78: orbit.api.v1.OrbitService.DeleteExecution:input_type -> orbit.api.v1.DeleteExecutionRequest
-	33,  // 79: orbit.api.v1.OrbitService.StartBatch:input_type -> orbit.api.v1.StartBatchRequest
-	35,  // 80: orbit.api.v1.OrbitService.GetBatch:input_type -> orbit.api.v1.GetBatchRequest
-	36,  // 81: orbit.api.v1.OrbitService.StopBatch:input_type -> orbit.api.v1.StopBatchRequest
-	39,  // 82: orbit.api.v1.OrbitService.GetCluster:input_type -> orbit.api.v1.GetClusterRequest
-	43,  // 83: orbit.api.v1.OrbitService.GetClusterPlan:input_type -> orbit.api.v1.GetClusterPlanRequest
-	47,  // 84: orbit.api.v1.OrbitService.TransferLeadership:input_type -> orbit.api.v1.TransferLeadershipRequest
-	51,  // 85: orbit.api.v1.OrbitService.LeaveCluster:input_type -> orbit.api.v1.LeaveClusterRequest
-	49,  // 86: orbit.api.v1.OrbitService.RaiseCluster:input_type -> orbit.api.v1.RaiseClusterRequest
-	52,  // 87: orbit.api.v1.OrbitService.DrainNode:input_type -> orbit.api.v1.DrainNodeRequest
-	54,  // 88: orbit.api.v1.OrbitService.CheckCluster:input_type -> orbit.api.v1.CheckClusterRequest
-	59,  // 89: orbit.api.v1.OrbitService.CountExecutions:input_type -> orbit.api.v1.CountExecutionsRequest
-	61,  // 90: orbit.api.v1.OrbitService.ListUnits:input_type -> orbit.api.v1.ListUnitsRequest
-	63,  // 91: orbit.api.v1.OrbitService.ListRuns:input_type -> orbit.api.v1.ListRunsRequest
-	66,  // 92: orbit.api.v1.OrbitService.ListWorkers:input_type -> orbit.api.v1.ListWorkersRequest
-	70,  // 93: orbit.api.v1.OrbitService.ListQueues:input_type -> orbit.api.v1.ListQueuesRequest
-	73,  // 94: orbit.api.v1.OrbitService.InitCluster:input_type -> orbit.api.v1.InitClusterRequest
-	75,  // 95: orbit.api.v1.OrbitService.JoinCluster:input_type -> orbit.api.v1.JoinClusterRequest
-	77,  // 96: orbit.api.v1.OrbitService.SetLogLevel:input_type -> orbit.api.v1.SetLogLevelRequest
-	79,  // 97: orbit.api.v1.OrbitService.GetMetrics:input_type -> orbit.api.v1.GetMetricsRequest
-	81,  // 98: orbit.api.v1.OrbitService.CreateBackup:input_type -> orbit.api.v1.CreateBackupRequest
-	83,  // 99: orbit.api.v1.OrbitService.ListBackups:input_type -> orbit.api.v1.ListBackupsRequest
-	85,  // 100: orbit.api.v1.OrbitService.GetBackup:input_type -> orbit.api.v1.GetBackupRequest
-	86,  // 101: orbit.api.v1.OrbitService.VerifyBackup:input_type -> orbit.api.v1.VerifyBackupRequest
-	88,  // 102: orbit.api.v1.OrbitService.PruneBackups:input_type -> orbit.api.v1.PruneBackupsRequest
-	90,  // 103: orbit.api.v1.OrbitService.RestoreCluster:input_type -> orbit.api.v1.RestoreClusterRequest
-	91,  // 104: orbit.api.v1.OrbitService.GetRestore:input_type -> orbit.api.v1.GetRestoreRequest
-	93,  // 105: orbit.api.v1.OrbitService.ResumeCluster:input_type -> orbit.api.v1.ResumeClusterRequest
-	96,  // 106: orbit.api.v1.OrbitService.CreateSchedule:input_type -> orbit.api.v1.CreateScheduleRequest
-	100, // 107: orbit.api.v1.OrbitService.ListSchedules:input_type -> orbit.api.v1.ListSchedulesRequest
-	102, // 108: orbit.api.v1.OrbitService.GetSchedule:input_type -> orbit.api.v1.GetScheduleRequest
-	103, // 109: orbit.api.v1.OrbitService.UpdateSchedule:input_type -> orbit.api.v1.UpdateScheduleRequest
-	104, // 110: orbit.api.v1.OrbitService.DeleteSchedule:input_type -> orbit.api.v1.DeleteScheduleRequest
-	106, // 111: orbit.api.v1.OrbitService.PauseSchedule:input_type -> orbit.api.v1.PauseScheduleRequest
-	107, // 112: orbit.api.v1.OrbitService.ResumeSchedule:input_type -> orbit.api.v1.ResumeScheduleRequest
-	108, // 113: orbit.api.v1.OrbitService.TriggerSchedule:input_type -> orbit.api.v1.TriggerScheduleRequest
-	110, // 114: orbit.api.v1.OrbitService.BackfillSchedule:input_type -> orbit.api.v1.BackfillScheduleRequest
-	112, // 115: orbit.api.v1.OrbitService.PreviewSchedule:input_type -> orbit.api.v1.PreviewScheduleRequest
-	114, // 116: orbit.api.v1.OrbitService.ListProblems:input_type -> orbit.api.v1.ListProblemsRequest
-	120, // 117: orbit.api.v1.OrbitService.ListBatches:input_type -> orbit.api.v1.ListBatchesRequest
-	122, // 118: orbit.api.v1.OrbitService.ExplainExecution:input_type -> orbit.api.v1.ExplainExecutionRequest
-	130, // 119: orbit.api.v1.OrbitService.SearchUnits:input_type -> orbit.api.v1.SearchUnitsRequest
-	132, // 120: orbit.api.v1.OrbitService.GetUnit:input_type -> orbit.api.v1.GetUnitRequest
-	134, // 121: orbit.api.v1.OrbitService.EvaluateExpression:input_type -> orbit.api.v1.EvaluateExpressionRequest
-	136, // 122: orbit.api.v1.OrbitService.CountSteps:input_type -> orbit.api.v1.CountStepsRequest
-	139, // 123: orbit.api.v1.OrbitService.GetCaller:input_type -> orbit.api.v1.GetCallerRequest
-	142, // 124: orbit.api.v1.OrbitService.MigrateExecution:input_type -> orbit.api.v1.MigrateExecutionRequest
-	145, // 125: orbit.api.v1.OrbitService.CheckMigration:input_type -> orbit.api.v1.CheckMigrationRequest
-	148, // 126: orbit.api.v1.OrbitService.RerunExecution:input_type -> orbit.api.v1.RerunExecutionRequest
-	150, // 127: orbit.api.v1.OrbitService.PreviewCommand:input_type -> orbit.api.v1.PreviewCommandRequest
-	153, // 128: orbit.api.v1.OrbitService.WithdrawWorkflow:input_type -> orbit.api.v1.WithdrawWorkflowRequest
-	155, // 129: orbit.api.v1.OrbitService.ReinstateWorkflow:input_type -> orbit.api.v1.ReinstateWorkflowRequest
-	157, // 130: orbit.api.v1.OrbitService.DiffWorkflow:input_type -> orbit.api.v1.DiffWorkflowRequest
-	161, // 131: orbit.api.v1.OrbitService.BacktestWorkflow:input_type -> orbit.api.v1.BacktestWorkflowRequest
-	0,   // 132: orbit.api.v1.PayloadService.GetInput:input_type -> orbit.api.v1.GetPayloadRequest
-	0,   // 133: orbit.api.v1.PayloadService.GetOutput:input_type -> orbit.api.v1.GetPayloadRequest
-	3,   // 134: orbit.api.v1.OrbitService.RegisterWorkflows:output_type -> orbit.api.v1.RegisterWorkflowsResponse
-	6,   // 135: orbit.api.v1.OrbitService.ListWorkflows:output_type -> orbit.api.v1.ListWorkflowsResponse
-	9,   // 136: orbit.api.v1.OrbitService.GetWorkflow:output_type -> orbit.api.v1.GetWorkflowResponse
-	11,  // 137: orbit.api.v1.OrbitService.StartExecution:output_type -> orbit.api.v1.StartExecutionResponse
-	13,  // 138: orbit.api.v1.OrbitService.ListExecutions:output_type -> orbit.api.v1.ListExecutionsResponse
-	17,  // 139: orbit.api.v1.OrbitService.GetExecution:output_type -> orbit.api.v1.ExecutionState
-	19,  // 140: orbit.api.v1.OrbitService.GetHistory:output_type -> orbit.api.v1.GetHistoryResponse
-	17,  // 141: orbit.api.v1.OrbitService.WaitExecution:output_type -> orbit.api.v1.ExecutionState
-	17,  // 142: orbit.api.v1.OrbitService.CancelExecution:output_type -> orbit.api.v1.ExecutionState
-	24,  // 143: orbit.api.v1.OrbitService.SignalExecution:output_type -> orbit.api.v1.SignalExecutionResponse
-	26,  // 144: orbit.api.v1.OrbitService.QueryExecution:output_type -> orbit.api.v1.QueryExecutionResponse
-	17,  // 145: orbit.api.v1.OrbitService.PauseExecution:output_type -> orbit.api.v1.ExecutionState
-	17,  // 146: orbit.api.v1.OrbitService.ResumeExecution:output_type -> orbit.api.v1.ExecutionState
-	17,  // 147: orbit.api.v1.OrbitService.RedriveExecution:output_type -> orbit.api.v1.ExecutionState
-	31,  // 148: orbit.api.v1.OrbitService.DeleteExecution:output_type -> orbit.api.v1.DeleteExecutionResponse
-	34,  // 149: orbit.api.v1.OrbitService.StartBatch:output_type -> orbit.api.v1.StartBatchResponse
-	37,  // 150: orbit.api.v1.OrbitService.GetBatch:output_type -> orbit.api.v1.Batch
-	37,  // 151: orbit.api.v1.OrbitService.StopBatch:output_type -> orbit.api.v1.Batch
-	40,  // 152: orbit.api.v1.OrbitService.GetCluster:output_type -> orbit.api.v1.Cluster
-	44,  // 153: orbit.api.v1.OrbitService.GetClusterPlan:output_type -> orbit.api.v1.ClusterPlan
-	48,  // 154: orbit.api.v1.OrbitService.TransferLeadership:output_type -> orbit.api.v1.TransferLeadershipResponse
-	40,  // 155: orbit.api.v1.OrbitService.LeaveCluster:output_type -> orbit.api.v1.Cluster
-	50,  // 156: orbit.api.v1.OrbitService.RaiseCluster:output_type -> orbit.api.v1.RaiseClusterResponse
-	53,  // 157: orbit.api.v1.OrbitService.DrainNode:output_type -> orbit.api.v1.DrainNodeResponse
-	55,  // 158: orbit.api.v1.OrbitService.CheckCluster:output_type -> orbit.api.v1.CheckReport
-	60,  // 159: orbit.api.v1.OrbitService.CountExecutions:output_type -> orbit.api.v1.CountExecutionsResponse
-	62,  // 160: orbit.api.v1.OrbitService.ListUnits:output_type -> orbit.api.v1.ListUnitsResponse
-	64,  // 161: orbit.api.v1.OrbitService.ListRuns:output_type -> orbit.api.v1.ListRunsResponse
-	67,  // 162: orbit.api.v1.OrbitService.ListWorkers:output_type -> orbit.api.v1.ListWorkersResponse
-	71,  // 163: orbit.api.v1.OrbitService.ListQueues:output_type -> orbit.api.v1.ListQueuesResponse
-	74,  // 164: orbit.api.v1.OrbitService.InitCluster:output_type -> orbit.api.v1.InitClusterResponse
-	76,  // 165: orbit.api.v1.OrbitService.JoinCluster:output_type -> orbit.api.v1.JoinClusterResponse
-	78,  // 166: orbit.api.v1.OrbitService.SetLogLevel:output_type -> orbit.api.v1.SetLogLevelResponse
-	80,  // 167: orbit.api.v1.OrbitService.GetMetrics:output_type -> orbit.api.v1.GetMetricsResponse
-	82,  // 168: orbit.api.v1.OrbitService.CreateBackup:output_type -> orbit.api.v1.Backup
-	84,  // 169: orbit.api.v1.OrbitService.ListBackups:output_type -> orbit.api.v1.ListBackupsResponse
-	82,  // 170: orbit.api.v1.OrbitService.GetBackup:output_type -> orbit.api.v1.Backup
-	87,  // 171: orbit.api.v1.OrbitService.VerifyBackup:output_type -> orbit.api.v1.VerifyBackupResponse
-	89,  // 172: orbit.api.v1.OrbitService.PruneBackups:output_type -> orbit.api.v1.PruneBackupsResponse
-	92,  // 173: orbit.api.v1.OrbitService.RestoreCluster:output_type -> orbit.api.v1.Restore
-	92,  // 174: orbit.api.v1.OrbitService.GetRestore:output_type -> orbit.api.v1.Restore
-	94,  // 175: orbit.api.v1.OrbitService.ResumeCluster:output_type -> orbit.api.v1.ResumeClusterResponse
-	97,  // 176: orbit.api.v1.OrbitService.CreateSchedule:output_type -> orbit.api.v1.Schedule
-	101, // 177: orbit.api.v1.OrbitService.ListSchedules:output_type -> orbit.api.v1.ListSchedulesResponse
-	97,  // 178: orbit.api.v1.OrbitService.GetSchedule:output_type -> orbit.api.v1.Schedule
-	97,  // 179: orbit.api.v1.OrbitService.UpdateSchedule:output_type -> orbit.api.v1.Schedule
-	105, // 180: orbit.api.v1.OrbitService.DeleteSchedule:output_type -> orbit.api.v1.DeleteScheduleResponse
-	97,  // 181: orbit.api.v1.OrbitService.PauseSchedule:output_type -> orbit.api.v1.Schedule
-	97,  // 182: orbit.api.v1.OrbitService.ResumeSchedule:output_type -> orbit.api.v1.Schedule
-	109, // 183: orbit.api.v1.OrbitService.TriggerSchedule:output_type -> orbit.api.v1.TriggerScheduleResponse
-	111, // 184: orbit.api.v1.OrbitService.BackfillSchedule:output_type -> orbit.api.v1.BackfillScheduleResponse
-	113, // 185: orbit.api.v1.OrbitService.PreviewSchedule:output_type -> orbit.api.v1.PreviewScheduleResponse
-	115, // 186: orbit.api.v1.OrbitService.ListProblems:output_type -> orbit.api.v1.ListProblemsResponse
-	121, // 187: orbit.api.v1.OrbitService.ListBatches:output_type -> orbit.api.v1.ListBatchesResponse
-	123, // 188: orbit.api.v1.OrbitService.ExplainExecution:output_type -> orbit.api.v1.Explanation
-	131, // 189: orbit.api.v1.OrbitService.SearchUnits:output_type -> orbit.api.v1.SearchUnitsResponse
-	133, // 190: orbit.api.v1.OrbitService.GetUnit:output_type -> orbit.api.v1.Unit
-	135, // 191: orbit.api.v1.OrbitService.EvaluateExpression:output_type -> orbit.api.v1.EvaluateExpressionResponse
-	137, // 192: orbit.api.v1.OrbitService.CountSteps:output_type -> orbit.api.v1.CountStepsResponse
-	140, // 193: orbit.api.v1.OrbitService.GetCaller:output_type -> orbit.api.v1.Caller
-	143, // 194: orbit.api.v1.OrbitService.MigrateExecution:output_type -> orbit.api.v1.MigrateExecutionResponse
-	146, // 195: orbit.api.v1.OrbitService.CheckMigration:output_type -> orbit.api.v1.CheckMigrationResponse
-	149, // 196: orbit.api.v1.OrbitService.RerunExecution:output_type -> orbit.api.v1.RerunExecutionResponse
-	151, // 197: orbit.api.v1.OrbitService.PreviewCommand:output_type -> orbit.api.v1.PreviewCommandResponse
-	154, // 198: orbit.api.v1.OrbitService.WithdrawWorkflow:output_type -> orbit.api.v1.WithdrawWorkflowResponse
-	156, // 199: orbit.api.v1.OrbitService.ReinstateWorkflow:output_type -> orbit.api.v1.ReinstateWorkflowResponse
-	158, // 200: orbit.api.v1.OrbitService.DiffWorkflow:output_type -> orbit.api.v1.DiffWorkflowResponse
-	162, // 201: orbit.api.v1.OrbitService.BacktestWorkflow:output_type -> orbit.api.v1.BacktestWorkflowResponse
-	1,   // 202: orbit.api.v1.PayloadService.GetInput:output_type -> orbit.api.v1.GetPayloadResponse
-	1,   // 203: orbit.api.v1.PayloadService.GetOutput:output_type -> orbit.api.v1.GetPayloadResponse
-	134, // [134:204] is the sub-list for method output_type
-	64,  // [64:134] is the sub-list for method input_type
-	64,  // [64:64] is the sub-list for extension type_name
-	64,  // [64:64] is the sub-list for extension extendee
-	0,   // [0:64] is the sub-list for field type_name
+	179, // 43: orbit.api.v1.Explanation.limit:type_name -> orbit.api.v1.LimitWait
+	126, // 44: orbit.api.v1.StepSummary.counts:type_name -> orbit.api.v1.StatusCount
+	127, // 45: orbit.api.v1.StepSummary.unit:type_name -> orbit.api.v1.UnitSummary
+	15,  // 46: orbit.api.v1.UnitSummary.error:type_name -> orbit.api.v1.Error
+	128, // 47: orbit.api.v1.UnitSummary.wait:type_name -> orbit.api.v1.Wait
+	129, // 48: orbit.api.v1.Wait.unmatched:type_name -> orbit.api.v1.BufferedSignal
+	179, // 49: orbit.api.v1.Wait.limit:type_name -> orbit.api.v1.LimitWait
+	127, // 50: orbit.api.v1.SearchUnitsResponse.units:type_name -> orbit.api.v1.UnitSummary
+	127, // 51: orbit.api.v1.Unit.summary:type_name -> orbit.api.v1.UnitSummary
+	138, // 52: orbit.api.v1.CountStepsResponse.steps:type_name -> orbit.api.v1.StepCount
+	144, // 53: orbit.api.v1.MigrateExecutionResponse.obstacles:type_name -> orbit.api.v1.MigrationFinding
+	144, // 54: orbit.api.v1.MigrateExecutionResponse.warnings:type_name -> orbit.api.v1.MigrationFinding
+	152, // 55: orbit.api.v1.MigrateExecutionResponse.effects:type_name -> orbit.api.v1.Effect
+	32,  // 56: orbit.api.v1.CheckMigrationRequest.filter:type_name -> orbit.api.v1.ExecutionFilter
+	147, // 57: orbit.api.v1.CheckMigrationResponse.obstacles:type_name -> orbit.api.v1.FindingGroup
+	147, // 58: orbit.api.v1.CheckMigrationResponse.warnings:type_name -> orbit.api.v1.FindingGroup
+	152, // 59: orbit.api.v1.PreviewCommandResponse.effects:type_name -> orbit.api.v1.Effect
+	159, // 60: orbit.api.v1.DiffWorkflowResponse.from:type_name -> orbit.api.v1.ComparedVersion
+	159, // 61: orbit.api.v1.DiffWorkflowResponse.to:type_name -> orbit.api.v1.ComparedVersion
+	160, // 62: orbit.api.v1.DiffWorkflowResponse.changes:type_name -> orbit.api.v1.DefinitionChange
+	32,  // 63: orbit.api.v1.BacktestWorkflowRequest.filter:type_name -> orbit.api.v1.ExecutionFilter
+	163, // 64: orbit.api.v1.BacktestWorkflowResponse.groups:type_name -> orbit.api.v1.BacktestGroup
+	164, // 65: orbit.api.v1.BacktestGroup.examples:type_name -> orbit.api.v1.BacktestExample
+	182, // 66: orbit.api.v1.LimitSettings.overrides:type_name -> orbit.api.v1.LimitSettings.OverridesEntry
+	165, // 67: orbit.api.v1.Limit.settings:type_name -> orbit.api.v1.LimitSettings
+	168, // 68: orbit.api.v1.Limit.usage:type_name -> orbit.api.v1.LimitUsage
+	165, // 69: orbit.api.v1.SetLimitRequest.settings:type_name -> orbit.api.v1.LimitSettings
+	167, // 70: orbit.api.v1.SetLimitResponse.limit:type_name -> orbit.api.v1.Limit
+	167, // 71: orbit.api.v1.ListLimitsResponse.limits:type_name -> orbit.api.v1.Limit
+	167, // 72: orbit.api.v1.GetLimitResponse.limit:type_name -> orbit.api.v1.Limit
+	175, // 73: orbit.api.v1.GetLimitResponse.keys:type_name -> orbit.api.v1.LimitKey
+	176, // 74: orbit.api.v1.LimitKey.holders:type_name -> orbit.api.v1.Permit
+	176, // 75: orbit.api.v1.LimitKey.waiters:type_name -> orbit.api.v1.Permit
+	175, // 76: orbit.api.v1.LimitWait.usage:type_name -> orbit.api.v1.LimitKey
+	166, // 77: orbit.api.v1.LimitSettings.OverridesEntry.value:type_name -> orbit.api.v1.LimitOverride
+	2,   // 78: orbit.api.v1.OrbitService.RegisterWorkflows:input_type -> orbit.api.v1.RegisterWorkflowsRequest
+	5,   // 79: orbit.api.v1.OrbitService.ListWorkflows:input_type -> orbit.api.v1.ListWorkflowsRequest
+	8,   // 80: orbit.api.v1.OrbitService.GetWorkflow:input_type -> orbit.api.v1.GetWorkflowRequest
+	10,  // 81: orbit.api.v1.OrbitService.StartExecution:input_type -> orbit.api.v1.StartExecutionRequest
+	12,  // 82: orbit.api.v1.OrbitService.ListExecutions:input_type -> orbit.api.v1.ListExecutionsRequest
+	16,  // 83: orbit.api.v1.OrbitService.GetExecution:input_type -> orbit.api.v1.GetExecutionRequest
+	18,  // 84: orbit.api.v1.OrbitService.GetHistory:input_type -> orbit.api.v1.GetHistoryRequest
+	20,  // 85: orbit.api.v1.OrbitService.WaitExecution:input_type -> orbit.api.v1.WaitExecutionRequest
+	21,  // 86: orbit.api.v1.OrbitService.CancelExecution:input_type -> orbit.api.v1.CancelExecutionRequest
+	22,  // 87: orbit.api.v1.OrbitService.SignalExecution:input_type -> orbit.api.v1.SignalExecutionRequest
+	25,  // 88: orbit.api.v1.OrbitService.QueryExecution:input_type -> orbit.api.v1.QueryExecutionRequest
+	27,  // 89: orbit.api.v1.OrbitService.PauseExecution:input_type -> orbit.api.v1.PauseExecutionRequest
+	28,  // 90: orbit.api.v1.OrbitService.ResumeExecution:input_type -> orbit.api.v1.ResumeExecutionRequest
+	29,  // 91: orbit.api.v1.OrbitService.RedriveExecution:input_type -> orbit.api.v1.RedriveExecutionRequest
+	30,  // 92: orbit.api.v1.OrbitService.DeleteExecution:input_type -> orbit.api.v1.DeleteExecutionRequest
+	33,  // 93: orbit.api.v1.OrbitService.StartBatch:input_type -> orbit.api.v1.StartBatchRequest
+	35,  // 94: orbit.api.v1.OrbitService.GetBatch:input_type -> orbit.api.v1.GetBatchRequest
+	36,  // 95: orbit.api.v1.OrbitService.StopBatch:input_type -> orbit.api.v1.StopBatchRequest
+	39,  // 96: orbit.api.v1.OrbitService.GetCluster:input_type -> orbit.api.v1.GetClusterRequest
+	43,  // 97: orbit.api.v1.OrbitService.GetClusterPlan:input_type -> orbit.api.v1.GetClusterPlanRequest
+	47,  // 98: orbit.api.v1.OrbitService.TransferLeadership:input_type -> orbit.api.v1.TransferLeadershipRequest
+	51,  // 99: orbit.api.v1.OrbitService.LeaveCluster:input_type -> orbit.api.v1.LeaveClusterRequest
+	49,  // 100: orbit.api.v1.OrbitService.RaiseCluster:input_type -> orbit.api.v1.RaiseClusterRequest
+	52,  // 101: orbit.api.v1.OrbitService.DrainNode:input_type -> orbit.api.v1.DrainNodeRequest
+	54,  // 102: orbit.api.v1.OrbitService.CheckCluster:input_type -> orbit.api.v1.CheckClusterRequest
+	59,  // 103: orbit.api.v1.OrbitService.CountExecutions:input_type -> orbit.api.v1.CountExecutionsRequest
+	61,  // 104: orbit.api.v1.OrbitService.ListUnits:input_type -> orbit.api.v1.ListUnitsRequest
+	63,  // 105: orbit.api.v1.OrbitService.ListRuns:input_type -> orbit.api.v1.ListRunsRequest
+	66,  // 106: orbit.api.v1.OrbitService.ListWorkers:input_type -> orbit.api.v1.ListWorkersRequest
+	70,  // 107: orbit.api.v1.OrbitService.ListQueues:input_type -> orbit.api.v1.ListQueuesRequest
+	73,  // 108: orbit.api.v1.OrbitService.InitCluster:input_type -> orbit.api.v1.InitClusterRequest
+	75,  // 109: orbit.api.v1.OrbitService.JoinCluster:input_type -> orbit.api.v1.JoinClusterRequest
+	77,  // 110: orbit.api.v1.OrbitService.SetLogLevel:input_type -> orbit.api.v1.SetLogLevelRequest
+	79,  // 111: orbit.api.v1.OrbitService.GetMetrics:input_type -> orbit.api.v1.GetMetricsRequest
+	81,  // 112: orbit.api.v1.OrbitService.CreateBackup:input_type -> orbit.api.v1.CreateBackupRequest
+	83,  // 113: orbit.api.v1.OrbitService.ListBackups:input_type -> orbit.api.v1.ListBackupsRequest
+	85,  // 114: orbit.api.v1.OrbitService.GetBackup:input_type -> orbit.api.v1.GetBackupRequest
+	86,  // 115: orbit.api.v1.OrbitService.VerifyBackup:input_type -> orbit.api.v1.VerifyBackupRequest
+	88,  // 116: orbit.api.v1.OrbitService.PruneBackups:input_type -> orbit.api.v1.PruneBackupsRequest
+	90,  // 117: orbit.api.v1.OrbitService.RestoreCluster:input_type -> orbit.api.v1.RestoreClusterRequest
+	91,  // 118: orbit.api.v1.OrbitService.GetRestore:input_type -> orbit.api.v1.GetRestoreRequest
+	93,  // 119: orbit.api.v1.OrbitService.ResumeCluster:input_type -> orbit.api.v1.ResumeClusterRequest
+	96,  // 120: orbit.api.v1.OrbitService.CreateSchedule:input_type -> orbit.api.v1.CreateScheduleRequest
+	100, // 121: orbit.api.v1.OrbitService.ListSchedules:input_type -> orbit.api.v1.ListSchedulesRequest
+	102, // 122: orbit.api.v1.OrbitService.GetSchedule:input_type -> orbit.api.v1.GetScheduleRequest
+	103, // 123: orbit.api.v1.OrbitService.UpdateSchedule:input_type -> orbit.api.v1.UpdateScheduleRequest
+	104, // 124: orbit.api.v1.OrbitService.DeleteSchedule:input_type -> orbit.api.v1.DeleteScheduleRequest
+	106, // 125: orbit.api.v1.OrbitService.PauseSchedule:input_type -> orbit.api.v1.PauseScheduleRequest
+	107, // 126: orbit.api.v1.OrbitService.ResumeSchedule:input_type -> orbit.api.v1.ResumeScheduleRequest
+	108, // 127: orbit.api.v1.OrbitService.TriggerSchedule:input_type -> orbit.api.v1.TriggerScheduleRequest
+	110, // 128: orbit.api.v1.OrbitService.BackfillSchedule:input_type -> orbit.api.v1.BackfillScheduleRequest
+	112, // 129: orbit.api.v1.OrbitService.PreviewSchedule:input_type -> orbit.api.v1.PreviewScheduleRequest
+	114, // 130: orbit.api.v1.OrbitService.ListProblems:input_type -> orbit.api.v1.ListProblemsRequest
+	120, // 131: orbit.api.v1.OrbitService.ListBatches:input_type -> orbit.api.v1.ListBatchesRequest
+	122, // 132: orbit.api.v1.OrbitService.ExplainExecution:input_type -> orbit.api.v1.ExplainExecutionRequest
+	130, // 133: orbit.api.v1.OrbitService.SearchUnits:input_type -> orbit.api.v1.SearchUnitsRequest
+	132, // 134: orbit.api.v1.OrbitService.GetUnit:input_type -> orbit.api.v1.GetUnitRequest
+	134, // 135: orbit.api.v1.OrbitService.EvaluateExpression:input_type -> orbit.api.v1.EvaluateExpressionRequest
+	136, // 136: orbit.api.v1.OrbitService.CountSteps:input_type -> orbit.api.v1.CountStepsRequest
+	139, // 137: orbit.api.v1.OrbitService.GetCaller:input_type -> orbit.api.v1.GetCallerRequest
+	142, // 138: orbit.api.v1.OrbitService.MigrateExecution:input_type -> orbit.api.v1.MigrateExecutionRequest
+	145, // 139: orbit.api.v1.OrbitService.CheckMigration:input_type -> orbit.api.v1.CheckMigrationRequest
+	148, // 140: orbit.api.v1.OrbitService.RerunExecution:input_type -> orbit.api.v1.RerunExecutionRequest
+	150, // 141: orbit.api.v1.OrbitService.PreviewCommand:input_type -> orbit.api.v1.PreviewCommandRequest
+	153, // 142: orbit.api.v1.OrbitService.WithdrawWorkflow:input_type -> orbit.api.v1.WithdrawWorkflowRequest
+	155, // 143: orbit.api.v1.OrbitService.ReinstateWorkflow:input_type -> orbit.api.v1.ReinstateWorkflowRequest
+	157, // 144: orbit.api.v1.OrbitService.DiffWorkflow:input_type -> orbit.api.v1.DiffWorkflowRequest
+	161, // 145: orbit.api.v1.OrbitService.BacktestWorkflow:input_type -> orbit.api.v1.BacktestWorkflowRequest
+	169, // 146: orbit.api.v1.OrbitService.SetLimit:input_type -> orbit.api.v1.SetLimitRequest
+	171, // 147: orbit.api.v1.OrbitService.ListLimits:input_type -> orbit.api.v1.ListLimitsRequest
+	173, // 148: orbit.api.v1.OrbitService.GetLimit:input_type -> orbit.api.v1.GetLimitRequest
+	177, // 149: orbit.api.v1.OrbitService.DeleteLimit:input_type -> orbit.api.v1.DeleteLimitRequest
+	0,   // 150: orbit.api.v1.PayloadService.GetInput:input_type -> orbit.api.v1.GetPayloadRequest
+	0,   // 151: orbit.api.v1.PayloadService.GetOutput:input_type -> orbit.api.v1.GetPayloadRequest
+	3,   // 152: orbit.api.v1.OrbitService.RegisterWorkflows:output_type -> orbit.api.v1.RegisterWorkflowsResponse
+	6,   // 153: orbit.api.v1.OrbitService.ListWorkflows:output_type -> orbit.api.v1.ListWorkflowsResponse
+	9,   // 154: orbit.api.v1.OrbitService.GetWorkflow:output_type -> orbit.api.v1.GetWorkflowResponse
+	11,  // 155: orbit.api.v1.OrbitService.StartExecution:output_type -> orbit.api.v1.StartExecutionResponse
+	13,  // 156: orbit.api.v1.OrbitService.ListExecutions:output_type -> orbit.api.v1.ListExecutionsResponse
+	17,  // 157: orbit.api.v1.OrbitService.GetExecution:output_type -> orbit.api.v1.ExecutionState
+	19,  // 158: orbit.api.v1.OrbitService.GetHistory:output_type -> orbit.api.v1.GetHistoryResponse
+	17,  // 159: orbit.api.v1.OrbitService.WaitExecution:output_type -> orbit.api.v1.ExecutionState
+	17,  // 160: orbit.api.v1.OrbitService.CancelExecution:output_type -> orbit.api.v1.ExecutionState
+	24,  // 161: orbit.api.v1.OrbitService.SignalExecution:output_type -> orbit.api.v1.SignalExecutionResponse
+	26,  // 162: orbit.api.v1.OrbitService.QueryExecution:output_type -> orbit.api.v1.QueryExecutionResponse
+	17,  // 163: orbit.api.v1.OrbitService.PauseExecution:output_type -> orbit.api.v1.ExecutionState
+	17,  // 164: orbit.api.v1.OrbitService.ResumeExecution:output_type -> orbit.api.v1.ExecutionState
+	17,  // 165: orbit.api.v1.OrbitService.RedriveExecution:output_type -> orbit.api.v1.ExecutionState
+	31,  // 166: orbit.api.v1.OrbitService.DeleteExecution:output_type -> orbit.api.v1.DeleteExecutionResponse
+	34,  // 167: orbit.api.v1.OrbitService.StartBatch:output_type -> orbit.api.v1.StartBatchResponse
+	37,  // 168: orbit.api.v1.OrbitService.GetBatch:output_type -> orbit.api.v1.Batch
+	37,  // 169: orbit.api.v1.OrbitService.StopBatch:output_type -> orbit.api.v1.Batch
+	40,  // 170: orbit.api.v1.OrbitService.GetCluster:output_type -> orbit.api.v1.Cluster
+	44,  // 171: orbit.api.v1.OrbitService.GetClusterPlan:output_type -> orbit.api.v1.ClusterPlan
+	48,  // 172: orbit.api.v1.OrbitService.TransferLeadership:output_type -> orbit.api.v1.TransferLeadershipResponse
+	40,  // 173: orbit.api.v1.OrbitService.LeaveCluster:output_type -> orbit.api.v1.Cluster
+	50,  // 174: orbit.api.v1.OrbitService.RaiseCluster:output_type -> orbit.api.v1.RaiseClusterResponse
+	53,  // 175: orbit.api.v1.OrbitService.DrainNode:output_type -> orbit.api.v1.DrainNodeResponse
+	55,  // 176: orbit.api.v1.OrbitService.CheckCluster:output_type -> orbit.api.v1.CheckReport
+	60,  // 177: orbit.api.v1.OrbitService.CountExecutions:output_type -> orbit.api.v1.CountExecutionsResponse
+	62,  // 178: orbit.api.v1.OrbitService.ListUnits:output_type -> orbit.api.v1.ListUnitsResponse
+	64,  // 179: orbit.api.v1.OrbitService.ListRuns:output_type -> orbit.api.v1.ListRunsResponse
+	67,  // 180: orbit.api.v1.OrbitService.ListWorkers:output_type -> orbit.api.v1.ListWorkersResponse
+	71,  // 181: orbit.api.v1.OrbitService.ListQueues:output_type -> orbit.api.v1.ListQueuesResponse
+	74,  // 182: orbit.api.v1.OrbitService.InitCluster:output_type -> orbit.api.v1.InitClusterResponse
+	76,  // 183: orbit.api.v1.OrbitService.JoinCluster:output_type -> orbit.api.v1.JoinClusterResponse
+	78,  // 184: orbit.api.v1.OrbitService.SetLogLevel:output_type -> orbit.api.v1.SetLogLevelResponse
+	80,  // 185: orbit.api.v1.OrbitService.GetMetrics:output_type -> orbit.api.v1.GetMetricsResponse
+	82,  // 186: orbit.api.v1.OrbitService.CreateBackup:output_type -> orbit.api.v1.Backup
+	84,  // 187: orbit.api.v1.OrbitService.ListBackups:output_type -> orbit.api.v1.ListBackupsResponse
+	82,  // 188: orbit.api.v1.OrbitService.GetBackup:output_type -> orbit.api.v1.Backup
+	87,  // 189: orbit.api.v1.OrbitService.VerifyBackup:output_type -> orbit.api.v1.VerifyBackupResponse
+	89,  // 190: orbit.api.v1.OrbitService.PruneBackups:output_type -> orbit.api.v1.PruneBackupsResponse
+	92,  // 191: orbit.api.v1.OrbitService.RestoreCluster:output_type -> orbit.api.v1.Restore
+	92,  // 192: orbit.api.v1.OrbitService.GetRestore:output_type -> orbit.api.v1.Restore
+	94,  // 193: orbit.api.v1.OrbitService.ResumeCluster:output_type -> orbit.api.v1.ResumeClusterResponse
+	97,  // 194: orbit.api.v1.OrbitService.CreateSchedule:output_type -> orbit.api.v1.Schedule
+	101, // 195: orbit.api.v1.OrbitService.ListSchedules:output_type -> orbit.api.v1.ListSchedulesResponse
+	97,  // 196: orbit.api.v1.OrbitService.GetSchedule:output_type -> orbit.api.v1.Schedule
+	97,  // 197: orbit.api.v1.OrbitService.UpdateSchedule:output_type -> orbit.api.v1.Schedule
+	105, // 198: orbit.api.v1.OrbitService.DeleteSchedule:output_type -> orbit.api.v1.DeleteScheduleResponse
+	97,  // 199: orbit.api.v1.OrbitService.PauseSchedule:output_type -> orbit.api.v1.Schedule
+	97,  // 200: orbit.api.v1.OrbitService.ResumeSchedule:output_type -> orbit.api.v1.Schedule
+	109, // 201: orbit.api.v1.OrbitService.TriggerSchedule:output_type -> orbit.api.v1.TriggerScheduleResponse
+	111, // 202: orbit.api.v1.OrbitService.BackfillSchedule:output_type -> orbit.api.v1.BackfillScheduleResponse
+	113, // 203: orbit.api.v1.OrbitService.PreviewSchedule:output_type -> orbit.api.v1.PreviewScheduleResponse
+	115, // 204: orbit.api.v1.OrbitService.ListProblems:output_type -> orbit.api.v1.ListProblemsResponse
+	121, // 205: orbit.api.v1.OrbitService.ListBatches:output_type -> orbit.api.v1.ListBatchesResponse
+	123, // 206: orbit.api.v1.OrbitService.ExplainExecution:output_type -> orbit.api.v1.Explanation
+	131, // 207: orbit.api.v1.OrbitService.SearchUnits:output_type -> orbit.api.v1.SearchUnitsResponse
+	133, // 208: orbit.api.v1.OrbitService.GetUnit:output_type -> orbit.api.v1.Unit
+	135, // 209: orbit.api.v1.OrbitService.EvaluateExpression:output_type -> orbit.api.v1.EvaluateExpressionResponse
+	137, // 210: orbit.api.v1.OrbitService.CountSteps:output_type -> orbit.api.v1.CountStepsResponse
+	140, // 211: orbit.api.v1.OrbitService.GetCaller:output_type -> orbit.api.v1.Caller
+	143, // 212: orbit.api.v1.OrbitService.MigrateExecution:output_type -> orbit.api.v1.MigrateExecutionResponse
+	146, // 213: orbit.api.v1.OrbitService.CheckMigration:output_type -> orbit.api.v1.CheckMigrationResponse
+	149, // 214: orbit.api.v1.OrbitService.RerunExecution:output_type -> orbit.api.v1.RerunExecutionResponse
+	151, // 215: orbit.api.v1.OrbitService.PreviewCommand:output_type -> orbit.api.v1.PreviewCommandResponse
+	154, // 216: orbit.api.v1.OrbitService.WithdrawWorkflow:output_type -> orbit.api.v1.WithdrawWorkflowResponse
+	156, // 217: orbit.api.v1.OrbitService.ReinstateWorkflow:output_type -> orbit.api.v1.ReinstateWorkflowResponse
+	158, // 218: orbit.api.v1.OrbitService.DiffWorkflow:output_type -> orbit.api.v1.DiffWorkflowResponse
+	162, // 219: orbit.api.v1.OrbitService.BacktestWorkflow:output_type -> orbit.api.v1.BacktestWorkflowResponse
+	170, // 220: orbit.api.v1.OrbitService.SetLimit:output_type -> orbit.api.v1.SetLimitResponse
+	172, // 221: orbit.api.v1.OrbitService.ListLimits:output_type -> orbit.api.v1.ListLimitsResponse
+	174, // 222: orbit.api.v1.OrbitService.GetLimit:output_type -> orbit.api.v1.GetLimitResponse
+	178, // 223: orbit.api.v1.OrbitService.DeleteLimit:output_type -> orbit.api.v1.DeleteLimitResponse
+	1,   // 224: orbit.api.v1.PayloadService.GetInput:output_type -> orbit.api.v1.GetPayloadResponse
+	1,   // 225: orbit.api.v1.PayloadService.GetOutput:output_type -> orbit.api.v1.GetPayloadResponse
+	152, // [152:226] is the sub-list for method output_type
+	78,  // [78:152] is the sub-list for method input_type
+	78,  // [78:78] is the sub-list for extension type_name
+	78,  // [78:78] is the sub-list for extension extendee
+	0,   // [0:78] is the sub-list for field type_name
 }
 
 func init() { file_orbit_api_v1_orbit_proto_init() }
@@ -13055,13 +14173,21 @@ func file_orbit_api_v1_orbit_proto_init() {
 	file_orbit_api_v1_orbit_proto_msgTypes[162].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[163].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[164].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[165].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[166].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[168].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[169].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[173].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[175].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[176].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[179].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_orbit_api_v1_orbit_proto_rawDesc), len(file_orbit_api_v1_orbit_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   167,
+			NumMessages:   183,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

@@ -87,6 +87,10 @@ const (
 	OrbitService_ReinstateWorkflow_FullMethodName  = "/orbit.api.v1.OrbitService/ReinstateWorkflow"
 	OrbitService_DiffWorkflow_FullMethodName       = "/orbit.api.v1.OrbitService/DiffWorkflow"
 	OrbitService_BacktestWorkflow_FullMethodName   = "/orbit.api.v1.OrbitService/BacktestWorkflow"
+	OrbitService_SetLimit_FullMethodName           = "/orbit.api.v1.OrbitService/SetLimit"
+	OrbitService_ListLimits_FullMethodName         = "/orbit.api.v1.OrbitService/ListLimits"
+	OrbitService_GetLimit_FullMethodName           = "/orbit.api.v1.OrbitService/GetLimit"
+	OrbitService_DeleteLimit_FullMethodName        = "/orbit.api.v1.OrbitService/DeleteLimit"
 )
 
 // OrbitServiceClient is the client API for OrbitService service.
@@ -161,6 +165,10 @@ type OrbitServiceClient interface {
 	ReinstateWorkflow(ctx context.Context, in *ReinstateWorkflowRequest, opts ...grpc.CallOption) (*ReinstateWorkflowResponse, error)
 	DiffWorkflow(ctx context.Context, in *DiffWorkflowRequest, opts ...grpc.CallOption) (*DiffWorkflowResponse, error)
 	BacktestWorkflow(ctx context.Context, in *BacktestWorkflowRequest, opts ...grpc.CallOption) (*BacktestWorkflowResponse, error)
+	SetLimit(ctx context.Context, in *SetLimitRequest, opts ...grpc.CallOption) (*SetLimitResponse, error)
+	ListLimits(ctx context.Context, in *ListLimitsRequest, opts ...grpc.CallOption) (*ListLimitsResponse, error)
+	GetLimit(ctx context.Context, in *GetLimitRequest, opts ...grpc.CallOption) (*GetLimitResponse, error)
+	DeleteLimit(ctx context.Context, in *DeleteLimitRequest, opts ...grpc.CallOption) (*DeleteLimitResponse, error)
 }
 
 type orbitServiceClient struct {
@@ -851,6 +859,46 @@ func (c *orbitServiceClient) BacktestWorkflow(ctx context.Context, in *BacktestW
 	return out, nil
 }
 
+func (c *orbitServiceClient) SetLimit(ctx context.Context, in *SetLimitRequest, opts ...grpc.CallOption) (*SetLimitResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(SetLimitResponse)
+	err := c.cc.Invoke(ctx, OrbitService_SetLimit_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *orbitServiceClient) ListLimits(ctx context.Context, in *ListLimitsRequest, opts ...grpc.CallOption) (*ListLimitsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListLimitsResponse)
+	err := c.cc.Invoke(ctx, OrbitService_ListLimits_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *orbitServiceClient) GetLimit(ctx context.Context, in *GetLimitRequest, opts ...grpc.CallOption) (*GetLimitResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(GetLimitResponse)
+	err := c.cc.Invoke(ctx, OrbitService_GetLimit_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *orbitServiceClient) DeleteLimit(ctx context.Context, in *DeleteLimitRequest, opts ...grpc.CallOption) (*DeleteLimitResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DeleteLimitResponse)
+	err := c.cc.Invoke(ctx, OrbitService_DeleteLimit_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // OrbitServiceServer is the server API for OrbitService service.
 // All implementations must embed UnimplementedOrbitServiceServer
 // for forward compatibility.
@@ -923,6 +971,10 @@ type OrbitServiceServer interface {
 	ReinstateWorkflow(context.Context, *ReinstateWorkflowRequest) (*ReinstateWorkflowResponse, error)
 	DiffWorkflow(context.Context, *DiffWorkflowRequest) (*DiffWorkflowResponse, error)
 	BacktestWorkflow(context.Context, *BacktestWorkflowRequest) (*BacktestWorkflowResponse, error)
+	SetLimit(context.Context, *SetLimitRequest) (*SetLimitResponse, error)
+	ListLimits(context.Context, *ListLimitsRequest) (*ListLimitsResponse, error)
+	GetLimit(context.Context, *GetLimitRequest) (*GetLimitResponse, error)
+	DeleteLimit(context.Context, *DeleteLimitRequest) (*DeleteLimitResponse, error)
 	mustEmbedUnimplementedOrbitServiceServer()
 }
 
@@ -1136,6 +1188,18 @@ func (UnimplementedOrbitServiceServer) DiffWorkflow(context.Context, *DiffWorkfl
 }
 func (UnimplementedOrbitServiceServer) BacktestWorkflow(context.Context, *BacktestWorkflowRequest) (*BacktestWorkflowResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method BacktestWorkflow not implemented")
+}
+func (UnimplementedOrbitServiceServer) SetLimit(context.Context, *SetLimitRequest) (*SetLimitResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method SetLimit not implemented")
+}
+func (UnimplementedOrbitServiceServer) ListLimits(context.Context, *ListLimitsRequest) (*ListLimitsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListLimits not implemented")
+}
+func (UnimplementedOrbitServiceServer) GetLimit(context.Context, *GetLimitRequest) (*GetLimitResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method GetLimit not implemented")
+}
+func (UnimplementedOrbitServiceServer) DeleteLimit(context.Context, *DeleteLimitRequest) (*DeleteLimitResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DeleteLimit not implemented")
 }
 func (UnimplementedOrbitServiceServer) mustEmbedUnimplementedOrbitServiceServer() {}
 func (UnimplementedOrbitServiceServer) testEmbeddedByValue()                      {}
@@ -2382,6 +2446,78 @@ func _OrbitService_BacktestWorkflow_Handler(srv interface{}, ctx context.Context
 	return interceptor(ctx, in, info, handler)
 }
 
+func _OrbitService_SetLimit_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(SetLimitRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OrbitServiceServer).SetLimit(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: OrbitService_SetLimit_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OrbitServiceServer).SetLimit(ctx, req.(*SetLimitRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _OrbitService_ListLimits_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListLimitsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OrbitServiceServer).ListLimits(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: OrbitService_ListLimits_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OrbitServiceServer).ListLimits(ctx, req.(*ListLimitsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _OrbitService_GetLimit_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(GetLimitRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OrbitServiceServer).GetLimit(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: OrbitService_GetLimit_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OrbitServiceServer).GetLimit(ctx, req.(*GetLimitRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _OrbitService_DeleteLimit_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DeleteLimitRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OrbitServiceServer).DeleteLimit(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: OrbitService_DeleteLimit_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OrbitServiceServer).DeleteLimit(ctx, req.(*DeleteLimitRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // OrbitService_ServiceDesc is the grpc.ServiceDesc for OrbitService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -2660,6 +2796,22 @@ var OrbitService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "BacktestWorkflow",
 			Handler:    _OrbitService_BacktestWorkflow_Handler,
+		},
+		{
+			MethodName: "SetLimit",
+			Handler:    _OrbitService_SetLimit_Handler,
+		},
+		{
+			MethodName: "ListLimits",
+			Handler:    _OrbitService_ListLimits_Handler,
+		},
+		{
+			MethodName: "GetLimit",
+			Handler:    _OrbitService_GetLimit_Handler,
+		},
+		{
+			MethodName: "DeleteLimit",
+			Handler:    _OrbitService_DeleteLimit_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

@@ -775,6 +775,7 @@ type FailRequest struct {
 	Details         []byte                 `protobuf:"bytes,6,opt,name=details,proto3,oneof" json:"details,omitempty"`
 	WorkerSessionId *string                `protobuf:"bytes,7,opt,name=worker_session_id,json=workerSessionId,proto3,oneof" json:"worker_session_id,omitempty"`
 	FreeSlots       *uint32                `protobuf:"varint,8,opt,name=free_slots,json=freeSlots,proto3,oneof" json:"free_slots,omitempty"`
+	RetryAfterMs    *uint64                `protobuf:"varint,9,opt,name=retry_after_ms,json=retryAfterMs,proto3,oneof" json:"retry_after_ms,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -861,6 +862,13 @@ func (x *FailRequest) GetWorkerSessionId() string {
 func (x *FailRequest) GetFreeSlots() uint32 {
 	if x != nil && x.FreeSlots != nil {
 		return *x.FreeSlots
+	}
+	return 0
+}
+
+func (x *FailRequest) GetRetryAfterMs() uint64 {
+	if x != nil && x.RetryAfterMs != nil {
+		return *x.RetryAfterMs
 	}
 	return 0
 }
@@ -1521,7 +1529,7 @@ const file_orbit_worker_v1_worker_proto_rawDesc = "" +
 	"\n" +
 	"free_slots\x18\x04 \x01(\rH\x01R\tfreeSlots\x88\x01\x01B\x14\n" +
 	"\x12_worker_session_idB\r\n" +
-	"\v_free_slots\"\xe8\x02\n" +
+	"\v_free_slots\"\xa6\x03\n" +
 	"\vFailRequest\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\tR\x05token\x12\x1d\n" +
 	"\n" +
@@ -1532,7 +1540,8 @@ const file_orbit_worker_v1_worker_proto_rawDesc = "" +
 	"\adetails\x18\x06 \x01(\fH\x02R\adetails\x88\x01\x01\x12/\n" +
 	"\x11worker_session_id\x18\a \x01(\tH\x03R\x0fworkerSessionId\x88\x01\x01\x12\"\n" +
 	"\n" +
-	"free_slots\x18\b \x01(\rH\x04R\tfreeSlots\x88\x01\x01B\f\n" +
+	"free_slots\x18\b \x01(\rH\x04R\tfreeSlots\x88\x01\x01\x12)\n" +
+	"\x0eretry_after_ms\x18\t \x01(\x04H\x05R\fretryAfterMs\x88\x01\x01B\f\n" +
 	"\n" +
 	"_retryableB\n" +
 	"\n" +
@@ -1540,7 +1549,8 @@ const file_orbit_worker_v1_worker_proto_rawDesc = "" +
 	"\n" +
 	"\b_detailsB\x14\n" +
 	"\x12_worker_session_idB\r\n" +
-	"\v_free_slots\"\x81\x01\n" +
+	"\v_free_slotsB\x11\n" +
+	"\x0f_retry_after_ms\"\x81\x01\n" +
 	"\x0eResultResponse\x12\x1a\n" +
 	"\baccepted\x18\x01 \x01(\bR\baccepted\x12\x1b\n" +
 	"\x06reason\x18\x02 \x01(\tH\x00R\x06reason\x88\x01\x01\x12+\n" +

@@ -1425,7 +1425,7 @@ class ExplainExecutionRequest(_message.Message):
     def __init__(self, execution_id: _Optional[str] = ..., run: _Optional[int] = ...) -> None: ...
 
 class Explanation(_message.Message):
-    __slots__ = ("summary", "message", "units", "units_omitted", "root_cause", "steps", "last_seq", "latest_run", "parent_execution_id", "parent_unit", "schedule_id", "compensation", "internal_error", "trace_id", "as_of_ms", "annotations", "next_version")
+    __slots__ = ("summary", "message", "units", "units_omitted", "root_cause", "steps", "last_seq", "latest_run", "parent_execution_id", "parent_unit", "schedule_id", "compensation", "internal_error", "trace_id", "as_of_ms", "annotations", "next_version", "limit")
     SUMMARY_FIELD_NUMBER: _ClassVar[int]
     MESSAGE_FIELD_NUMBER: _ClassVar[int]
     UNITS_FIELD_NUMBER: _ClassVar[int]
@@ -1443,6 +1443,7 @@ class Explanation(_message.Message):
     AS_OF_MS_FIELD_NUMBER: _ClassVar[int]
     ANNOTATIONS_FIELD_NUMBER: _ClassVar[int]
     NEXT_VERSION_FIELD_NUMBER: _ClassVar[int]
+    LIMIT_FIELD_NUMBER: _ClassVar[int]
     summary: ExecutionSummary
     message: str
     units: _containers.RepeatedCompositeFieldContainer[UnitSummary]
@@ -1460,7 +1461,8 @@ class Explanation(_message.Message):
     as_of_ms: int
     annotations: _containers.RepeatedCompositeFieldContainer[Annotation]
     next_version: str
-    def __init__(self, summary: _Optional[_Union[ExecutionSummary, _Mapping]] = ..., message: _Optional[str] = ..., units: _Optional[_Iterable[_Union[UnitSummary, _Mapping]]] = ..., units_omitted: _Optional[int] = ..., root_cause: _Optional[_Union[RootCause, _Mapping]] = ..., steps: _Optional[_Iterable[_Union[StepSummary, _Mapping]]] = ..., last_seq: _Optional[int] = ..., latest_run: _Optional[int] = ..., parent_execution_id: _Optional[str] = ..., parent_unit: _Optional[str] = ..., schedule_id: _Optional[str] = ..., compensation: _Optional[str] = ..., internal_error: _Optional[_Union[Error, _Mapping]] = ..., trace_id: _Optional[str] = ..., as_of_ms: _Optional[int] = ..., annotations: _Optional[_Iterable[_Union[Annotation, _Mapping]]] = ..., next_version: _Optional[str] = ...) -> None: ...
+    limit: LimitWait
+    def __init__(self, summary: _Optional[_Union[ExecutionSummary, _Mapping]] = ..., message: _Optional[str] = ..., units: _Optional[_Iterable[_Union[UnitSummary, _Mapping]]] = ..., units_omitted: _Optional[int] = ..., root_cause: _Optional[_Union[RootCause, _Mapping]] = ..., steps: _Optional[_Iterable[_Union[StepSummary, _Mapping]]] = ..., last_seq: _Optional[int] = ..., latest_run: _Optional[int] = ..., parent_execution_id: _Optional[str] = ..., parent_unit: _Optional[str] = ..., schedule_id: _Optional[str] = ..., compensation: _Optional[str] = ..., internal_error: _Optional[_Union[Error, _Mapping]] = ..., trace_id: _Optional[str] = ..., as_of_ms: _Optional[int] = ..., annotations: _Optional[_Iterable[_Union[Annotation, _Mapping]]] = ..., next_version: _Optional[str] = ..., limit: _Optional[_Union[LimitWait, _Mapping]] = ...) -> None: ...
 
 class RootCause(_message.Message):
     __slots__ = ("execution_id", "unit", "message")
@@ -1533,20 +1535,22 @@ class UnitSummary(_message.Message):
     def __init__(self, key: _Optional[str] = ..., step: _Optional[str] = ..., status: _Optional[str] = ..., attempt: _Optional[int] = ..., first_seq: _Optional[int] = ..., started_at_ms: _Optional[int] = ..., dispatched_at_ms: _Optional[int] = ..., finished_at_ms: _Optional[int] = ..., error: _Optional[_Union[Error, _Mapping]] = ..., handled: bool = ..., outcome_unknown: bool = ..., task_name: _Optional[str] = ..., worker_id: _Optional[str] = ..., child_execution_id: _Optional[str] = ..., wait: _Optional[_Union[Wait, _Mapping]] = ...) -> None: ...
 
 class Wait(_message.Message):
-    __slots__ = ("reason", "message", "until_ms", "signals", "unmatched", "unmatched_count")
+    __slots__ = ("reason", "message", "until_ms", "signals", "unmatched", "unmatched_count", "limit")
     REASON_FIELD_NUMBER: _ClassVar[int]
     MESSAGE_FIELD_NUMBER: _ClassVar[int]
     UNTIL_MS_FIELD_NUMBER: _ClassVar[int]
     SIGNALS_FIELD_NUMBER: _ClassVar[int]
     UNMATCHED_FIELD_NUMBER: _ClassVar[int]
     UNMATCHED_COUNT_FIELD_NUMBER: _ClassVar[int]
+    LIMIT_FIELD_NUMBER: _ClassVar[int]
     reason: str
     message: str
     until_ms: int
     signals: _containers.RepeatedScalarFieldContainer[str]
     unmatched: _containers.RepeatedCompositeFieldContainer[BufferedSignal]
     unmatched_count: int
-    def __init__(self, reason: _Optional[str] = ..., message: _Optional[str] = ..., until_ms: _Optional[int] = ..., signals: _Optional[_Iterable[str]] = ..., unmatched: _Optional[_Iterable[_Union[BufferedSignal, _Mapping]]] = ..., unmatched_count: _Optional[int] = ...) -> None: ...
+    limit: LimitWait
+    def __init__(self, reason: _Optional[str] = ..., message: _Optional[str] = ..., until_ms: _Optional[int] = ..., signals: _Optional[_Iterable[str]] = ..., unmatched: _Optional[_Iterable[_Union[BufferedSignal, _Mapping]]] = ..., unmatched_count: _Optional[int] = ..., limit: _Optional[_Union[LimitWait, _Mapping]] = ...) -> None: ...
 
 class BufferedSignal(_message.Message):
     __slots__ = ("signal", "seq")
@@ -2003,3 +2007,176 @@ class BacktestExample(_message.Message):
     execution_id: str
     detail: str
     def __init__(self, execution_id: _Optional[str] = ..., detail: _Optional[str] = ...) -> None: ...
+
+class LimitSettings(_message.Message):
+    __slots__ = ("task", "workflow", "key", "concurrency", "rate", "burst", "when_full", "overrides")
+    class OverridesEntry(_message.Message):
+        __slots__ = ("key", "value")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: str
+        value: LimitOverride
+        def __init__(self, key: _Optional[str] = ..., value: _Optional[_Union[LimitOverride, _Mapping]] = ...) -> None: ...
+    TASK_FIELD_NUMBER: _ClassVar[int]
+    WORKFLOW_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    CONCURRENCY_FIELD_NUMBER: _ClassVar[int]
+    RATE_FIELD_NUMBER: _ClassVar[int]
+    BURST_FIELD_NUMBER: _ClassVar[int]
+    WHEN_FULL_FIELD_NUMBER: _ClassVar[int]
+    OVERRIDES_FIELD_NUMBER: _ClassVar[int]
+    task: str
+    workflow: str
+    key: str
+    concurrency: int
+    rate: str
+    burst: int
+    when_full: str
+    overrides: _containers.MessageMap[str, LimitOverride]
+    def __init__(self, task: _Optional[str] = ..., workflow: _Optional[str] = ..., key: _Optional[str] = ..., concurrency: _Optional[int] = ..., rate: _Optional[str] = ..., burst: _Optional[int] = ..., when_full: _Optional[str] = ..., overrides: _Optional[_Mapping[str, LimitOverride]] = ...) -> None: ...
+
+class LimitOverride(_message.Message):
+    __slots__ = ("concurrency", "rate", "burst")
+    CONCURRENCY_FIELD_NUMBER: _ClassVar[int]
+    RATE_FIELD_NUMBER: _ClassVar[int]
+    BURST_FIELD_NUMBER: _ClassVar[int]
+    concurrency: int
+    rate: str
+    burst: int
+    def __init__(self, concurrency: _Optional[int] = ..., rate: _Optional[str] = ..., burst: _Optional[int] = ...) -> None: ...
+
+class Limit(_message.Message):
+    __slots__ = ("name", "settings", "revision", "created_at_ms", "updated_at_ms", "usage")
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    SETTINGS_FIELD_NUMBER: _ClassVar[int]
+    REVISION_FIELD_NUMBER: _ClassVar[int]
+    CREATED_AT_MS_FIELD_NUMBER: _ClassVar[int]
+    UPDATED_AT_MS_FIELD_NUMBER: _ClassVar[int]
+    USAGE_FIELD_NUMBER: _ClassVar[int]
+    name: str
+    settings: LimitSettings
+    revision: int
+    created_at_ms: int
+    updated_at_ms: int
+    usage: LimitUsage
+    def __init__(self, name: _Optional[str] = ..., settings: _Optional[_Union[LimitSettings, _Mapping]] = ..., revision: _Optional[int] = ..., created_at_ms: _Optional[int] = ..., updated_at_ms: _Optional[int] = ..., usage: _Optional[_Union[LimitUsage, _Mapping]] = ...) -> None: ...
+
+class LimitUsage(_message.Message):
+    __slots__ = ("held", "waiting", "keys", "partial", "key_error")
+    HELD_FIELD_NUMBER: _ClassVar[int]
+    WAITING_FIELD_NUMBER: _ClassVar[int]
+    KEYS_FIELD_NUMBER: _ClassVar[int]
+    PARTIAL_FIELD_NUMBER: _ClassVar[int]
+    KEY_ERROR_FIELD_NUMBER: _ClassVar[int]
+    held: int
+    waiting: int
+    keys: int
+    partial: bool
+    key_error: str
+    def __init__(self, held: _Optional[int] = ..., waiting: _Optional[int] = ..., keys: _Optional[int] = ..., partial: bool = ..., key_error: _Optional[str] = ...) -> None: ...
+
+class SetLimitRequest(_message.Message):
+    __slots__ = ("name", "settings", "revision", "dry_run")
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    SETTINGS_FIELD_NUMBER: _ClassVar[int]
+    REVISION_FIELD_NUMBER: _ClassVar[int]
+    DRY_RUN_FIELD_NUMBER: _ClassVar[int]
+    name: str
+    settings: LimitSettings
+    revision: int
+    dry_run: bool
+    def __init__(self, name: _Optional[str] = ..., settings: _Optional[_Union[LimitSettings, _Mapping]] = ..., revision: _Optional[int] = ..., dry_run: bool = ...) -> None: ...
+
+class SetLimitResponse(_message.Message):
+    __slots__ = ("limit", "outcome", "warnings")
+    LIMIT_FIELD_NUMBER: _ClassVar[int]
+    OUTCOME_FIELD_NUMBER: _ClassVar[int]
+    WARNINGS_FIELD_NUMBER: _ClassVar[int]
+    limit: Limit
+    outcome: str
+    warnings: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, limit: _Optional[_Union[Limit, _Mapping]] = ..., outcome: _Optional[str] = ..., warnings: _Optional[_Iterable[str]] = ...) -> None: ...
+
+class ListLimitsRequest(_message.Message):
+    __slots__ = ()
+    def __init__(self) -> None: ...
+
+class ListLimitsResponse(_message.Message):
+    __slots__ = ("limits",)
+    LIMITS_FIELD_NUMBER: _ClassVar[int]
+    limits: _containers.RepeatedCompositeFieldContainer[Limit]
+    def __init__(self, limits: _Optional[_Iterable[_Union[Limit, _Mapping]]] = ...) -> None: ...
+
+class GetLimitRequest(_message.Message):
+    __slots__ = ("name", "key")
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    name: str
+    key: str
+    def __init__(self, name: _Optional[str] = ..., key: _Optional[str] = ...) -> None: ...
+
+class GetLimitResponse(_message.Message):
+    __slots__ = ("limit", "keys", "sampled")
+    LIMIT_FIELD_NUMBER: _ClassVar[int]
+    KEYS_FIELD_NUMBER: _ClassVar[int]
+    SAMPLED_FIELD_NUMBER: _ClassVar[int]
+    limit: Limit
+    keys: _containers.RepeatedCompositeFieldContainer[LimitKey]
+    sampled: bool
+    def __init__(self, limit: _Optional[_Union[Limit, _Mapping]] = ..., keys: _Optional[_Iterable[_Union[LimitKey, _Mapping]]] = ..., sampled: bool = ...) -> None: ...
+
+class LimitKey(_message.Message):
+    __slots__ = ("key", "concurrency", "rate", "held", "waiting", "holders", "waiters", "next_grant_at_ms")
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    CONCURRENCY_FIELD_NUMBER: _ClassVar[int]
+    RATE_FIELD_NUMBER: _ClassVar[int]
+    HELD_FIELD_NUMBER: _ClassVar[int]
+    WAITING_FIELD_NUMBER: _ClassVar[int]
+    HOLDERS_FIELD_NUMBER: _ClassVar[int]
+    WAITERS_FIELD_NUMBER: _ClassVar[int]
+    NEXT_GRANT_AT_MS_FIELD_NUMBER: _ClassVar[int]
+    key: str
+    concurrency: int
+    rate: str
+    held: int
+    waiting: int
+    holders: _containers.RepeatedCompositeFieldContainer[Permit]
+    waiters: _containers.RepeatedCompositeFieldContainer[Permit]
+    next_grant_at_ms: int
+    def __init__(self, key: _Optional[str] = ..., concurrency: _Optional[int] = ..., rate: _Optional[str] = ..., held: _Optional[int] = ..., waiting: _Optional[int] = ..., holders: _Optional[_Iterable[_Union[Permit, _Mapping]]] = ..., waiters: _Optional[_Iterable[_Union[Permit, _Mapping]]] = ..., next_grant_at_ms: _Optional[int] = ...) -> None: ...
+
+class Permit(_message.Message):
+    __slots__ = ("execution_id", "workflow", "unit", "since_ms")
+    EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
+    WORKFLOW_FIELD_NUMBER: _ClassVar[int]
+    UNIT_FIELD_NUMBER: _ClassVar[int]
+    SINCE_MS_FIELD_NUMBER: _ClassVar[int]
+    execution_id: str
+    workflow: str
+    unit: str
+    since_ms: int
+    def __init__(self, execution_id: _Optional[str] = ..., workflow: _Optional[str] = ..., unit: _Optional[str] = ..., since_ms: _Optional[int] = ...) -> None: ...
+
+class DeleteLimitRequest(_message.Message):
+    __slots__ = ("name",)
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    name: str
+    def __init__(self, name: _Optional[str] = ...) -> None: ...
+
+class DeleteLimitResponse(_message.Message):
+    __slots__ = ("name",)
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    name: str
+    def __init__(self, name: _Optional[str] = ...) -> None: ...
+
+class LimitWait(_message.Message):
+    __slots__ = ("name", "key", "key_error", "usage")
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    KEY_ERROR_FIELD_NUMBER: _ClassVar[int]
+    USAGE_FIELD_NUMBER: _ClassVar[int]
+    name: str
+    key: str
+    key_error: str
+    usage: LimitKey
+    def __init__(self, name: _Optional[str] = ..., key: _Optional[str] = ..., key_error: _Optional[str] = ..., usage: _Optional[_Union[LimitKey, _Mapping]] = ...) -> None: ...

@@ -142,7 +142,7 @@ class CompleteRequest(_message.Message):
     def __init__(self, token: _Optional[str] = ..., output: _Optional[bytes] = ..., worker_session_id: _Optional[str] = ..., free_slots: _Optional[int] = ...) -> None: ...
 
 class FailRequest(_message.Message):
-    __slots__ = ("token", "error_code", "error_message", "retryable", "unknown", "details", "worker_session_id", "free_slots")
+    __slots__ = ("token", "error_code", "error_message", "retryable", "unknown", "details", "worker_session_id", "free_slots", "retry_after_ms")
     TOKEN_FIELD_NUMBER: _ClassVar[int]
     ERROR_CODE_FIELD_NUMBER: _ClassVar[int]
     ERROR_MESSAGE_FIELD_NUMBER: _ClassVar[int]
@@ -151,6 +151,7 @@ class FailRequest(_message.Message):
     DETAILS_FIELD_NUMBER: _ClassVar[int]
     WORKER_SESSION_ID_FIELD_NUMBER: _ClassVar[int]
     FREE_SLOTS_FIELD_NUMBER: _ClassVar[int]
+    RETRY_AFTER_MS_FIELD_NUMBER: _ClassVar[int]
     token: str
     error_code: str
     error_message: str
@@ -159,7 +160,8 @@ class FailRequest(_message.Message):
     details: bytes
     worker_session_id: str
     free_slots: int
-    def __init__(self, token: _Optional[str] = ..., error_code: _Optional[str] = ..., error_message: _Optional[str] = ..., retryable: bool = ..., unknown: bool = ..., details: _Optional[bytes] = ..., worker_session_id: _Optional[str] = ..., free_slots: _Optional[int] = ...) -> None: ...
+    retry_after_ms: int
+    def __init__(self, token: _Optional[str] = ..., error_code: _Optional[str] = ..., error_message: _Optional[str] = ..., retryable: bool = ..., unknown: bool = ..., details: _Optional[bytes] = ..., worker_session_id: _Optional[str] = ..., free_slots: _Optional[int] = ..., retry_after_ms: _Optional[int] = ...) -> None: ...
 
 class ResultResponse(_message.Message):
     __slots__ = ("accepted", "reason", "tasks")

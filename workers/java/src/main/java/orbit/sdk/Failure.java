@@ -1,5 +1,6 @@
 package orbit.sdk;
 
+import java.time.Duration;
 import java.util.Objects;
 
 /** Thrown by a handler to fail the attempt with a code that the workflow can branch on. */
@@ -10,6 +11,7 @@ public final class Failure extends RuntimeException {
     private boolean retryable = true;
     private boolean unknown;
     private transient Object details;
+    private Duration retryAfter;
 
     /** A retryable failure that had no side effect. The code should match {@code [A-Z][A-Z0-9_]*}. */
     public Failure(String code, String message) {
@@ -42,6 +44,17 @@ public final class Failure extends RuntimeException {
     /** True if the side effect may have happened. */
     public boolean unknown() {
         return unknown;
+    }
+
+    /** Sets the minimum delay before the next attempt, or null for none. Orbit caps it at one hour. */
+    public Failure retryAfter(Duration value) {
+        retryAfter = value;
+        return this;
+    }
+
+    /** The minimum delay before the next attempt, or null. */
+    public Duration retryAfter() {
+        return retryAfter;
     }
 
     /** Attaches any value that the codec can serialise. */

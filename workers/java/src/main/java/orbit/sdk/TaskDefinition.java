@@ -5,6 +5,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.Callable;
+import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import orbit.worker.v1.Worker.CompleteRequest;
 import orbit.worker.v1.Worker.FailRequest;
@@ -94,6 +95,10 @@ record TaskDefinition<I>(Class<I> inputType, Handler<I, ?> handler) {
                 .setErrorMessage(failure.getMessage())
                 .setRetryable(failure.retryable())
                 .setUnknown(failure.unknown());
+        if (failure.retryAfter() != null && !failure.retryAfter().isNegative()) {
+            // Unlike toMillis, this conversion cannot overflow.
+            fail.setRetryAfterMs(TimeUnit.MILLISECONDS.convert(failure.retryAfter()));
+        }
         try {
             if (failure.details() != null) {
                 fail.setDetails(Payloads.encode(codec, failure.details()));

@@ -1,6 +1,7 @@
 package orbit.sdk;
 
 import com.google.protobuf.ByteString;
+import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CopyOnWriteArrayList;
 import orbit.worker.v1.Worker.FailRequest;
@@ -102,6 +103,7 @@ public final class TaskTester {
         throw new Failure(fail.getErrorCode(), fail.getErrorMessage())
                 .retryable(fail.getRetryable())
                 .unknown(fail.getUnknown())
+                .retryAfter(fail.hasRetryAfterMs() ? Duration.ofMillis(fail.getRetryAfterMs()) : null)
                 .details(Payloads.decode(codec, fail.getDetails(), Object.class));
     }
 

@@ -2,11 +2,13 @@ package orbit.sdk;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.math.BigDecimal;
 import java.math.BigInteger;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -64,6 +66,19 @@ class TaskTest {
         assertEquals("REFUSED", failure.code());
         assertFalse(failure.retryable());
         assertTrue(failure.getMessage().contains("details dropped"));
+    }
+
+    @Test
+    void aFailureCarriesItsRetryDelay() {
+        assertEquals(Duration.ofMillis(1500), reportedDelay(Duration.ofMillis(1500)));
+        assertEquals(Duration.ofMillis(Long.MAX_VALUE), reportedDelay(Duration.ofSeconds(Long.MAX_VALUE)));
+        assertNull(reportedDelay(Duration.ofSeconds(-1)));
+        assertNull(reportedDelay(null));
+    }
+
+    private static Duration reportedDelay(Duration delay) {
+        var thrown = new Failure("BUSY", "later").retryAfter(delay);
+        return failureOf((input, ctx) -> CompletableFuture.failedFuture(thrown)).retryAfter();
     }
 
     @Test
