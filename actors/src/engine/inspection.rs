@@ -10,6 +10,7 @@ use tokio::time::{Instant, timeout_at};
 use super::Engine;
 use crate::api::HistoryPage;
 use crate::error::{Code, Error, Result};
+use crate::limit::Target;
 use crate::storage::read::ANSWER_BYTES_MAX;
 use crate::storage::read::history::EventFilter;
 
@@ -29,6 +30,15 @@ impl<E: Environment> Engine<E> {
     ) -> Result<pb::Explanation> {
         let mut explanation = self.explain_run(id, run).await?;
         explanation.trace_id = self.trace_id(id, run.unwrap_or(explanation.latest_run));
+        let steps = explanation.steps.iter_mut().filter_map(|step| step.unit.as_mut());
+        let units = explanation.units.iter_mut().chain(steps);
+        let waits = explanation.limit.iter_mut().chain(units.filter_map(limit_wait)).collect();
+        self.router()?.add_holders(waits).await;
+        if let Some((wait, run)) = explanation.limit.as_mut().zip(explanation.summary.as_ref()) {
+            // The name may just have been given to a limit of other work, which the caller must not see.
+            let catalog = self.router()?.definitions.limits()?;
+            wait.usage.take_if(|_| catalog.matching(Target::Workflow(&run.workflow)).all(|own| own.name != wait.name));
+        }
         let deadline = Instant::now() + ROOT_CAUSE_TIMEOUT;
         let (mut parent, mut unit) = (id.to_owned(), explanation.units.first().cloned());
         for _ in 0..DEPTH_MAX {
@@ -54,14 +64,20 @@ impl<E: Environment> Engine<E> {
     #[doc(hidden)]
     pub async fn search_units(&self, request: &pb::SearchUnitsRequest) -> Result<pb::SearchUnitsResponse> {
         let id = &request.execution_id;
-        self.shard(id)?.inspect(id, request.run, |inspector| inspector.search(request)).await
+        let mut page = self.shard(id)?.inspect(id, request.run, |inspector| inspector.search(request)).await?;
+        let waits = page.units.iter_mut().filter_map(limit_wait).collect();
+        self.router()?.add_holders(waits).await;
+        Ok(page)
     }
 
     /// One unit with its payloads.
     #[doc(hidden)]
     pub async fn unit(&self, request: &pb::GetUnitRequest) -> Result<pb::Unit> {
         let pb::GetUnitRequest { execution_id: id, run, key, only } = request;
-        self.shard(id)?.inspect(id, *run, |inspector| inspector.unit(key, only.as_deref())).await
+        let mut unit = self.shard(id)?.inspect(id, *run, |inspector| inspector.unit(key, only.as_deref())).await?;
+        let waits = unit.summary.iter_mut().filter_map(limit_wait).collect();
+        self.router()?.add_holders(waits).await;
+        Ok(unit)
     }
 
     /// A page of events. With `omit_payloads`, the payloads that an event cannot lack are null or empty.
@@ -84,4 +100,8 @@ impl<E: Environment> Engine<E> {
         }
         Ok(json)
     }
+}
+
+fn limit_wait(unit: &mut pb::UnitSummary) -> Option<&mut pb::LimitWait> {
+    unit.wait.as_mut()?.limit.as_mut()
 }

@@ -1,19 +1,22 @@
 //! The sentence that says what a run waits for, or how it ended.
 
 use orbit_wire::api as pb;
+use orbit_wire::engine::Claim;
 use workflow::event::CloseReason;
 use workflow::key;
 use workflow::state::{Closing, RunStatus};
 
-use super::{Inspector, text};
+use super::{Inspector, limit, text};
 
 impl Inspector<'_> {
-    /// `first` is the most relevant unit, and `waiting` is the number of units that wait.
+    /// `first` is the most relevant unit, and `waiting` is the number of units that wait. `claim` is the execution's
+    /// own, if it waits for a permit.
     pub(super) fn headline(
         &self,
         closing: Option<&Closing>,
         first: Option<&pb::UnitSummary>,
         waiting: usize,
+        claim: Option<&Claim>,
     ) -> String {
         if let Some(reason) = self.set_aside_reason() {
             return text::sentence(reason);
@@ -22,7 +25,10 @@ impl Inspector<'_> {
         let took = text::duration(head.updated_at_ms.saturating_sub(head.started_at_ms.unwrap_or(head.created_at_ms)));
         let cause = first.filter(|unit| !key::is_undo(&unit.key));
         let outcome = match head.status {
-            RunStatus::Running => return text::sentence(&self.progress(closing, first, waiting)),
+            RunStatus::Running => {
+                let admission = claim.and_then(|claim| self.admission(claim));
+                return text::sentence(&admission.unwrap_or_else(|| self.progress(closing, first, waiting)));
+            }
             RunStatus::Completed => format!("the execution completed in {took}"),
             RunStatus::Continued => format!("this run ended after {took} and continued as run {}", head.run + 1),
             RunStatus::Failed => {
@@ -59,6 +65,16 @@ impl Inspector<'_> {
             (1, _) => "; 1 compensation did not succeed".to_owned(),
             (_, failed) => format!("; {} of {total} compensations did not succeed", text::number(failed)),
         }
+    }
+
+    /// The wait for a workflow limit, unless an operator has to resume the execution or the cluster anyway.
+    fn admission(&self, claim: &Claim) -> Option<String> {
+        let (state, is_paused) = match &claim.redrive {
+            Some(redrive) => ("was redriven, and stays paused while it is", redrive.stays_paused),
+            None => ("has not started, and is", self.run.head().paused),
+        };
+        let wait = limit::awaited(claim).filter(|_| !is_paused && !self.cluster.is_paused)?;
+        Some(format!("the execution {state} {}", limit::describe(&wait)))
     }
 
     fn progress(&self, closing: Option<&Closing>, first: Option<&pb::UnitSummary>, waiting: usize) -> String {

@@ -1,7 +1,7 @@
 //! Explains a run from one snapshot: what it waits for, or why it failed.
 //!
 //! - `units`: summaries, searches and payloads of units; `steps`: counts per step
-//! - `wait`: the reason why a unit is unresolved; `causes`: the units that matter most
+//! - `wait`: the reason why a unit is unresolved; `limit`: waits for permits; `causes`: the units that matter most
 //! - `headline`: the sentence about the whole run; `text`: parts of sentences
 
 use std::cell::{Cell, OnceCell};
@@ -11,6 +11,7 @@ use std::sync::Arc;
 use orbit_wire::api as pb;
 use workflow::definition::Definition;
 use workflow::event::{Queue, Seq};
+use workflow::key::ROOT;
 use workflow::state::RunStatus;
 
 use crate::api::{Register, Summary};
@@ -21,6 +22,7 @@ use crate::storage::run_snapshot::RunSnapshot;
 
 mod causes;
 mod headline;
+mod limit;
 mod steps;
 mod text;
 mod units;
@@ -104,9 +106,11 @@ impl<'a> Inspector<'a> {
             causes.keys.iter().take(UNITS_MAX).map(|key| self.summary_at(key)).collect::<Result<_>>()?;
         let is_unsuccessful = matches!(head.status, RunStatus::Failed | RunStatus::Cancelled | RunStatus::TimedOut);
         let internal = |message: &str| pb::Error { code: Code::Internal.as_str().into(), message: message.into() };
+        let claim = self.run.waiting_claim(ROOT)?.filter(|_| !self.is_over());
         Ok(pb::Explanation {
             summary: Some(self.run_summary()?),
-            message: self.headline(closing.as_ref(), units.first(), causes.waiting),
+            message: self.headline(closing.as_ref(), units.first(), causes.waiting, claim.as_ref()),
+            limit: claim.as_ref().and_then(limit::awaited),
             units_omitted: (causes.keys.len() - units.len()) as u64,
             units,
             root_cause: None,

@@ -8,7 +8,7 @@ use workflow::event::{Queue, Seq};
 use workflow::key;
 use workflow::state::{Status, Unit, Work};
 
-use super::{Inspector, text};
+use super::{Inspector, limit, text};
 use crate::error::Result;
 
 /// Maximum buffered signals that a wait lists.
@@ -21,6 +21,7 @@ pub(super) enum Reason {
     NoWorker,
     Retry,
     Child,
+    Limit,
     Running,
     Queued,
     Delivery,
@@ -36,6 +37,7 @@ impl Reason {
             Self::NoWorker => "no_worker",
             Self::Retry => "retry",
             Self::Child => "child",
+            Self::Limit => "limit",
             Self::Running => "running",
             Self::Queued => "queued",
             Self::Delivery => "delivery",
@@ -56,7 +58,7 @@ pub(super) fn iteration_timer(key: &str, unit: &Unit) -> Option<String> {
 }
 
 impl Inspector<'_> {
-    /// The kind of wait, as far as the unit's own row shows it.
+    /// The kind of wait, as far as the unit's own rows show it.
     pub(super) fn reason(&self, key: &str, unit: &Unit) -> Option<Reason> {
         if self.is_over() || unit.is_resolved() {
             return None;
@@ -70,6 +72,10 @@ impl Inspector<'_> {
             (Status::Scheduled, Some(Work::Child(_))) => Reason::Child,
             (Status::Scheduled, Some(Work::Signal(_))) if !self.cluster.is_paused => Reason::Delivery,
             _ if self.is_paused() => Reason::Paused,
+            // An unreadable claim also counts, so that `wait` reports the error.
+            (Status::Scheduled, Some(Work::Task(_))) if !matches!(self.run.waiting_claim(key), Ok(None)) => {
+                Reason::Limit
+            }
             (Status::Scheduled | Status::Uncertain, Some(Work::Task(queue))) => self.queue_reason(queue),
             _ => return None,
         })
@@ -112,6 +118,11 @@ impl Inspector<'_> {
                 let what = if unit.attempt > 1 { format!("attempt {}", unit.attempt) } else { "it".to_owned() };
                 let description = format!("running on the worker {worker}, which took {what} {age} ago");
                 reason.described(&description, until(unit.timeout_ms))
+            }
+            (Reason::Limit, _) => {
+                let limit = self.run.waiting_claim(key)?.as_ref().and_then(limit::awaited);
+                let description = limit.as_ref().map(limit::describe).unwrap_or_default();
+                pb::Wait { limit, ..reason.described(&description, until(unit.queue_timeout_ms)) }
             }
             (Reason::Paused, _) | (_, None) => self.paused(),
             (_, Some(Work::Task(queue))) => {

@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use orbit_raft::disk::KeyRange;
 use orbit_raft::state_store::read::Reader;
+use orbit_wire::engine::Claim;
 use workflow::event::Seq;
 use workflow::internal::RowDetail;
 use workflow::key::{self, Key};
@@ -64,6 +65,11 @@ impl<'a> RunSnapshot<'a> {
 
     pub(crate) fn delayed_until(&self) -> Option<u64> {
         workflow::internal::delayed_until(&self.view.state)
+    }
+
+    /// The claim of a task, or for the root that of the execution, if it waits for a permit.
+    pub(crate) fn waiting_claim(&self, key: &str) -> Result<Option<Claim>> {
+        read::limits::waiting_claim(self.reader, self.id, if key == key::ROOT { 0 } else { self.view.run }, key)
     }
 
     pub(crate) fn compensation(&self) -> workflow::event::Compensation {

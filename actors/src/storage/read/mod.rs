@@ -3,6 +3,7 @@
 mod cursor;
 pub(crate) mod history;
 mod inbox;
+pub(crate) mod limits;
 mod list;
 pub(crate) mod problems;
 mod queues;

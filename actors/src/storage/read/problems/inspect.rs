@@ -7,7 +7,7 @@ use orbit_raft::state_store::read::Reader;
 use orbit_wire::api::Problem;
 use orbit_wire::engine::RunRecord;
 use workflow::event::{Compensation, Event, TaskError};
-use workflow::key::COMPENSATE;
+use workflow::key::{COMPENSATE, ROOT};
 use workflow::state::{RunStatus, Status, Unit, Work};
 
 use super::ProblemContext;
@@ -17,6 +17,7 @@ use crate::error::{Code, Result};
 use crate::failure::of_storage;
 use crate::storage::annotations::refused_migration;
 use crate::storage::payloads::event_outline;
+use crate::storage::read::limits::waiting_claim;
 use crate::storage::read::state::status_name;
 use crate::storage::read::{has_ended, search, status};
 use crate::storage::search_index::ListPosition;
@@ -159,9 +160,12 @@ impl<'a> Inspector<'a> {
                 return;
             }
             let is_unserved = matches!(&unit.work, Some(Work::Task(queue)) if !context.has_worker(queue));
+            // A task that waits for a limit needs no worker yet.
+            let is_limited = || matches!(waiting_claim(reader, run.id, run.number, key), Ok(Some(_)));
+            let lacks_worker = unit.status == Status::Scheduled && is_unserved && !is_limited();
             let kinds = [
                 (unit.status == Status::Suspended).then_some(ProblemKind::Suspended),
-                (!head.paused && unit.status == Status::Scheduled && is_unserved).then_some(ProblemKind::NoWorker),
+                (!head.paused && lacks_worker).then_some(ProblemKind::NoWorker),
                 (!head.paused && is_retrying(unit)).then_some(ProblemKind::Retrying),
             ];
             *found.steps.entry(step_of(key)).or_default() |= kinds.iter().any(Option::is_some);
@@ -179,7 +183,7 @@ impl<'a> Inspector<'a> {
             found.add(ProblemKind::RefusedMigration, &message, None, head.created_at_ms);
         }
         let is_long_ago = |time_ms: u64| context.now_ms.saturating_sub(time_ms) > LONG_PAUSE_MS;
-        if head.paused && is_long_ago(head.created_at_ms) {
+        if head.paused && is_long_ago(head.created_at_ms) && !is_paused_by_limit(reader, run.id)? {
             let paused_at_ms = self.paused_at_ms(reader, run)?;
             if is_long_ago(paused_at_ms) {
                 found.add(ProblemKind::LongPause, "Paused for more than an hour", None, paused_at_ms);
@@ -231,6 +235,11 @@ impl<'a> Inspector<'a> {
         }
         Ok(())
     }
+}
+
+/// True if a redriven execution is paused only until it gets its permits.
+fn is_paused_by_limit(reader: &Reader<'_>, id: &str) -> Result<bool> {
+    Ok(waiting_claim(reader, id, 0, ROOT)?.and_then(|claim| claim.redrive).is_some_and(|held| !held.stays_paused))
 }
 
 /// True from the failure of an attempt until the unit is resolved, suspended or redriven.

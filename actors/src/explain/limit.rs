@@ -1,0 +1,23 @@
+//! Waits for a limit. Their descriptions name no holders, because the caller may not be allowed to see those.
+
+use orbit_wire::api as pb;
+use orbit_wire::engine::Claim;
+
+use super::text;
+use crate::storage::claims;
+
+/// The permit that a claim waits for, without the use of its key.
+pub(super) fn awaited(claim: &Claim) -> Option<pb::LimitWait> {
+    let permit = claims::awaited(claim)?.clone();
+    Some(pb::LimitWait { name: permit.name, key: permit.key?.key, key_error: permit.key_error, usage: None })
+}
+
+/// `waiting for a permit of the limit bank`, and the key if there is one.
+pub(super) fn describe(wait: &pb::LimitWait) -> String {
+    let key = match &wait.key_error {
+        Some(error) => format!(", whose key expression failed{}", text::aside(error)),
+        None if wait.key.is_empty() => String::new(),
+        None => format!(" for the key {}", text::shorten(&wait.key)),
+    };
+    format!("waiting for a permit of the limit {}{key}", wait.name)
+}
