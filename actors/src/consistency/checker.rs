@@ -117,6 +117,8 @@ impl<E: Environment> Checker<E> {
             walk.findings.add(Rule::LostWrite, Scope::id(&id), place, "its events are missing", "all applied events");
         }
         drop((group, moment));
+        walk.limits.report_suspects(self.router()?, number, &walk.messages.requested, &mut walk.findings).await?;
+        walk.limits.check_catalog(self.router()?, number, &mut walk.findings).await?;
         self.check_messages(number, &mut walk).await?;
         let me = self.router()?.peers.me;
         let name = nodes.get(&me).map_or_else(String::new, |record| record.name.clone());
@@ -203,6 +205,7 @@ impl<E: Environment> Checker<E> {
             self.check_awaited(some, &mut walk.findings).await?;
         }
         self.check_parents(std::mem::take(&mut walk.parents), &mut walk.findings).await?;
+        walk.limits.match_links(self.router()?).await?;
         Ok(more)
     }
 

@@ -10,13 +10,14 @@ use std::sync::Arc;
 use orbit_raft::disk::KeyRange;
 use orbit_raft::state_store::read::Reader;
 use orbit_wire::engine::{HeldRow, ListRow, ReadyRow, RunRecord};
-use workflow::internal::RowDetail;
-use workflow::key::Key;
+use workflow::internal::{RowDetail, START_TIMER};
+use workflow::key::{Key, ROOT};
 use workflow::state::{Execution, ReadRows, RowKind};
 
 use super::{Findings, Rule, Scope};
 use crate::error::Result;
 use crate::failure::of_storage;
+use crate::storage::read::limits::waiting_claim;
 use crate::storage::read::{attribute_rows, status};
 use crate::storage::rows::RowSubset;
 use crate::storage::search_index::{self, ListPosition};
@@ -77,7 +78,7 @@ impl Indexes {
         findings: &mut Findings,
     ) -> Result<()> {
         let at = Scope::run(id, state.head.run);
-        for ExpectedRow { table, key, value } in expected_rows(id, state, record, is_searchable(reader)?)? {
+        for ExpectedRow { table, key, value } in expected_rows(reader, id, state, record, is_searchable(reader)?)? {
             let place = || format!("{} {}", name(table), key.escape_ascii());
             match reader.get(&key).map_err(of_storage)? {
                 None => findings.add(RULES[table], at, place(), "no row", "a row, according to the run's state"),
@@ -220,17 +221,25 @@ fn expected_keys(reader: &Reader<'_>, id: &str) -> Result<BTreeSet<Vec<u8>>> {
     let (Ok(Some(state)), Ok(record)) = (Execution::asleep(&rows), table::decode("runs", &record)) else {
         return Ok(BTreeSet::new());
     };
-    Ok(expected_rows(&Arc::from(id), &state, &record, true)?.into_iter().map(|row| row.key).collect())
+    Ok(expected_rows(reader, &Arc::from(id), &state, &record, true)?.into_iter().map(|row| row.key).collect())
 }
 
-fn expected_rows(id: &Arc<str>, state: &Execution, record: &RunRecord, searchable: bool) -> Result<Vec<ExpectedRow>> {
+fn expected_rows(
+    reader: &Reader<'_>,
+    id: &Arc<str>,
+    state: &Execution,
+    record: &RunRecord,
+    searchable: bool,
+) -> Result<Vec<ExpectedRow>> {
     let run = state.head.run;
     let unit_ref = |unit: &Key| UnitRef { execution_id: Arc::clone(id), run, unit: unit.clone() };
+    // Another check reports an unreadable claim.
+    let waits_for_permit = |run, unit: &str| matches!(waiting_claim(reader, id, run, unit), Ok(Some(_)));
     let mut rows = Vec::new();
     let mut push = |table, key, value| rows.push(ExpectedRow { table, key, value });
     for (key, _) in state.units.iter() {
         let indexed = index::unit_entries(state, key);
-        if let Some((queue, order, attempt)) = indexed.ready {
+        if let Some((queue, order, attempt)) = indexed.ready.filter(|_| !waits_for_permit(run, key)) {
             push(READY, table::ready(&queue, &order, &unit_ref(key)), Value::Attempt(attempt));
         }
         if let Some(seq) = indexed.in_flight {
@@ -242,7 +251,8 @@ fn expected_rows(id: &Arc<str>, state: &Execution, record: &RunRecord, searchabl
         }
     }
     for (name, _) in state.timers.iter() {
-        if let Some(due_ms) = index::timer(state, name) {
+        let is_withheld = &**name == START_TIMER && waits_for_permit(0, ROOT);
+        if let Some(due_ms) = index::timer(state, name).filter(|_| !is_withheld) {
             push(TIMERS, Timer { due_ms, kind: TimerKind::Timer, unit: unit_ref(name) }.key(), Value::Any);
         }
     }

@@ -4,27 +4,29 @@
 //! execution. The batch is deleted once all of its messages are delivered, so the delivered messages in an outbox are
 //! always a prefix of one batch. The check counts a message as delivered if its number is at or below a watermark that
 //! was read **before** the outbox snapshot. Watermarks never decrease, so an undelivered message is never counted.
+//! Messages about permits are deleted later and in groups, so any number of them may linger.
 //!
 //! A watermark above the sender's last message number would make the receiver drop future messages. The check compares
 //! each watermark with the sender's applied index, which it reads **after** the watermark. The index must then be at
 //! least as high, because a message is applied before it is sent.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 
 use orbit_raft::state_store::read::Reader;
 use orbit_wire::engine::Message;
+use orbit_wire::engine::message::Body;
 
 use super::{Findings, Rule, Scope};
 use crate::error::Result;
 use crate::failure::of_storage;
+use crate::permits::is_permit_message;
 use crate::storage::table::{self, MessageNumber};
 use crate::storage::{backup, read};
 
 /// Maximum messages per batch: see `background::outbox_sender`.
 const BATCH_MAX: usize = crate::execution::outbox::MESSAGES_MAX;
-/// Maximum number of delivered messages that are remembered, to verify later that they were deleted. The limit has room
-/// for one batch per slot, which is the most that a consistent shard can have.
+/// Maximum number of delivered messages that are remembered, to verify later that they were deleted.
 const LINGERING_MAX: usize = 100_000;
 
 #[derive(Debug, Default)]
@@ -33,6 +35,8 @@ pub(crate) struct MessageCheck {
     pub(crate) watermarks: BTreeMap<u16, MessageNumber>,
     /// Outbox keys of messages that were already delivered. The sender must delete them soon.
     pub(crate) lingering: Vec<Vec<u8>>,
+    /// The tickets of the permit requests in the outbox.
+    pub(crate) requested: BTreeSet<u64>,
     /// For each sending shard, the highest inbox watermark and the slot that has it.
     pub(crate) received: BTreeMap<u16, (MessageNumber, u16)>,
 }
@@ -92,7 +96,13 @@ impl MessageCheck {
                 let found = format!("a message from log entry {}", index_of(&number));
                 findings.add(Rule::Outbox, at, place(), found, format!("at most {applied}, the last one applied"));
             }
-            if self.watermarks.get(&slot).is_some_and(|mark| number <= *mark) {
+            if let Some(Body::PermitRequest(request)) = &message.body {
+                self.requested.insert(request.ticket);
+            }
+            let is_delivered = self.watermarks.get(&slot).is_some_and(|mark| number <= *mark);
+            if is_delivered && is_permit_message(&message) {
+                self.lingering.extend((self.lingering.len() < LINGERING_MAX).then(|| key.to_vec()));
+            } else if is_delivered {
                 let first = batch.take().filter(|(of, ..)| *of == slot);
                 let (_, to, before) = first.unwrap_or_else(|| (slot, message.to.clone(), 0));
                 if to != message.to || before >= BATCH_MAX {

@@ -6,6 +6,7 @@
 //! - `run`: checks one run's history and rows, and that the run is not stuck; `payloads`: its large payloads
 //! - `index`: missing and orphaned index rows
 //! - `messages`: outbox messages and inbox watermarks; `schedules`: schedules and their due index
+//! - `limits`: claims, holders and waiters
 //!
 //! A missing row means lost work. An extra row means wasted work at every start. Nothing here repairs data.
 
@@ -19,6 +20,7 @@ use scan::Scan;
 mod batches;
 mod checker;
 mod index;
+mod limits;
 mod messages;
 mod payloads;
 mod replica_hash;
@@ -69,6 +71,10 @@ pub(crate) enum Rule {
     Schedule,
     /// Batches are readable and have their ids. Findings use the rule name `list`.
     Batch,
+    /// Claims match their executions, and the owners of limit keys match the claims. Findings use the rule name `held`.
+    Permit,
+    /// The limits are readable, and no row refers to a later revision. Findings use the rule name `held`.
+    Limit,
 }
 
 impl Rule {
@@ -78,6 +84,7 @@ impl Rule {
             Self::Orphan => Self::Awaited.name(),
             Self::Schedule => Self::Timers.name(),
             Self::Batch => Self::List.name(),
+            Self::Permit | Self::Limit => Self::InFlight.name(),
             rule => CHECK_RULES[rule as usize],
         }
     }
@@ -102,6 +109,11 @@ impl Rule {
                 "compare the replicas (rule `replicas`): if one differs, replace that node; otherwise pause and resume \
                  the schedule, which rewrites its index row, and report it"
             }
+            Self::Permit => {
+                "compare the replicas (rule `replicas`): if one differs, replace that node; otherwise delete the limit \
+                 and set it again, which counts its work afresh, pause and resume a stuck execution, and report it"
+            }
+            Self::Limit => "if the check passes on another node, replace this one; otherwise report it",
             Self::LostWrite => {
                 "this node has lost acknowledged writes; if the check passes on another node, start this one with an \
                  empty data directory and remove its old id with `orbit leave --node N --lost`; otherwise keep the \
@@ -193,6 +205,7 @@ pub(crate) fn check<E: Environment>(
         while walk.next_chunk(reader, definitions)? {
             walk.awaited.clear();
             walk.parents.clear();
+            walk.limits.links.clear();
         }
         let line = |finding: &Finding| serde_json::to_string(finding).unwrap_or_default();
         Ok(walk.findings.listed.iter().map(line).collect())

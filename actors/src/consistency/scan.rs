@@ -10,6 +10,7 @@ use orbit_raft::state_store::key::{Table, ordered};
 use orbit_raft::state_store::read::Reader;
 
 use super::index::{self, Indexes};
+use super::limits::{self, LimitCheck};
 use super::messages::MessageCheck;
 use super::{Findings, Rule, Scope, run};
 use crate::definitions::Definitions;
@@ -34,6 +35,8 @@ enum Stage {
     Schedules(Vec<u8>),
     /// The scan is reading the batches, and continues at this key.
     Batches(Vec<u8>),
+    /// The scan is reading the claims and permits, and continues at this key.
+    Limits(Vec<u8>),
     /// The scan reads the outbox and inbox next.
     Messages,
     Done,
@@ -50,6 +53,7 @@ pub(crate) struct Scan {
     pub(crate) awaited: Vec<WaitingUnit>,
     /// The parent units of running children. The caller checks and clears them after each chunk.
     pub(crate) parents: Vec<WaitingUnit>,
+    pub(crate) limits: LimitCheck,
     pub(crate) messages: MessageCheck,
     /// Number of executions scanned so far.
     pub(crate) executions: u64,
@@ -68,6 +72,7 @@ impl Scan {
             findings: Findings::default(),
             awaited: Vec::new(),
             parents: Vec::new(),
+            limits: LimitCheck::default(),
             messages: MessageCheck::default(),
             executions: 0,
             runs: 0,
@@ -101,8 +106,10 @@ impl Scan {
             },
             Stage::Schedules(from) => super::schedules::scan_chunk(reader, from, &mut self.findings)?
                 .map_or_else(|| Stage::Batches(table::batches().from), Stage::Schedules),
-            Stage::Batches(from) => {
-                super::batches::scan_chunk(reader, from, &mut self.findings)?.map_or(Stage::Messages, Stage::Batches)
+            Stage::Batches(from) => super::batches::scan_chunk(reader, from, &mut self.findings)?
+                .map_or(Stage::Limits(Vec::new()), Stage::Batches),
+            Stage::Limits(from) => {
+                self.limits.scan_chunk(reader, from, &mut self.findings)?.map_or(Stage::Messages, Stage::Limits)
             }
             Stage::Messages => {
                 self.messages.check(reader, self.shard.1, &mut self.findings)?;
@@ -187,6 +194,7 @@ impl Scan {
             self.awaited.extend(looked.awaited);
             if let (true, Some((state, record))) = (seq.is_some(), looked.state) {
                 self.parents.extend(WaitingUnit::of_child(id, &state));
+                limits::check_run(reader, id, &state, &mut self.findings)?;
                 self.indexes.check_run(reader, id, &state, &record, &mut self.findings)?;
             }
         }
