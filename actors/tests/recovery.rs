@@ -3,11 +3,12 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use orbit_actors::api::{ListExecutions, SendSignal};
+use orbit_actors::api::{ListExecutions, SendSignal, StartExecution};
 use orbit_actors::recovery::{Recovery, Report};
 use orbit_raft::Storage;
 use orbit_raft::disk::{Batch, Disk, KeyRange};
 use orbit_raft::state_store::key::{SLOTS, slot_of};
+use orbit_wire::api::{GetLimitRequest, LimitSettings, SetLimitRequest};
 use tempfile::TempDir;
 use uuid::Uuid;
 use workflow::value::Payload;
@@ -193,4 +194,48 @@ async fn finished_children_of_a_lost_parent_are_reported() {
     assert!(!survivors.is_empty());
     assert_eq!(orphans.map(|one| &one.execution_id).collect::<BTreeSet<_>>(), survivors);
     assert_consistent(node).await;
+}
+
+/// Waits until the limit has one holder and this many waiters, and returns the holder.
+async fn only_holder(node: &Node, waiting: usize) -> String {
+    eventually("one holder", async || {
+        let mut key = node.limit(&GetLimitRequest { name: "one".into(), key: None }).await.unwrap().keys.pop()?;
+        assert!(key.held <= 1, "{key:?}");
+        key.holders.pop().filter(|_| key.waiters.len() == waiting).map(|holder| holder.execution_id)
+    })
+    .await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn permits_are_rebuilt_whichever_group_has_lost_its_writes() {
+    const IDS: [&str; 3] = ["first", "second", "third"];
+    let scenario = async |node: &Node| {
+        let limit = LimitSettings { workflow: Some("listener".into()), concurrency: Some(1), ..Default::default() };
+        let request = SetLimitRequest { name: "one".into(), settings: Some(limit), ..Default::default() };
+        node.set_limit(&request).await.unwrap();
+        // The waiters have a higher priority, so they would get the permit if they were counted before its holder.
+        for (waiting, id) in IDS.into_iter().enumerate() {
+            let priority = (waiting > 0).then_some(1);
+            node.start(StartExecution { priority, ..start("listener", id, "{}") }).await.unwrap();
+            only_holder(node, waiting).await;
+        }
+        eventually("all deliveries", async || (node.messages_under_way().unwrap() == 0).then_some(())).await;
+    };
+    let recording = Recording::of(async |node| deploy(node, WORKFLOWS).await, scenario).await;
+    let recover_without = async |lost: usize| {
+        let mut received = recording.after.clone();
+        received[lost] = recording.before[lost];
+        let (_dir, node, _) = recording.recover(&received).await;
+        let survivors: Vec<_> = IDS.into_iter().filter(|id| group_of(id) != lost).collect();
+        for (index, id) in survivors.iter().enumerate() {
+            // The metadata group loses the limit itself.
+            if lost > 0 {
+                assert_eq!(only_holder(&node, survivors.len() - index - 1).await, *id, "without group {lost}");
+            }
+            signal(&node, id).await;
+            assert_eq!(end(&node, id).await, "COMPLETED");
+        }
+        assert_consistent(node).await;
+    };
+    futures::future::join_all((0..=usize::from(SHARDS)).map(&recover_without)).await;
 }

@@ -22,7 +22,7 @@ use crate::execution::outbox;
 use crate::failure::of_storage;
 use crate::id::{ShardId, shard_of};
 use crate::storage::rows::RunRows;
-use crate::storage::{awaited, table};
+use crate::storage::{awaited, claims, table};
 
 pub(super) const DEFINITION_LOST: &str = "definition_lost";
 /// Maximum difference between the times of two shards.
@@ -138,7 +138,13 @@ impl<'a> Repairs<'a> {
             if self.group(target).read(|reader| wait.target_will_answer(reader))? {
                 continue;
             }
-            let Some(request) = outbox::request(id, state, unit, wait.attempt) else { continue };
+            let Some(mut request) = outbox::request(id, state, unit, wait.attempt) else { continue };
+            if let Some(Body::Start(start)) = &mut request.body
+                && let Some(claim) = self.group(id).read(|reader| claims::read(reader, &claims::whole_execution(id)))?
+            {
+                start.ancestor_permits = claim.ancestor_permits;
+                start.ancestor_permits.extend(claim.permits.into_iter().filter_map(|permit| permit.key));
+            }
             self.resend(&request);
             let exists = self.group(target).read(|reader| reader.position(target.as_bytes())).map_err(of_storage)?;
             let (reason, message) = match (request.body, exists) {
