@@ -143,6 +143,27 @@ def schedule_panels() -> list[timeseries.Panel]:
     return [panel.span(6) for panel in panels]
 
 
+def limit_panels() -> list[timeseries.Panel]:
+    panels = [
+        graph("Permits held", "Holders of each limit, over all keys.", "short", JOB.sum("orbit_limit_held", "limit")),
+        graph(
+            "Waiting for a limit",
+            "Tasks and executions without a permit. They do not count as queued.",
+            "short",
+            JOB.sum("orbit_limit_waiting", "limit"),
+        ),
+        graph("Permits granted", "Grants per second.", "ops", JOB.rate("orbit_limit_wait_seconds_count", "limit")),
+        graph(
+            "Time to a permit",
+            "Time from being ready until the grant. Work that still waits is not included.",
+            "s",
+            # The comparison hides the limits without recent grants, whose percentiles are NaN.
+            {name: f"{query} >= 0" for name, query in JOB.percentiles("orbit_limit_wait_seconds", "limit").items()},
+        ),
+    ]
+    return [panel.span(6) for panel in panels]
+
+
 def queues() -> Dashboard:
     task = JOB.where('task=~"$task"')
     tasks = label_variable("task", JOB.select("orbit_task_queue_length")).multi(True).include_all(True).all_value(".*")
@@ -158,7 +179,7 @@ def queues() -> Dashboard:
         ),
         graph(
             "Schedule-to-start latency",
-            "Time that attempts waited for a worker. Tasks that are still queued are not included.",
+            "Time that attempts waited for limits and a worker. Tasks that are still queued are not included.",
             "s",
             task.percentiles("orbit_task_schedule_to_start_seconds", "task"),
         ),
@@ -187,6 +208,7 @@ def queues() -> Dashboard:
             "s",
             JOB.max("orbit_outbox_oldest_age_seconds", "instance"),
         ),
+        *limit_panels(),
     ).with_variable(tasks)
 
 

@@ -28,4 +28,5 @@ tasks:
   unserved: {version: 1.0.0}
 steps:
   - {id: queued, task: unserved}
+  - {id: limited, task: unserved}
   - {id: suspended, task: work, input: {fail: true}, retry: {max_attempts: 1}, on_failure: suspend}

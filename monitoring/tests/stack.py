@@ -9,6 +9,7 @@ import subprocess
 import threading
 import time
 from contextlib import ExitStack, suppress
+from functools import partial
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
@@ -134,6 +135,9 @@ class Stack:
         eventually(lambda: http("POST", f"{self.api}/v1/workflows", data=workflows, headers=headers))
         flags = [f"--address={self.api}", "--task=work@1.0.0", "--slots=4", "--retry-for=2m"]
         self.spawn("worker", os.environ["ORBIT_BIN"], "worker", "exec", *flags, "--", "sh", "-c", "! grep -q true")
+        for task, concurrency in {"work": 4, "unserved": 1}.items():
+            limit = {"task": task, "concurrency": concurrency}
+            eventually(partial(http, "PUT", f"{self.api}/v1/limits/{task}", json=limit))
         eventually(lambda: self.start_execution("stuck", "stuck", {}))
         schedule = {"schedule_id": "invoices", "workflow": "invoice", "interval": "1s"}
         eventually(lambda: http("POST", f"{self.api}/v1/schedules", json=schedule))

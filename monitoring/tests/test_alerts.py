@@ -13,6 +13,7 @@ LIFETIME = 'orbit_tls_certificate_lifetime_seconds{certificate="ca"}'
 RESTORE_POINT, LAST_BACKUP = "orbit_backup_restore_point_timestamp_seconds{}", "orbit_backup_last_timestamp_seconds{}"
 OVERDUE = 'orbit_schedule_overdue_seconds{shard="0"}'
 MISSED, START_FAILURES = 'orbit_schedule_skips_total{reason="missed"}', "orbit_schedule_start_failures_total{}"
+KEY_ERRORS = 'orbit_limit_key_errors_total{limit="bank"}'
 # Series of one node in promtool's notation, with one sample per minute: `a+bxN` starts at a and adds b, N times.
 HEALTHY = {
     "orbit_cluster_nodes{}": "2x40",
@@ -48,6 +49,7 @@ HEALTHY = {
     MISSED: "0x40",
     'orbit_schedule_skips_total{reason="overlap"}': "0+1x40",
     START_FAILURES: "0x40",
+    KEY_ERRORS: "7x40",
     # A test starts at time 0, so earlier times are negative.
     RESTORE_POINT: "-30+60x40",
     LAST_BACKUP: f"{-DAY}x40",
@@ -101,6 +103,7 @@ FAULTS = {
     "OrbitScheduleOverdue": {OVERDUE: "0+60x40"},
     "OrbitScheduleMissed": {MISSED: "0x19 1x20"},
     "OrbitScheduleStartFailed": {START_FAILURES: "0x19 1x20"},
+    "OrbitLimitKeyFailing": {KEY_ERRORS: "0x19 1x20"},
     "OrbitRestorePointOld": {RESTORE_POINT: "-30x40"},
     "OrbitBackupOld": NO_ARCHIVE | dict.fromkeys((RESTORE_POINT, LAST_BACKUP), f"{-26 * HOUR}x40"),
     "OrbitBackupMissing": NO_BACKUP,

@@ -45,9 +45,14 @@ pub(super) fn observe<E: Environment>(
 fn backlog<E: Environment>(router: &Weak<Router<E>>) -> Result<Backlog> {
     let router = router.upgrade().ok_or_else(shutting_down)?;
     let mut backlog = Backlog::default();
+    let catalog = router.definitions.limits()?;
     backlog.add_workers(&router.dispatcher);
     for shard in router.local_shards().iter().filter(|shard| shard.is_leader()) {
         backlog.add_shard(shard.context.shard, &shard.context.group)?;
+        for limit in &catalog.limits {
+            backlog.add_limit(&shard.context.group, limit)?;
+            shard.context.telemetry.metrics.limits.declare(&limit.name);
+        }
     }
     Ok(backlog)
 }

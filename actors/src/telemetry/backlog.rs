@@ -9,6 +9,7 @@ use opentelemetry::KeyValue;
 use opentelemetry::metrics::{AsyncInstrument, Meter};
 use orbit_raft::disk::KeyRange;
 use orbit_raft::{Environment, Group, NodeId};
+use orbit_wire::api::LimitUsage;
 use tokio::time::Instant;
 
 use super::metrics::to_seconds;
@@ -16,6 +17,8 @@ use crate::dispatch::Dispatcher;
 use crate::error::Result;
 use crate::failure::of_storage;
 use crate::id::ShardId;
+use crate::limit::Limit;
+use crate::storage::read::limits::add_usage;
 use crate::storage::{search_index, table};
 
 /// A reading of the gauges is reused for at least this long, so that all gauges of one collection share it.
@@ -30,6 +33,7 @@ const ROWS_MAX: u64 = 100_000;
 #[derive(Debug, Default)]
 pub(crate) struct Backlog {
     tasks: BTreeMap<String, TaskBacklog>,
+    limits: BTreeMap<String, LimitUsage>,
     suspended: u64,
     messages: u64,
     oldest_message_ms: u64,
@@ -63,6 +67,10 @@ impl Backlog {
         self.add_outbox(group, last)
     }
 
+    pub(crate) fn add_limit<E: Environment>(&mut self, group: &Group<E>, limit: &Limit) -> Result<()> {
+        group.read(|reader| add_usage(reader, limit, self.limits.entry(limit.name.clone()).or_default()))
+    }
+
     fn add_queues<E: Environment>(&mut self, group: &Group<E>) -> Result<()> {
         for backlog in crate::storage::read::backlogs(group)? {
             let task = self.tasks.entry(backlog.queue.task).or_default();
@@ -89,6 +97,12 @@ impl Backlog {
         Ok(())
     }
 
+    fn by_limit(&self, gauge: &dyn AsyncInstrument<f64>, value: fn(&LimitUsage) -> u64) {
+        for (name, usage) in &self.limits {
+            gauge.observe(value(usage) as f64, &super::limits::labels(name));
+        }
+    }
+
     fn by_task(&self, gauge: &dyn AsyncInstrument<f64>, value: fn(&TaskBacklog) -> f64) {
         for (name, task) in &self.tasks {
             gauge.observe(value(task), &[KeyValue::new("task", name.clone())]);
@@ -111,7 +125,7 @@ fn count<E: Environment>(group: &Group<E>, range: &KeyRange, mut visit: impl FnM
 type Observe = fn(&Backlog, &dyn AsyncInstrument<f64>);
 
 /// Name, unit, description and value of each gauge.
-const GAUGES: [(&str, &str, &str, Observe); 8] = [
+const GAUGES: [(&str, &str, &str, Observe); 11] = [
     ("orbit.task.queue.length", "", "Tasks waiting for a worker.", |backlog, gauge| {
         backlog.by_task(gauge, |task| task.queued as f64);
     }),
@@ -123,6 +137,15 @@ const GAUGES: [(&str, &str, &str, Observe); 8] = [
     }),
     ("orbit.task.free_slots", "", "Idle worker slots on this node that can take the task.", |backlog, gauge| {
         backlog.by_task(gauge, |task| task.free_slots as f64);
+    }),
+    ("orbit.limit.held", "", "Permits that are held.", |backlog, gauge| {
+        backlog.by_limit(gauge, |usage| usage.held);
+    }),
+    ("orbit.limit.waiting", "", "Tasks or executions waiting for a permit.", |backlog, gauge| {
+        backlog.by_limit(gauge, |usage| usage.waiting);
+    }),
+    ("orbit.limit.keys", "", "Keys of the limit that are in use.", |backlog, gauge| {
+        backlog.by_limit(gauge, |usage| usage.keys);
     }),
     ("orbit.suspended_executions", "", "Executions with a step that waits for an operator.", |backlog, gauge| {
         gauge.observe(backlog.suspended as f64, &[]);

@@ -11,6 +11,7 @@ use workflow::event::{Event, Recorded, is_own_code};
 use workflow::key::COMPENSATE;
 use workflow::state::{Execution, Work};
 
+use super::limits::LimitMetrics;
 use super::schedules::ScheduleMetrics;
 use super::step_name;
 use crate::id::ShardId;
@@ -32,6 +33,7 @@ pub(crate) struct Metrics {
     timer_lateness: Histogram<f64>,
     leader_changes: Counter<u64>,
     pub(crate) schedules: ScheduleMetrics,
+    pub(crate) limits: LimitMetrics,
     codes: Mutex<HashSet<String>>,
 }
 
@@ -135,6 +137,7 @@ impl Metrics {
             timer_lateness: seconds(meter, "orbit.timer.lateness", "Delay of timers.", LATENCY_BUCKETS),
             leader_changes: counter("orbit.leader.changes", "Times this node became the leader of a shard."),
             schedules: ScheduleMetrics::new(meter),
+            limits: LimitMetrics::new(meter),
             codes: Mutex::default(),
         }
     }

@@ -10,6 +10,7 @@ use orbit_raft::telemetry::Instruments;
 use workflow::key::{self, Segment};
 
 pub(crate) mod backlog;
+mod limits;
 pub(crate) mod metrics;
 mod schedules;
 pub(crate) mod trace;

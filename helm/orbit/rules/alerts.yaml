@@ -248,6 +248,15 @@ groups:
           summary: A schedule of {{ $labels.job }} could not start an execution.
           runbook: docs/alerts.md#orbitschedulestartfailed
 
+  - name: orbit-limits
+    rules:
+      - alert: OrbitLimitKeyFailing
+        expr: sum by (job, limit) (increase(orbit_limit_key_errors_total[15m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: The key expression of the limit {{ $labels.limit }} fails, so unrelated work shares one key.
+          runbook: docs/alerts.md#orbitlimitkeyfailing
+
   - name: orbit-backups
     rules:
       # Without a log archive, the last full backup is the last restore point, and OrbitBackupOld applies.
