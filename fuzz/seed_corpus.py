@@ -48,6 +48,10 @@ def cron_expressions() -> Iterator[bytes]:
     yield from matches(rb'\("([^"\n]+)", "', "workflow/src/calendar/tests.rs")
 
 
+def rates() -> Iterator[bytes]:
+    yield from matches(rb"([0-9]+/[0-9A-Za-z]+)", "actors/src/limit/rate.rs")
+
+
 def tokens() -> Iterator[bytes]:
     yield from matches(TOKEN, "workflow/src/command/token.rs", "workflow/tests/golden/events.jsonl")
 
@@ -85,6 +89,7 @@ TARGETS: dict[str, Callable[[], Iterator[bytes]]] = {
     "expression": expressions,
     "token": tokens,
     "peer_frame": peer_frames,
+    "rate": rates,
     "stored_row": stored_rows,
 }
 

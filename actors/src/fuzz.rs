@@ -12,6 +12,7 @@ use workflow::state::{Execution, ReadRows, RowError, RowKind, StoredRow};
 
 use crate::error::{Code, Error, Result};
 use crate::history;
+use crate::limit::rate::{parse_rate, rate_text};
 use crate::routing::wire;
 use crate::storage::{expiry, search_index, table};
 
@@ -72,6 +73,11 @@ pub fn key(key: &[u8]) -> bool {
     let ready = |key: Vec<u8>| table::ready_parts(&key).map(|(queue, order, unit)| table::ready(&queue, &order, &unit));
     let timer = |key: Vec<u8>| table::Timer::from_key(&key).map(|timer| timer.key());
     is_stable(key.to_vec(), ready) | is_stable(key.to_vec(), timer)
+}
+
+/// Parses the rate of a limit. Returns true if it is valid.
+pub fn rate(text: &str) -> bool {
+    parse_rate(text).inspect(|rate| assert_eq!(parse_rate(&rate_text(rate)), Ok(*rate))).is_ok()
 }
 
 /// A run in which every table has the same single row.
@@ -166,6 +172,11 @@ mod tests {
     }
 
     proptest! {
+        #[test]
+        fn any_rate_is_refused_or_survives_a_round_trip(text in "[0-9]{0,11}.?/([0-9]{0,21}(ms|s|M|h|d|.)){0,3}") {
+            rate(&text);
+        }
+
         #[test]
         fn damaged_frames_are_rejected_or_round_trip(body in select(frames()), edits in any::<[(Index, u8); 8]>()) {
             prop_assert!(frame_body(&body.clone().into()));

@@ -9,8 +9,8 @@ use orbit_raft::network::CallHandler;
 use orbit_raft::state_store::PartOutcome;
 use orbit_raft::{Environment, Group, NodeId, Term};
 use orbit_wire::node::{
-    Answer, HashReplica, Propose, ProposeAnswer, Question, ReadIndex, ReadIndexAnswer, StandingAnswer, WatchReplica,
-    answer, question,
+    Answer, Done, HashReplica, Propose, ProposeAnswer, Question, ReadIndex, ReadIndexAnswer, StandingAnswer,
+    WatchReplica, answer, question,
 };
 use prost::Message;
 
@@ -79,6 +79,9 @@ impl<E: Environment> Engine<E> {
                 running.replicas.progress(&group(&running, number)?, &mark).map(answer::What::Replica)
             }
             question::What::Upload(upload) => Box::pin(running.backups.handle(upload)).await.map(answer::What::Upload),
+            question::What::AwaitLimits(revision) => {
+                running.router.definitions.limits_since(revision).await.map(|_| answer::What::Done(Done {}))
+            }
             question::What::Groups(_) => Ok(answer::What::Groups(running.cluster.groups_led())),
             question::What::Transfer(question) => {
                 let done = Box::pin(running.cluster.handle_transfer(&group(&running, question.group)?, question)).await;

@@ -1,0 +1,260 @@
+//! Sets, reads and deletes concurrency and rate limits.
+//!
+//! Every change is conditional on the revision of all limits, and starts again if that has changed meanwhile.
+//!
+//! [`Code`] cannot grow, so a missing limit is `NOT_FOUND` and a conflict is `DEFINITION_CONFLICT`. The gateway gives
+//! them their own codes.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::{join, join_all};
+use orbit_raft::Environment;
+use orbit_wire::api as pb;
+use orbit_wire::engine::LimitRecord;
+use orbit_wire::node::question;
+use prost::Message;
+use workflow::definition::{Definition, Kind, Step, Task, UndoAction};
+
+use super::Engine;
+use super::definitions::check_writable;
+use crate::cluster::members;
+use crate::definitions::Definitions;
+use crate::error::{Code, Error, Result};
+use crate::failure::{of_storage, shutting_down};
+use crate::format;
+use crate::limit::settings::{self, refused};
+use crate::limit::{Catalog, KEY_BYTES_MAX, Limit, Target};
+use crate::routing::Router;
+use crate::storage::{limits, table};
+
+/// Maximum number of limits in a cluster.
+pub const LIMITS_MAX: usize = 200;
+/// Maximum stored size of all limits. Every node reloads them after a change, and one response lists them.
+const CATALOG_BYTES_MAX: usize = 1 << 20;
+/// Maximum attempts of a conditional write.
+const ATTEMPTS_MAX: usize = 100;
+/// Maximum time that a change waits for the nodes to apply it.
+const ANNOUNCE_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Returns true if the caller may access the limits of a workflow. `None` stands for task limits.
+type Scope<'a> = dyn Fn(Option<&str>) -> bool + Sync + 'a;
+
+#[doc(hidden)]
+impl<E: Environment> Engine<E> {
+    pub async fn set_limit(&self, request: &pb::SetLimitRequest) -> Result<pb::SetLimitResponse> {
+        self.set_limit_in(request, &|_| true).await
+    }
+
+    pub async fn limits(&self) -> Result<pb::ListLimitsResponse> {
+        self.limits_in(&|_| true).await
+    }
+
+    pub async fn limit(&self, request: &pb::GetLimitRequest) -> Result<pb::GetLimitResponse> {
+        self.limit_in(request, &|_| true).await
+    }
+
+    pub async fn delete_limit(&self, name: &str) -> Result<()> {
+        self.delete_limit_in(name, &|_| true).await
+    }
+
+    pub async fn set_limit_in(&self, request: &pb::SetLimitRequest, scope: &Scope<'_>) -> Result<pb::SetLimitResponse> {
+        settings::check_name(&request.name)?;
+        let (router, name, given) = (self.router()?, request.name.clone(), request.settings.clone());
+        let parse = move || settings::parse(&given.unwrap_or_default()).map(|record| Limit::new(name, record));
+        let mut limit = E::spawn_blocking(parse).await.ok_or_else(shutting_down)??;
+        check_scope(&limit, scope)?;
+        let unused = unused_warning(&limit, &router.definitions).await?;
+        let warnings = unused.into_iter().chain(override_warning(&limit.record)).collect();
+        for _ in 0..ATTEMPTS_MAX {
+            let (catalog, meta) = (current(&router).await?, router.definitions.meta());
+            let cluster = meta.read(|reader| reader.get(&table::cluster())).map_err(of_storage)?;
+            format::require(format::LIMITS, cluster.as_deref())?;
+            let old = find(&catalog, &limit.name, scope)?.map(|old| &old.record);
+            check_revision(request, old)?;
+            limit.record = next_record(limit.record, old, catalog.revision + 1, meta.now_ms());
+            let outcome = if old == Some(&limit.record) {
+                // This may be the retry of a change that was committed, but not announced.
+                announce(&router, catalog.revision).await;
+                "unchanged"
+            } else {
+                check_size(&catalog, &limit)?;
+                check_writable(&router)?;
+                if !request.dry_run && !commit(&router, catalog.revision, &limit.name, Some(&limit.record)).await? {
+                    continue;
+                }
+                if old.is_some() { "updated" } else { "created" }
+            };
+            return Ok(pb::SetLimitResponse { limit: Some(settings::view(&limit)), outcome: outcome.into(), warnings });
+        }
+        Err(contended())
+    }
+
+    pub async fn limits_in(&self, scope: &Scope<'_>) -> Result<pb::ListLimitsResponse> {
+        let router = self.router()?;
+        let catalog = current(&router).await?;
+        let mut visible: Vec<_> = catalog.limits.iter().filter(|one| scope(one.record.workflow.as_deref())).collect();
+        visible.sort_unstable_by(|one, other| one.name.cmp(&other.name));
+        let usage = router.limit_usage(&visible).await;
+        let view = |(limit, usage)| pb::Limit { usage: Some(usage), ..settings::view(limit) };
+        Ok(pb::ListLimitsResponse { limits: visible.into_iter().zip(usage).map(view).collect() })
+    }
+
+    pub async fn limit_in(&self, request: &pb::GetLimitRequest, scope: &Scope<'_>) -> Result<pb::GetLimitResponse> {
+        settings::check_name(&request.name)?;
+        if request.key().len() > KEY_BYTES_MAX {
+            return refused(format!("`key` has {} bytes; the maximum is {KEY_BYTES_MAX}", request.key().len()));
+        }
+        let router = self.router()?;
+        let catalog = current(&router).await?;
+        let limit = find(&catalog, &request.name, scope)?.ok_or_else(|| missing(&request.name))?;
+        if limit.record.key.is_none() && !request.key().is_empty() {
+            return refused(format!("limit {} has no key expression; omit `key`", limit.name));
+        }
+        let (mut usage, keys) =
+            join(router.limit_usage(&[limit]), router.limit_keys(limit, request.key.as_deref())).await;
+        let (limit, (keys, sampled)) = (pb::Limit { usage: usage.pop(), ..settings::view(limit) }, keys?);
+        Ok(pb::GetLimitResponse { limit: Some(limit), keys, sampled })
+    }
+
+    pub async fn delete_limit_in(&self, name: &str, scope: &Scope<'_>) -> Result<()> {
+        settings::check_name(name)?;
+        let router = self.router()?;
+        for _ in 0..ATTEMPTS_MAX {
+            let catalog = current(&router).await?;
+            find(&catalog, name, scope)?.ok_or_else(|| missing(name))?;
+            if commit(&router, catalog.revision, name, None).await? {
+                return Ok(());
+            }
+        }
+        Err(contended())
+    }
+}
+
+/// Reads the limits linearizably.
+async fn current<E: Environment>(router: &Router<E>) -> Result<Arc<Catalog>> {
+    router.definitions.catch_up().await?;
+    router.definitions.limits()
+}
+
+fn find<'c>(catalog: &'c Catalog, name: &str, scope: &Scope<'_>) -> Result<Option<&'c Limit>> {
+    let found = catalog.limits.iter().find(|limit| limit.name == name);
+    found.map(|limit| check_scope(limit, scope).map(|()| limit)).transpose()
+}
+
+/// Gives settings their id, revision and times. The result equals `old` if the settings do.
+fn next_record(new: LimitRecord, old: Option<&LimitRecord>, revision: u64, now_ms: u64) -> LimitRecord {
+    let kept = old.filter(|old| (&old.task, &old.workflow, &old.key) == (&new.task, &new.workflow, &new.key));
+    let values = (&new.capacity, &new.overrides, new.when_full);
+    if let Some(same) = kept.filter(|old| (&old.capacity, &old.overrides, old.when_full) == values) {
+        return same.clone();
+    }
+    let (id, created_at_ms) = (kept.map_or(revision, |old| old.id), old.map_or(now_ms, |old| old.created_at_ms));
+    LimitRecord { id, revision, created_at_ms, updated_at_ms: now_ms, ..new }
+}
+
+/// Writes or deletes a limit. Returns false if the limits are no longer at `revision`.
+async fn commit<E: Environment>(
+    router: &Router<E>,
+    revision: u64,
+    name: &str,
+    record: Option<&LimitRecord>,
+) -> Result<bool> {
+    let parts = vec![limits::change_part(revision, name, record)];
+    match router.peers.propose(router.definitions.meta(), "", parts).await {
+        Ok(applied) if applied.contains(&false) => Ok(false),
+        Ok(_) => {
+            announce(router, revision + 1).await;
+            Ok(true)
+        }
+        Err(Error { code: Code::OutcomeUnknown, .. }) => {
+            Err(Error::new(Code::OutcomeUnknown, format!("limit {name} may have been changed; read it, or retry")))
+        }
+        Err(error) => Err(error),
+    }
+}
+
+/// Waits until the reachable nodes have a revision, so that it applies to work that starts after the response.
+async fn announce<E: Environment>(router: &Router<E>, revision: u64) {
+    let (peers, mut calls) = (&router.peers, Vec::new());
+    for node in members::present(&members::nodes(router.definitions.meta()).unwrap_or_default()).into_keys() {
+        if node != peers.me && !peers.health.is_silent(node) {
+            calls.push(peers.call(node, question::What::AwaitLimits(revision)));
+        }
+    }
+    let applied = join(router.definitions.limits_since(revision), join_all(calls));
+    // Ignore failures: the change is committed, and every node gets it from the log.
+    let _ = tokio::time::timeout(ANNOUNCE_TIMEOUT, applied).await;
+}
+
+fn check_scope(limit: &Limit, scope: &Scope<'_>) -> Result<()> {
+    if scope(limit.record.workflow.as_deref()) {
+        return Ok(());
+    }
+    let message = format!("the caller may not access limit {}, which covers other workflows than its own", limit.name);
+    Err(Error::new(Code::Forbidden, message))
+}
+
+fn check_revision(request: &pb::SetLimitRequest, old: Option<&LimitRecord>) -> Result<()> {
+    let revision = old.map_or(0, |old| old.revision);
+    let problem = match request.revision.filter(|expected| *expected != revision) {
+        None => return Ok(()),
+        Some(0) => "already exists; choose another name, or change that limit".to_owned(),
+        Some(_) if old.is_none() => "does not exist; omit `revision` to create it".to_owned(),
+        Some(stale) => format!("has revision {revision}, not {stale}; read it again, then retry"),
+    };
+    Err(Error::new(Code::DefinitionConflict, format!("limit {} {problem}", request.name)))
+}
+
+fn check_size(catalog: &Catalog, limit: &Limit) -> Result<()> {
+    let all = || catalog.limits.iter().filter(|other| other.name != limit.name).chain([limit]);
+    if all().count() > LIMITS_MAX {
+        return refused(format!("a cluster can have {LIMITS_MAX} limits; delete one, or combine several with a `key`"));
+    }
+    if all().map(|one| one.record.encoded_len()).sum::<usize>() > CATALOG_BYTES_MAX {
+        return refused(format!("all limits together can have {CATALOG_BYTES_MAX} bytes; remove some overrides"));
+    }
+    Ok(())
+}
+
+fn missing(name: &str) -> Error {
+    Error::new(Code::NotFound, format!("there is no limit {name}; check the name"))
+}
+
+fn contended() -> Error {
+    Error::new(Code::Overloaded, "the limits are changing too often; retry later")
+}
+
+/// A warning about a concurrency of 0 that does not hold all work.
+fn override_warning(record: &LimitRecord) -> Option<String> {
+    let is_open = record.overrides.values().any(|own| own.concurrency() > 0);
+    let warning = "`concurrency` is 0, but keys that override it still run; remove their overrides to hold all work";
+    (is_open && record.capacity?.concurrency == Some(0)).then(|| warning.to_owned())
+}
+
+/// A warning about a limit that applies to no registered workflow.
+async fn unused_warning<E: Environment>(limit: &Limit, definitions: &Definitions<E>) -> Result<Option<String>> {
+    for (summary, _) in definitions.list().await? {
+        if definitions.local(&summary.name, &summary.version)?.is_some_and(|found| is_limited(&found, limit)) {
+            return Ok(None);
+        }
+    }
+    Ok(Some(match &limit.record.task {
+        Some(task) => format!("no registered workflow uses the task {task}; check the name, or deploy one"),
+        None => format!("no workflow {} is registered; check the name, or deploy it", limit.record.workflow()),
+    }))
+}
+
+fn is_limited(definition: &Definition, limit: &Limit) -> bool {
+    let matches = |name: &str| limit.applies_to(Target::Task(name));
+    // Built-in tasks are not declared, so only the steps name them.
+    let is_named = |task: &Task| task.name.constant().and_then(|name| name.as_str()).is_some_and(matches);
+    let is_used_by = |step: &Step| {
+        let undo = step.compensate.as_ref().map(|undo| &undo.action);
+        matches!(&step.kind, Kind::Task(task) if is_named(task))
+            || matches!(undo, Some(UndoAction::Task(task)) if is_named(task))
+    };
+    limit.applies_to(Target::Workflow(&definition.name))
+        || definition.tasks.keys().any(|name| matches(name))
+        || definition.steps.iter().any(is_used_by)
+}
