@@ -68,6 +68,8 @@ codes! {
     WorkflowNotFound "WORKFLOW_NOT_FOUND" 404 NotFound "`reason`: `WITHDRAWN`, and `version`, for a withdrawn version";
     /// The schedule does not exist.
     ScheduleNotFound "SCHEDULE_NOT_FOUND" 404 NotFound;
+    /// The limit does not exist.
+    LimitNotFound "LIMIT_NOT_FOUND" 404 NotFound;
     /// The worker session does not exist. Register again and list all held tokens.
     UnknownSession "UNKNOWN_SESSION" 404 NotFound;
     /// The workflow does not declare this signal. The message lists the declared ones.
@@ -88,6 +90,8 @@ codes! {
     DedupConflict "DEDUP_CONFLICT" 409 AlreadyExists;
     /// A schedule with this id has other settings, or the given revision is stale.
     ScheduleConflict "SCHEDULE_CONFLICT" 409 FailedPrecondition;
+    /// The limit does not have the given revision.
+    LimitConflict "LIMIT_CONFLICT" 409 FailedPrecondition;
     /// The requested redrive is not possible. The message says why.
     NotRedrivable "NOT_REDRIVABLE" 409 FailedPrecondition;
     /// The execution cannot move to this version. The message names the step and the reason.

@@ -33,10 +33,10 @@ async fn routes_reject_wrong_methods_parameters_hosts_and_origins() {
     let node = Node::start().await;
     for route in node.routes().await {
         let what = |fault: &str| format!("{} {}: {fault}", route.method, route.path);
-        let put = Ask::new("PUT", &target(route));
-        let answer = expect(&node, &what("another method"), put, 405, "METHOD_NOT_ALLOWED").await;
+        let trace = Ask::new("TRACE", &target(route));
+        let answer = expect(&node, &what("another method"), trace, 405, "METHOD_NOT_ALLOWED").await;
         let allowed: BTreeSet<_> = answer.headers["allow"].split(',').collect();
-        assert!(allowed.contains(route.method) && !allowed.contains("PUT"), "{}: {allowed:?}", route.path);
+        assert!(allowed.contains(route.method) && !allowed.contains("TRACE"), "{}: {allowed:?}", route.path);
 
         let odd = Ask::new(route.method, &format!("{}?colour=red", target(route)));
         let odd = if route.takes == BodyKind::Document { odd.json("{}") } else { odd };

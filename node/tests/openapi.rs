@@ -122,6 +122,7 @@ async fn responses_match_their_documented_schemas() {
     many(&mut fixture).await;
     schedules(&mut fixture).await;
     migrations(&mut fixture).await;
+    limits(&mut fixture).await;
     nodes(&mut fixture).await;
     process(&mut fixture).await;
     backups(&mut fixture).await;
@@ -228,6 +229,24 @@ async fn migrations(fixture: &mut Fixture) {
         let path = format!("/v1/workflows/{{name}}/versions/{{version}}/{action}");
         fixture.ask("POST", &path, &format!("/v1/workflows/m/versions/2.0.0/{action}"), None).await;
         fixture.get("/v1/workflows", "/v1/workflows").await;
+    }
+}
+
+async fn limits(fixture: &mut Fixture) {
+    let document = json!({"name": "l", "version": "1.0.0", "tasks": {"l": {"version": "1.0.0"}},
+        "steps": [{"id": "s", "task": "l"}]});
+    fixture.post("/v1/workflows?form=list", document).await;
+    for (kind, wait) in [("task", "/units/0/wait/limit/name"), ("workflow", "/limit/name")] {
+        let target = format!("/v1/limits/{kind}");
+        let body = json!({kind: "l", "key": "input.a", "concurrency": 0, "overrides": {"a": {"rate": "1/s"}}});
+        fixture.ask("PUT", "/v1/limits/{name}", &target, Some(body)).await;
+        fixture.post("/v1/executions", json!({"workflow": "l", "execution_id": kind})).await;
+        eventually("a waiter", || Ask::new("GET", &target).send(fixture.http).json()["keys"].get(0).cloned());
+        let path = "/v1/executions/{id}/explanation";
+        assert_eq!(fixture.get(path, &path.replace("{id}", kind)).await.json().pointer(wait), Some(&json!(kind)));
+        fixture.get("/v1/limits", "/v1/limits").await;
+        fixture.get("/v1/limits/{name}", &target).await;
+        fixture.ask("DELETE", "/v1/limits/{name}", &target, None).await;
     }
 }
 

@@ -75,7 +75,7 @@ fn minimal(document: &Value, schema: &Value) -> Value {
 
 /// The status and the error of a request.
 async fn outcome(node: &Node, route: &Route, body: &Value) -> (u16, Value) {
-    let answer = node.ask(Ask::new("POST", &route.path.replace(['{', '}'], "")).json(&body.to_string())).await;
+    let answer = node.ask(Ask::new(route.method, &route.path.replace(['{', '}'], "")).json(&body.to_string())).await;
     (answer.status, if answer.status < 400 { Value::Null } else { answer.json()["error"].take() })
 }
 

@@ -18,13 +18,15 @@ use crate::util::unix_time;
 
 /// The audit actions that are always written to the node's log, because they are irreversible or affect many
 /// executions.
-const ALWAYS_LOGGED: [&str; 13] = [
+const ALWAYS_LOGGED: [&str; 15] = [
     "force-cancel",
     "delete",
     "batch-start",
     "batch-stop",
     "withdraw",
     "reinstate",
+    "limit-set",
+    "limit-delete",
     "leave",
     "transfer",
     "raise",
@@ -51,6 +53,11 @@ pub(crate) struct Change {
     pub(crate) signal: Option<String>,
     pub(crate) batch_id: Option<String>,
     pub(crate) schedule_id: Option<String>,
+    /// The name of a limit. The next three fields are its requested settings.
+    pub(crate) limit: Option<String>,
+    pub(crate) task: Option<String>,
+    pub(crate) concurrency: Option<u32>,
+    pub(crate) rate: Option<String>,
     /// The id of a backup, or the comma-separated ids of the pruned backups.
     pub(crate) backup_id: Option<String>,
     /// The action that a batch applies to each execution.
@@ -154,6 +161,10 @@ fn log(origin: &Origin<'_>, change: &Change, outcome: &str) {
         signal = change.signal.as_deref().map(cut),
         batch_id = change.batch_id.as_deref().map(cut),
         schedule_id = change.schedule_id.as_deref().map(cut),
+        limit = change.limit.as_deref().map(cut),
+        task = change.task.as_deref().map(cut),
+        concurrency = change.concurrency,
+        rate = change.rate.as_deref().map(cut),
         backup_id = change.backup_id.as_deref().map(cut),
         group = change.group,
         node,

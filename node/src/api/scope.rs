@@ -3,6 +3,7 @@
 use orbit_actors::api::{ExecutionState, Register, StoredWorkflow, TaskVersion};
 use orbit_actors::internal::ExecutionQuery;
 use orbit_raft::Environment;
+use orbit_wire::api as pb;
 use workflow::document::{self, Format};
 
 use super::Service;
@@ -77,6 +78,28 @@ impl<E: Environment> Service<E> {
             (state.summary.attributes, state.summary.error) = Default::default();
         }
         state
+    }
+
+    /// True if the caller may access the limits of a workflow. `None` stands for task limits, which cover all of them.
+    pub(super) fn sees_limits_of(&self, workflow: Option<&str>) -> bool {
+        workflow.map_or(self.sees_all_workflows(), |name| self.sees(name))
+    }
+
+    /// Removes the holders and waiters that the caller may not list.
+    pub(super) fn redact_permits(&self, key: &mut pb::LimitKey) {
+        for permits in [&mut key.holders, &mut key.waiters] {
+            permits.retain(|permit| self.access().allows(Right::List) && self.sees(&permit.workflow));
+        }
+    }
+
+    /// Redacts the use of the task limits that units wait for. Even its counts include the work of other workflows.
+    pub(super) fn redact_limit_waits<'a>(&self, units: impl IntoIterator<Item = &'a mut pb::UnitSummary>) {
+        for wait in units.into_iter().filter_map(|unit| unit.wait.as_mut()?.limit.as_mut()) {
+            match &mut wait.usage {
+                Some(usage) if self.sees_all_workflows() => self.redact_permits(usage),
+                usage => *usage = None,
+            }
+        }
     }
 
     /// If a workflow's source contains a document that the caller may not access, replaces the source with the

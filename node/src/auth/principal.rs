@@ -21,6 +21,7 @@ pub(crate) enum Right {
     Backup,
     Schedule,
     Migrate,
+    Limit,
     /// The right to act as a worker. Clients cannot be granted it.
     Work,
     /// The right to administer the cluster. Only admins have it.
@@ -43,6 +44,7 @@ pub(crate) const CLIENT_RIGHTS: &[(&str, Right)] = &[
     ("backup", Right::Backup),
     ("schedule", Right::Schedule),
     ("migrate", Right::Migrate),
+    ("limit", Right::Limit),
 ];
 
 #[derive(Debug, PartialEq, Eq)]

@@ -36,7 +36,7 @@ fn start(counters: &Counters, headers: &HeaderMap, name: impl FnOnce() -> String
 }
 
 pub(crate) fn http(counters: &Counters, headers: &HeaderMap, method: &Method, route: &str) -> Span {
-    let known = ["GET", "HEAD", "POST", "PATCH", "DELETE"].into_iter().find(|known| method == known);
+    let known = ["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE"].into_iter().find(|known| method == known);
     let name = || format!("{} {route}", known.unwrap_or("HTTP"));
     let Some(span) = start(counters, headers, name) else { return Span::none() };
     span.set_attribute("http.request.method", known.unwrap_or("_OTHER"));

@@ -2,6 +2,7 @@
 
 mod clients;
 mod lifecycle;
+mod limits;
 mod migration;
 mod table;
 mod workers;

@@ -8,9 +8,9 @@ use crate::support::routes::routes;
 use crate::support::{frame, raw_call};
 
 /// The actions to test. For each one, the test creates a client of the same name that may perform only that action.
-const ACTIONS: [&str; 15] = [
+const ACTIONS: [&str; 16] = [
     "start", "read", "list", "signal", "query", "cancel", "pause", "redrive", "delete", "deploy", "inspect", "backup",
-    "schedule", "migrate", "*",
+    "schedule", "migrate", "limit", "*",
 ];
 
 fn expected_refusal(caller: &str, allowed: &str) -> Option<&'static str> {

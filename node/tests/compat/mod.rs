@@ -210,7 +210,7 @@ async fn check_features_of_0_6(node: &Node) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn store_of_0_5_0_accepts_expression_extensions_after_a_format_upgrade() {
+async fn store_of_0_5_0_accepts_expression_extensions_and_limits_after_a_format_upgrade() {
     let dir = tempfile::tempdir().unwrap();
     copy(&compat().join("0.5.0/store"), &dir.path().join("data"));
     let node = open(dir).await;
@@ -222,8 +222,12 @@ async fn store_of_0_5_0_accepts_expression_extensions_after_a_format_upgrade() {
         "{}",
         refused.text()
     );
+    let limit = Ask::new("PUT", "/v1/limits/all").json(r#"{"task": "*", "concurrency": 100}"#);
+    assert_eq!(node.ask(limit.clone()).await.code(), "CLUSTER_FORMAT");
+    assert_eq!(get(&node, "/v1/limits").await, json!({"limits": []}));
     assert_eq!(post(&node, "/v1/cluster/raise", &json!({})).await, json!({"from": 2, "to": NEWEST, "raised": true}));
     assert_eq!(deploy().await.status, 201);
+    assert_eq!(node.ask(limit).await.status, 200);
     stories::since_0_6(&node).await;
     check_features_of_0_6(&node).await;
     node.server.stop().await.unwrap();

@@ -57,7 +57,7 @@ impl Schemas {
         if shape.creates {
             operation["responses"]["201"] = json!({"description": "Created", "content": content});
         }
-        let (mut parameters, mut fields) = (Vec::new(), request.fields().collect::<Vec<_>>());
+        let (mut parameters, mut fields) = (Vec::new(), transcode::request_fields(request));
         for name in spec.path_parameters() {
             let missing = || Error::new(Code::Internal, format!("{} has no field for {{{name}}}", request.name()));
             let field = transcode::path_field(request, name).ok_or_else(missing)?;
@@ -65,7 +65,7 @@ impl Schemas {
             fields.retain(|other| *other != field);
         }
         if shape.body_kind.is_some() {
-            let required = fields.iter().any(is_required);
+            let required = spec.method() == "PUT" || fields.iter().any(is_required);
             let content = json_content(&self.define(request, fields, Side::Request)?);
             operation["requestBody"] = json!({"required": required, "content": content});
         } else {

@@ -74,7 +74,14 @@ pub(super) fn register<E: Environment>(registry: &mut Registry<Service<E>>) {
 
 async fn explain<E: Environment>(service: Service<E>, request: pb::ExplainExecutionRequest) -> Result<pb::Explanation> {
     service.check_execution(&request.execution_id).await?;
-    Ok(service.engine().explain(&request.execution_id, request.run, |workflow| service.sees(workflow)).await?)
+    let mut explanation =
+        service.engine().explain(&request.execution_id, request.run, |name| service.sees(name)).await?;
+    service.redact_limit_waits(&mut explanation.units);
+    service.redact_limit_waits(explanation.steps.iter_mut().filter_map(|step| step.unit.as_mut()));
+    if let Some(usage) = explanation.limit.as_mut().and_then(|wait| wait.usage.as_mut()) {
+        service.redact_permits(usage);
+    }
+    Ok(explanation)
 }
 
 async fn search_units<E: Environment>(
@@ -86,14 +93,18 @@ async fn search_units<E: Environment>(
     validate::text("prefix", request.prefix())?;
     one_of("status", request.status.as_deref().map(str::to_ascii_uppercase).as_deref(), STATUSES)?;
     request.limit = Some(UNITS_PER_PAGE.count("limit", request.limit.map(u64::from))? as u32);
-    Ok(service.engine().search_units(&request).await?)
+    let mut page = service.engine().search_units(&request).await?;
+    service.redact_limit_waits(&mut page.units);
+    Ok(page)
 }
 
 async fn get_unit<E: Environment>(service: Service<E>, request: pb::GetUnitRequest) -> Result<pb::Unit> {
     service.check_execution(&request.execution_id).await?;
     unit_key("key", &request.key)?;
     one_of("only", request.only.as_deref(), PAYLOADS)?;
-    Ok(service.engine().unit(&request).await?)
+    let mut unit = service.engine().unit(&request).await?;
+    service.redact_limit_waits(&mut unit.summary);
+    Ok(unit)
 }
 
 async fn evaluate<E: Environment>(

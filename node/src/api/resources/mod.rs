@@ -18,6 +18,7 @@ pub(crate) mod cluster;
 pub(crate) mod commands;
 pub(crate) mod executions;
 mod inspection;
+mod limits;
 mod migrations;
 pub(crate) mod node;
 mod previews;
@@ -60,5 +61,6 @@ pub(crate) fn all<E: Environment>() -> Registry<Service<E>> {
     reruns::register(&mut registry);
     previews::register(&mut registry);
     backtests::register(&mut registry);
+    limits::register(&mut registry);
     registry
 }

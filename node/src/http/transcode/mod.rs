@@ -7,6 +7,7 @@
 //! - A path parameter fills the field of the same name. If there is none, it fills the first field whose name ends with
 //!   the parameter's name (`execution_id` for `{id}`). The other fields come from the body, or from the query string if
 //!   the route has no body.
+//! - The fields of a message in [`FLATTENED`] are at the top level of the body.
 //! - Unknown and duplicate fields are refused. `null` is the same as an absent field, except in a payload.
 //! - A field whose comment says `Required.` must be present. gRPC cannot check that, so handlers still validate.
 //! - A `bytes` field is a payload: any JSON, passed on byte for byte.
@@ -35,6 +36,18 @@ use location::{Location, Step};
 /// the body again.
 const DEPTH_MAX: usize = 16;
 
+/// Request fields whose own fields take their place in the body.
+const FLATTENED: [&str; 1] = ["orbit.api.v1.SetLimitRequest.settings"];
+
+/// The fields of a request in its HTTP form.
+pub(crate) fn request_fields(message: &MessageDescriptor) -> Vec<FieldDescriptor> {
+    let expand = |field: FieldDescriptor| match field.kind() {
+        Kind::Message(inner) if FLATTENED.contains(&field.full_name()) => inner.fields().collect(),
+        _ => vec![field],
+    };
+    message.fields().flat_map(expand).collect()
+}
+
 /// The field that a path parameter fills.
 pub(crate) fn path_field(message: &MessageDescriptor, parameter: &str) -> Option<FieldDescriptor> {
     let has_suffix = |field: &FieldDescriptor| field.name().strip_suffix(parameter).is_some_and(|s| s.ends_with('_'));
@@ -44,7 +57,7 @@ pub(crate) fn path_field(message: &MessageDescriptor, parameter: &str) -> Option
 /// Builds the request message from the path, and from the body or the query string.
 pub(crate) async fn request(call: &Call, descriptor: MessageDescriptor) -> Result<DynamicMessage> {
     let mut message = DynamicMessage::new(descriptor.clone());
-    let mut fields: Vec<_> = descriptor.fields().collect();
+    let mut fields = request_fields(&descriptor);
     for (name, text) in call.path_parameters() {
         if let Some(field) = path_field(&descriptor, name) {
             message.set_field(&field, from_text(&field.kind(), text, name)?);
@@ -66,7 +79,7 @@ fn read_query(message: &mut DynamicMessage, fields: &[FieldDescriptor], pairs: V
     for (name, text) in &pairs {
         let field = find("query parameter", fields, name)?;
         let value = from_text(&field.kind(), text, name)?;
-        if !given.insert(field.number()) && !field.is_list() {
+        if !given.insert(field.name()) && !field.is_list() {
             return Err(Error::invalid(format!("`{name}` is given twice")));
         }
         match field.is_list().then(|| message.get_field_mut(field)) {
@@ -121,20 +134,28 @@ fn read_object(
             _ => from_json(&kind, json, at)?,
         };
         set(message, field, value, at)?;
-        given.insert(field.number());
+        given.insert(field.name());
     }
     check_required(fields, &given, at)
 }
 
 fn set(message: &mut DynamicMessage, field: &FieldDescriptor, value: Value, at: impl fmt::Display) -> Result<()> {
+    let descriptor = message.descriptor();
+    if *field.parent_message() != descriptor {
+        let flattened = descriptor.fields().find(|outer| FLATTENED.contains(&outer.full_name()));
+        return match flattened.map(|outer| message.get_field_mut(&outer)) {
+            Some(Value::Message(inner)) => set(inner, field, value, at),
+            _ => Err(unsupported(at)),
+        };
+    }
     if let Some(other) = field.containing_oneof().and_then(|oneof| oneof.fields().find(|f| message.has_field(f))) {
         return Err(Error::invalid(format!("`{at}` cannot be combined with `{}`", other.name())));
     }
     message.try_set_field(field, value).map_err(|_| unsupported(at))
 }
 
-fn check_required(fields: &[FieldDescriptor], given: &HashSet<u32>, at: Location<'_>) -> Result<()> {
-    match fields.iter().find(|field| !given.contains(&field.number()) && is_required(field)) {
+fn check_required(fields: &[FieldDescriptor], given: &HashSet<&str>, at: Location<'_>) -> Result<()> {
+    match fields.iter().find(|field| !given.contains(field.name()) && is_required(field)) {
         Some(field) => Err(Error::invalid(format!("`{}` is required", at.child(Step::Key(field.name()))))),
         None => Ok(()),
     }
