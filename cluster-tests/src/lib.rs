@@ -14,6 +14,7 @@
 //! - [`signal`]: signals of one sender (I19), and [`runs`]: continue-as-new (I14, I19);
 //! - [`schedule`]: one execution per occurrence, no overlap (I31, I32), and delayed starts (I18);
 //! - [`migration`]: migrations are recorded once, and later work uses the new version (I33);
+//! - [`limit`]: concurrency limits, mutexes and rates hold (I34–I36);
 //! - [`bank`]: transfers conserve the total balance (I29);
 //! - [`ledger`]: responses to clients and workers match the histories (I11, I15–I17, I21);
 //! - [`operation`]: recorded client operations, and [`linear`]: the linearizability checker;
@@ -38,6 +39,7 @@ pub mod family;
 pub mod history;
 pub mod jepsen;
 pub mod ledger;
+pub mod limit;
 pub mod linear;
 pub mod log;
 pub mod messages;

@@ -34,6 +34,8 @@ pub const ALL: &[Planted] = &[
     planted("inbox-mark-forgotten", "leader-transfer+delay,leader-transfer+pause", &["I24"]),
     planted("wall-believed", "clock-skew,clock-skew,clock-skew", &["I18"]),
     planted("schedule-firing-lost", "partition-all,kill-all", &["I31"]),
+    planted("permit-leaked", "kill", &["I37"]),
+    planted("permit-over-admitted", "kill", &["I34"]),
     planted("compensation-order", "kill", &["I22"]),
     planted("lost-signal", "kill", &["I8"]),
     planted("second-token", "kill", &["I7", "I15", "I26"]),

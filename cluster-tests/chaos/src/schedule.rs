@@ -8,7 +8,7 @@ use rand::SeedableRng;
 use rand::rngs::SmallRng;
 use rand::seq::{IndexedRandom, SliceRandom};
 
-use crate::nemesis::{self, Nemesis, Requirement};
+use crate::nemesis::{self, Family, Nemesis, Requirement};
 use crate::settings::Settings;
 
 /// Number of single-fault phases in a generated schedule.
@@ -115,6 +115,10 @@ impl Schedule {
     /// True if the cluster starts on the previous release.
     pub fn upgrades(&self) -> bool {
         self.requires(Requirement::PreviousRelease)
+    }
+
+    pub fn skews_clocks(&self) -> bool {
+        self.phases.iter().flat_map(|phase| &phase.0).any(|nemesis| nemesis.family == Family::Clock)
     }
 
     /// The cheapest kind of disk that supports all phases.

@@ -53,6 +53,14 @@ impl Request {
         Self { method: Method::POST, body: text, input: body, ..Self::get(name, key, path) }
     }
 
+    pub(crate) fn put(name: &str, key: &str, path: &str, body: Value) -> Self {
+        Self { method: Method::PUT, ..Self::post(name, key, path, body) }
+    }
+
+    pub(crate) fn delete(name: &str, key: &str, path: &str) -> Self {
+        Self { method: Method::DELETE, ..Self::get(name, key, path) }
+    }
+
     /// Registers workflows, given as YAML.
     #[must_use]
     pub fn deploy(documents: &str) -> Self {

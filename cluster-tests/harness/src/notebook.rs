@@ -5,6 +5,7 @@ use std::sync::atomic::AtomicUsize;
 use std::sync::{Mutex, MutexGuard};
 
 use orbit_cluster_tests::ledger::Ledger;
+use orbit_cluster_tests::limit::Timeline;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
@@ -14,6 +15,7 @@ use crate::lock;
 #[derive(Debug)]
 pub struct Notebook {
     ledger: Mutex<Ledger>,
+    timeline: Mutex<Timeline>,
     accepted: Mutex<Vec<(Instant, String)>>,
     surprises: Mutex<Vec<String>>,
     /// Counts of refusals and other tolerated events, by code.
@@ -37,6 +39,7 @@ impl Default for Notebook {
     fn default() -> Self {
         Self {
             ledger: Mutex::default(),
+            timeline: Mutex::default(),
             accepted: Mutex::default(),
             surprises: Mutex::default(),
             refused: Mutex::default(),
@@ -54,6 +57,11 @@ impl Notebook {
     /// The starts, dispatches and results that the checkers compare with the histories.
     pub fn ledger(&self) -> MutexGuard<'_, Ledger> {
         lock(&self.ledger)
+    }
+
+    /// The order in which workers began and stopped their tasks.
+    pub(crate) fn timeline(&self) -> MutexGuard<'_, Timeline> {
+        lock(&self.timeline)
     }
 
     /// The times and tokens of accepted results, in the order of their acknowledgement.

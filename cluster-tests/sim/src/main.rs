@@ -274,8 +274,7 @@ fn scenarios(name: Option<&str>, plant: Option<&str>) -> Result<bool, Failure> {
     Ok(verdicts.iter().all(|verdict| verdict.outcome == Outcome::Valid))
 }
 
-/// The names of the failpoints that a simulation can reach. The redrive failpoint is excluded, because simulations
-/// never redrive an execution.
+/// The names of the failpoints that a simulation must detect. The redrive failpoint is left to the property tests.
 fn bugs() -> impl Iterator<Item = &'static str> {
     let rules =
         workflow::failpoint::NAMES.map(|(name, _)| name).into_iter().filter(|name| *name != "redrive-succeeded");

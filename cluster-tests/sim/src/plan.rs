@@ -48,6 +48,9 @@ pub struct Plan {
     /// True if the load includes migrations.
     #[serde(default)]
     pub migrations: bool,
+    /// True if the load includes concurrency and rate limits.
+    #[serde(default)]
+    pub limits: bool,
     /// The fault schedule.
     pub faults: Vec<ScheduledFault>,
 }
@@ -75,6 +78,7 @@ impl Plan {
             backups: None,
             schedules: false,
             migrations: false,
+            limits: false,
             faults: Vec::new(),
         };
         // Lose at most one disk, because an acknowledged write may be on only two disks. A node that leaves counts as a
@@ -109,9 +113,11 @@ impl Plan {
         plan.schedules = rng.random_ratio(1, 3);
         // The schedules replace a caller, to keep the load light.
         plan.callers -= usize::from(plan.schedules && plan.callers > 1);
-        // So do the migrations.
+        // So do the migrations and the limits.
         plan.migrations = plan.callers > 0 && rng.random_ratio(1, 3);
         plan.callers -= usize::from(plan.migrations);
+        plan.limits = rng.random_ratio(1, 3);
+        plan.callers -= usize::from(plan.limits && plan.callers > 0);
         plan.faults.sort_by_key(|trouble| trouble.at_ms);
         plan
     }

@@ -13,7 +13,7 @@ use std::time::Duration;
 use futures::future::join_all;
 use orbit_cluster_tests::ledger::Start;
 use orbit_cluster_tests::{History, race};
-use orbit_harness::load::{RetryingClient, Shared, caller, contest, migrations, random, schedules, workload};
+use orbit_harness::load::{RetryingClient, Shared, caller, contest, limits, migrations, random, schedules, workload};
 use orbit_harness::{Client, Recorder, Request, Worker};
 use rand::SeedableRng;
 use rand::rngs::SmallRng;
@@ -182,12 +182,13 @@ fn step_until_done(world: &mut World, plan: &Plan, state: &RunState) -> Result<(
 pub(crate) fn workers(shared: &Shared, count: usize) -> JoinSet<()> {
     let mut workers = JoinSet::new();
     let nodes = shared.at.borrow().clone();
-    let tasks = [workload::TASKS.as_slice(), &contest::TASKS, &random::TASKS].concat();
+    let tasks = [workload::TASKS.as_slice(), &contest::TASKS, &random::TASKS, &limits::TASKS].concat();
     for number in 0..count {
         let mut nodes = nodes.clone();
         let first = number % nodes.len();
         nodes.rotate_left(first);
         let worker = Worker::new(&format!("worker-{number}"), &tasks).plan(workload::plan).through(dial());
+        let worker = worker.ignores_cancel(limits::ignores_cancel);
         // Drop the channel's sender at once, because the addresses never change.
         workers.spawn(worker.stream(Arc::clone(&shared.notebook), watch::Sender::new(nodes).subscribe()));
     }
@@ -246,14 +247,7 @@ async fn operate(state: Arc<RunState>, mut orders: mpsc::UnboundedReceiver<Fault
     Ok(())
 }
 
-/// Sets up the cluster, runs the callers and performs the final checks.
-async fn judge(state: Arc<RunState>, plan: Plan) -> turmoil::Result {
-    state.wait_until_ready(plan.nodes).await;
-    let random = random::documents(plan.seed, plan.documents);
-    for documents in [workload::DOCUMENTS, contest::DOCUMENTS, &random] {
-        RetryingClient::of(&state.shared, 0).deploy(documents).await;
-    }
-    state.phase.send_replace(Phase::Ready);
+fn start_callers(state: &RunState, plan: &Plan) -> JoinSet<()> {
     let mut callers = JoinSet::new();
     let known = plan.callers + plan.contestants;
     for number in 0..known + plan.documents.min(RANDOM_CALLERS_MAX) {
@@ -276,6 +270,24 @@ async fn judge(state: Arc<RunState>, plan: Plan) -> turmoil::Result {
     for number in 0..plan.backups.as_ref().map_or(0, |backups| backups.messengers) {
         callers.spawn(messenger::run(Arc::clone(&state.shared), number));
     }
+    if plan.limits {
+        callers.spawn(limits::run(Arc::clone(&state.shared), SmallRng::seed_from_u64(plan.seed), plan.skew_ms()));
+    }
+    callers
+}
+
+/// Sets up the cluster, runs the callers and performs the final checks.
+async fn judge(state: Arc<RunState>, plan: Plan) -> turmoil::Result {
+    state.wait_until_ready(plan.nodes).await;
+    let random = random::documents(plan.seed, plan.documents);
+    for documents in [workload::DOCUMENTS, contest::DOCUMENTS, &random] {
+        RetryingClient::of(&state.shared, 0).deploy(documents).await;
+    }
+    if plan.limits {
+        limits::prepare(&state.shared).await;
+    }
+    state.phase.send_replace(Phase::Ready);
+    let mut callers = start_callers(&state, &plan);
     // The wait cannot fail, because `RunState` owns the sender.
     let _ = state.phase.subscribe().wait_for(|phase| *phase == Phase::Healed).await;
     let late = match timeout(ENDS_WITHIN, state.end(plan.nodes, &mut callers)).await {
@@ -290,6 +302,9 @@ async fn judge(state: Arc<RunState>, plan: Plan) -> turmoil::Result {
     if plan.backups.is_some() {
         faults.extend(state.finish_backups().await);
     }
+    if plan.limits {
+        faults.extend(state.check_across_shards().await);
+    }
     faults.extend(state.differences().await);
     let mut hash = Xxh3::new();
     for history in histories.values() {
@@ -298,13 +313,16 @@ async fn judge(state: Arc<RunState>, plan: Plan) -> turmoil::Result {
     let coverage = {
         let ledger = state.shared.notebook.ledger();
         let results = ledger.tasks.values().filter(|task| task.answered == Some(true)).count();
+        let (migrations, limits) =
+            state.shared.covered().into_iter().partition(|(case, _)| migrations::CASES.contains(&case.as_str()));
         Coverage {
             executions: ledger.ends.len() as u64,
             hand_overs: ledger.tasks.len() as u64,
             results: results as u64,
             orders: race::orders(&ledger, &histories),
             operations: state.shared.recorder.good(),
-            migrations: state.shared.covered(),
+            migrations,
+            limits,
             raised: u64::from(state.is_format_upgraded()),
             ..Coverage::default()
         }
@@ -380,6 +398,7 @@ impl RunState {
     async fn unfinished_work(&self) -> Vec<String> {
         self.shared.closing.store(true, Ordering::SeqCst);
         let mut late = vec![format!("work is unfinished {ENDS_WITHIN:?} after healing")];
+        late.extend(self.shared.surprises());
         let plan = self.plan().await;
         if plan["moves"] != json!([]) {
             late.push(format!("moves of groups are left: {plan}"));
@@ -436,6 +455,14 @@ impl RunState {
             }
             sleep(POLL_INTERVAL).await;
         }
+    }
+
+    /// Compares the shards with each other. Only this finds a leaked permit of a deleted limit.
+    async fn check_across_shards(&self) -> Option<String> {
+        let request = Request::post("check", "", "/v1/admin/check", json!({}));
+        let report = RetryingClient::of(&self.shared, 0).call(&request).await.body;
+        let is_clean = |shards: &Vec<Value>| shards.iter().all(|shard| shard["findings"] == json!([]));
+        (!report["shards"].as_array().is_some_and(is_clean)).then(|| format!("`admin check` reports {report}"))
     }
 
     /// Checks that all replicas converge, and that each node passes the consistency check.

@@ -9,7 +9,7 @@ use crate::faults::{Fault, ScheduledFault};
 type Scenario = fn() -> Plan;
 
 /// All scenarios by name.
-pub const ALL: [(&str, Scenario); 22] = [
+pub const ALL: [(&str, Scenario); 24] = [
     ("ack-before-disk", ack_before_disk),
     ("sync-good-after-bad", sync_good_after_bad),
     ("lost-disk-votes", lost_disk_votes),
@@ -32,6 +32,8 @@ pub const ALL: [(&str, Scenario); 22] = [
     ("backup-interrupted", backup_interrupted),
     ("schedules-catch-up", schedules_catch_up),
     ("migrations-lose-their-leader", migrations_lose_their_leader),
+    ("permits-lose-their-leader", permits_lose_their_leader),
+    ("permits-restored", permits_restored),
 ];
 
 fn plan(seed: u64, faults: impl IntoIterator<Item = (u64, u64, Fault)>) -> Plan {
@@ -53,6 +55,7 @@ fn plan(seed: u64, faults: impl IntoIterator<Item = (u64, u64, Fault)>) -> Plan 
         backups: None,
         schedules: false,
         migrations: false,
+        limits: false,
         faults,
     }
 }
@@ -291,4 +294,25 @@ fn migrations_lose_their_leader() -> Plan {
     let kills = (0..3).map(|node| (8_500 + 1_500 * node as u64, 500, Fault::Kill { node }));
     let faults = transfers.chain(kills).chain([(13_500, 300, full_power_cut())]);
     Plan { callers: 0, contestants: 0, snapshot_every: 40, migrations: true, ..plan(22, faults) }
+}
+
+/// Holders, waiters and the owners of their keys lose their leaders and their workers.
+fn permits_lose_their_leader() -> Plan {
+    let transfers = (1..6).map(|round: u16| {
+        (900 * u64::from(round), 0, Fault::Transfer { node: usize::from(round % 3), shard: round % 2 })
+    });
+    let others = [
+        (5_500, 500, Fault::Kill { node: 0 }),
+        (7_500, 1_500, Fault::Apart { side: [1].into() }),
+        (10_000, 1_000, Fault::WorkersApart { from: (0..3).collect() }),
+        (12_500, 300, full_power_cut()),
+    ];
+    Plan { callers: 0, contestants: 0, snapshot_every: 40, limits: true, ..plan(23, transfers.chain(others)) }
+}
+
+/// Cuts are taken while requests, grants and releases of permits are in transit.
+fn permits_restored() -> Plan {
+    let cuts = frequent_cuts(24, |node| Fault::SlowLink { between: (node, (node + 1) % 3), latency_ms: 100 });
+    let backups = cuts.backups.clone().map(|backups| BackupPlan { messengers: 0, points_max: 20, ..backups });
+    Plan { limits: true, backups, ..cuts }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use orbit_cluster_tests::race;
-use orbit_harness::load::migrations;
+use orbit_harness::load::{limits, migrations};
 use serde::{Deserialize, Serialize};
 
 /// The kinds of client operation in [`Coverage::operations`].
@@ -51,6 +51,9 @@ pub struct Coverage {
     /// Checked migrations, by case.
     #[serde(default)]
     pub migrations: BTreeMap<String, u64>,
+    /// Commands and failed attempts of limited executions, by case.
+    #[serde(default)]
+    pub limits: BTreeMap<String, u64>,
 }
 
 impl Coverage {
@@ -80,6 +83,7 @@ impl Coverage {
             .chain(orders)
             .chain(operations)
             .chain(migrations::CASES.map(|case| counted(&self.migrations, case)))
+            .chain(limits::CASES.map(|case| counted(&self.limits, case)))
             .filter(|(_, count)| *count == 0)
             .map(|(what, _)| what)
             .collect()
@@ -98,6 +102,7 @@ impl std::ops::Add<&Self> for Coverage {
             orders: sum(self.orders, &more.orders),
             operations: sum(self.operations, &more.operations),
             migrations: sum(self.migrations, &more.migrations),
+            limits: sum(self.limits, &more.limits),
             left: self.left + more.left,
             raised: self.raised + more.raised,
             leaders_hit: self.leaders_hit + more.leaders_hit,
@@ -181,11 +186,15 @@ mod tests {
             orders: once(race::PAIRS.as_flattened()),
             operations: once(&OPERATIONS),
             migrations: once(&migrations::CASES),
+            limits: once(&limits::CASES),
             ..Coverage::default()
         };
         assert_eq!(one.missing(), ["a node that left"]);
         let two = one + &Coverage { left: 1, ..Coverage::default() };
         assert_eq!(two.missing(), [""; 0]);
-        assert_eq!(Coverage::default().missing().len(), 12 + 6 + OPERATIONS.len() + migrations::CASES.len());
+        assert_eq!(
+            Coverage::default().missing().len(),
+            12 + 6 + OPERATIONS.len() + migrations::CASES.len() + limits::CASES.len()
+        );
     }
 }

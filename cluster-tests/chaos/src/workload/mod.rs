@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use orbit_harness::Worker;
-use orbit_harness::load::{RetryingClient, Shared, caller, contest, migrations, random, schedules, workload};
+use orbit_harness::load::{RetryingClient, Shared, caller, contest, limits, migrations, random, schedules, workload};
 use rand::SeedableRng;
 use rand::rngs::SmallRng;
 use tokio::sync::watch;
@@ -67,6 +67,12 @@ impl Workload {
             client.deploy(&random::documents(schedule.seed, RANDOM_WORKFLOWS)).await;
             clients.spawn(random::run(Arc::clone(shared), CALLERS + CONTESTANTS, fork(), RANDOM_WORKFLOWS));
         }
+        // The checks of limits could also hide the symptom of another failpoint.
+        if !schedule.upgrades() && schedule.failpoint.as_ref().is_none_or(|name| name.starts_with("permit-")) {
+            limits::prepare(shared).await;
+            let skew_ms = if schedule.skews_clocks() { schedules::FAULTY_SKEW_MS } else { schedules::SKEW_MS };
+            clients.spawn(limits::run(Arc::clone(shared), fork(), skew_ms));
+        }
         Self { shared: Arc::clone(shared), clients, _workers: start_workers(shared) }
     }
 
@@ -98,11 +104,13 @@ impl Workload {
 /// Starts two workers per node. One runs the workload's tasks and can fail over to other nodes. The other stays on its
 /// node and serves the [`liveness`] checks. The first workload worker polls over HTTP, and all others use streams.
 fn start_workers(shared: &Shared) -> JoinSet<()> {
-    let tasks = [workload::TASKS.as_slice(), &contest::TASKS, &random::TASKS].concat();
+    let tasks = [workload::TASKS.as_slice(), &contest::TASKS, &random::TASKS, &limits::TASKS].concat();
     let mut nodes = shared.at.borrow().clone();
     let mut workers = JoinSet::new();
     for number in 0..nodes.len() {
-        let worker = Worker::new(&format!("worker-{number}"), &tasks).plan(workload::plan);
+        let worker = Worker::new(&format!("worker-{number}"), &tasks)
+            .plan(workload::plan)
+            .ignores_cancel(limits::ignores_cancel);
         let (notebook, (_, addresses)) = (Arc::clone(&shared.notebook), watch::channel(nodes.clone()));
         if number == 0 {
             workers.spawn(worker.poll(notebook, addresses));

@@ -6,6 +6,7 @@
 //! - [`contest`]: workloads with races;
 //! - [`schedules`]: schedules and delayed starts;
 //! - [`migrations`]: executions that move to another version;
+//! - [`limits`]: tasks and executions that contend for permits;
 //! - [`random`]: generated workflows.
 //!
 //! If no node ever responds, the caller panics, which fails the test.
@@ -26,6 +27,7 @@ use crate::{Addresses, Dial, Notebook, Recorder};
 
 pub mod caller;
 pub mod contest;
+pub mod limits;
 pub mod migrations;
 pub mod random;
 mod retrying_client;

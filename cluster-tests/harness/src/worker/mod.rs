@@ -93,6 +93,7 @@ pub struct Worker {
     tasks: Vec<(String, String)>,
     slots: usize,
     plan: Arc<dyn Fn(&Job) -> Plan + Send + Sync>,
+    ignores_cancel: fn(&Job) -> bool,
     dial: Option<Dial>,
 }
 
@@ -108,7 +109,8 @@ impl Worker {
     #[must_use]
     pub fn new(id: &str, tasks: &[(&str, &str)]) -> Self {
         let tasks = tasks.iter().map(|(name, version)| ((*name).to_owned(), (*version).to_owned())).collect();
-        Self { id: id.to_owned(), tasks, slots: 8, plan: Arc::new(|_| Plan::default()), dial: None }
+        let plan = Arc::new(|_: &Job| Plan::default());
+        Self { id: id.to_owned(), tasks, slots: 8, plan, ignores_cancel: |_| false, dial: None }
     }
 
     /// The worker's id.
@@ -128,6 +130,13 @@ impl Worker {
     #[must_use]
     pub fn plan(mut self, plan: impl Fn(&Job) -> Plan + Send + Sync + 'static) -> Self {
         self.plan = Arc::new(plan);
+        self
+    }
+
+    /// Selects the tasks that run to their end even if the node cancels them.
+    #[must_use]
+    pub fn ignores_cancel(mut self, selects: fn(&Job) -> bool) -> Self {
+        self.ignores_cancel = selects;
         self
     }
 

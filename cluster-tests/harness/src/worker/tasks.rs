@@ -23,6 +23,7 @@ pub(super) enum Report {
 struct ActiveTask {
     report: Option<Report>,
     heartbeats: bool,
+    ignores_cancel: bool,
     /// True while the report is in flight.
     sent: bool,
 }
@@ -86,6 +87,8 @@ impl ActiveTasks {
     /// Records a received task and starts it.
     pub(super) fn begin(&mut self, job: Job) {
         let Plan { work, until, failure, heartbeats } = (self.worker.plan)(&job);
+        let ignores_cancel = (self.worker.ignores_cancel)(&job);
+        self.notebook.timeline().begin(&job.token, &job.idempotency_key);
         self.count += 1;
         // Some outputs exceed 1 KiB, so that they are stored in rows of their own.
         let digits = if self.count.is_multiple_of(8) { 1_100 } else { 1 };
@@ -107,7 +110,7 @@ impl ActiveTasks {
         if self.notebook.ledger().tasks.insert(token.clone(), received).is_some() {
             return self.notebook.surprise(format!("I26: the hand-over {token} came twice"));
         }
-        self.held.insert(token.clone(), ActiveTask { report: None, heartbeats, sent: false });
+        self.held.insert(token.clone(), ActiveTask { report: None, heartbeats, ignores_cancel, sent: false });
         let done = self.done.clone();
         tokio::spawn(async move {
             sleep(work).await;
@@ -129,6 +132,7 @@ impl ActiveTasks {
                 Report::Failure { code, .. } => Outcome::Failure(code.clone()),
             });
         }
+        self.notebook.timeline().stop(token);
         held.report = Some(report);
         true
     }
@@ -146,8 +150,9 @@ impl ActiveTasks {
     /// Cancels a running task, and returns true if that frees a slot. A finished task is not cancelled: it stays until
     /// the node has answered its report.
     pub(super) fn cancel(&mut self, token: &str) -> bool {
-        let stops = self.held.get(token).is_some_and(|held| held.report.is_none());
+        let stops = self.held.get(token).is_some_and(|held| held.report.is_none() && !held.ignores_cancel);
         if stops {
+            self.notebook.timeline().stop(token);
             self.held.remove(token);
         }
         stops
@@ -160,6 +165,7 @@ impl ActiveTasks {
             ReportReply::Decided { accepted, reason } => {
                 self.notebook.ledger().answered(token, accepted);
                 if accepted {
+                    self.notebook.timeline().accept(token);
                     self.notebook.accepted().push((Instant::now(), token.to_owned()));
                     self.notebook.acknowledged();
                 } else {
