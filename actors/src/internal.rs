@@ -7,6 +7,7 @@ pub use crate::backup::store::{BackupFault, BackupSettings, BackupStore, DEFAULT
 pub use crate::cluster::availability::Outage;
 pub use crate::engine::backtest::BacktestReport;
 pub use crate::engine::batches::{BATCH_IDS_MAX, BatchRequest, MigrationTarget};
+pub use crate::engine::limits::LIMITS_MAX;
 pub use crate::engine::open::EngineOptions;
 pub use crate::engine::schedules::ScheduleScope;
 pub use crate::execution::request::StartTime;

@@ -133,14 +133,13 @@ impl<E: Environment> Reviewer<E> {
 
     /// Gives up on the workers that have not stopped in time. Returns true if any dispatch was stopping.
     async fn release_stopping(&self) -> Result<bool> {
-        let prefix = claims::stopping_key("");
-        let (mut range, mut found) = (KeyRange::prefix(&prefix), false);
+        let (mut range, mut found) = (claims::all_stopping(), false);
         while let Some(rows) = self.next_chunk(&mut range)? {
             found = true;
             let now_ms = self.shard.context.group.now_ms();
             let requeue = |(key, row): (Bytes, Bytes)| {
                 table::decode::<Claim>("claims", &row).ok().filter(|claim| claim.release_at_ms <= now_ms)?;
-                let token: Token = std::str::from_utf8(&key[prefix.len()..]).ok()?.parse().ok()?;
+                let token = claims::stopping_token(&key)?;
                 let id = Arc::from(&*token.execution_id);
                 Some((id, Input::Request(Request::Requeue { token, reason: UncertainReason::Stopped })))
             };

@@ -34,6 +34,7 @@ mod commands;
 mod definitions;
 mod executions;
 mod inspection;
+pub(crate) mod limits;
 mod migration;
 pub(crate) mod migration_check;
 pub(crate) mod open;

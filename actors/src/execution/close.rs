@@ -73,11 +73,11 @@ impl<E: Environment> ExecutionActorState<E> {
 
     /// Builds a part for writes that leave the run as it is. If they come from messages to an execution that does not
     /// exist, they apply only if it still does not.
-    fn close_unchanged(&self, commit: &mut CommitBatch, mut writes: Vec<Write>) -> Result<()> {
+    fn close_unchanged(&mut self, commit: &mut CommitBatch, mut writes: Vec<Write>) -> Result<()> {
+        let changes = self.close_claims(commit, Vec::new(), &mut writes)?;
         let loaded = self.loaded.as_ref();
         let (number, expected) =
             loaded.map_or((1, ExpectedPosition::Absent), |loaded| (loaded.number, loaded.expected));
-        let changes = self.close_claims(commit, Vec::new(), &mut writes)?;
         writes.extend(changes.iter().map(|change| index_write(&self.id, number, change, |_| HeldRow::default())));
         commit.effects.changes.extend(changes);
         if !writes.is_empty() {
@@ -141,7 +141,7 @@ impl<E: Environment> ExecutionActorState<E> {
         let everything = needs_full_diff(loaded.stored_flags, state);
         let mut before = StoredState::new(loaded.rows.clone());
         let differences = loaded.index.differences(&id, &mut before, state, &changes, everything);
-        let workflow_permits = self.update_execution_claim(commit);
+        let workflow_permits = self.update_execution_claim(commit, &differences);
         let differences = self.close_claims(commit, differences, writes)?;
         let Some(loaded) = self.loaded.as_mut() else { return Ok(()) };
         let state = loaded.run.state();
@@ -298,7 +298,7 @@ fn note_settled(commit: &mut CommitBatch, run: &Run, differences: &[Change]) {
         let Change::NotInFlight(_, seq) = change else { continue };
         let Some(dispatch) = run.state().hand_overs.get(seq) else { continue };
         let Ok(token) = dispatch.token.parse::<Token>() else { continue };
-        if commit.claims.is_stopping(&dispatch.token) {
+        if commit.claims.is_stopping(&token) {
             // The dispatcher keeps tracking the task, and reports when its worker has stopped.
             commit.effects.stop.push(token);
         } else {

@@ -419,10 +419,10 @@ impl<E: Environment> ExecutionActorState<E> {
 }
 
 impl LoadedRun {
-    /// True if the run may leave memory: it has no task in flight and is not collecting signals, so no input is
-    /// expected soon.
+    /// True if the run may leave memory: it expects no task result, permit or further signal soon.
     pub(super) fn is_evictable(&self) -> bool {
-        self.run.state().is_over() || !(self.index.has_in_flight() || self.run.collects_signals())
+        self.run.state().is_over()
+            || !(self.index.has_in_flight() || self.waiting_claims > 0 || self.run.collects_signals())
     }
 
     /// The error of a failed row read, if any. A decision that was made despite such an error must be discarded.

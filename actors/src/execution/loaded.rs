@@ -69,6 +69,8 @@ pub(crate) struct LoadedRun {
     /// The stored attribute index keys. `None` until loaded.
     pub(crate) attributes: Option<BTreeSet<Vec<u8>>>,
     pub(crate) notes: RunNotes,
+    /// Approximate number of claims that wait for a permit.
+    pub(crate) waiting_claims: usize,
     /// Approximate memory use of the run, in bytes.
     pub(crate) bytes: usize,
 }
@@ -91,6 +93,7 @@ impl LoadedRun {
             list_row: None,
             attributes: Some(BTreeSet::new()),
             notes: RunNotes::default(),
+            waiting_claims: 0,
             bytes: 0,
         }
     }
@@ -113,6 +116,7 @@ impl LoadedRun {
             list_row: Some(list_row(&run)),
             attributes: None,
             notes: RunNotes { annotations: record.annotations, next_version: record.next_version, is_changed: false },
+            waiting_claims: 0,
             bytes: 0,
             run,
         }

@@ -3,7 +3,7 @@
 //! - `client`: [`ShardClient`], the interface to one shard; `reads`, `query`, `inspection` and `wait` add its reads
 //! - `forward`: finds the leader and retries; `leader`: handles a request there; `wire`: its protobuf form
 //! - `epoch`: backup epochs and cuts; `schedules`: reads and writes of schedules
-//! - `list`: lists and counts over all shards
+//! - `list`: lists and counts over all shards; `limits`: the holders and waiters of limits
 //! - `results`: sends task results to the leader, together with the worker's free slots
 //! - `worker_directory`: shares worker sessions and demand between nodes
 //! - `registrations`: lets sessions outlive a restart; `queues`: backlog and workers per task
@@ -27,6 +27,7 @@ mod epoch;
 mod forward;
 mod inspection;
 mod leader;
+mod limits;
 mod list;
 pub(crate) mod migration;
 mod query;

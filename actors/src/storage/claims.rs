@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!   table 20   'c' │ id 00 │ run u32 │ unit    Claim of a task; with run 0 and no unit, of the execution
-//!              's' │ token                     Claim of a dispatch that has ended, until its worker has stopped
+//!              's' │ id 00 │ token             Claim of a dispatch that has ended, until its worker has stopped
 //!              'r' │ id                        01 │ a random u64: some claims of the execution need a review
 //!              'a'                             LimitRevision up to which existing work was matched with the limits
 //! ```
@@ -16,6 +16,7 @@ use orbit_raft::disk::KeyRange;
 use orbit_raft::state_store::key::{Table, ordered};
 use orbit_raft::state_store::read::Reader;
 use orbit_wire::engine::{Claim, ClaimedPermit, LimitRevision};
+use workflow::command::Token;
 use workflow::key::Key;
 
 use super::UnitRef;
@@ -51,9 +52,22 @@ pub(crate) fn claims_of(id: &str) -> KeyRange {
     KeyRange::prefix(&key(b'c', &[id.as_bytes(), &[0]].concat()))
 }
 
-/// With an empty token, the prefix of all such keys.
-pub(crate) fn stopping_key(token: &str) -> Vec<u8> {
-    key(b's', token.as_bytes())
+pub(crate) fn stopping_key(token: &Token) -> Vec<u8> {
+    key(b's', format!("{}\0{token}", token.execution_id).as_bytes())
+}
+
+/// Decodes a [`stopping_key`]. `None` for a key of another kind.
+pub(crate) fn stopping_token(row_key: &[u8]) -> Option<Token> {
+    let (_, token) = table::text(row_key.strip_prefix(key(b's', &[]).as_slice())?)?;
+    std::str::from_utf8(token).ok()?.parse().ok()
+}
+
+pub(crate) fn stopping_of(id: &str) -> KeyRange {
+    KeyRange::prefix(&key(b's', &[id.as_bytes(), &[0]].concat()))
+}
+
+pub(crate) fn all_stopping() -> KeyRange {
+    KeyRange::prefix(&key(b's', &[]))
 }
 
 /// With an empty id, the prefix of all such keys.

@@ -14,7 +14,6 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use orbit_raft::Environment;
-use orbit_raft::disk::KeyRange;
 use orbit_raft::state_store::read::Reader;
 use orbit_wire::engine::message::Body;
 use orbit_wire::engine::{Claim, Claimant, ClaimedPermit, LimitKey, Message, PermitRow};

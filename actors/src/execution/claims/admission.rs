@@ -15,8 +15,8 @@ use crate::execution::decide::not_found;
 use crate::failure::of_refusal;
 use crate::limit::{Catalog, Target};
 use crate::permits::Work;
-use crate::storage::claims::whole_execution;
-use crate::storage::index;
+use crate::storage::claims::{awaited, whole_execution};
+use crate::storage::index::{self, Change};
 use crate::storage::read::has_ended;
 
 /// Maximum permits of ancestors that a child knows, nearest first. Each start message carries them.
@@ -41,7 +41,7 @@ impl<E: Environment> ExecutionActorState<E> {
         loaded.unfinished = batch.unfinished;
         if catalog.is_some() && !has_ended(run.state()) {
             let execution = whole_execution(&self.id);
-            // The run may have ended earlier in this commit.
+            // The run may have ended earlier in this commit, or its workers may still be stopping.
             if let Some(mut former) = commit.claims.get(&self.context, &execution) {
                 commit.claims.requests.release(&mut former);
             }
@@ -55,11 +55,14 @@ impl<E: Environment> ExecutionActorState<E> {
 
     /// The claim that the execution's state requires, given its current claim.
     pub(super) fn execution_claim(&self, commit: &mut CommitBatch, catalog: &Catalog, mut claim: Claim) -> Claim {
-        let requests = &mut commit.claims.requests;
         let Some(run) = self.loaded.as_ref().map(|loaded| &loaded.run).filter(|run| !has_ended(run.state())) else {
-            requests.release(&mut claim);
+            if is_holder(&claim) && commit.claims.has_stopping(&self.context, &self.id) {
+                return claim;
+            }
+            commit.claims.requests.release(&mut claim);
             return Claim::default();
         };
+        let requests = &mut commit.claims.requests;
         let (state, head) = (run.state(), &run.state().head);
         let start_ms = waits_to_start(state).then(|| index::timer(state, &START_TIMER.into())).flatten();
         if claim.claimant.is_none() {
@@ -83,8 +86,15 @@ impl<E: Environment> ExecutionActorState<E> {
     }
 
     /// Updates the execution's claim. Returns the workflow permits that it and its ancestors hold.
-    pub(in crate::execution) fn update_execution_claim(&self, commit: &mut CommitBatch) -> Vec<LimitKey> {
+    pub(in crate::execution) fn update_execution_claim(
+        &self,
+        commit: &mut CommitBatch,
+        changes: &[Change],
+    ) -> Vec<LimitKey> {
         let execution = whole_execution(&self.id);
+        if commit.claims.get(&self.context, &execution).as_ref().is_some_and(is_holder) {
+            self.await_ended_dispatches(commit, changes);
+        }
         self.update_claim(commit, &execution);
         let claim = commit.claims.get(&self.context, &execution).unwrap_or_default();
         let mut keys: Vec<_> = claim.permits.into_iter().filter_map(|permit| permit.key).collect();
@@ -155,4 +165,8 @@ impl<E: Environment> ExecutionActorState<E> {
         self.admit_execution(commit);
         Ok(())
     }
+}
+
+fn is_holder(claim: &Claim) -> bool {
+    !claim.permits.is_empty() && awaited(claim).is_none() && claim.redrive.is_none()
 }

@@ -10,6 +10,7 @@ use workflow::command::Token;
 
 use crate::context::Context;
 use crate::error::{Code, Error, Result};
+use crate::failure::of_storage;
 use crate::limit::Catalog;
 use crate::permits::Requests;
 use crate::storage::{UnitRef, claims, table};
@@ -97,17 +98,27 @@ impl ClaimBatch {
 
     /// Keeps the claim of an ended dispatch until [`Self::take_stopping`].
     pub(super) fn keep_stopping(&mut self, token: &Token, claim: Claim) {
-        self.requests.bytes += prost::Message::encoded_len(&claim);
-        self.edits.entry(claims::stopping_key(&token.to_string())).or_default().claim = Some(claim);
+        let key = claims::stopping_key(token);
+        self.requests.bytes += key.len() + prost::Message::encoded_len(&claim);
+        self.edits.entry(key).or_default().claim = Some(claim);
     }
 
     pub(super) fn take_stopping<E: Environment>(&mut self, context: &Context<E>, token: &Token) -> Option<Claim> {
-        self.edit(context, claims::stopping_key(&token.to_string())).claim.take()
+        self.edit(context, claims::stopping_key(token)).claim.take()
     }
 
     /// True if this commit ends the dispatch but keeps its permits.
-    pub(crate) fn is_stopping(&self, token: &str) -> bool {
+    pub(crate) fn is_stopping(&self, token: &Token) -> bool {
         self.edits.get(&claims::stopping_key(token)).is_some_and(|edit| edit.claim.is_some())
+    }
+
+    /// True if a worker may still be running a task that the execution has given up.
+    pub(super) fn has_stopping<E: Environment>(&mut self, context: &Context<E>, id: &str) -> bool {
+        let range = claims::stopping_of(id);
+        let mut edits = self.edits.range(range.from.clone()..range.to.clone());
+        let stored = context.group.read(|reader| reader.range(&range, edits.clone().count() + 1));
+        let stored = stored.map_err(|error| self.error = Some(of_storage(error))).unwrap_or_default();
+        edits.any(|(_, edit)| edit.claim.is_some()) || stored.iter().any(|(key, _)| !self.edits.contains_key(&key[..]))
     }
 
     /// Tells whether a claim waits, before and after the changes.

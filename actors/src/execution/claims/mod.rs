@@ -93,7 +93,7 @@ impl<E: Environment> ExecutionActorState<E> {
 
     /// Adds claim rows and requests to `writes`. Returns the index changes, adjusted for waiting claims.
     pub(super) fn close_claims(
-        &self,
+        &mut self,
         commit: &mut CommitBatch,
         changes: Vec<Change>,
         writes: &mut Vec<Write>,
@@ -157,8 +157,12 @@ impl<E: Environment> ExecutionActorState<E> {
         Some(UnitRef { execution_id: Arc::clone(&self.id), run: self.loaded.as_ref()?.number, unit: unit.clone() })
     }
 
-    fn withhold_waiting(&self, commit: &mut CommitBatch, mut changes: Vec<Change>) -> Vec<Change> {
+    fn withhold_waiting(&mut self, commit: &mut CommitBatch, mut changes: Vec<Change>) -> Vec<Change> {
         let mut toggled = commit.claims.toggled();
+        if let Some(loaded) = &mut self.loaded {
+            let change = toggled.values().map(|waits| if *waits { 1 } else { -1 }).sum();
+            loaded.waiting_claims = loaded.waiting_claims.saturating_add_signed(change);
+        }
         changes.retain(|change| {
             let Some(unit) = self.claimant_of(change) else { return true };
             let (waited, waits) = commit.claims.waiting(&self.context, &unit);

@@ -12,7 +12,8 @@ use crate::execution::ExecutionActorState;
 use crate::execution::commit_batch::CommitBatch;
 use crate::limit::{Catalog, Target};
 use crate::permits::Work;
-use crate::storage::{UnitRef, index};
+use crate::storage::index::{self, Change};
+use crate::storage::{UnitRef, claims};
 
 /// Maximum time for which a task keeps its permits after a timeout or cancel, while its worker still reports it.
 const STOP_GRACE_MS: u64 = 30_000;
@@ -67,16 +68,37 @@ impl<E: Environment> ExecutionActorState<E> {
 
     /// Releases the permits of an attempt that has ended, unless a worker may still be running it.
     fn end_claim(&self, commit: &mut CommitBatch, run: Option<&Run>, mut claim: Claim) {
-        let token = claim.dispatch_seq.and_then(|seq| run?.state().hand_overs.get(&seq)?.token.parse::<Token>().ok());
-        match token {
-            Some(token) if !claim.permits.is_empty() && !commit.claims.stopped.contains(&token) => {
-                claim.release_at_ms = self.context.group.now_ms() + STOP_GRACE_MS;
-                commit.claims.keep_stopping(&token, claim);
-                commit.effects.needs_review = true;
-            }
-            None if failpoints::is_active(failpoints::PERMIT_LEAKED) => {}
+        match claim.dispatch_seq.and_then(|seq| self.still_running(commit, run?, seq)) {
+            Some(token) if !claim.permits.is_empty() => self.await_stop(commit, &token, claim),
+            None if claim.dispatch_seq.is_none() && failpoints::is_active(failpoints::PERMIT_LEAKED) => {}
             _ => commit.claims.requests.release(&mut claim),
         }
+    }
+
+    /// Waits also for the workers of ended dispatches without permits, because their execution holds one.
+    pub(super) fn await_ended_dispatches(&self, commit: &mut CommitBatch, changes: &[Change]) {
+        for change in changes {
+            if let (Change::NotInFlight(_, seq), Some(loaded)) = (change, &self.loaded)
+                && let Some(token) = self.still_running(commit, &loaded.run, *seq)
+                && !commit.claims.is_stopping(&token)
+                && !commit.claims.is_full_for_ended_dispatches()
+            {
+                self.await_stop(commit, &token, Claim::default());
+            }
+        }
+    }
+
+    /// The token of an ended dispatch, unless its worker is known to have stopped.
+    fn still_running(&self, commit: &CommitBatch, run: &Run, seq: u64) -> Option<Token> {
+        let token: Token = run.state().hand_overs.get(&seq)?.token.parse().ok()?;
+        let is_lost = self.context.lost_tasks.contains(&self.id, token.run, seq);
+        (!is_lost && !commit.claims.stopped.contains(&token)).then_some(token)
+    }
+
+    fn await_stop(&self, commit: &mut CommitBatch, token: &Token, claim: Claim) {
+        let release_at_ms = self.context.group.now_ms() + STOP_GRACE_MS;
+        commit.claims.keep_stopping(token, Claim { release_at_ms, ..claim });
+        commit.effects.needs_review = true;
     }
 
     /// Notes that the worker of a dispatch has sent a result, has dropped the task, or is lost.
@@ -88,6 +110,7 @@ impl<E: Environment> ExecutionActorState<E> {
         if let Some(mut claim) = commit.claims.take_stopping(&self.context, token) {
             commit.claims.requests.release(&mut claim);
             commit.effects.settled.push((token.clone(), false));
+            self.update_claim(commit, &claims::whole_execution(&self.id));
         }
     }
 }
