@@ -21,6 +21,7 @@ export const ICONS = {
   download: "M8 2v8M4.5 7L8 10.5 11.5 7M2.5 13.5h11",
   error: `${RING}M6 6l4 4M10 6l-4 4`,
   external: "M6.5 3.5h-4v10h10v-4M9.5 2H14v4.5M14 2L8 8",
+  gauge: "M3.2 13a6.25 6.25 0 1 1 9.6 0zM8 9.5l2.5-3",
   help: `${RING}M6.2 6.4a1.8 1.8 0 1 1 2.6 1.6Q8 8.4 8 9M8 11.3v.1`,
   info: `${RING}M8 7.5V11M8 5v.1`,
   list: "M6 4h8M6 8h8M6 12h8M2 4h1M2 8h1M2 12h1",

@@ -26,6 +26,7 @@ const STYLES: [Tone, IconName, string[]][] = [
   ["warning", "help", ["unknown"]],
   ["info", "play", ["running", "dispatched", "started"]],
   ["info", "clock", ["waiting", "scheduled", "queued", "timer", "signal", "child", "delivery", "draining"]],
+  ["info", "gauge", ["limit", "limited"]],
   ["info", "arrow-right", ["changed"]],
   ["info", "undo", ["compensating"]],
   ["neutral", "cancel", ["cancelled"]],

@@ -7,6 +7,8 @@ import Batches from "../pages/batches/Batches.svelte";
 import Cluster from "../pages/cluster/Cluster.svelte";
 import Execution from "../pages/execution/Execution.svelte";
 import Executions from "../pages/executions/Executions.svelte";
+import Limit from "../pages/limits/Limit.svelte";
+import Limits from "../pages/limits/Limits.svelte";
 import Overview from "../pages/overview/Overview.svelte";
 import Queues from "../pages/queues/Queues.svelte";
 import Schedule from "../pages/schedules/Schedule.svelte";
@@ -54,6 +56,13 @@ export const SECTIONS: Section[] = [
     label: "Queues",
     icon: "queue",
     index: { actions: ["inspect"], Content: Queues },
+  },
+  {
+    path: "limits",
+    label: "Limits",
+    icon: "gauge",
+    index: { actions: ["read"], Content: Limits },
+    detail: { actions: ["read"], Content: Limit },
   },
   {
     path: "schedules",

@@ -6,6 +6,7 @@
   import { href } from "../../lib/router.svelte";
   import { canCall } from "../../lib/session.svelte";
   import { statusStyle } from "../../lib/status";
+  import AwaitedLimit from "../limits/AwaitedLimit.svelte";
   import ActionButton from "./actions/ActionButton.svelte";
   import { hasFailed, suggestedAction, wasCompensated } from "./actions/rules";
   import { getRun } from "./run.svelte";
@@ -24,6 +25,7 @@
     parent_unit,
   } = $derived(run.explanation);
   const first = $derived(units.at(0));
+  const limit = $derived(run.explanation.limit ?? first?.wait?.limit);
   const action = $derived(suggestedAction(run.explanation));
 
   // A parent that waits for a stuck child must not look healthy. Only the child's own explanation has its reason.
@@ -39,9 +41,10 @@
   });
 
   /** The problem, wait reason or status that best describes a run. */
-  function condition({ summary, units, internal_error, compensation }: Explanation): string {
+  function condition({ summary, units, internal_error, compensation, limit }: Explanation): string {
     if (internal_error) return "internal_error";
     if (compensation === "failed") return "compensation_failed";
+    if (limit) return "limit";
     return (summary.status === "RUNNING" && units?.at(0)?.wait?.reason) || summary.status;
   }
 </script>
@@ -50,6 +53,7 @@
   <span class="icon"><Icon name={style.icon} size={20} /></span>
   <div class="text">
     <p class="sentence">{message}</p>
+    {#if limit}<AwaitedLimit wait={limit} />{/if}
     {#if root_cause && !message.includes(root_cause.message)}
       <p>Root cause in <span class="mono">{root_cause.execution_id}</span>: {root_cause.message}</p>
     {/if}

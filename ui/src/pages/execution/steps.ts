@@ -7,9 +7,10 @@ import type { StepSummary, UnitSummary } from "./types";
 const BY_URGENCY =
   "SUSPENDED FAILED RETRY_WAIT DISPATCHED RUNNING SCHEDULED WAITING PENDING CANCELLED SUCCEEDED SKIPPED".split(" ");
 
-/** The status to show for a unit. `SCHEDULED` would hide a missing worker, or that a child is running. */
+/** The status to show for a unit. `SCHEDULED` would hide a missing worker, a limit, or that a child is running. */
 export function unitStatus(unit: UnitSummary): string {
   if (unit.status === "SCHEDULED" && unit.child_execution_id) return "RUNNING";
+  if (unit.wait?.reason === "limit") return "limited";
   return unit.wait?.reason === "no_worker" ? "no_worker" : unit.status;
 }
 

@@ -1,6 +1,7 @@
 // API responses, as far as this page reads them.
 
 import type { Json } from "../../lib/json";
+import type { LimitWait } from "../limits/types";
 
 export interface Failure {
   code: string;
@@ -38,6 +39,7 @@ export interface Explanation {
   trace_id?: string;
   annotations?: Annotation[];
   next_version?: string;
+  limit?: LimitWait;
   as_of_ms: number;
 }
 
@@ -105,6 +107,7 @@ export interface Wait {
   signals?: string[];
   unmatched?: { signal: string; seq: number }[];
   unmatched_count?: number;
+  limit?: LimitWait;
 }
 
 export interface UnitPage {

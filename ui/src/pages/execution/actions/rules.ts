@@ -55,6 +55,8 @@ function canRedrive({ kind, unit }: Action, explanation: Explanation): boolean {
 
 /** The action most likely to get the run going. */
 export function suggestedAction(explanation: Explanation): Action | undefined {
+  // A redriven execution is paused until it has its permit, which no action speeds up.
+  if (explanation.limit) return undefined;
   const unit = explanation.units?.at(0);
   const signal = unit?.wait?.signals?.at(0);
   const candidates: Action[] = [{ kind: "resume" }, { kind: "retry" }, { kind: "retry_now", unit }];

@@ -36,6 +36,8 @@
 
   /** Payloads can be large, so they reload only if this unit may have changed. */
   function currentRevision(): string {
+    // The holders of a limit change without an event in this run.
+    if (!polled && details.data?.summary.wait?.limit) return String(run.explanation.as_of_ms);
     if (details.data?.summary.status !== "SUCCEEDED") revision = polled ? unitRevision(polled) : run.revision;
     return revision;
   }

@@ -3,6 +3,7 @@
   import Time from "../../../components/Time.svelte";
   import { formatCount } from "../../../lib/format";
   import { statusStyle } from "../../../lib/status";
+  import AwaitedLimit from "../../limits/AwaitedLimit.svelte";
   import ActionButton from "../actions/ActionButton.svelte";
   import Disclosure from "../Disclosure.svelte";
   import { readEvent } from "../history/events";
@@ -20,6 +21,7 @@
 <!-- The message has durations, so announcing each change would never stop. -->
 <div class="wait" data-tone={statusStyle(wait.reason).tone}>
   <p>{wait.message}</p>
+  {#if wait.limit}<AwaitedLimit wait={wait.limit} />{/if}
   {#if wait.until_ms}<p class="muted">{DEADLINES[wait.reason] ?? "Times out"} at <Time ms={wait.until_ms} /></p>{/if}
 </div>
 {#if signals.length && run.allows({ kind: "signal" })}
@@ -44,5 +46,6 @@
     padding: 8px 12px;
     border-radius: 6px;
     background: var(--tone-bg);
+    overflow-wrap: anywhere;
   }
 </style>

@@ -1,0 +1,107 @@
+<!-- @component Edits a limit, or creates one if none is given. -->
+<script lang="ts">
+  import { untrack } from "svelte";
+  import ActionDialog from "../../components/ActionDialog.svelte";
+  import DryRun from "../../components/DryRun.svelte";
+  import Finding from "../../components/Finding.svelte";
+  import TextField from "../../components/TextField.svelte";
+  import { send } from "../../lib/api";
+  import { watchDryRun } from "../../lib/dryRun.svelte";
+  import { toast } from "../../lib/toast.svelte";
+  import { toDraft, toSettings } from "./draft";
+  import { formatCapacity, WHEN_FULL } from "./labels";
+  import OverrideFields from "./OverrideFields.svelte";
+  import type { Limit } from "./types";
+
+  type SetResponse = { limit: Omit<Limit, "usage">; warnings?: string[] };
+
+  let { limit, onsaved, onclose }: { limit?: Limit; onsaved: (name: string) => void; onclose: () => void } = $props();
+  // The page keeps polling, but the edit is based on the revision that the form was filled from.
+  const original = untrack(() => limit);
+  let name = $state(original?.name ?? "");
+  const draft = $state(toDraft(original?.settings));
+  const preview = watchDryRun(
+    () => (name.trim() && draft.target && (draft.concurrency || draft.rate) ? { name, draft } : undefined),
+    () => put({ dry_run: true }),
+  );
+
+  function put(options: { dry_run?: boolean } = {}): Promise<SetResponse> {
+    // Names such as `..` would not reach the route.
+    if (!/^[a-z\d]/i.test(name.trim())) throw new Error("The name must begin with a letter or digit.");
+    const body = { ...toSettings(draft), revision: original?.revision ?? 0, ...options };
+    return send("PUT", `limits/${encodeURIComponent(name.trim())}`, body);
+  }
+
+  async function save() {
+    const saved = await put();
+    toast(saved.warnings?.length ? `Limit saved. Warning: ${saved.warnings.join("; ")}` : "Limit saved.");
+    onsaved(saved.limit.name);
+  }
+</script>
+
+<ActionDialog
+  title={original ? `Edit ${name}` : "New limit"}
+  confirm={original ? "Save" : "Create limit"}
+  wide
+  onconfirm={save}
+  {onclose}
+>
+  <div class="field-grid">
+    {#if !original}<TextField label="Name" required bind:value={name} />{/if}
+    <label class="field">
+      Applies to
+      <select bind:value={draft.kind}>
+        <option value="task">Tasks</option><option value="workflow">Executions of a workflow</option>
+      </select>
+    </label>
+    {#if draft.kind === "task"}
+      <TextField label="Task" required hint="A name, or a prefix such as mail.*" bind:value={draft.target} />
+    {:else}
+      <TextField label="Workflow" required bind:value={draft.target} />
+    {/if}
+  </div>
+  <div class="field-grid">
+    <TextField
+      label="Concurrency"
+      inputmode="numeric"
+      placeholder="Unlimited"
+      hint="0 blocks all new work."
+      bind:value={draft.concurrency}
+    />
+    <TextField label="Rate" placeholder="Unlimited" hint="Such as 50/s, 1/min or 100/15m" bind:value={draft.rate} />
+    <TextField
+      label="Burst"
+      inputmode="numeric"
+      placeholder="1"
+      hint="Starts that the rate allows at once"
+      bind:value={draft.burst}
+    />
+  </div>
+  <div class="field-grid">
+    <TextField
+      label="Key expression"
+      class="mono"
+      placeholder="None"
+      hint="Such as input.customer. Each value is limited separately."
+      bind:value={draft.key}
+    />
+    {#if draft.kind === "workflow"}
+      <label class="field">
+        When full
+        <select bind:value={draft.whenFull}>
+          {#each Object.entries(WHEN_FULL) as [value, label] (value)}<option {value}>{label}</option>{/each}
+        </select>
+      </label>
+    {/if}
+  </div>
+  {#if draft.key || draft.overrides.length}<OverrideFields bind:rows={draft.overrides} />{/if}
+  <DryRun result={preview} hint="A limit needs a name, a task or workflow, and a concurrency or rate.">
+    {#snippet children({ limit: { settings }, warnings = [] })}
+      <p>
+        Allows {formatCapacity(settings)}
+        {settings.key ? "per key" : "overall"}, also for work that is already queued.
+      </p>
+      {#each warnings as message, index (index)}<Finding status="warning" {message} />{/each}
+    {/snippet}
+  </DryRun>
+</ActionDialog>

@@ -1,0 +1,74 @@
+<!-- @component The busiest keys of a limit, or the selected one, with a field to look one up. -->
+<script lang="ts">
+  import Card from "../../components/Card.svelte";
+  import Empty from "../../components/Empty.svelte";
+  import Table from "../../components/Table.svelte";
+  import { formatCount } from "../../lib/format";
+  import { href, setQuery } from "../../lib/router.svelte";
+  import { can } from "../../lib/session.svelte";
+  import HolderLinks from "./HolderLinks.svelte";
+  import KeyLink from "./KeyLink.svelte";
+  import { formatKey, parseKey } from "./keys";
+  import { formatCapacity } from "./labels";
+  import type { Limit, LimitKey } from "./types";
+
+  const KEY_BYTES_MAX = 256;
+
+  let { limit, keys, sampled, selected }: { limit: Limit; keys: LimitKey[]; sampled?: boolean; selected?: string } =
+    $props();
+  // The extra step keeps a poll from resetting the field while the user types.
+  const selectedText = $derived(selected === undefined ? "" : formatKey(selected));
+  let text = $derived(selectedText);
+  const isTooLong = $derived(new TextEncoder().encode(parseKey(text)).length > KEY_BYTES_MAX);
+
+  function onsubmit(event: SubmitEvent) {
+    event.preventDefault();
+    setQuery({ key: text.trim() ? parseKey(text) : undefined });
+  }
+</script>
+
+<Card title="Keys">
+  {#snippet actions()}
+    <form class="row" {onsubmit}>
+      {#if isTooLong}<small role="alert">A key has at most {KEY_BYTES_MAX} bytes.</small>{/if}
+      <input aria-label="Exact key" placeholder="Exact key" autocapitalize="off" spellcheck="false" bind:value={text} />
+      <button class="button" disabled={isTooLong}>Look up</button>
+    </form>
+    {#if selected !== undefined}<a class="button" href={href(["limits", limit.name])}>All keys</a>{/if}
+  {/snippet}
+  {#if selected === undefined && !can("list")}
+    <Empty title="Keys are hidden">Listing them needs the <code>list</code> action. You can look up a key.</Empty>
+  {:else if keys.length}
+    <Table label="Keys">
+      <thead>
+        <tr>
+          <th>Key</th><th>Allows</th><th>Held by</th><th class="number">Holders</th><th class="number">Waiters</th>
+        </tr>
+      </thead>
+      <tbody>
+        {#each keys as usage (usage.key)}
+          <tr>
+            <td><KeyLink name={limit.name} key={usage.key} row /></td>
+            <td class="nowrap">{formatCapacity(usage)}</td>
+            <td class="nowrap">
+              {#if usage.held}<HolderLinks {usage} first={1} />{:else}–{/if}
+            </td>
+            <td class="number">{formatCount(usage.held)}</td>
+            <td class="number">{formatCount(usage.waiting)}</td>
+          </tr>
+        {/each}
+      </tbody>
+    </Table>
+    {#if selected === undefined && limit.usage.keys > keys.length}
+      <p class="card-footer muted">
+        <small>
+          {keys.length} of {formatCount(limit.usage.keys)} keys: those with the most waiters{sampled
+            ? " in a sample"
+            : ""}.
+        </small>
+      </p>
+    {/if}
+  {:else}
+    <Empty title="No key is in use">A key appears here while it has holders or waiters.</Empty>
+  {/if}
+</Card>

@@ -1,0 +1,59 @@
+// The fields of the limit form, and the settings that they become.
+
+import { formatKey, parseKey } from "./keys";
+import type { Capacity, LimitSettings } from "./types";
+
+export type Draft = ReturnType<typeof toDraft>;
+export type OverrideDraft = ReturnType<typeof toOverrideDraft>;
+type CapacityDraft = Record<keyof Capacity, string>;
+
+export function toDraft(settings: LimitSettings = {}) {
+  return {
+    kind: settings.workflow ? "workflow" : "task",
+    target: settings.workflow ?? settings.task ?? "",
+    key: settings.key ?? "",
+    ...toCapacityDraft(settings),
+    whenFull: settings.when_full ?? "queue",
+    overrides: Object.entries(settings.overrides ?? {}).map(([key, own]) => toOverrideDraft(formatKey(key), own)),
+  };
+}
+
+/** One row of overrides. `savedKey` is absent in a new row. */
+export function toOverrideDraft(savedKey?: string, capacity: Capacity = {}) {
+  return { savedKey, key: savedKey ?? "", ...toCapacityDraft(capacity) };
+}
+
+function toCapacityDraft({ concurrency, rate = "", burst }: Capacity): CapacityDraft {
+  return { concurrency: String(concurrency ?? ""), rate, burst: String(burst ?? "") };
+}
+
+/** Throws on the mistakes that a request cannot express. The node checks the rest. */
+export function toSettings(draft: Draft): LimitSettings {
+  const overrides = new Map<string, Capacity>();
+  for (const row of draft.overrides) {
+    if (!row.key.trim()) throw new Error('Each override needs a key. For the empty key, enter "".');
+    const key = parseKey(row.key);
+    if (overrides.has(key)) throw new Error(`The key ${formatKey(key)} has two overrides. Remove one.`);
+    overrides.set(key, toCapacity(row));
+  }
+  return {
+    [draft.kind]: draft.target.trim(),
+    key: draft.key.trim() || undefined,
+    ...toCapacity(draft),
+    when_full: draft.kind === "workflow" ? draft.whenFull : undefined,
+    overrides: Object.fromEntries(overrides),
+  };
+}
+
+function toCapacity({ concurrency, rate, burst }: CapacityDraft): Capacity {
+  return {
+    concurrency: toCount("Concurrency", concurrency.trim()),
+    rate: rate.trim() || undefined,
+    burst: toCount("Burst", burst.trim()),
+  };
+}
+
+function toCount(label: string, text: string): number | undefined {
+  if (!/^\d{0,7}$/.test(text)) throw new Error(`${label} must be a whole number up to 1000000, not “${text}”.`);
+  return text ? Number(text) : undefined;
+}

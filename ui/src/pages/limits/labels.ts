@@ -1,0 +1,28 @@
+// The settings and the use of limits, in words.
+
+import { formatCount } from "../../lib/format";
+import type { Capacity, Limit } from "./types";
+
+export const WHEN_FULL: Record<string, string> = {
+  queue: "Queue the new execution",
+  skip: "Skip the new execution",
+  cancel_running: "Cancel the oldest running execution",
+};
+
+/** A capacity, such as `20 at once, 50/s, burst 10`. */
+export function formatCapacity({ concurrency, rate, burst = 1 }: Capacity): string {
+  const parts = [
+    concurrency !== undefined && `${formatCount(concurrency)} at once`,
+    rate,
+    burst > 1 && `burst ${formatCount(burst)}`,
+  ];
+  return parts.filter(Boolean).join(", ");
+}
+
+export function limitStatus({ settings, usage }: Limit): { status: string; label?: string } {
+  if (usage.key_error) return { status: "warning", label: "Key error" };
+  if (settings.concurrency === 0) return { status: "paused", label: "Blocking" };
+  if (usage.waiting) return { status: "limit", label: "Limiting" };
+  if (usage.partial) return { status: "unknown" };
+  return { status: usage.keys ? "active" : "idle" };
+}
