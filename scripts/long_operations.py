@@ -216,17 +216,22 @@ def single_node(run: Run, *options: str) -> Node:
     return node
 
 
-def idle_cluster(run: Run, shards: int) -> Figures:
+def three_nodes(run: Run, shards: int, *more_options: str) -> list[Node]:
     ports = free_ports(12)
     seeds = ",".join(f"127.0.0.1:{port}" for port in ports[3::4])
-    options = [f"--cluster-seeds={seeds}", f"--cluster-shards={shards}"]
-    nodes = [Node(run, f"idle-{shards}-{n}", ports[4 * n : 4 * n + 4], *options) for n in range(3)]
+    options = [f"--cluster-seeds={seeds}", f"--cluster-shards={shards}", *more_options]
+    nodes = [Node(run, f"node-{shards}-{n}", ports[4 * n : 4 * n + 4], *options) for n in range(3)]
     nodes[0].command("init")
 
     def balanced(node: Node) -> bool:
         return node.ready() and sum(shard["role"] == "leader" for shard in node.call("health")["shards"]) >= shards // 3
 
     until("balanced leadership", lambda: all(map(balanced, nodes)))
+    return nodes
+
+
+def idle_cluster(run: Run, shards: int) -> Figures:
+    nodes = three_nodes(run, shards)
     time.sleep(run.scaled(3))
     before, began = [node.cpu_seconds() for node in nodes], time.monotonic()
     time.sleep(run.scaled(10))

@@ -5,7 +5,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use orbit_wire::api::orbit_service_client::OrbitServiceClient;
 use orbit_wire::api::{
-    ExecutionState, GetHistoryRequest, RegisterWorkflowsRequest, StartExecutionRequest, WaitExecutionRequest,
+    ExecutionState, GetHistoryRequest, LimitSettings, RegisterWorkflowsRequest, SetLimitRequest, StartExecutionRequest,
+    WaitExecutionRequest,
 };
 use orbit_wire::worker::worker_service_client::WorkerServiceClient;
 use serde_json::Value;
@@ -109,6 +110,12 @@ impl Caller {
     pub(super) async fn register(&mut self, document: &Document) -> Result<(), Error> {
         let request = RegisterWorkflowsRequest { source: document.source.clone(), format: "yaml".to_owned() };
         self.0.register_workflows(request).await.map(drop).map_err(Error::call("registering a workflow"))
+    }
+
+    pub(super) async fn limit_all_tasks(&mut self) -> Result<(), Error> {
+        let settings = LimitSettings { task: Some("*".to_owned()), concurrency: Some(1_000_000), ..Default::default() };
+        let request = SetLimitRequest { name: "bench".to_owned(), settings: Some(settings), ..Default::default() };
+        self.0.set_limit(request).await.map(drop).map_err(Error::call("setting a limit"))
     }
 
     pub(super) async fn start(&mut self, workflow: &str, id: &str, input: Bytes) -> Result<(), StartError> {

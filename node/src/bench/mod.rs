@@ -159,6 +159,9 @@ pub(crate) async fn run(options: &Options, nodes: u16) -> Result<Report, Error> 
 }
 
 async fn measure(options: &Options, node: &target::Target) -> Result<Report, Error> {
+    if options.variant == Variant::Limit {
+        connection::Connection::open(node, 1).await?.caller(0).limit_all_tasks().await?;
+    }
     let prefilled = match options.prefill {
         Some(prefill) => Some(prefill.store(node).await?),
         None => None,

@@ -19,6 +19,8 @@ pub(crate) enum Variant {
     Traces(f64),
     /// TLS on all ports, and an admin token.
     Tls,
+    /// One concurrency limit that covers all tasks and is never full.
+    Limit,
 }
 
 impl FromStr for Variant {
@@ -28,8 +30,9 @@ impl FromStr for Variant {
         match text.split_once('=').unwrap_or((text, "")) {
             ("plain", "") => Ok(Self::Plain),
             ("tls", "") => Ok(Self::Tls),
+            ("limit", "") => Ok(Self::Limit),
             ("traces", ratio) => Ok(Self::Traces(crate::config::ratio(ratio)?.unwrap_or(1.0))),
-            _ => Err("expected plain, tls, traces or traces=RATIO".to_owned()),
+            _ => Err("expected plain, tls, limit, traces or traces=RATIO".to_owned()),
         }
     }
 }
@@ -40,6 +43,7 @@ impl fmt::Display for Variant {
             Self::Plain => f.write_str("plain"),
             Self::Traces(ratio) => write!(f, "traces={ratio}"),
             Self::Tls => f.write_str("tls"),
+            Self::Limit => f.write_str("limit"),
         }
     }
 }
@@ -57,7 +61,7 @@ impl Variant {
     pub(super) async fn set_up(self, dir: &Path) -> Result<Setup, Error> {
         let mut setup = Setup::default();
         match self {
-            Self::Plain => {}
+            Self::Plain | Self::Limit => {}
             Self::Traces(ratio) => {
                 let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
                 setup.variables = vec![
