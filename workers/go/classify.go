@@ -137,7 +137,7 @@ func (t *errorTree) declared() Failure {
 	unknown := slices.ContainsFunc(t.failures, func(f *Failure) bool { return f.OutcomeUnknown })
 	chosen.OutcomeUnknown = unknown || t.others
 	for _, failure := range t.failures {
-		chosen.RetryAfter = max(chosen.RetryAfter, failure.RetryAfter)
+		chosen.retryAfter = max(chosen.retryAfter, failure.retryAfter)
 	}
 	return chosen
 }

@@ -58,7 +58,20 @@ func TestRetryAfter(t *testing.T) {
 		reported := result{failure: failureOf(t, func() error { return err })}
 		equal(t, reported.message("t", newLimits(1<<20, 1<<10)).GetFail().GetRetryAfterMs(), want)
 	}
-	equal(t, busy.RetryAfter, 0)
+	equal(t, RetryAfterOf(busy), 0)
+}
+
+func TestEmbeddingTypeKeepsItsRetryAfter(t *testing.T) {
+	type quota struct{ RetryAfter time.Duration }
+	type rateLimited struct {
+		*Failure
+		quota
+	}
+	err := rateLimited{Fail("BUSY", nil), quota{time.Minute}}
+	equal(t, err.RetryAfter, time.Minute) // Does not compile if Failure has a member of this name.
+	equal(t, RetryAfterOf(failureOf(t, func() error { return err })), 0)
+	err.Failure = err.WithRetryAfter(time.Second)
+	equal(t, RetryAfterOf(failureOf(t, func() error { return err })), time.Second)
 }
 
 func TestMessagesOfUnhandledErrors(t *testing.T) {

@@ -7,7 +7,7 @@ import "time"
 // A handler may return it wrapped, joined with other errors, or embedded in its own error type. In a chain, the
 // outermost failure is reported. Of joined errors, the first final failure is reported, or else the first failure.
 // Its outcome is unknown if that of another is, or if one of the errors is not a failure.
-// It has the longest RetryAfter of them all.
+// It has the longest retry delay of them all.
 type Failure struct {
 	// Code must match [A-Z][A-Z0-9_]* and must not be reserved by Orbit.
 	Code    string
@@ -18,8 +18,8 @@ type Failure struct {
 	OutcomeUnknown bool
 	// Details is sent as JSON.
 	Details any
-	// RetryAfter, if positive, is the minimum delay before the next attempt. Orbit caps it at one hour.
-	RetryAfter time.Duration
+
+	retryAfter time.Duration // unexported, so that it cannot collide in a type that embeds Failure
 
 	cause error
 	stack string // of a panic, for the log
@@ -55,12 +55,15 @@ func (f *Failure) WithDetails(details any) *Failure {
 	return &changed
 }
 
-// WithRetryAfter returns a copy with RetryAfter set.
+// WithRetryAfter returns a copy that delays the next attempt by at least delay, which Orbit caps at one hour.
 func (f *Failure) WithRetryAfter(delay time.Duration) *Failure {
 	changed := *f
-	changed.RetryAfter = delay
+	changed.retryAfter = delay
 	return &changed
 }
+
+// RetryAfterOf returns the delay given to [Failure.WithRetryAfter], or 0.
+func RetryAfterOf(f *Failure) time.Duration { return f.retryAfter }
 
 func (f *Failure) Error() string {
 	if f.Message == "" {

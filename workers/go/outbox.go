@@ -49,7 +49,7 @@ func (r result) message(token string, l limits) *workerpb.Result {
 		Token: token, ErrorCode: truncate(r.failure.Code, 256), ErrorMessage: truncate(text, l.text), Details: details,
 		Retryable: proto.Bool(!r.failure.NonRetryable), Unknown: proto.Bool(r.failure.OutcomeUnknown),
 	}
-	if ms := r.failure.RetryAfter.Milliseconds(); ms > 0 {
+	if ms := r.failure.retryAfter.Milliseconds(); ms > 0 {
 		fail.RetryAfterMs = proto.Uint64(uint64(ms))
 	}
 	return &workerpb.Result{Result: &workerpb.Result_Fail{Fail: fail}}

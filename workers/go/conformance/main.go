@@ -34,11 +34,11 @@ func fail(_ context.Context, in failInput) (float64, error) {
 	case "invalid_output":
 		return math.NaN(), nil
 	}
-	return 0, &orbit.Failure{
+	failure := &orbit.Failure{
 		Code: in.Code, Message: in.Message, Details: in.Details,
 		NonRetryable: in.Retryable != nil && !*in.Retryable, OutcomeUnknown: in.Unknown,
-		RetryAfter: time.Duration(in.RetryAfterMs) * time.Millisecond,
 	}
+	return 0, failure.WithRetryAfter(time.Duration(in.RetryAfterMs) * time.Millisecond)
 }
 
 type waitInput struct {

@@ -5,7 +5,7 @@ from datetime import timedelta
 from typing import Any
 
 import pytest
-from orbit_sdk import Failure
+from orbit_sdk import Failure, testing
 from orbit_sdk._failures import declared
 from orbit_sdk._messages import result
 
@@ -21,11 +21,16 @@ def test_any_delay_keeps_the_failure(delay: Any, expected_ms: int) -> None:
 
 def test_a_group_has_its_longest_delay() -> None:
     failure = declared(ExceptionGroup("", [Failure("A", retry_after=1), Failure("B", retry_after=9), Failure("C")]))
-    assert (failure.code, failure.unknown, failure.retry_after) == ("A", False, 9)
+    assert (failure.code, failure.unknown, testing.retry_after_ms(failure)) == ("A", False, 9000)
 
 
-def test_a_subclass_may_have_a_read_only_delay() -> None:
-    class Busy(Failure):
-        retry_after = property(lambda _: 3)
+@pytest.mark.parametrize(("delay", "expected_ms"), [(None, 0), (2, 2000)])
+def test_a_subclass_keeps_its_own_retry_after(delay: int | None, expected_ms: int) -> None:
+    class RateLimited(Failure):
+        def __init__(self) -> None:
+            self.retry_after = self._retry_after = 30
+            super().__init__("BUSY", retry_after=delay)
 
-    assert result("t", Busy("BUSY")).fail.retry_after_ms == 3000
+    failure = RateLimited()
+    assert (result("t", failure).fail.retry_after_ms, failure.retry_after) == (expected_ms, 30)
+    assert not hasattr(Failure("BUSY", retry_after=delay), "retry_after")

@@ -13,13 +13,15 @@ export interface FailureOptions extends ErrorOptions {
   retryAfterMs?: number;
 }
 
+/** Kept outside Failure: a property could collide with a subclass's, and a #private one would make the type nominal. */
+const retryDelays = new WeakMap<Failure, number>();
+
 /** Thrown by a handler to fail the attempt with a code that the workflow can branch on. */
 export class Failure extends Error {
   override readonly name = "Failure";
   readonly retryable: boolean;
   readonly unknown: boolean;
   readonly details: unknown;
-  declare readonly retryAfterMs?: number;
 
   constructor(
     readonly code: string,
@@ -30,8 +32,14 @@ export class Failure extends Error {
     this.retryable = Boolean(options.retryable ?? true);
     this.unknown = Boolean(options.unknown);
     this.details = options.details;
-    if (options.retryAfterMs !== undefined) this.retryAfterMs = options.retryAfterMs;
+    if (options.retryAfterMs !== undefined) retryDelays.set(this, options.retryAfterMs);
   }
+}
+
+/** The delay given to the failure's constructor, in whole milliseconds, or 0 if there is no usable one. */
+export function retryAfterMsOf(failure: Failure): number {
+  const ms = attempt(() => Number(retryDelays.get(failure))) ?? 0;
+  return ms > 0 ? Math.min(Math.ceil(ms), Number.MAX_SAFE_INTEGER) : 0;
 }
 
 /** A failed request. The code is Orbit's error code, or else the name of the gRPC status. */

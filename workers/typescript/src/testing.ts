@@ -4,6 +4,7 @@ import { scope } from "./scope.js";
 import { type Context, execute, type ExecuteOptions, type TaskDefinition } from "./task.js";
 
 export { DevNode, type DevNodeOptions } from "./dev-node.js";
+export { retryAfterMsOf } from "./errors.js";
 
 /**
  * Runs a task without a node. Input, output and details pass through JSON and validation as in a worker.

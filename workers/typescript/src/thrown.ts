@@ -1,5 +1,5 @@
 // Reads whatever a handler throws. Only names, messages and stacks are reported: other fields can hold credentials.
-import { attempt, Failure, isError, messageOf, typeOf } from "./errors.js";
+import { attempt, Failure, isError, messageOf, retryAfterMsOf, typeOf } from "./errors.js";
 
 const MAX_CAUSES = 8;
 const CAUSE_CHARS = 1_000;
@@ -9,7 +9,9 @@ const STACK_BYTES = 8 << 10;
 /** Bounds the search through cycles and generated causes. */
 const MAX_ERRORS = 10_000;
 
-export type FailureFields = Pick<Failure, "code" | "message" | "retryable" | "unknown" | "details" | "retryAfterMs">;
+export type FailureFields = Pick<Failure, "code" | "message" | "retryable" | "unknown" | "details"> & {
+  retryAfterMs?: number;
+};
 
 /** The failure that `error` is or wraps, in a chain of causes or an AggregateError. Never throws. */
 export function declaredFailure(error: unknown): FailureFields | undefined {
@@ -23,7 +25,7 @@ export function declaredFailure(error: unknown): FailureFields | undefined {
     // Another member of the group may have had its side effect.
     const unknown = failures.length < leaves.length || failures.some((failure) => failure.unknown);
     const details = attempt(() => chosen.details);
-    const retryAfterMs = Math.max(...failures.map(delayOf)) || undefined;
+    const retryAfterMs = Math.max(...failures.map(retryAfterMsOf)) || undefined;
     return {
       code: chosen.code,
       message: messageOf(chosen),
@@ -33,12 +35,6 @@ export function declaredFailure(error: unknown): FailureFields | undefined {
       retryAfterMs,
     };
   });
-}
-
-/** The requested delay in whole milliseconds, or 0 if there is no usable one. */
-function delayOf(failure: Failure): number {
-  const ms = attempt(() => Number(failure.retryAfterMs)) ?? 0;
-  return ms > 0 ? Math.min(Math.ceil(ms), Number.MAX_SAFE_INTEGER) : 0;
 }
 
 /** `TYPE: MESSAGE` for the error and its causes. Never throws. */

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Failure, Worker } from "orbit-sdk";
-import { run } from "orbit-sdk/testing";
+import { retryAfterMsOf, run } from "orbit-sdk/testing";
 import { z } from "zod";
 import { decode, encode } from "../dist/src/json.js";
 import { version } from "./support.js";
@@ -56,12 +56,22 @@ test("a failure carries a usable retry delay, and a group its longest", async ()
   for (const [thrown, expected] of [
     [busy(1499.5), 1500],
     [busy(Infinity), Number.MAX_SAFE_INTEGER],
-    [busy(NaN), undefined],
-    [busy(-1), undefined],
+    [busy(NaN), 0],
+    [busy(-1), 0],
     [new AggregateError([busy(1), busy(9), busy()]), 9],
   ]) {
-    const { code, retryAfterMs } = await run(throwing(thrown), null).catch((failure) => failure);
-    assert.deepEqual([code, retryAfterMs], ["BUSY", expected]);
+    const reported = await run(throwing(thrown), null).catch((failure) => failure);
+    assert.deepEqual([reported.code, retryAfterMsOf(reported)], ["BUSY", expected]);
+  }
+});
+
+test("a subclass's own retryAfterMs does not set the retry delay", async () => {
+  class RateLimited extends Failure {
+    retryAfterMs = 30_000;
+  }
+  for (const retryAfterMs of [undefined, 5]) {
+    const reported = await run(throwing(new RateLimited("BUSY", { retryAfterMs })), null).catch((failure) => failure);
+    assert.deepEqual([reported.code, retryAfterMsOf(reported)], ["BUSY", retryAfterMs ?? 0]);
   }
 });
 

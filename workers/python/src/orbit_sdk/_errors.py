@@ -19,10 +19,12 @@ class Failure(_CodedError):
     """Raised by a handler to fail its task.
 
     `code` has the form `[A-Z][A-Z0-9_]*`. Set `unknown` if the side effect may have happened, so that Orbit
-    compensates the step. `details` is any JSON value. `retry_after` is the minimum delay before the next attempt, as a
-    timedelta or in seconds; Orbit caps it at one hour. A subclass, such as a dataclass, may define these as attributes
+    compensates the step. `details` is any JSON value. A subclass, such as a dataclass, may define these as attributes
     instead of calling this constructor. The failure keeps its code inside an exception group, or as the cause of
     `raise … from`.
+
+    `retry_after` is the minimum delay before the next attempt, as a timedelta or in seconds; Orbit caps it at one hour.
+    Only this argument sets the delay. Tests read it with `testing.retry_after_ms`.
     """
 
     def __init__(
@@ -37,20 +39,13 @@ class Failure(_CodedError):
     ) -> None:
         super().__init__(code, message)
         self.retryable, self.unknown, self.details = retryable, unknown, details
-        if retry_after is not None:  # A subclass may have its own attribute or property of this name.
-            self.retry_after: timedelta | float | None = retry_after
+        if retry_after is not None:
+            self._orbit_retry_after = retry_after  # A subclass may have its own `retry_after` or `_retry_after`.
 
     if not TYPE_CHECKING:
         # Class attributes would become the defaults of a dataclass's fields.
         def __getattr__(self, name):
-            defaults = {
-                "code": None,
-                "message": "",
-                "retryable": True,
-                "unknown": False,
-                "details": None,
-                "retry_after": None,
-            }
+            defaults = {"code": None, "message": "", "retryable": True, "unknown": False, "details": None}
             if name not in defaults:
                 raise AttributeError(f"{type(self).__name__!r} object has no attribute {name!r}")
             return defaults[name]

@@ -42,7 +42,7 @@ def declared(error: BaseException) -> Failure | None:
 def retry_after_ms(failure: Failure) -> int:
     """The delay that `failure` requests, or 0 if it has no usable one."""
     try:
-        delay = failure.retry_after
+        delay = vars(failure).get("_orbit_retry_after")
         seconds = delay.total_seconds() if isinstance(delay, timedelta) else float(delay or 0)
     except Exception:  # noqa: BLE001 - an unusable delay must not replace the failure
         return 0

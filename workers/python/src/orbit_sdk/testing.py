@@ -10,10 +10,11 @@ from . import _json
 from ._context import Cancellation, CancelReason, Context
 from ._dev_node import DevNode
 from ._errors import Failure
+from ._failures import retry_after_ms
 from ._handler import Handler, Options
 from ._interceptor import Interceptor
 
-__all__ = ["DevNode", "run"]
+__all__ = ["DevNode", "retry_after_ms", "run"]
 
 
 async def run(

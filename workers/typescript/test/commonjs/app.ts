@@ -1,5 +1,5 @@
 // Compiled with `tsc --module commonjs` against the packed SDK and the types from contracts.yaml.
-import { Client, Worker } from "orbit-sdk";
+import { Client, Failure, Worker } from "orbit-sdk";
 import { OrbitService, type WorkflowSummary } from "orbit-sdk/api";
 import type { tracingInterceptor } from "orbit-sdk/otel";
 import { run } from "orbit-sdk/testing";
@@ -32,3 +32,8 @@ const task = new Worker("127.0.0.1:7401").task<tasks.PaymentsChargeInput, tasks.
   ({ cents }) => ({ charge: cents }),
 );
 void run(task, charge).then((result) => console.log(OrbitService.name, JSON.stringify(result)));
+
+// A subclass may use the name of the constructor's option, with any type and visibility.
+export class RateLimited extends Failure {
+  private readonly retryAfterMs = "30000";
+}
