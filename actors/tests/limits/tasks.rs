@@ -1,9 +1,10 @@
 //! Task limits.
 
 use orbit_actors::api::StartExecution;
-use orbit_wire::api::{GetLimitRequest, LimitOverride, LimitSettings};
+use orbit_wire::api::{GetLimitRequest, LimitOverride, LimitSettings, SetLimitRequest};
 
 use super::{Setup, task_limit};
+use crate::support::nodes::Cluster;
 use crate::support::{self, begin, register, start};
 
 fn per_tenant(concurrency: u32) -> LimitSettings {
@@ -158,4 +159,32 @@ async fn a_rate_allows_its_burst_and_a_higher_rate_reaches_the_waiters() {
     let keys = async || test.node.limits().await.unwrap().limits[0].usage.clone().filter(|usage| usage.keys == 0);
     support::eventually("the deletion of the idle key", keys).await;
     test.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_worker_that_never_stops_keeps_its_permits_across_a_restart_until_the_grace_period_ends() {
+    let mut cluster = Cluster::start(1, support::settings(2)).await;
+    let node = cluster.node(1);
+    support::deploy(node, super::WORKFLOWS).await;
+    let mutex = LimitSettings { task: None, workflow: Some("job".into()), ..task_limit(1) };
+    for (name, settings) in [("mutex", mutex), ("task", task_limit(1))] {
+        let request = SetLimitRequest { name: name.into(), settings: Some(settings), ..Default::default() };
+        node.set_limit(&request).await.unwrap();
+    }
+    begin(node, start("job", "a", "{}")).await;
+    support::poll(node, &register(node, "stuck", &["work"]).await).await;
+    node.cancel("a", "", true).await.unwrap();
+    begin(node, start("job", "b", "{}")).await;
+    let address = cluster.address(1);
+    cluster.stop(1).await;
+    cluster.restart(1, &address).await;
+    let node = cluster.node(1);
+    let are_held = async || {
+        let usages = node.limits().await.ok()?.limits.into_iter().filter_map(|limit| limit.usage);
+        usages.map(|usage| (usage.held, usage.waiting)).eq([(1, 1), (1, 0)]).then_some(())
+    };
+    support::eventually("both permits held by the cancelled execution", are_held).await;
+    cluster.suspend(1, 30_000);
+    assert_eq!(support::poll(node, &register(node, "next", &["work"]).await).await.execution_id, "b");
+    cluster.end().await;
 }
