@@ -61,8 +61,9 @@ impl<E: Environment> ExecutionActorState<E> {
         if commit.events.is_empty() && !details && nothing_beside && !loaded.notes.is_changed {
             return self.close_unchanged(commit, writes);
         }
+        commit.effects.measurements.push(Measurements::of(&loaded.run, &commit.events));
+        self.drop_superseded(commit);
         let events = std::mem::take(&mut commit.events);
-        commit.effects.measurements.push(Measurements::of(&loaded.run, &events));
         self.add_row_writes(commit, &events, &mut writes)?;
         writes.extend(self.record_write(&events)?);
         self.warn_of_long_history();

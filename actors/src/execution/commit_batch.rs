@@ -82,7 +82,7 @@ pub(crate) struct CommitBatch {
 pub(crate) struct Effects {
     pub(crate) tasks: Vec<(Slot, Box<crate::api::Task>)>,
     pub(crate) changes: Vec<Change>,
-    /// Worker slots that were offered to tasks which must wait for a permit. They are freed after the changes.
+    /// Worker slots whose task has ended or must wait for a permit. They are freed after the changes.
     pub(crate) unused_slots: Vec<Slot>,
     /// True if the commit leaves claims to the reviewer.
     pub(crate) needs_review: bool,

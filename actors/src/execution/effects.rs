@@ -17,15 +17,15 @@ impl<E: Environment> ExecutionActorState<E> {
             dispatcher.settled(shard, token);
             self.context.heartbeats.forget(token);
         }
-        for token in &effects.stop {
-            dispatcher.cancel(shard, token);
-        }
         for (token, limit_ms) in effects.heartbeat_timeouts {
             self.context.heartbeats.watch(&token, limit_ms, self.context.group.now_ms());
             self.context.timers.wake();
         }
         for (slot, task) in effects.tasks {
             dispatcher.dispatched(shard, slot, *task);
+        }
+        for token in &effects.stop {
+            dispatcher.cancel(shard, token);
         }
         let workflow = self.loaded.as_ref().map_or("", |loaded| &loaded.run.definition().name);
         self.context.update_deadlines(workflow, &effects.changes);

@@ -1,6 +1,6 @@
 //! Task limits.
 
-use orbit_actors::api::StartExecution;
+use orbit_actors::api::{Redrive, StartExecution};
 use orbit_wire::api::{GetLimitRequest, LimitOverride, LimitSettings, SetLimitRequest};
 
 use super::{Setup, task_limit};
@@ -78,6 +78,18 @@ async fn a_new_limit_counts_running_tasks_and_a_change_stops_granted_ones() {
     test.set("late", task_limit(1)).await;
     test.run("a").await;
     test.run("a").await;
+    test.close().await;
+}
+
+#[tokio::test]
+async fn a_task_that_is_scheduled_and_paused_in_one_commit_leaves_no_waiter() {
+    let test = Setup::new().await;
+    test.start("job", "a", "{}").await;
+    test.fail(&test.take("a").await, false).await;
+    test.set("none", task_limit(0)).await;
+    let redrive = Redrive { execution_id: "a".into(), steps: None, action: None, output: None };
+    // On one thread, both requests are queued before the execution decides.
+    tokio::try_join!(biased; test.node.redrive(redrive), test.node.pause("a")).unwrap();
     test.close().await;
 }
 

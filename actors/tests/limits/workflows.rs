@@ -98,3 +98,17 @@ async fn a_child_that_needs_its_ancestors_permit_fails_instead_of_waiting() {
     assert_eq!(end(&test.node, "deep").await, "FAILED");
     test.close().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_reused_id_waits_for_the_worker_of_the_deleted_execution() {
+    let test = Setup::new().await;
+    test.set("mutex", mutex("job", "queue")).await;
+    test.start("job", "a", "{}").await;
+    test.take("a").await;
+    test.node.cancel("a", "", false).await.unwrap();
+    test.node.delete("a").await.unwrap();
+    test.start("job", "a", "{}").await;
+    test.usage("mutex", 1, 1).await;
+    test.assert_nothing_is_ready().await;
+    crate::support::close(test.node).await;
+}

@@ -3,7 +3,7 @@
 use orbit_raft::Environment;
 use orbit_wire::engine::message::Body;
 use orbit_wire::engine::{Claim, Claimant, HeldRedrive, LimitKey, Message};
-use workflow::command::{Cancel, Command, Pause, Resume, TimerDue};
+use workflow::command::{Cancel, Command, Pause, Resume, TimerDue, Token};
 use workflow::event::Recorded;
 use workflow::internal::{START_TIMER, waits_to_start};
 
@@ -34,6 +34,9 @@ impl<E: Environment> ExecutionActorState<E> {
         let run = &mut loaded.run;
         let (is_new, had_ended) = (loaded.number == 1 && run.state().head.seq == 0, has_ended(run.state()));
         let catalog = (is_new || had_ended).then(|| commit.claims.catalog(&self.context)).flatten();
+        // An execution that has ended keeps its permits while its workers stop. A redrive then needs no new ones.
+        let former = catalog.as_ref().and_then(|_| commit.claims.get(&self.context, &whole_execution(&self.id)));
+        let catalog = catalog.filter(|_| is_new || !former.as_ref().is_some_and(is_holder));
         let target = Target::Workflow(&run.definition().name);
         let is_limited = catalog.as_ref().is_some_and(|catalog| catalog.matching(target).next().is_some());
         run.set_needs_admission(is_limited);
@@ -41,9 +44,19 @@ impl<E: Environment> ExecutionActorState<E> {
         loaded.unfinished = batch.unfinished;
         if catalog.is_some() && !has_ended(run.state()) {
             let execution = whole_execution(&self.id);
-            // The run may have ended earlier in this commit, or its workers may still be stopping.
-            if let Some(mut former) = commit.claims.get(&self.context, &execution) {
-                commit.claims.requests.release(&mut former);
+            match former {
+                // The permits are those of a deleted execution with this id. No worker reports this token, so they
+                // are released after the grace period.
+                Some(former) if is_holder(&former) => {
+                    let nonce = self.context.random.eight_bytes();
+                    self.await_stop(
+                        commit,
+                        &Token { execution_id: self.id.to_string(), run: 0, seq: 0, nonce },
+                        former,
+                    );
+                }
+                Some(mut former) => commit.claims.requests.release(&mut former),
+                None => {}
             }
             let ancestor_permits = std::mem::take(&mut commit.claims.ancestor_permits);
             let redrive = (had_ended && is_limited).then(HeldRedrive::default);
@@ -56,7 +69,8 @@ impl<E: Environment> ExecutionActorState<E> {
     /// The claim that the execution's state requires, given its current claim.
     pub(super) fn execution_claim(&self, commit: &mut CommitBatch, catalog: &Catalog, mut claim: Claim) -> Claim {
         let Some(run) = self.loaded.as_ref().map(|loaded| &loaded.run).filter(|run| !has_ended(run.state())) else {
-            if is_holder(&claim) && commit.claims.has_stopping(&self.context, &self.id) {
+            // The dispatches that pending events have ended are known only when the commit is built.
+            if is_holder(&claim) && (!commit.events.is_empty() || commit.claims.has_stopping(&self.context, &self.id)) {
                 return claim;
             }
             commit.claims.requests.release(&mut claim);

@@ -126,6 +126,12 @@ impl ClaimBatch {
         self.edit(context, claims::claim_key(unit)).waiting()
     }
 
+    /// The tasks whose claim was created or changed.
+    pub(super) fn changed_tasks(&self) -> Vec<UnitRef> {
+        let changed = self.edits.iter().filter(|(_, edit)| edit.claim.is_some() && edit.claim != edit.stored);
+        changed.filter_map(|(key, _)| claims::claim_unit(key)).filter(|unit| unit.run > 0).collect()
+    }
+
     /// The claims that have begun (true) or ceased (false) to wait.
     pub(super) fn toggled(&self) -> BTreeMap<UnitRef, bool> {
         let edits = self.edits.iter().map(|(key, edit)| (key, edit.waiting()));

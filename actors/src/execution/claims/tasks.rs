@@ -24,6 +24,22 @@ impl<E: Environment> ExecutionActorState<E> {
         self.unit_ref(unit).is_none_or(|unit| self.update_claim(commit, &unit))
     }
 
+    /// Undoes the dispatches and claims that a later input of the same commit has ended. No index change shows them.
+    pub(in crate::execution) fn drop_superseded(&self, commit: &mut CommitBatch) {
+        let Some(state) = self.loaded.as_ref().map(|loaded| loaded.run.state()) else { return };
+        for dispatch in std::mem::take(&mut commit.dispatches) {
+            if index::unit_entries(state, &dispatch.unit).in_flight == Some(dispatch.token.seq) {
+                commit.dispatches.push(dispatch);
+            } else {
+                self.worker_stopped(commit, &dispatch.token);
+                commit.effects.unused_slots.push(dispatch.slot);
+            }
+        }
+        for unit in commit.claims.changed_tasks() {
+            self.update_claim(commit, &unit);
+        }
+    }
+
     /// The claim that a unit's state requires, given its current claim.
     pub(super) fn task_claim(
         &self,
@@ -95,7 +111,7 @@ impl<E: Environment> ExecutionActorState<E> {
         (!is_lost && !commit.claims.stopped.contains(&token)).then_some(token)
     }
 
-    fn await_stop(&self, commit: &mut CommitBatch, token: &Token, claim: Claim) {
+    pub(super) fn await_stop(&self, commit: &mut CommitBatch, token: &Token, claim: Claim) {
         let release_at_ms = self.context.group.now_ms() + STOP_GRACE_MS;
         commit.claims.keep_stopping(token, Claim { release_at_ms, ..claim });
         commit.effects.needs_review = true;
