@@ -16,6 +16,7 @@ mod faults;
 mod format;
 mod history;
 mod join;
+mod late_results;
 mod limits;
 mod lists;
 mod migration;

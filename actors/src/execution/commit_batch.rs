@@ -8,9 +8,9 @@ use workflow::command::Token;
 use workflow::event::Recorded;
 use workflow::key::Key;
 
-use super::Response;
 use super::claims::ClaimBatch;
 use super::mailbox::{Input, Permit, Reply};
+use super::{Request, Response};
 use crate::dispatch::Slot;
 use crate::error::Error;
 use crate::storage::index::Change;
@@ -110,6 +110,16 @@ impl std::fmt::Debug for CommitBatch {
 impl CommitBatch {
     pub(crate) fn is_full(&self) -> bool {
         self.inputs >= INPUTS_MAX || self.bytes >= BYTES_MAX || self.claims.is_full()
+    }
+
+    /// False if the input must wait for the next batch.
+    pub(crate) fn accepts(&self, input: &Input) -> bool {
+        match input {
+            // The result may be for the run that this batch has ended, whose stored rows still show it as running.
+            Input::Request(Request::Complete { .. } | Request::Fail { .. }) => self.runs_begun == 0,
+            // A forced cancel or a removal gets its own batch.
+            _ => !input.is_removal() && !input.is_forced_cancel(),
+        }
     }
 
     /// Queues a response, which is sent once the commit has succeeded.

@@ -252,11 +252,10 @@ impl<E: Environment> ExecutionActorState<E> {
             return self.proceed(commit, interrupt);
         }
         self.busy_commits = 0;
-        // Stop before a forced cancel or a removal, which gets its own batch. Also stop once a decision is split over
-        // several commits, because it must finish before the next input.
+        // Stop once a decision is split over several commits, because it must finish before the next input.
         while !commit.is_full()
             && !self.must_proceed()
-            && let Some(envelope) = self.queue.pop_if(|input| !input.is_removal() && !input.is_forced_cancel())
+            && let Some(envelope) = self.queue.pop_if(|input| commit.accepts(input))
         {
             commit.inputs += 1;
             commit.permits.extend(envelope.permit);
