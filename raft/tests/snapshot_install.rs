@@ -323,6 +323,7 @@ async fn follower_killed_during_a_snapshot_install_keeps_the_old_or_the_new_stat
     let mut cluster = Cluster::start().await;
     within(20, "a proposal", cluster.leader().await.group.propose(vec![put("first", "1")])).await.unwrap();
     cluster.catch_up().await;
+    let logged = cluster.leader_hash().await;
     let mut installed = 0;
     for point in POINTS {
         let had = cluster.follower_hash().await;
@@ -330,6 +331,8 @@ async fn follower_killed_during_a_snapshot_install_keeps_the_old_or_the_new_stat
         let child = cluster.start_follower(point);
         assert!(within(30, point, hit(child)).await, "{point}");
         let now = cluster.follower_hash().await;
+        // The follower may have stopped before it learned that its last entry was committed. It can apply that now.
+        let had = if now == logged && index(logged) > index(had) { logged } else { had };
         assert!(now == had || now == new, "{point}: it had {had:?}, the leader has {new:?}, now it has {now:?}");
         if ["receiving", "received", "installing"].contains(&point) {
             assert_eq!(now, had, "{point}");
