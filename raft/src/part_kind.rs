@@ -37,6 +37,10 @@ pub enum PartKind {
     Schedule = 13,
     /// A change of a limit or of its permits.
     Limit = 14,
+    /// A change of the signals and waits of a correlation key.
+    Topic = 15,
+    /// A change of a webhook, or the record of a delivery.
+    Webhook = 16,
 }
 
 impl From<PartKind> for u32 {
