@@ -70,7 +70,7 @@ uiTest("a scoped token sees only its workflows and its actions", async (tab) => 
   assert.equal(
     await tab
       .button(/Redrive|Cancel/)
-      .or(tab.link(/Cluster|Queues|Schedules/))
+      .or(tab.link(/Cluster|Queues|Schedules|Webhooks/))
       .count(),
     0,
   );

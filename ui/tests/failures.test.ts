@@ -47,6 +47,7 @@ test("a node without a cluster, and then its empty pages, say what to do next", 
       workflows: `${orbit} deploy workflow.yaml`,
       queues: `${orbit} worker exec`,
       schedules: "No schedules yet",
+      webhooks: "No webhooks yet",
       batches: "choose an action",
       cluster: "--backup-target",
     })) {

@@ -1,30 +1,16 @@
 // Concurrency and rate limits. Each test has workflows and limits of its own.
 import assert from "node:assert/strict";
-import { createHash } from "node:crypto";
-import { writeFileSync } from "node:fs";
-import { join } from "node:path";
 import { after } from "node:test";
 import type { LimitDetails, LimitSettings } from "../src/pages/limits/types.ts";
 import { MARKUP } from "./fixture/seed.ts";
 import { startShop } from "./fixture/shop.ts";
-import type { Tab } from "./support/browser.ts";
+import { accessFlags, READER_TOKEN, signIn } from "./support/access.ts";
+import { fill } from "./support/browser.ts";
 import { eventually } from "./support/eventually.ts";
-import { temporaryDirectory } from "./support/process.ts";
 
-const ADMIN_TOKEN = "test-token-of-the-admin";
-const READER_TOKEN = "test-token-of-the-reader";
 const PER_CUSTOMER = { key: "input.customer", concurrency: 1 };
 
-const callers = join(temporaryDirectory(), "callers.toml");
-writeFileSync(
-  callers,
-  `[[client]]
-  id = "reader"
-  token_sha256 = "${createHash("sha256").update(READER_TOKEN).digest("hex")}"
-  workflows = ["own"]
-  actions = ["read"]`,
-);
-const { client, uiTest, stop } = await startShop({ "auth-admin-token": ADMIN_TOKEN, "auth-callers-file": callers });
+const { client, uiTest, stop } = await startShop(accessFlags("own", ["read"]));
 after(stop);
 
 const setLimit = (name: string, settings: LimitSettings) =>
@@ -44,16 +30,6 @@ async function seed(name: string, settings: LimitSettings, customers: (string | 
       return held + waiting > index;
     });
   }
-}
-
-async function signIn(tab: Tab, route: string, token = ADMIN_TOKEN) {
-  await tab.open(route);
-  await tab.page.getByLabel("Token").fill(token);
-  await tab.button("Sign in").click();
-}
-
-async function fill(within: Tab["dialog"], fields: Record<string, string>) {
-  for (const [name, text] of Object.entries(fields)) await within.getByLabel(name, { exact: true }).first().fill(text);
 }
 
 uiTest("links lead from the list to a key, its waiter and its holder, and keys stay text", async (tab) => {

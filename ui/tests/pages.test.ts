@@ -26,7 +26,7 @@ const PAGES: Record<string, Record<string, (string | RegExp)[]>> = {
     "executions/crm-sync-1?unit=upsert": ["RATE_LIMITED", "Next attempt"],
     "executions/tax-report-1": [/no worker/i, "Check workers"],
     "executions/trial-1?unit=week": ["Wakes at"],
-    "executions/export-1?unit=export": ["shop-worker-1", "Reload heartbeat"],
+    "executions/export-1?unit=export": ["shop-worker-1", "Heartbeat details"],
   },
   "how an execution ended": {
     "executions/order-retried?unit=charge": ["GATEWAY_TIMEOUT", "Attempt 3"],

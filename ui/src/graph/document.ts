@@ -24,7 +24,7 @@ export type Step = {
   depends_on?: string[];
   task?: string;
   workflow?: { name: string; version?: string };
-  await?: { signal: string | string[] };
+  await?: { signal: string | string[]; key?: Json };
   sleep?: number | string;
   sleep_until?: number | string;
   compute?: string;

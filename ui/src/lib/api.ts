@@ -10,6 +10,8 @@ export { ApiError, type Query };
 const READ_TIMEOUT_MS = 20_000;
 const WRITE_TIMEOUT_MS = 60_000;
 
+const EVENT_STREAM = "text/event-stream";
+
 /** The bearer token of all requests, and the reaction when the node refuses it. */
 export const credential: { token?: string; onrefused?: () => void } = {};
 
@@ -45,10 +47,28 @@ export async function getUrl<T>(url: string, options: Options = {}): Promise<T> 
   return decode(await request("GET", url, options));
 }
 
-async function call(method: string, path: string, query: Query | undefined, options: Options): Promise<string> {
+/** Opens a response of server-sent events. Unlike `EventSource`, `fetch` can send the credential. */
+export function openStream(path: string, query: Query, signal: AbortSignal) {
+  return withCredential(async (token) => {
+    const headers = { accept: EVENT_STREAM, ...(token && { authorization: `Bearer ${token}` }) };
+    const response = await fetch(apiUrl(path, query), { headers, signal, cache: "no-store", redirect: "manual" });
+    if (response.body && response.headers.get("content-type")?.startsWith(EVENT_STREAM)) return response.body;
+    throw responseError("GET", response, await response.text());
+  });
+}
+
+function apiUrl(path: string, query?: Query): string {
+  return `../v1/${path}${queryString(query)}`;
+}
+
+function call(method: string, path: string, query: Query | undefined, options: Options): Promise<string> {
+  return withCredential((token) => request(method, apiUrl(path, query), { ...options, token }));
+}
+
+async function withCredential<T>(action: (token?: string) => Promise<T>): Promise<T> {
   const { token } = credential;
   try {
-    return await request(method, `../v1/${path}${queryString(query)}`, { ...options, token });
+    return await action(token);
   } catch (error) {
     // A late refusal of an earlier token must not end the new session.
     if (error instanceof ApiError && error.status === 401 && token === credential.token) credential.onrefused?.();

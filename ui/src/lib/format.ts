@@ -18,6 +18,24 @@ export function formatDuration(ms: number): string {
   return `${Math.floor(ms / size)}${unit}${rest ? ` ${rest}${next[0]}` : ""}`;
 }
 
+const EXACT_UNITS = [...UNITS, ["ms", 1]] as const;
+
+/** A duration in the largest unit that divides it, such as `90m`. */
+export function formatExactDuration(ms: number): string {
+  const [unit, size] = EXACT_UNITS.find(([, size]) => ms >= size && ms % size === 0) ?? ["ms", 1];
+  return `${ms / size}${unit}`;
+}
+
+/** The inverse of `formatExactDuration`, for the field `label`. Empty text has no value, and other text throws. */
+export function parseDuration(label: string, text: string): number | undefined {
+  if (!text.trim()) return undefined;
+  if (text.trim() === "0") return 0;
+  const [, count, unit] = /^(\d+) ?([a-z]+)$/.exec(text.trim()) ?? [];
+  const ms = Number(count) * (EXACT_UNITS.find(([name]) => name === unit)?.[1] ?? NaN);
+  if (!Number.isSafeInteger(ms)) throw new Error(`${label} must be a duration such as 90s, 5m or 7d, not “${text}”.`);
+  return ms;
+}
+
 /** A time relative to now, such as `5m ago` or `in 2h 5m`. */
 export function formatRelative(ms: number, nowMs: number): string {
   const distance = Math.abs(ms - nowMs);

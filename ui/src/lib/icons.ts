@@ -38,6 +38,7 @@ export const ICONS = {
   undo: "M5.5 2.5l-3 3 3 3M2.5 5.5h7a4 4 0 0 1 0 8H6",
   user: `${circle(8, 5, 2.75)}M2.5 14a5.7 4.8 0 0 1 11 0`,
   warning: "M8 2l6.5 11.5h-13zM8 6.5V9M8 11.3v.1",
+  webhook: "M1.5 8h9M7.5 5l3 3-3 3M6 2h8v12H6",
   worker: "M4 5h8v2.5a4 4 0 0 1-8 0zM6 2v3M10 2v3M8 11.5v3",
   workflow: "M6 1.5h4v4H6zM2 10.5h4v4H2zM10 10.5h4v4h-4zM8 5.5V8M4 10.5V8h8v2.5",
 };

@@ -12,10 +12,12 @@ export interface StatusStyle {
 
 const STYLES: [Tone, IconName, string[]][] = [
   ["ok", "check", ["completed", "succeeded", "done", "complete", "healthy", "online", "active", "resumed", "latest"]],
+  ["ok", "check", ["delivered"]],
   ["ok", "plus", ["added"]],
   ["danger", "minus", ["removed"]],
   ["danger", "error", ["failed", "start_failed", "unreadable", "unreachable", "lost"]],
   ["danger", "warning", ["internal_error", "no_leader", "unhealthy"]],
+  ["danger", "cancel", ["refused", "rejected"]],
   ["danger", "undo", ["compensation_failed"]],
   ["danger", "clock", ["timed_out"]],
   ["warning", "warning", ["suspended", "stuck", "incomplete", "degraded", "warning"]],
@@ -23,14 +25,17 @@ const STYLES: [Tone, IconName, string[]][] = [
   ["warning", "retry", ["retrying", "retry_wait", "retry"]],
   ["warning", "pause", ["paused", "long_pause"]],
   ["warning", "worker", ["no_worker"]],
+  ["warning", "clock", ["expired"]],
   ["warning", "help", ["unknown"]],
   ["info", "play", ["running", "dispatched", "started"]],
   ["info", "clock", ["waiting", "scheduled", "queued", "timer", "signal", "child", "delivery", "draining"]],
   ["info", "gauge", ["limit", "limited"]],
-  ["info", "arrow-right", ["changed"]],
+  ["info", "arrow-right", ["changed", "signalled", "delivering"]],
+  ["info", "queue", ["kept"]],
+  ["info", "external", ["deferred"]],
   ["info", "undo", ["compensating"]],
   ["neutral", "cancel", ["cancelled"]],
-  ["neutral", "skip", ["skipped"]],
+  ["neutral", "skip", ["skipped", "filtered", "duplicate"]],
   ["neutral", "arrow-right", ["continued"]],
 ];
 

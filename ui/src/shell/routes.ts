@@ -13,6 +13,8 @@ import Overview from "../pages/overview/Overview.svelte";
 import Queues from "../pages/queues/Queues.svelte";
 import Schedule from "../pages/schedules/Schedule.svelte";
 import Schedules from "../pages/schedules/Schedules.svelte";
+import Webhook from "../pages/webhooks/Webhook.svelte";
+import Webhooks from "../pages/webhooks/Webhooks.svelte";
 import Workflow from "../pages/workflows/Workflow.svelte";
 import Workflows from "../pages/workflows/Workflows.svelte";
 
@@ -70,6 +72,13 @@ export const SECTIONS: Section[] = [
     icon: "calendar",
     index: { actions: ["schedule"], Content: Schedules },
     detail: { actions: ["schedule"], Content: Schedule },
+  },
+  {
+    path: "webhooks",
+    label: "Webhooks",
+    icon: "webhook",
+    index: { actions: ["webhook"], Content: Webhooks },
+    detail: { actions: ["webhook"], Content: Webhook },
   },
   {
     path: "batches",

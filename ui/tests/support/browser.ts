@@ -27,6 +27,11 @@ export function launchBrowser() {
   return chromium.launch({ executablePath, args, timeout: TIMEOUT_MS });
 }
 
+/** Fills in fields by their labels. */
+export async function fill(within: Locator, fields: Record<string, string>) {
+  for (const [name, text] of Object.entries(fields)) await within.getByLabel(name, { exact: true }).first().fill(text);
+}
+
 /** A tab in a new browser profile. It records console errors, CSP violations, alerts and requests. */
 export class Tab {
   readonly requests: string[] = [];

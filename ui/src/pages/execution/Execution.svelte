@@ -25,6 +25,7 @@
   {#snippet badge()}
     <CopyButton text={id} label="Copy execution id" />
     {#if run.source.data}<Status status={run.missing ? "deleted" : run.summary.status} />{/if}
+    {#if run.live.connected}<small class="muted" title="Changes appear as they happen">Live</small>{/if}
   {/snippet}
   {#snippet actions()}
     {#if run.source.data}<ActionBar />{/if}

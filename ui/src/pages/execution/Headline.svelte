@@ -7,6 +7,7 @@
   import { canCall } from "../../lib/session.svelte";
   import { statusStyle } from "../../lib/status";
   import AwaitedLimit from "../limits/AwaitedLimit.svelte";
+  import CorrelationKey from "../signals/CorrelationKey.svelte";
   import ActionButton from "./actions/ActionButton.svelte";
   import { hasFailed, suggestedAction, wasCompensated } from "./actions/rules";
   import { getRun } from "./run.svelte";
@@ -54,6 +55,10 @@
   <div class="text">
     <p class="sentence">{message}</p>
     {#if limit}<AwaitedLimit wait={limit} />{/if}
+    {#if first?.wait?.key}<p>
+        <span class="muted">Correlation key</span>
+        <CorrelationKey workflow={run.summary.workflow} key={first.wait.key} />
+      </p>{/if}
     {#if root_cause && !message.includes(root_cause.message)}
       <p>Root cause in <span class="mono">{root_cause.execution_id}</span>: {root_cause.message}</p>
     {/if}

@@ -1,4 +1,4 @@
-// The run that the page shows. Only its explanation is polled; everything else reloads when that changes.
+// The run that the page shows. Only its explanation follows the stream; the rest reloads when that changes.
 
 import { createContext, untrack } from "svelte";
 import type { WorkflowDocument } from "../../graph/document";
@@ -9,10 +9,15 @@ import { resource, type Resource } from "../../lib/resource.svelte";
 import { route } from "../../lib/router.svelte";
 import { canCall } from "../../lib/session.svelte";
 import { isPossible, operationOf, type Action } from "./actions/rules";
+import { LiveUpdates } from "./live.svelte";
 import { indexSteps } from "./steps";
 import type { Explanation } from "./types";
 
 const POLL_MS = 2000;
+/** Shortest pause between reloads. All events within it share one. */
+const CATCH_UP_MS = 500;
+/** Durations, workers, limits, children and migrations change without an event. */
+const LIVE_POLL_MS = 5000;
 /** A finished execution can still be redriven or deleted. */
 const FINISHED_POLL_MS = 10_000;
 const ANNOTATION_TYPES = ["migration", "migration_refused", "rerun"];
@@ -23,6 +28,7 @@ export class Run {
   readonly path: string;
   readonly source: Resource<Explanation>;
   readonly document: Resource<WorkflowDocument | undefined>;
+  readonly live: LiveUpdates;
   /** The action whose dialog is open. */
   action = $state.raw<Action>();
 
@@ -57,6 +63,7 @@ export class Run {
     this.source = resource((signal) => get(`${this.path}/explanation`, { run: this.pinned }, signal), {
       intervalMs: () => this.#pollMs(),
     });
+    this.live = new LiveUpdates(this);
     this.document = resource(async (signal) =>
       this.documentPath && canCall("workflow") ? get<WorkflowDocument>(this.documentPath, {}, signal) : undefined,
     );
@@ -64,7 +71,10 @@ export class Run {
 
   #pollMs(): number | undefined {
     if (this.missing || !this.summary) return undefined;
-    return this.summary.finished_at_ms ? FINISHED_POLL_MS : POLL_MS;
+    if (this.summary.finished_at_ms) return FINISHED_POLL_MS;
+    if (this.source.error) return POLL_MS;
+    if (this.live.isAhead) return CATCH_UP_MS;
+    return this.live.connected ? LIVE_POLL_MS : POLL_MS;
   }
 
   /** Reads a route below the execution, for this run. */

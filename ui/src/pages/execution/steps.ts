@@ -11,6 +11,7 @@ const BY_URGENCY =
 export function unitStatus(unit: UnitSummary): string {
   if (unit.status === "SCHEDULED" && unit.child_execution_id) return "RUNNING";
   if (unit.wait?.reason === "limit") return "limited";
+  if (unit.wait?.reason === "deferred") return "deferred";
   return unit.wait?.reason === "no_worker" ? "no_worker" : unit.status;
 }
 
@@ -56,4 +57,10 @@ export function indexSteps(document?: WorkflowDocument): Map<string, Step> {
   for (const [name, steps] of Object.entries(endHandlers)) add(`on:${name}.`, steps);
   for (const [name, steps] of Object.entries(event)) add(`on:event:${name}.`, steps);
   return index;
+}
+
+/** The signals that a document awaits by correlation key. They cannot be sent to an execution id. */
+export function keyedSignals(document?: WorkflowDocument): Set<string> {
+  const steps = [...indexSteps(document).values()];
+  return new Set(steps.flatMap((step) => (step.await?.key === undefined ? [] : step.await.signal)));
 }

@@ -105,6 +105,7 @@ export interface Wait {
   message: string;
   until_ms?: number;
   signals?: string[];
+  key?: string;
   unmatched?: { signal: string; seq: number }[];
   unmatched_count?: number;
   limit?: LimitWait;
@@ -142,6 +143,15 @@ export interface HistoryEvent {
   fire_at_ms?: number;
   action?: string;
   compensation?: string;
+}
+
+export interface ExecutionUpdate {
+  kind: string;
+  run: number;
+  seq: number;
+  event?: HistoryEvent;
+  unit?: string;
+  details?: Json;
 }
 
 export interface HistoryPage {

@@ -6,7 +6,7 @@
   import { session } from "../../lib/session.svelte";
   import HolderLinks from "./HolderLinks.svelte";
   import KeyLink from "./KeyLink.svelte";
-  import { formatKey } from "./keys";
+  import { formatKey } from "../../lib/keys";
   import { formatCapacity } from "./labels";
   import type { LimitWait } from "./types";
 

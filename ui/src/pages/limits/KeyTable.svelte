@@ -2,13 +2,13 @@
 <script lang="ts">
   import Card from "../../components/Card.svelte";
   import Empty from "../../components/Empty.svelte";
+  import KeyLookup from "../../components/KeyLookup.svelte";
   import Table from "../../components/Table.svelte";
   import { formatCount } from "../../lib/format";
-  import { href, setQuery } from "../../lib/router.svelte";
+  import { href } from "../../lib/router.svelte";
   import { can } from "../../lib/session.svelte";
   import HolderLinks from "./HolderLinks.svelte";
   import KeyLink from "./KeyLink.svelte";
-  import { formatKey, parseKey } from "./keys";
   import { formatCapacity } from "./labels";
   import type { Limit, LimitKey } from "./types";
 
@@ -16,24 +16,11 @@
 
   let { limit, keys, sampled, selected }: { limit: Limit; keys: LimitKey[]; sampled?: boolean; selected?: string } =
     $props();
-  // The extra step keeps a poll from resetting the field while the user types.
-  const selectedText = $derived(selected === undefined ? "" : formatKey(selected));
-  let text = $derived(selectedText);
-  const isTooLong = $derived(new TextEncoder().encode(parseKey(text)).length > KEY_BYTES_MAX);
-
-  function onsubmit(event: SubmitEvent) {
-    event.preventDefault();
-    setQuery({ key: text.trim() ? parseKey(text) : undefined });
-  }
 </script>
 
 <Card title="Keys">
   {#snippet actions()}
-    <form class="row" {onsubmit}>
-      {#if isTooLong}<small role="alert">A key has at most {KEY_BYTES_MAX} bytes.</small>{/if}
-      <input aria-label="Exact key" placeholder="Exact key" autocapitalize="off" spellcheck="false" bind:value={text} />
-      <button class="button" disabled={isTooLong}>Look up</button>
-    </form>
+    <KeyLookup {selected} maxBytes={KEY_BYTES_MAX} />
     {#if selected !== undefined}<a class="button" href={href(["limits", limit.name])}>All keys</a>{/if}
   {/snippet}
   {#if selected === undefined && !can("list")}

@@ -11,9 +11,8 @@
   import { href, route } from "../../lib/router.svelte";
   import Actions from "./Actions.svelte";
   import KeyLink from "./KeyLink.svelte";
-  import { INVALID_KEY } from "./keys";
   import KeyTable from "./KeyTable.svelte";
-  import { limitStatus } from "./labels";
+  import { INVALID_KEY, limitStatus } from "./labels";
   import PartialUsage from "./PartialUsage.svelte";
   import Permits from "./Permits.svelte";
   import Settings from "./Settings.svelte";

@@ -1,6 +1,6 @@
 // The fields of the limit form, and the settings that they become.
 
-import { formatKey, parseKey } from "./keys";
+import { formatKey, parseKey } from "../../lib/keys";
 import type { Capacity, LimitSettings } from "./types";
 
 export type Draft = ReturnType<typeof toDraft>;

@@ -3,6 +3,9 @@
 import { formatCount } from "../../lib/format";
 import type { Capacity, Limit } from "./types";
 
+/** The key that all work shares whose key expression fails. */
+export const INVALID_KEY = "(invalid)";
+
 export const WHEN_FULL: Record<string, string> = {
   queue: "Queue the new execution",
   skip: "Skip the new execution",

@@ -11,6 +11,8 @@
   import { resource } from "../../lib/resource.svelte";
   import { href, route, setQuery } from "../../lib/router.svelte";
   import { can, canCall } from "../../lib/session.svelte";
+  import { keyedSignals } from "../execution/steps";
+  import KeyedSignals from "../signals/KeyedSignals.svelte";
   import Backtest from "./backtest/Backtest.svelte";
   import Diff from "./Diff.svelte";
   import { loadWorkflows, versionLabel, workflowPath } from "./load";
@@ -31,10 +33,13 @@
   const definition = resource((signal) => get<WorkflowDocument>(workflowPath(id, version), {}, signal));
   const shownVersion = $derived(version ?? definition.data?.version);
   const shown = $derived(versions.find((summary) => summary.version === shownVersion));
+  // Keys belong to all versions, so a link to one also works if the shown version has no keyed wait.
+  const hasKeys = $derived(keyedSignals(definition.data).size > 0 || route.query.get("tab") === "signals");
   const tabs = $derived([
     { id: "graph", label: "Graph" },
     { id: "source", label: "Source" },
     ...(can("list") ? [{ id: "versions", label: "Versions" }] : []),
+    ...(hasKeys && canCall("listKeyedSignals") ? [{ id: "signals", label: "Keyed signals" }] : []),
     ...(canCall("diffWorkflow") ? [{ id: "compare", label: "Compare" }] : []),
     ...(canCall("backtestWorkflow") ? [{ id: "backtest", label: "Backtest" }] : []),
   ]);
@@ -94,6 +99,8 @@
         {#key document}<WorkflowGraph {document} />{/key}
       {:else if tab === "source"}
         {#key document}<Source name={id} version={document.version} />{/key}
+      {:else if tab === "signals"}
+        <KeyedSignals workflow={id} />
       {:else if tab === "compare"}
         <Loaded resource={workflows}><Diff name={id} to={version ?? document.version} {versions} {onmigrate} /></Loaded>
       {:else if tab === "backtest"}

@@ -8,6 +8,8 @@
     retry_now: "Retry now",
     resolve: "Resolve",
     fail: "Fail",
+    complete_task: "Complete task",
+    fail_task: "Fail task",
     pause: "Pause",
     resume: "Resume",
     cancel: "Cancel",
@@ -25,7 +27,7 @@
 
 {#if run.allows(action)}
   <button
-    class={["button", { primary, danger: ["fail", "cancel", "delete"].includes(action.kind) }]}
+    class={["button", { primary, danger: ["fail", "fail_task", "cancel", "delete"].includes(action.kind) }]}
     onclick={() => (run.action = action)}
   >
     {LABELS[action.kind]}{action.unit ? unitSuffix : ""}

@@ -3,11 +3,12 @@
   import { getRun } from "../run.svelte";
   import CancelDialog from "./CancelDialog.svelte";
   import ControlDialog from "./ControlDialog.svelte";
+  import DeferredDialog from "./DeferredDialog.svelte";
   import MigrateDialog from "./MigrateDialog.svelte";
   import RedriveDialog from "./RedriveDialog.svelte";
   import RerunDialog from "./RerunDialog.svelte";
   import RetryNowDialog from "./RetryNowDialog.svelte";
-  import { isRedrive } from "./rules";
+  import { isDeferredResult, isRedrive } from "./rules";
   import SignalDialog from "./SignalDialog.svelte";
   import StayDialog from "./StayDialog.svelte";
 
@@ -19,7 +20,7 @@
 {#if kind === "cancel"}
   <CancelDialog {onclose} />
 {:else if kind === "signal"}
-  <SignalDialog initial={run.action?.signal} {onclose} />
+  <SignalDialog initial={run.action?.signal} initialKey={run.action?.key} {onclose} />
 {:else if kind === "migrate"}
   <MigrateDialog {onclose} />
 {:else if kind === "stay"}
@@ -30,6 +31,8 @@
   <RetryNowDialog key={run.action?.unit?.key ?? ""} {onclose} />
 {:else if kind && isRedrive(kind)}
   <RedriveDialog {kind} unit={run.action?.unit} {onclose} />
+{:else if kind && isDeferredResult(kind)}
+  <DeferredDialog {kind} {onclose} />
 {:else if kind}
   <ControlDialog {kind} {onclose} />
 {/if}

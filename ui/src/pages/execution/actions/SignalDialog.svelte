@@ -1,15 +1,23 @@
-<!-- @component Sends a signal, with a form from its schema. -->
+<!-- @component Sends a signal by execution id or by correlation key, with a form from its schema. -->
 <script lang="ts">
   import { untrack } from "svelte";
   import ActionDialog from "../../../components/ActionDialog.svelte";
   import Command from "../../../components/Command.svelte";
+  import TextField from "../../../components/TextField.svelte";
   import SchemaForm from "../../../form/SchemaForm.svelte";
+  import { send } from "../../../lib/api";
+  import { orbit } from "../../../lib/cli";
+  import { shellQuote } from "../../../lib/format";
   import { formatJson, jsonError, parseJson } from "../../../lib/json";
+  import { formatKey, parseKey } from "../../../lib/keys";
+  import { toast } from "../../../lib/toast.svelte";
+  import type { KeyedSignal } from "../../signals/types";
   import { getRun } from "../run.svelte";
+  import { keyedSignals } from "../steps";
   import CommandPreview from "./CommandPreview.svelte";
   import { perform } from "./perform";
 
-  let { initial, onclose }: { initial?: string; onclose: () => void } = $props();
+  let { initial, initialKey, onclose }: { initial?: string; initialKey?: string; onclose: () => void } = $props();
   const run = getRun();
   // One id for all submissions, so that repeating one after a lost response delivers the signal once.
   const dedupId = `ui-${crypto.getRandomValues(new Uint32Array(4)).join("-")}`;
@@ -18,14 +26,43 @@
   let text = $state("{}");
   const payload = $derived(text.trim() || "{}");
   const isComplete = $derived(name && !jsonError(payload));
+  const argument = $derived(jsonError(payload) ? payload : formatJson(parseJson(payload)));
+  const workflow = $derived(run.summary.workflow);
+  /** The keys of the run's open waits for the signal. */
+  const awaitedKeys = $derived(
+    [
+      name === initial ? initialKey : undefined,
+      ...(run.explanation.units ?? []).map(({ wait }) => wait?.signals?.includes(name) && wait.key),
+    ].flatMap((key) => (key ? formatKey(key) : [])),
+  );
+  const isKeyed = $derived(awaitedKeys.length > 0 || keyedSignals(run.document.data).has(name));
+  // Only the choice of a signal fills the field. An update of the run must not redirect the signal.
+  let keyText = $derived(name && untrack(() => awaitedKeys.at(0) ?? ""));
+  const key = $derived(parseKey(keyText));
 
-  async function onconfirm() {
+  async function sendByKey() {
+    const path = `signals/${workflow}/${encodeURIComponent(name)}`;
+    const sent = await send<Pick<KeyedSignal, "state" | "execution_id">>("POST", path, parseJson(payload), {
+      key,
+      dedup_id: dedupId,
+    });
+    if (sent.state === "kept") toast(`The signal ${name} is kept until a wait takes it`);
+    else toast(`Sent the signal ${name} to ${sent.execution_id ?? workflow}`);
+  }
+
+  async function sendById() {
     const route = `signals/${encodeURIComponent(name)}`;
     await perform(run, { route, body: parseJson(payload), query: { dedup_id: dedupId } }, `Sent the signal ${name}`);
   }
 </script>
 
-<ActionDialog title="Send a signal to {run.id}" confirm="Send signal" disabled={!name} {onconfirm} {onclose}>
+<ActionDialog
+  title={isKeyed ? "Send a signal by key" : `Send a signal to ${run.id}`}
+  confirm="Send signal"
+  disabled={!name}
+  onconfirm={isKeyed ? sendByKey : sendById}
+  {onclose}
+>
   <label class="field">
     Signal
     {#if schemas}
@@ -36,7 +73,23 @@
       <input bind:value={name} />
     {/if}
   </label>
+  {#if isKeyed}
+    <TextField
+      label="Correlation key"
+      class="mono"
+      required
+      suggestions={awaitedKeys}
+      hint="The oldest wait for this key gets the signal, in any execution of {workflow}."
+      bind:value={keyText}
+    />
+  {/if}
   {#key name}<SchemaForm label="Payload" schema={schemas?.[name]} bind:text />{/key}
-  <CommandPreview request={isComplete ? { action: "signal", signal: name, payload: parseJson(payload) } : undefined} />
-  <Command text={run.command("signal", name, jsonError(payload) ? payload : formatJson(parseJson(payload)))} />
+  {#if isKeyed}
+    <Command text={[orbit(), ...["signal", workflow, name, argument, `--key=${key}`].map(shellQuote)].join(" ")} />
+  {:else}
+    <CommandPreview
+      request={isComplete ? { action: "signal", signal: name, payload: parseJson(payload) } : undefined}
+    />
+    <Command text={run.command("signal", name, argument)} />
+  {/if}
 </ActionDialog>

@@ -5,22 +5,30 @@ import type { Explanation, UnitSummary } from "../types";
 
 export type RedriveKind = "retry" | "resolve" | "fail";
 export type ControlKind = "pause" | "resume" | "delete";
+export type DeferredKind = "complete_task" | "fail_task";
 
 export interface Action {
-  kind: RedriveKind | ControlKind | "cancel" | "signal" | "retry_now" | "migrate" | "stay" | "rerun";
-  /** The only unit to redrive, or the step to rerun from. */
+  kind: RedriveKind | ControlKind | DeferredKind | "cancel" | "signal" | "retry_now" | "migrate" | "stay" | "rerun";
+  /** The only unit to redrive, the step to rerun from, or the deferred task. */
   unit?: UnitSummary;
   /** The signal to offer first. */
   signal?: string;
+  /** The correlation key to offer for it. */
+  key?: string;
 }
 
 export function isRedrive(kind: Action["kind"]): kind is RedriveKind {
   return kind === "retry" || kind === "resolve" || kind === "fail";
 }
 
+export function isDeferredResult(kind: Action["kind"]): kind is DeferredKind {
+  return kind === "complete_task" || kind === "fail_task";
+}
+
 export function operationOf({ kind }: Action): string {
   if (kind === "migrate" || kind === "stay") return "migrateExecution";
   if (kind === "rerun") return "rerunExecution";
+  if (isDeferredResult(kind)) return kind === "complete_task" ? "completeDeferred" : "failDeferred";
   return isRedrive(kind) || kind === "retry_now" ? "redrive" : kind;
 }
 
@@ -36,6 +44,7 @@ export function isPossible(action: Action, explanation: Explanation): boolean {
   const { status, run } = explanation.summary;
   if (run !== explanation.latest_run) return false;
   if (isRedrive(action.kind)) return canRedrive(action, explanation);
+  if (isDeferredResult(action.kind)) return action.unit?.wait?.reason === "deferred";
   if (action.kind === "retry_now") return status === "RUNNING" && action.unit?.status === "RETRY_WAIT";
   if (action.kind === "pause") return status === "RUNNING";
   if (action.kind === "resume") return status === "PAUSED";

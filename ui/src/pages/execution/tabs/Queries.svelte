@@ -1,32 +1,35 @@
 <!-- @component Runs a declared query or evaluates an expression. Neither changes the execution. -->
 <script lang="ts">
+  import type { ComponentProps } from "svelte";
   import Command from "../../../components/Command.svelte";
-  import ErrorBanner from "../../../components/ErrorBanner.svelte";
   import Banner from "../../../components/Banner.svelte";
-  import Payload from "../../../components/Payload.svelte";
   import { get, send } from "../../../lib/api";
   import { canCall } from "../../../lib/session.svelte";
   import { getRun } from "../run.svelte";
-
-  type Result = { value?: unknown; omitted?: string[] };
+  import QueryResult from "./QueryResult.svelte";
 
   const run = getRun();
   const queries = $derived(Object.entries(run.document.data?.queries ?? {}));
   const example = $derived(`steps.${run.document.data?.steps.at(0)?.id ?? "ID"}.status`);
   let expression = $state("");
-  let request = $state.raw<{ label: string; command: string; result: Promise<Result> }>();
+  let request = $state.raw<{ label: string; command: string } & ComponentProps<typeof QueryResult>>();
 
   function query(name: string) {
-    request = { label: name, command: run.command("query", name), result: get(`${run.path}/queries/${name}`) };
+    request = {
+      label: name,
+      command: run.command("query", name),
+      load: (signal) => get(`${run.path}/queries/${name}`, {}, signal),
+    };
   }
 
   function evaluate(event: Event) {
     event.preventDefault();
     if (!expression.trim()) return;
+    const body = { expression };
     request = {
       label: expression,
       command: run.command("eval", expression),
-      result: send("POST", `${run.path}/evaluate`, { expression }),
+      load: () => send("POST", `${run.path}/evaluate`, body),
     };
   }
 </script>
@@ -82,20 +85,10 @@
     <div class="card-body stack" aria-live="polite">
       {#if request}
         <code>{request.label}</code>
-        {#await request.result}
-          <p class="muted">Evaluating…</p>
-        {:then { value = null, omitted }}
-          {#if omitted?.length}
-            <Banner tone="warning">The result is too large to return. Evaluate an expression that selects less.</Banner>
-          {:else}
-            <Payload {value} name="result" />
-          {/if}
-        {:catch error}
-          <ErrorBanner {error} />
-        {/await}
+        {#key request}<QueryResult load={request.load} />{/key}
         <Command text={request.command} />
       {:else}
-        <p class="muted">Evaluate an expression or run a query to see its value. Neither changes the execution.</p>
+        <p class="muted">Evaluate an expression or run a query to follow its value. Neither changes the execution.</p>
       {/if}
     </div>
   </section>

@@ -32,10 +32,9 @@
           <li>
             <div class="row spread">
               <span class="row">
-                Attempt {attempt}<Status {status} />{#if unknown}<Status
-                    status="unknown"
-                    label="Outcome unknown"
-                  />{/if}
+                Attempt {attempt}<Status
+                  status={!toMs && unit.wait?.reason === "deferred" ? "deferred" : status}
+                />{#if unknown}<Status status="unknown" label="Outcome unknown" />{/if}
               </span>
               <span class="muted">{formatDuration((toMs ?? run.endMs) - fromMs)}</span>
             </div>

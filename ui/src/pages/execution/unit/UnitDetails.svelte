@@ -17,7 +17,7 @@
   import UnitFacts from "./UnitFacts.svelte";
   import WaitDetails from "./WaitDetails.svelte";
 
-  const ACTIONS = ["retry", "retry_now", "resolve", "fail", "rerun"] as const;
+  const ACTIONS = ["retry", "retry_now", "resolve", "fail", "complete_task", "fail_task", "rerun"] as const;
   const PAYLOADS: [PayloadName, string][] = [
     ["error_details", "Error details"],
     ["heartbeat_details", "Heartbeat details"],
@@ -42,6 +42,11 @@
     return revision;
   }
 
+  function reloadHeartbeat() {
+    run.live.heartbeats.delete(key);
+    void details.refresh();
+  }
+
   async function readPayload(only: PayloadName, signal: AbortSignal) {
     return (await run.get<Unit>("unit", { key, only }, signal))[only];
   }
@@ -62,7 +67,10 @@
         <Status status={unitStatus(unit)} />
         {#if unit.outcome_unknown}<Status status="unknown" label="Outcome unknown" />{/if}
         {#if unit.handled}<span class="muted">The workflow handled this failure.</span>{/if}
-        {#if unit.status === "DISPATCHED"}<button class="button small" onclick={details.refresh}>
+        {#if unitStatus(unit) === "DISPATCHED" && !run.live.connected}<button
+            class="button small"
+            onclick={reloadHeartbeat}
+          >
             Reload heartbeat
           </button>{/if}
       </div>
@@ -84,14 +92,16 @@
       {@render children()}
       {#if unit.task_name || unit.child_execution_id || unit.attempt > 1}<Attempts {unit} />{/if}
       {#each PAYLOADS as [name, label] (name)}
-        {#if data.omitted?.includes(name)}
+        {const isLive = $derived(name === "heartbeat_details" && run.live.heartbeats.has(key))}
+        {const value = $derived(isLive ? run.live.heartbeats.get(key) : data[name])}
+        {#if !isLive && data.omitted?.includes(name)}
           <Disclosure label="{label} (large)">
             <RemotePayload {name} load={(signal) => readPayload(name, signal)} />
           </Disclosure>
-        {:else if data[name] !== undefined}
+        {:else if value !== undefined}
           <section>
             <h3>{label}</h3>
-            <Payload {name} value={data[name]} />
+            <Payload {name} {value} />
           </section>
         {/if}
       {/each}

@@ -4,6 +4,7 @@
   import { formatCount } from "../../../lib/format";
   import { statusStyle } from "../../../lib/status";
   import AwaitedLimit from "../../limits/AwaitedLimit.svelte";
+  import CorrelationKey from "../../signals/CorrelationKey.svelte";
   import ActionButton from "../actions/ActionButton.svelte";
   import Disclosure from "../Disclosure.svelte";
   import { readEvent } from "../history/events";
@@ -22,10 +23,14 @@
 <div class="wait" data-tone={statusStyle(wait.reason).tone}>
   <p>{wait.message}</p>
   {#if wait.limit}<AwaitedLimit wait={wait.limit} />{/if}
+  {#if wait.key}<p>
+      <span class="muted">Correlation key</span>
+      <CorrelationKey workflow={run.summary.workflow} key={wait.key} />
+    </p>{/if}
   {#if wait.until_ms}<p class="muted">{DEADLINES[wait.reason] ?? "Times out"} at <Time ms={wait.until_ms} /></p>{/if}
 </div>
 {#if signals.length && run.allows({ kind: "signal" })}
-  <div class="row"><ActionButton action={{ kind: "signal", signal: signals[0] }} /></div>
+  <div class="row"><ActionButton action={{ kind: "signal", signal: signals[0], key: wait.key }} /></div>
 {/if}
 {#if unmatched.length}
   <section>

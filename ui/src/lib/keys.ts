@@ -1,7 +1,4 @@
-// The text form of a limit's keys, for display and for input fields. A key can be any string.
-
-/** The key that all work shares whose key expression fails. */
-export const INVALID_KEY = "(invalid)";
+// The text form of limit and correlation keys, for display and for input fields. A key can be any string.
 
 const INVISIBLE = /(?! )[\p{Cc}\p{Cf}\p{Z}]/gu;
 

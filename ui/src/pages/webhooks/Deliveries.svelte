@@ -1,0 +1,58 @@
+<!-- @component The latest requests to a webhook, with their outcomes. -->
+<script lang="ts">
+  import Card from "../../components/Card.svelte";
+  import Empty from "../../components/Empty.svelte";
+  import Loaded from "../../components/Loaded.svelte";
+  import LongTable from "../../components/LongTable.svelte";
+  import Message from "../../components/Message.svelte";
+  import Status from "../../components/Status.svelte";
+  import Time from "../../components/Time.svelte";
+  import { get } from "../../lib/api";
+  import { resource } from "../../lib/resource.svelte";
+  import ExecutionLink from "../executions/ExecutionLink.svelte";
+  import CorrelationKey from "../signals/CorrelationKey.svelte";
+  import type { Delivery } from "./types";
+
+  let { name, workflow }: { name: string; workflow: string } = $props();
+  const list = resource((signal) => get<{ deliveries?: Delivery[] }>(`webhooks/${name}/deliveries`, {}, signal), {
+    intervalMs: 3000,
+  });
+</script>
+
+<Card title="Recent deliveries">
+  <Loaded resource={list}>
+    {#snippet children({ deliveries = [] })}
+      {#if deliveries.length}
+        <LongTable label="Recent deliveries" items={[...deliveries.entries()]} key={([index]) => index}>
+          {#snippet head()}<th>Received</th><th>Outcome</th><th>Delivery id</th><th>Details</th>{/snippet}
+          {#snippet cells([, delivery])}
+            {const { execution_id, key, error_code, error_message = "" } = $derived(delivery)}
+            <td class="nowrap"><Time ms={delivery.received_at_ms} /></td>
+            <td><Status status={delivery.outcome} /></td>
+            <td class="mono id">{delivery.delivery_id ?? "–"}</td>
+            <td class="details">
+              <div class="row">
+                {#if execution_id}<ExecutionLink id={execution_id} row />{/if}
+                {#if key}<span class="muted">Key</span><CorrelationKey {workflow} {key} />{/if}
+              </div>
+              {#if error_code}<p class="sentence">
+                  <Message text={error_message} /> <code class="muted">({error_code})</code>
+                </p>{/if}
+            </td>
+          {/snippet}
+        </LongTable>
+      {:else}
+        <Empty title="No recent deliveries">Give the URL and the secret to the sender.</Empty>
+      {/if}
+    {/snippet}
+  </Loaded>
+</Card>
+
+<style>
+  .id {
+    min-width: 8rem;
+  }
+  .details {
+    min-width: 18rem;
+  }
+</style>

@@ -1,0 +1,60 @@
+// The fields of the webhook form, and the settings that they become.
+
+import { formatExactDuration, parseDuration } from "../../lib/format";
+import type { WebhookSettings } from "./types";
+
+export type Draft = ReturnType<typeof toDraft>;
+
+const HMAC_DEFAULTS = { header: "", algorithm: "sha256", encoding: "hex", prefix: "", timestamp_header: "" };
+
+const optional = (text: string) => text.trim() || undefined;
+const durationText = (ms?: number) => (ms === undefined ? "" : formatExactDuration(ms));
+
+export function toDraft(settings: Partial<WebhookSettings> = {}) {
+  return {
+    action: settings.key ? "signal_by_key" : settings.signal ? "signal_by_id" : "start",
+    workflow: settings.workflow ?? "",
+    version: settings.version ?? "",
+    signal: settings.signal ?? "",
+    execution_id: settings.execution_id ?? "",
+    key: settings.key ?? "",
+    payload: settings.payload ?? "",
+    filter: settings.filter ?? "",
+    dedup_id: settings.dedup_id ?? "",
+    ttl: durationText(settings.ttl_ms),
+    scheme: settings.scheme ?? "standard",
+    replayWindow: durationText(settings.replay_window_ms),
+    hmac: { ...HMAC_DEFAULTS, ...settings.hmac },
+  };
+}
+
+/** True if the signature covers a timestamp, which a replay window needs. */
+export function hasTimestamp({ scheme, hmac }: Pick<WebhookSettings, "scheme" | "hmac">): boolean {
+  return scheme === "hmac" ? !!hmac?.timestamp_header?.trim() : scheme !== "github";
+}
+
+/** Leaves out the fields that the form hides. Throws on a malformed duration; the node checks the rest. */
+export function toSettings(draft: Draft): WebhookSettings {
+  const { action, scheme, hmac } = draft;
+  return {
+    workflow: draft.workflow.trim(),
+    ...(action === "start" ? { version: optional(draft.version) } : { signal: draft.signal.trim() }),
+    ...(action === "signal_by_key"
+      ? { key: draft.key.trim(), ttl_ms: parseDuration("Time to live", draft.ttl) }
+      : { execution_id: optional(draft.execution_id) }),
+    payload: optional(draft.payload),
+    filter: optional(draft.filter),
+    dedup_id: optional(draft.dedup_id),
+    scheme,
+    replay_window_ms: hasTimestamp(draft) ? parseDuration("Replay window", draft.replayWindow) : undefined,
+    ...(scheme === "hmac" && {
+      hmac: {
+        ...hmac,
+        header: optional(hmac.header),
+        // A prefix can end with a space.
+        prefix: hmac.prefix || undefined,
+        timestamp_header: optional(hmac.timestamp_header),
+      },
+    }),
+  };
+}
