@@ -16,7 +16,7 @@
 //! - `file`, `scalar`, `wording`: parse the test file; `names`: checks its names against the documents
 //! - `world`, `live`: the queue, the executions and each run's scheduled actions
 //! - `effects`, `outbox`, `worker`: timers, messages and mock workers; `next_version`: the next run's version
-//! - `script`, `rejection`: client requests and their responses
+//! - `script`, `rejection`: client requests and their responses; `topics`: signals that are sent by key
 //! - `compare`, `waiting`, `report`: the comparison with the expectations, and its report
 
 use std::sync::Arc;
@@ -34,6 +34,7 @@ mod rejection;
 mod report;
 mod scalar;
 mod script;
+mod topics;
 mod verify;
 mod waiting;
 mod wording;

@@ -21,6 +21,7 @@ use crate::value::Payload;
 
 mod cancel;
 mod complete;
+pub(crate) mod deliver_by_key;
 mod delivery_result;
 mod dispatch;
 mod fail;
@@ -31,7 +32,7 @@ mod redrive;
 mod references;
 pub(crate) mod rerun;
 mod result;
-mod signal;
+pub(crate) mod signal;
 mod start;
 mod timer;
 mod token;
@@ -111,8 +112,8 @@ pub enum Refusal {
         /// The declared names, formatted for the message.
         declared: String,
     },
-    /// The payload of a signal breaks its contract.
-    #[error("the payload does not match the signal's contract: {}", listed(.0))]
+    /// The payload of a signal breaks its contract, or the signal must be sent by key.
+    #[error("{}", signal::invalid_signal(.0))]
     InvalidSignal(Vec<crate::contract::ValueFault>),
     /// Too many signals are unconsumed.
     #[error("the signal buffer is full; try again later")]

@@ -36,6 +36,7 @@ mod facts;
 mod failure;
 mod fan_out;
 mod handlers;
+pub(crate) mod keyed;
 mod payloads;
 mod position;
 mod repeat;

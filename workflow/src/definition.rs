@@ -15,6 +15,8 @@ use crate::value::Value;
 mod default_failure;
 mod extensions;
 pub(crate) mod extras;
+pub(crate) mod keyed;
+pub(crate) mod progress;
 
 /// A registered workflow document, immutable.
 #[derive(Debug)]
@@ -241,7 +243,7 @@ pub struct Await {
     /// True if the document gives the signal names as a list. The output of `[a]` includes the signal's name, unlike
     /// that of `a`.
     pub several: bool,
-    /// The `where` condition. Signals that do not match stay in the buffer.
+    /// The `where` condition. Signals that do not match stay in the buffer. It is `false` for a wait with a `key`.
     pub accept: Option<Expression>,
     /// The step consumes signals until this condition holds. Its output is then the list of consumed signals.
     pub until: Option<Expression>,

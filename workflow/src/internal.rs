@@ -2,15 +2,20 @@
 
 pub use crate::backtest::*;
 pub use crate::calendar::{Cron, Zone};
+pub use crate::command::deliver_by_key::DeliverByKey;
 pub use crate::command::migrate::Migrate;
 pub use crate::command::rerun::Rerun;
+pub use crate::command::signal::require_unkeyed;
+pub use crate::decide::keyed::{KeyedWait, keyed_wait, keyed_waits};
 pub use crate::definition::extras::{DefinitionExtras, LoadedDefinition};
+pub use crate::definition::keyed::*;
 pub use crate::delay::{DelayedStart, START_TIMER, delayed_until, waits_to_start};
 pub use crate::diff::*;
 pub use crate::document::compiler::{CompiledDocument, compile_documents};
 pub use crate::document::data::yaml_payloads;
 pub use crate::document::invisible::{InvisibleCharacter, invisible_cause};
 pub use crate::envelope::{Envelope, HasPayloads, INLINE_BYTES_MAX, PayloadRef};
+pub use crate::expression::payload_scope::PayloadScope;
 pub use crate::migration::{Migration, MigrationCheck, MigrationFinding, check_next_run, check_next_version};
 pub use crate::preview::{Effect, Preview, preview};
 pub use crate::replay::replay_migrated;

@@ -7,11 +7,11 @@
 //! Events from commands are trusted. Replay cannot detect that a worker's result was altered.
 
 use crate::decide::{self, Corrections, Facts, Limits, RULES, WorkQueue};
-use crate::definition::Definition;
+use crate::definition::{Definition, Step};
 use crate::delay::START_TIMER;
 use crate::event::{Event, Recorded, Seq};
 use crate::migration::Migration;
-use crate::state::Execution;
+use crate::state::{Execution, Status};
 
 /// The summary of a successful replay.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -104,7 +104,8 @@ pub fn replay_migrated(
             return Err(Error::Gap { expected, found: recorded.seq });
         }
         // Skip the events up to `WorkflowStarted` or the start timer, because the start command writes them all.
-        if state.head.started_at_ms.is_some() || state.timer_runs(START_TIMER) {
+        let has_started = state.head.started_at_ms.is_some() || state.timer_runs(START_TIMER);
+        if has_started && !again.is_delivery_by_key(&state, recorded) {
             let follows = |decided: Option<Event>, recorded| {
                 follows(decided.map(|decided| with_seeded_key(decided, &state, recorded)), recorded)
             };
@@ -157,6 +158,17 @@ impl<'a> Replayer<'a> {
         }
         self.since = 0;
         self.full_walk(state, now_ms)
+    }
+
+    /// True for the `SignalConsumed` that a command writes directly after the `SignalReceived` of a keyed signal.
+    fn is_delivery_by_key(&self, state: &Execution, recorded: &Recorded) -> bool {
+        let Event::SignalConsumed(consumed) = &recorded.event else { return false };
+        let (facts, unit) = (self.facts(state, recorded.timestamp_ms), &consumed.step);
+        let Some(wait) = facts.step(unit).and_then(Step::keyed_await) else { return false };
+        consumed.signal_seq == state.head.seq
+            && self.definition.awaits(unit)
+            && facts.unit(unit).is_some_and(|row| row.status == Status::Open)
+            && state.signals.get(&consumed.signal_seq).is_some_and(|signal| wait.signals.contains(&signal.signal))
     }
 
     fn full_walk(&self, state: &Execution, now_ms: u64) -> Option<Event> {

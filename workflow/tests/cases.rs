@@ -62,7 +62,7 @@ fn webhook_cases_pass() {
 
 #[test]
 fn language_cases_pass() {
-    assert_eq!(run_all("language"), (149, 51), "cases and documents: none is lost");
+    assert_eq!(run_all("language"), (159, 52), "cases and documents: none is lost");
 }
 
 #[test]

@@ -22,7 +22,7 @@ fn sources() -> BTreeMap<String, String> {
             found.insert(stem.to_owned(), fs::read_to_string(&path).unwrap());
         }
     }
-    assert_eq!(found.len(), 51);
+    assert_eq!(found.len(), 52);
     found
 }
 

@@ -1,10 +1,11 @@
 //! Applies outside inputs to the candidate's run, under the conditions of the commands that wrote them.
 
 use super::simulation::{Simulation, UNRECORDED};
+use crate::command::signal::require_unkeyed;
 use crate::command::{Redrive, Refusal};
 use crate::decide::violation;
 use crate::event::{
-    CloseReason, Event, Recorded, RedriveAction, Seq, SignalReceived, StepAttemptFailed, StepAttemptUncertain,
+    CloseReason, Event, Recorded, RedriveAction, SignalReceived, StepAttemptFailed, StepAttemptUncertain,
     StepSucceeded, TimerFired, UncertainReason, WorkflowRedriven, WorkflowTimeoutReached,
 };
 use crate::key::{Key, ROOT};
@@ -60,9 +61,9 @@ impl<'a> Simulation<'a> {
         }
     }
 
-    fn command(&mut self, recorded: &Recorded) {
+    fn command(&mut self, recorded: &'a Recorded) {
         match &recorded.event {
-            Event::SignalReceived(signal) => self.signal(recorded.seq, signal),
+            Event::SignalReceived(signal) => self.signal(recorded, signal),
             Event::WorkflowRedriven(redriven) => self.redrive(redriven),
             event => self.emit(event.clone()),
         }
@@ -76,21 +77,30 @@ impl<'a> Simulation<'a> {
         }
     }
 
-    fn signal(&mut self, seq: Seq, signal: &SignalReceived) {
-        if self.state.closing(ROOT).is_some_and(|closing| closing.reason != CloseReason::Continued) {
-            return;
+    fn signal(&mut self, recorded: &'a Recorded, signal: &SignalReceived) {
+        let receiver = self.keyed_receiver(recorded.seq, &signal.signal);
+        if receiver.is_none() {
+            if self.state.closing(ROOT).is_some_and(|closing| closing.reason != CloseReason::Continued) {
+                return;
+            }
+            if let Err(refusal) = require_unkeyed(self.candidate, &signal.signal) {
+                return self.refuse_signal(signal, &refusal);
+            }
         }
         let accepted = match self.candidate.signals.get(&signal.signal) {
             Some(contract) => contract.accept(signal.payload.clone()).map_err(Refusal::InvalidSignal),
             None => Err(Refusal::unknown_signal(self.candidate, &signal.signal)),
         };
-        match accepted {
-            Ok(payload) => self.append(seq, SignalReceived { payload, ..signal.clone() }.into()),
-            Err(refusal) => {
-                let message = format!("would now refuse the signal `{}`", signal.signal);
-                self.report.add("refused", None, &message, || Some(refusal.to_string()));
-            }
+        match (accepted.map(|payload| SignalReceived { payload, ..signal.clone() }), receiver) {
+            (Ok(signal), Some(unit)) => self.deliver_by_key(recorded, unit, signal),
+            (Ok(signal), None) => self.append(recorded.seq, signal.into()),
+            (Err(refusal), _) => self.refuse_signal(signal, &refusal),
         }
+    }
+
+    pub(super) fn refuse_signal(&mut self, signal: &SignalReceived, refusal: &Refusal) {
+        let message = format!("would now refuse the signal `{}`", signal.signal);
+        self.report.add("refused", None, &message, || Some(refusal.to_string()));
     }
 
     /// Repeats a redrive for the units that need it in the candidate's run.

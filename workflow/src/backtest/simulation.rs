@@ -34,6 +34,8 @@ pub(super) struct Simulation<'a> {
     pub timers: HashMap<Key, usize>,
     /// Timers that came due during a pause.
     pub deferred: Vec<Input<'a>>,
+    /// Keyed signals that arrived before their unit waited.
+    pub kept_signals: HashMap<Key, Vec<&'a Recorded>>,
     /// Units with an unknown result.
     pub unknown: HashSet<Key>,
     /// Once a result is unknown: the first recorded input whose consequences could depend on it.
@@ -63,6 +65,7 @@ impl<'a> Simulation<'a> {
             calls: HashMap::new(),
             timers: HashMap::new(),
             deferred: Vec::new(),
+            kept_signals: HashMap::new(),
             unknown: HashSet::new(),
             barrier: None,
             recorded_subjects: super::compare::started(&recording.state).map(|(key, _)| subject(key)).collect(),
@@ -164,7 +167,9 @@ impl<'a> Simulation<'a> {
             Event::RetryScheduled(retry) => self.mock_timer(&retry.step, retry.fire_at_ms),
             Event::StepOpened(opened) if self.candidate.awaits(&opened.step) => {
                 self.open_awaits.insert(opened.step.clone());
+                self.offer_kept_signals(&opened.step);
             }
+            Event::WorkflowRedriven(redriven) => redriven.steps.iter().for_each(|unit| self.offer_kept_signals(unit)),
             _ => {}
         }
         if let Some(key) = outcome {

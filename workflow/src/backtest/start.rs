@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use super::inputs::Input;
 use super::simulation::Simulation;
+use crate::command::signal::require_unkeyed;
 use crate::command::{Refusal, Run, Start};
 use crate::decide::{Facts, Role};
 use crate::delay::timeout_origin_ms;
@@ -24,6 +25,11 @@ impl Simulation<'_> {
         for recorded in recording.opening.iter().skip(1) {
             if !fits(&self.facts_and_queue().0, &recorded.event) {
                 return Err("the run is a rerun, and the candidate has changed the structure of a kept step".to_owned());
+            }
+            if let Event::SignalReceived(signal) = &recorded.event
+                && let Err(refusal) = require_unkeyed(self.candidate, &signal.signal)
+            {
+                self.refuse_signal(signal, &refusal);
             }
             self.append(recorded.seq, recorded.event.clone());
         }

@@ -23,6 +23,7 @@ pub(super) fn compare(case: &Case, mut world: World<'_>) -> Report {
     let (mut events, mut simulated_ms) = (0, world.now_ms);
     let mut notes = world.mocks.notes();
     notes.extend(std::mem::take(&mut world.next_versions.notes));
+    notes.extend(world.topics.notes());
     match world.newest(id) {
         Some(at) => {
             let live = &world.lives[at.0];

@@ -97,6 +97,8 @@ pub(super) struct Outcome {
     pub(super) output: Option<Output>,
     /// Task error.
     pub(super) error: Option<MockError>,
+    /// The worker defers the task at once, and a callback reports the result. `silent` and `lost` then have no effect.
+    pub(super) deferred: bool,
 }
 
 /// The error of a mocked task.
@@ -163,6 +165,12 @@ steps! {
         to: Option<String>,
         #[serde(default)]
         dedup_id: Option<String>,
+        #[serde(default, deserialize_with = "present")]
+        key: Option<Value>,
+        #[serde(default)]
+        workflow: Option<String>,
+        #[serde(default)]
+        ttl: Option<Ms>,
     }
     /// Cancels an execution.
     CancelStep {
@@ -194,6 +202,18 @@ steps! {
         workflow: Option<String>,
         #[serde(default)]
         input: Option<Sent>,
+    }
+}
+
+impl SignalStep {
+    /// A field that does not apply to this way of sending, and the reason.
+    fn misplaced_field(&self) -> Option<(&'static str, &'static str)> {
+        match self {
+            Self { key: Some(_), to: Some(_), .. } => Some(("to", "cannot be combined with `key`; use `workflow`")),
+            Self { key: None, workflow: Some(_), .. } => Some(("workflow", "needs a `key`")),
+            Self { key: None, ttl: Some(_), .. } => Some(("ttl", "needs a `key`")),
+            _ => None,
+        }
     }
 }
 
@@ -313,6 +333,12 @@ fn read(source: &str, names: Option<&Names<'_>>) -> Result<Vec<Case>, Faults> {
                 Ok(case) => {
                     if case.expect.status.is_none() && !case.starts_nothing() {
                         faults.push(without_status(file, index, item, &case.name));
+                    }
+                    for (number, signal) in case.signals.iter().enumerate() {
+                        let Some((field, reason)) = signal.misplaced_field() else { continue };
+                        faults.push(
+                            file.fault(&format!("/{index}/signals/{number}/{field}"), format!("`{field}` {reason}")),
+                        );
                     }
                     if let Some(names) = names {
                         names.check(file, index, &case, &mut faults);

@@ -69,6 +69,8 @@ impl<'d> Names<'d> {
         }
         for (number, signal) in case.signals.iter().enumerate().filter(|(_, signal)| signal.refused.is_none()) {
             at_value(format!("{at}/signals/{number}/name"), self.signal(&signal.name));
+            let name_error = signal.workflow.as_ref().and_then(|name| self.workflow(name));
+            at_value(format!("{at}/signals/{number}/workflow"), name_error);
         }
         for (number, query) in case.queries.iter().enumerate() {
             let name_error =

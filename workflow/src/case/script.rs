@@ -7,6 +7,7 @@ use super::scalar::{Ms, Sent};
 use super::world::World;
 use crate::command::{Cancel, Pause, Redrive, Resume};
 use crate::decide::BlockScope;
+use crate::definition::keyed::is_keyed_signal;
 use crate::event::RedriveAction;
 use crate::key::Key;
 use crate::value::{Payload, Value};
@@ -43,7 +44,9 @@ impl Step {
             add(step.at, step.told(), CallerAction::Start(step));
         }
         for step in &case.signals {
-            add(step.at, step.told(), CallerAction::Signal(step.clone()));
+            let mut step = step.clone();
+            step.workflow = step.workflow.or_else(|| case.workflow.clone());
+            add(step.at, step.told(), CallerAction::Signal(step));
         }
         for step in &case.cancel.0 {
             add(step.at, step.told(), CallerAction::Cancel(step.clone()));
@@ -146,7 +149,14 @@ impl World<'_> {
     }
 
     fn send(&mut self, step: &SignalStep) -> Result<Value, Rejection> {
+        if let Some(key) = &step.key {
+            let duplicate = self.signal_by_key(step, key, payload(step.payload.as_ref()))?;
+            return Ok(Value::map([("duplicate", Value::from(duplicate))]));
+        }
         let to = target(step.to.as_ref());
+        if self.newest(to).is_some_and(|at| is_keyed_signal(self.lives[at.0].run.definition(), &step.name)) {
+            return Err(Rejection::because("INVALID_SIGNAL", "the signal is awaited by key; give it a `key`"));
+        }
         let accepted = self.signal(to, &step.name, payload(step.payload.as_ref()), step.dedup_id.as_deref())?;
         Ok(Value::map([("run", Value::from(accepted.run)), ("seq", Value::from(accepted.seq))]))
     }

@@ -1,6 +1,7 @@
 //! Describes what an unfinished run waits for.
 
 use super::live::LiveRun;
+use crate::decide::keyed::keyed_wait;
 use crate::definition::Kind;
 use crate::key::{self, Key};
 use crate::state::{Status, Unit, Work};
@@ -57,5 +58,7 @@ fn awaited(live: &LiveRun, key: &Key, unit: &Unit) -> Option<String> {
     // Omit the unit that represents the `for` or `repeat` around an `await`. That unit waits for its inner units, not
     // for a signal.
     let container = unit.fan_out.is_some() || step.repeat.is_some() && segment.iteration.is_none();
-    (!container).then(|| format!("no signal {} has come", wait.signals.join(" or ")))
+    let keyed = keyed_wait(&live.run.facts(live.run.state().head.updated_at_ms), key);
+    let with_key = keyed.map(|wait| format!(" with the key {:?}", wait.key)).unwrap_or_default();
+    (!container).then(|| format!("no signal {}{with_key} has come", wait.signals.join(" or ")))
 }

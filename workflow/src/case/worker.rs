@@ -85,7 +85,12 @@ impl<'c> Mocks<'c> {
                 Some(output) => output.evaluate(&scope, unit.input.clone().unwrap_or_default())?,
                 None => nothing(),
             };
-            return Ok(MockResult { outcome: outcome.clone(), output });
+            let mut outcome = outcome.clone();
+            if outcome.deferred {
+                // The task no longer depends on its worker.
+                (outcome.silent, outcome.lost) = (false, None);
+            }
+            return Ok(MockResult { outcome, output });
         }
         if !rules.is_empty() {
             self.unmatched.entry(task.clone()).or_insert((call, 0)).1 += 1;
@@ -181,7 +186,7 @@ impl World<'_> {
     pub(super) fn report(&mut self, at: RunIndex, key: Key, token: Token, chosen: Rc<MockResult>) {
         match &chosen.outcome.error {
             None => drop(self.give(at, Complete { token: &token, output: chosen.output.clone() })),
-            Some(error) => match simulated_timeout(&error.code) {
+            Some(error) => match simulated_timeout(&error.code, &chosen.outcome) {
                 Some(expiry) => {
                     let live = &mut self.lives[at.0];
                     if !live.is_in_flight(&key, token.seq) {
@@ -218,10 +223,10 @@ impl World<'_> {
 }
 
 /// The engine timeout that a mock's error code simulates, if any.
-fn simulated_timeout(code: &str) -> Option<Expiry> {
+fn simulated_timeout(code: &str, outcome: &Outcome) -> Option<Expiry> {
     match code {
         "TIMEOUT" => Some(Expiry::Timeout),
-        "HEARTBEAT_TIMEOUT" => Some(Expiry::Heartbeat),
+        "HEARTBEAT_TIMEOUT" if !outcome.deferred => Some(Expiry::Heartbeat),
         _ => None,
     }
 }

@@ -12,6 +12,7 @@ use super::outbox::OutboxMessage;
 use super::rejection::Rejection;
 use super::report::{self, Difference, TimelineEvent};
 use super::script::Step;
+use super::topics::{TopicId, Topics};
 use super::verify;
 use super::worker::{MockResult, Mocks};
 use crate::command::{Accepted, Command, Expire, Expiry, Refusal, Run, SendSignal, Start, TimeoutDue, TimerDue, Token};
@@ -47,6 +48,8 @@ pub(super) enum Action {
     Lose { at: RunIndex, token: Token, reason: UncertainReason },
     /// A child is started, or a signal is delivered.
     Deliver { at: RunIndex, message: OutboxMessage },
+    /// A wait has begun for a key that has signals.
+    DeliverKept(TopicId),
     /// A child is asked to stop.
     StopChild { at: RunIndex, key: Key, child: String, force: bool },
     /// A parent receives its child's result.
@@ -58,6 +61,7 @@ pub(super) struct World<'c> {
     pub(super) next_versions: NextVersions,
     pub(super) script: Vec<Step>,
     pub(super) mocks: Mocks<'c>,
+    pub(super) topics: Topics,
     pub(super) now_ms: u64,
     queue: BTreeMap<(u64, usize), Action>,
     inserted: usize,
@@ -89,6 +93,7 @@ impl<'c> World<'c> {
             next_versions: NextVersions::default(),
             script: Step::of(case),
             mocks: Mocks::new(&case.mocks),
+            topics: Topics::default(),
             now_ms: 0,
             queue: BTreeMap::new(),
             inserted: 0,
@@ -154,6 +159,7 @@ impl<'c> World<'c> {
             Action::Report { at, key, token, chosen } => self.report(at, key, token, chosen),
             Action::Lose { at, token, reason } => self.lose(at, token, reason),
             Action::Deliver { at, message } => self.deliver(at, message),
+            Action::DeliverKept(topic) => self.deliver_kept(&topic),
             Action::StopChild { at, key, child, force } => self.stop_child(at, &key, &child, force),
             Action::TellParent { at, key, attempt, result } => self.answer(at, &key, attempt, result),
         }
@@ -188,7 +194,7 @@ impl<'c> World<'c> {
 
     /// Sends a command to a run, and records all resulting events.
     pub(super) fn give<C: Command>(&mut self, at: RunIndex, command: C) -> Result<C::Answer, Refusal> {
-        let now_ms = self.now_ms;
+        let (now_ms, first_event) = (self.now_ms, self.lives[at.0].history.len());
         let (answer, mut batch) = self.lives[at.0].run.handle(now_ms, command)?;
         let mut sizes = Vec::new();
         loop {
@@ -210,6 +216,7 @@ impl<'c> World<'c> {
             }
             batch = self.lives[at.0].run.proceed(now_ms);
         }
+        self.subscribe(at, first_event);
         let live = &mut self.lives[at.0];
         live.first_batches.get_or_insert(sizes);
         if self.checks == Checks::Engine

@@ -2,12 +2,17 @@
 //! run.
 
 use super::{Command, CommandContext, Refusal};
+use crate::contract::ValueFault;
+use crate::definition::Definition;
+use crate::definition::keyed::is_keyed_signal;
 use crate::event::{CloseReason, Seq, SignalReceived};
 use crate::key::ROOT;
 use crate::value::Payload;
 
 /// Maximum number of unconsumed signals.
 pub(crate) const SIGNALS_MAX: u64 = 10_000;
+
+const AWAITED_BY_KEY: &str = "the signal is awaited by key, not by execution id";
 
 /// Sends a signal to the run.
 #[derive(Debug)]
@@ -29,6 +34,30 @@ pub struct Accepted {
     pub seq: Seq,
 }
 
+/// Checks that a signal may be sent by execution id.
+///
+/// # Errors
+/// [`Refusal::InvalidSignal`] for a keyed signal.
+pub fn require_unkeyed(definition: &Definition, name: &str) -> Result<(), Refusal> {
+    if !is_keyed_signal(definition, name) {
+        return Ok(());
+    }
+    let workflow = &definition.name;
+    let message = format!(
+        "{AWAITED_BY_KEY}; send it with `orbit signal {workflow} {name} --key KEY` or \
+         POST /v1/signals/{workflow}/{name}?key=KEY"
+    );
+    Err(Refusal::InvalidSignal(vec![ValueFault { path: String::new(), message }]))
+}
+
+/// The message of [`Refusal::InvalidSignal`]. `Refusal` cannot grow, so that variant also covers a wrong address.
+pub(super) fn invalid_signal(faults: &[ValueFault]) -> String {
+    match faults {
+        [fault] if fault.message.starts_with(AWAITED_BY_KEY) => fault.message.clone(),
+        _ => format!("the payload does not match the signal's contract: {}", super::listed(faults)),
+    }
+}
+
 impl Command for SendSignal {
     type Answer = Accepted;
 
@@ -36,6 +65,7 @@ impl Command for SendSignal {
         let Some(contract) = context.definition().signals.get(&self.name) else {
             return Err(Refusal::unknown_signal(context.definition(), &self.name));
         };
+        require_unkeyed(context.definition(), &self.name)?;
         let state = context.state();
         let closing = state.closing(ROOT).is_some_and(|closing| closing.reason != CloseReason::Continued);
         if state.is_over() || closing {

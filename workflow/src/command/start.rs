@@ -125,6 +125,7 @@ impl Start {
             0 => BTreeMap::new(),
             _ => attributes(&self.scope(context, &input, at_ms), &input)?,
         };
+        self.carried.iter().try_for_each(|carried| super::signal::require_unkeyed(&definition, &carried.signal))?;
         let (schedule_id, scheduled_at) = self.schedule.unzip();
         context.emit(WorkflowCreated {
             workflow: definition.name.clone(),

@@ -13,21 +13,23 @@ use crate::value::{Payload, Value};
 impl Walk<'_> {
     /// Decides an `await` step.
     pub(super) fn wait(&mut self, key: &Key, wait: &Await) -> WalkResult {
-        let Some(unit) = self.unit(key) else { return next(opened(key, 1)) };
-        if let Some(last) = unit.taken.last() {
-            match &wait.until {
-                None => return next(succeeded(key, 1, Some(self.taken_one(last, wait)))),
-                Some(until) => {
-                    let scope = self.scope(key).with("count", unit.taken.len());
-                    let scope = scope.with("last", taken_value(last)).with_payload("last.payload", Some(&last.payload));
-                    if or_fail!(self, key, self.condition(until, &scope)) {
-                        return next(succeeded(key, 1, Some(self.taken(unit, wait))));
-                    }
-                }
-            }
+        let unit = self.unit(key);
+        if let Some(unit) = unit
+            && let Some(last) = unit.taken.last()
+            && or_fail!(self, key, self.is_satisfied(key, unit, wait))
+        {
+            let output = if wait.until.is_some() { self.taken(unit, wait) } else { self.taken_one(last, wait) };
+            return next(succeeded(key, 1, Some(output)));
         }
+        // Check the key of an open wait too: a redrive can reopen it under another definition.
+        if let Some(template) = wait.key() {
+            or_fail!(self, key, self.evaluate_key(key, template));
+        }
+        let Some(unit) = unit else { return next(opened(key, 1)) };
         let facts = self.facts;
-        if let Some(signal_seq) = self.memo.waiting.signal_for(&facts, key) {
+        if wait.key().is_none()
+            && let Some(signal_seq) = self.memo.waiting.signal_for(&facts, key)
+        {
             return next(SignalConsumed { step: key.clone(), signal_seq });
         }
         // A migration may have removed the timeout while its timer was running.
@@ -39,6 +41,15 @@ impl Walk<'_> {
             return next(timer(key.clone(), self.now_ms.saturating_add(ms)));
         }
         Ok(())
+    }
+
+    /// True if the wait has consumed all the signals that it needs.
+    pub(super) fn is_satisfied(&self, key: &str, unit: &Unit, wait: &Await) -> Result<bool, TaskError> {
+        let Some(last) = unit.taken.last() else { return Ok(false) };
+        let Some(until) = &wait.until else { return Ok(true) };
+        let scope = self.scope(key).with("count", unit.taken.len());
+        let scope = scope.with("last", taken_value(last)).with_payload("last.payload", Some(&last.payload));
+        self.condition(until, &scope)
     }
 
     fn wait_timed_out(&mut self, key: &Key, unit: &Unit, wait: &Await) -> WalkResult {

@@ -9,13 +9,14 @@
 //! - A pending wait has rejected all older signals, and has not been tested against newer ones.
 //! - A wait that is not pending has rejected every unconsumed signal.
 //!
-//! The index is not stored. It is rebuilt from the state when missing.
+//! The index is not stored. It is rebuilt from the state when missing. Keyed waits are not in it, because each of their
+//! signals is delivered to one named unit.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 use super::scope::StepScope;
 use super::{Corrections, Facts, Role};
-use crate::definition::{Await, Kind};
+use crate::definition::{Await, Kind, Step};
 use crate::event::{Event, Recorded, Seq};
 use crate::failpoint::{self, Failpoint};
 use crate::key::Key;
@@ -58,7 +59,7 @@ struct Pending {
 impl<'a> Facts<'a> {
     fn wait_at(&self, key: &str) -> Option<&'a Await> {
         match &self.step(key)?.kind {
-            Kind::Await(wait) if self.role(key) == Role::Await => Some(wait),
+            Kind::Await(wait) if self.role(key) == Role::Await && wait.key().is_none() => Some(wait),
             _ => None,
         }
     }
@@ -133,7 +134,7 @@ impl SignalMatcher {
             Event::SignalConsumed(e) => self.took(&e.step, e.signal_seq),
             Event::HandlerStarted(e) => self.taken_by_handler(&e.step),
             Event::StepClosing(_) => self.stop(facts, &mut due),
-            Event::StepOpened(e) if facts.role(&e.step) == Role::Await => self.opened(facts, &e.step, &mut due),
+            Event::StepOpened(e) if facts.wait_at(&e.step).is_some() => self.opened(facts, &e.step, &mut due),
             event => {
                 let key = event.step().filter(|key| self.knows(key));
                 if let Some(key) = key.filter(|key| facts.unit(key).is_none_or(|unit| unit.status != Status::Open)) {
@@ -321,7 +322,7 @@ impl Waits {
     /// Indexes all open waits.
     fn open(facts: &Facts<'_>) -> Self {
         let mut waits = Self::default();
-        for key in facts.open_units_of(|step| matches!(step.kind, Kind::Await(_))) {
+        for key in facts.open_units_of(Step::awaits_buffered_signals) {
             if facts.role(&key) == Role::Await {
                 waits.add(facts, &key);
             }

@@ -222,6 +222,7 @@ const CHILD: &[Field] = &[must("name", Shape::NameOrSplice(Form::Workflow)), may
 
 const AWAIT: &[Field] = &[
     must("signal", Shape::OneOrList(&Shape::Name(Form::Id))),
+    may("key", Shape::Splice),
     may("where", Shape::Expression),
     may("until", Shape::Expression),
     may("timeout", WAIT),

@@ -17,9 +17,9 @@ pub(super) fn find(definition: &mut Definition) {
     });
     if waits {
         // Some `where` condition reads state outside its step, so any event may change which `await` accepts a signal.
-        // Mark every `await` to be revisited after each event.
+        // Mark every `await` without a key to be revisited after each event.
         for (watch, step) in found.iter_mut().zip(&definition.steps) {
-            watch.counts |= matches!(step.kind, Kind::Await(_));
+            watch.counts |= step.awaits_buffered_signals();
         }
     }
     let root = watcher.seen(definition.root.done_when.as_ref(), Side::Root);

@@ -38,6 +38,7 @@ mod normalize;
 mod operator;
 mod optional;
 mod parser;
+pub(crate) mod payload_scope;
 mod references;
 mod scope;
 mod template;
@@ -97,6 +98,8 @@ struct Compiled {
     text: String,
     program: Program,
     references: References,
+    /// See [`Expression::of_keyed_wait`].
+    correlation_key: Option<Template>,
 }
 
 impl Expression {
@@ -113,7 +116,18 @@ impl Expression {
     /// As [`Expression::compile`], with a budget for literal patterns that other expressions share.
     pub(crate) fn compile_within(text: &str, patterns: &mut PatternBudget) -> Result<Self, CompileError> {
         let (program, references) = parser::parse(text, patterns)?;
-        Ok(Expression(Arc::new(Compiled { text: text.to_owned(), program, references })))
+        Ok(Expression(Arc::new(Compiled { text: text.to_owned(), program, references, correlation_key: None })))
+    }
+
+    /// The `accept` condition of a keyed wait. It is always false, and carries the template of the key.
+    pub(crate) fn of_keyed_wait(key: Template) -> Result<Self, CompileError> {
+        let text = "false".to_owned();
+        let (program, references) = parser::parse(&text, &mut PatternBudget::default())?;
+        Ok(Expression(Arc::new(Compiled { text, program, references, correlation_key: Some(key) })))
+    }
+
+    pub(crate) fn correlation_key(&self) -> Option<&Template> {
+        self.0.correlation_key.as_ref()
     }
 
     /// The source text.
@@ -199,7 +213,7 @@ pub(crate) fn excerpt(text: &str) -> String {
 
 impl PartialEq for Expression {
     fn eq(&self, other: &Self) -> bool {
-        self.text() == other.text()
+        self.text() == other.text() && self.correlation_key() == other.correlation_key()
     }
 }
 

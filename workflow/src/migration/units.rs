@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::mem::discriminant;
 
 use super::{Checker, data, settings};
+use crate::decide::keyed::keyed_wait;
 use crate::decide::{Action, step_name};
 use crate::definition::{Definition, DurationSpec, Kind, Step};
 use crate::key::{self, COMPENSATE};
@@ -137,6 +138,9 @@ impl Checker<'_> {
             for taken in unit.taken.iter().filter(|_| is_read || !unit.is_resolved()) {
                 self.check_consumed_signal(Some(&new.id), &taken.signal, &taken.payload);
             }
+            if unit.status == Status::Open {
+                self.check_keyed_wait(old, new, key);
+            }
             if gains_computed_deadline && !unit.is_resolved() {
                 self.found.refuse_step(&new.id, "is open, and can only gain a `deadline` that is a constant");
             }
@@ -152,6 +156,21 @@ impl Checker<'_> {
                 self.found.warn_step(&new.id, "has started and keeps its condition, items and due times");
             }
         }
+    }
+
+    /// A migration writes no event, so the owner of a key would not learn that an open wait has changed.
+    fn check_keyed_wait(&mut self, old: &Step, new: &Step, key: &str) {
+        if !self.old.definition.awaits(key) {
+            return;
+        }
+        let change = match (keyed_wait(&self.old, key), keyed_wait(&self.new, key)) {
+            _ if old.keyed_await().is_some() != new.keyed_await().is_some() => "gains or loses its `key`",
+            (before, after) if before == after => return,
+            (Some(before), Some(after)) if before.key == after.key => "would await other signals by key",
+            (Some(_), Some(_)) => "would wait for another key",
+            _ => "its `key` or `until` would have another result",
+        };
+        self.found.refuse_step(&new.id, &format!("is open, but {change}"));
     }
 
     /// True inside a finished iteration or attempt. Nobody expects a change to apply there.

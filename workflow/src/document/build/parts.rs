@@ -79,10 +79,14 @@ fn wait_for(node: &Json) -> Result<Await> {
         Some(Json::Array(names)) => (names.iter().filter_map(Json::as_str).map(str::to_owned).collect(), true),
         _ => return wrong("`signal` is missing"),
     };
+    let accept = match template(node, "key")? {
+        Some(key) => Some(Expression::of_keyed_wait(key).or_else(|error| wrong(error.message))?),
+        None => expression(node, "where")?,
+    };
     Ok(Await {
         signals,
         several,
-        accept: expression(node, "where")?,
+        accept,
         until: expression(node, "until")?,
         timeout: duration(node, "timeout")?,
         on_timeout: on_expiry(node, "on_timeout"),

@@ -41,7 +41,7 @@ fn waits_forever(outline: &Outline<'_>, step: &StepNode<'_>) -> bool {
     while at.node.get("deadline").is_none() {
         match outline.blocks[at.block].home {
             BlockOwner::Step(owner) => at = &outline.steps[owner],
-            BlockOwner::Handler => return !wait.entries().is_empty(),
+            BlockOwner::Handler => return !wait.entries().is_empty() && wait.get("key").is_none(),
             BlockOwner::Root | BlockOwner::EventHandler(_) => return false,
         }
     }

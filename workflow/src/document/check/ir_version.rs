@@ -71,6 +71,7 @@ fn needs_ir_3(step: &StepNode<'_>) -> bool {
         || has("compensate") && !plain
         || within("for", "max_failures")
         || within("for", "done_when")
+        || within("await", "key")
         || within("await", "where")
         || within("await", "until")
         || always

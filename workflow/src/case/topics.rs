@@ -1,0 +1,188 @@
+//! Signals that are sent by key. They are kept and matched to waits as in a cluster (L7).
+
+use std::collections::{BTreeMap, HashMap, VecDeque};
+use std::ops::RangeInclusive;
+use std::sync::Arc;
+
+use super::file::SignalStep;
+use super::live::RunIndex;
+use super::rejection::Rejection;
+use super::world::{Action, World};
+use crate::command::Refusal;
+use crate::command::deliver_by_key::DeliverByKey;
+use crate::decide::keyed::keyed_wait;
+use crate::definition::Definition;
+use crate::definition::keyed::{correlation_key, is_keyed_signal};
+use crate::event::Event;
+use crate::key::Key;
+use crate::value::{Payload, Value};
+
+const DAY_MS: u64 = 86_400_000;
+const TTL_MS: RangeInclusive<u64> = 1_000..=90 * DAY_MS;
+const DEFAULT_TTL_MS: u64 = 7 * DAY_MS;
+const DEFAULT_RETENTION_MS: u64 = 30 * DAY_MS;
+/// Maximum number of undelivered signals per key.
+const KEPT_MAX: usize = 1_000;
+/// Maximum number of notes about undelivered signals.
+const NOTES_MAX: usize = 5;
+
+/// A workflow name and a correlation key.
+pub(super) type TopicId = (String, String);
+
+#[derive(Default)]
+pub(super) struct Topics {
+    by_id: BTreeMap<TopicId, Topic>,
+    /// The number of times that each wait has begun. A redriven wait loses its earlier place.
+    generations: HashMap<(RunIndex, Key), u32>,
+}
+
+#[derive(Default)]
+struct Topic {
+    kept: VecDeque<KeptSignal>,
+    /// Waits by signal name, oldest first. One that has ended is removed when it reaches the front.
+    waits: HashMap<String, VecDeque<Subscription>>,
+    /// The first payload, and the time until which it is remembered, by signal name and deduplication id.
+    dedup: HashMap<(String, String), (Value, u64)>,
+    /// The names of the signals that expired or were rejected, each with a predicate for its note.
+    dropped: Vec<(String, String)>,
+}
+
+struct KeptSignal {
+    name: String,
+    payload: Payload,
+    dedup_id: Option<String>,
+    expires_at_ms: u64,
+}
+
+#[derive(Clone)]
+struct Subscription {
+    wait: (RunIndex, Key),
+    generation: u32,
+}
+
+impl Topics {
+    /// The topic, without the signals that have expired.
+    fn current(&mut self, id: &TopicId, now_ms: u64) -> &mut Topic {
+        let topic = self.by_id.entry(id.clone()).or_default();
+        let expired = topic.kept.iter().filter(|signal| signal.expires_at_ms <= now_ms);
+        topic.dropped.extend(expired.map(|signal| (signal.name.clone(), "expired".to_owned())));
+        topic.kept.retain(|signal| signal.expires_at_ms > now_ms);
+        topic
+    }
+
+    /// Notes about the signals that no wait consumed, because a mistyped key causes no error.
+    pub(super) fn notes(&self) -> impl Iterator<Item = String> {
+        let notes = self.by_id.iter().flat_map(|((_, key), topic)| {
+            let dropped = topic.dropped.iter().map(|(name, outcome)| (name, outcome.as_str()));
+            let kept = topic.kept.iter().map(|signal| (&signal.name, "reached no wait"));
+            dropped.chain(kept).map(move |(name, outcome)| format!("the signal {name} with the key {key:?} {outcome}"))
+        });
+        notes.take(NOTES_MAX)
+    }
+}
+
+impl World<'_> {
+    /// Sends a signal by key. Returns true if it is a duplicate.
+    pub(super) fn signal_by_key(
+        &mut self,
+        step: &SignalStep,
+        key: &Value,
+        payload: Payload,
+    ) -> Result<bool, Rejection> {
+        let key = correlation_key(key).map_err(|message| Rejection::because("INVALID_REQUEST", message))?;
+        let ttl_ms = step.ttl.map_or(DEFAULT_TTL_MS, |ttl| ttl.0);
+        if !TTL_MS.contains(&ttl_ms) {
+            return Err(Rejection::because("INVALID_REQUEST", "`ttl` must be from 1s to 90d"));
+        }
+        let definition = self.receiver(step)?;
+        let contract = definition.signals.get(&step.name).ok_or("UNKNOWN_SIGNAL")?;
+        contract.accept(payload.clone()).map_err(Refusal::InvalidSignal)?;
+        let (id, now_ms) = ((definition.name.clone(), key), self.now_ms);
+        let topic = self.topics.current(&id, now_ms);
+        let row = step.dedup_id.clone().map(|dedup_id| (step.name.clone(), dedup_id));
+        if let Some((first, until_ms)) = row.as_ref().and_then(|row| topic.dedup.get(row))
+            && now_ms < *until_ms
+        {
+            return if *first == payload.value() { Ok(true) } else { Err("DEDUP_CONFLICT".into()) };
+        }
+        if topic.kept.len() >= KEPT_MAX {
+            return Err("OVERLOADED".into());
+        }
+        let until_ms = now_ms.saturating_add(ttl_ms.max(definition.retention_ms.unwrap_or(DEFAULT_RETENTION_MS)));
+        topic.dedup.extend(row.map(|row| (row, (payload.value(), until_ms))));
+        let (name, dedup_id) = (step.name.clone(), step.dedup_id.clone());
+        topic.kept.push_back(KeptSignal { name, payload, dedup_id, expires_at_ms: now_ms.saturating_add(ttl_ms) });
+        self.deliver_kept(&id);
+        Ok(false)
+    }
+
+    /// The newest version of the addressed workflow that awaits the signal by key.
+    fn receiver(&self, step: &SignalStep) -> Result<Arc<Definition>, Rejection> {
+        let first = self.definitions.first().map(|definition| &definition.name);
+        let workflow = step.workflow.as_ref().or(first).filter(|name| self.definition(name, None).is_some());
+        let workflow = workflow.ok_or("WORKFLOW_NOT_FOUND")?;
+        let versions = self.definitions.iter().filter(|it| it.name == *workflow && is_keyed_signal(it, &step.name));
+        let unknown = || Rejection::because("UNKNOWN_SIGNAL", format!("{workflow} awaits no {} by key", step.name));
+        versions.max_by_key(|definition| &definition.version).cloned().ok_or_else(unknown)
+    }
+
+    /// Subscribes the keyed waits that the events from index `first_event` on have opened.
+    pub(super) fn subscribe(&mut self, at: RunIndex, first_event: usize) {
+        let live = &self.lives[at.0];
+        let facts = live.run.facts(self.now_ms);
+        let opened = live.history[first_event..].iter().flat_map(|recorded| match &recorded.event {
+            Event::StepOpened(opened) => std::slice::from_ref(&opened.step),
+            Event::WorkflowRedriven(redriven) => redriven.steps.as_slice(),
+            _ => &[],
+        });
+        let mut ready = Vec::new();
+        for unit in opened {
+            let Some(wait) = keyed_wait(&facts, unit) else { continue };
+            let generation = self.topics.generations.entry((at, unit.clone())).or_default();
+            *generation += 1;
+            let subscription = Subscription { wait: (at, unit.clone()), generation: *generation };
+            let id = (facts.definition.name.clone(), wait.key);
+            let topic = self.topics.current(&id, self.now_ms);
+            for name in wait.signals {
+                topic.waits.entry(name.clone()).or_default().push_back(subscription.clone());
+            }
+            if !topic.kept.is_empty() {
+                ready.push(id);
+            }
+        }
+        for id in ready {
+            self.at(self.now_ms, Action::DeliverKept(id));
+        }
+    }
+
+    /// Delivers every signal of the topic that has a wait.
+    pub(super) fn deliver_kept(&mut self, id: &TopicId) {
+        while !self.stopped
+            && let Some((KeptSignal { name, payload, dedup_id, .. }, (at, unit))) = self.take_match(id)
+        {
+            if let Err(refusal) = self.give(at, DeliverByKey { unit: &unit, name: name.clone(), payload, dedup_id }) {
+                self.topics.current(id, self.now_ms).dropped.push((name, format!("was rejected: {refusal}")));
+            }
+            self.effects(at);
+        }
+    }
+
+    /// Removes the oldest signal that has a wait, and returns it with the oldest such wait.
+    fn take_match(&mut self, id: &TopicId) -> Option<(KeptSignal, (RunIndex, Key))> {
+        let Topics { by_id, generations } = &mut self.topics;
+        let (Topic { kept, waits, .. }, lives, now_ms) = (by_id.get_mut(id)?, &self.lives, self.now_ms);
+        let is_open = |subscription: &Subscription| {
+            let (at, unit) = &subscription.wait;
+            generations.get(&subscription.wait) == Some(&subscription.generation)
+                && keyed_wait(&lives[at.0].run.facts(now_ms), unit).is_some()
+        };
+        let (index, wait) = kept.iter().enumerate().find_map(|(index, signal)| {
+            let queue = waits.get_mut(&signal.name)?;
+            while !is_open(queue.front()?) {
+                queue.pop_front();
+            }
+            Some((index, queue.front()?.wait.clone()))
+        })?;
+        Some((kept.remove(index)?, wait))
+    }
+}
