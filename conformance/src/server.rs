@@ -162,6 +162,17 @@ impl WorkerService for Service {
         self.unsupported("Fail")
     }
 
+    async fn create_completion_token(
+        &self,
+        _: Request<pb::CreateCompletionTokenRequest>,
+    ) -> Reply<pb::CreateCompletionTokenResponse> {
+        self.unsupported("CreateCompletionToken")
+    }
+
+    async fn defer(&self, _: Request<pb::DeferRequest>) -> Reply<pb::ResultResponse> {
+        self.unsupported("Defer")
+    }
+
     async fn task_heartbeat(&self, _: Request<pb::TaskHeartbeatRequest>) -> Reply<pb::TaskHeartbeatResponse> {
         self.unsupported("TaskHeartbeat")
     }

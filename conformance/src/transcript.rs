@@ -58,12 +58,14 @@ pub(crate) fn token_of(outcome: &Outcome) -> &str {
     match outcome {
         Outcome::Complete(complete) => &complete.token,
         Outcome::Fail(fail) => &fail.token,
+        Outcome::Defer(defer) => &defer.token,
     }
 }
 
 pub(crate) fn describe_outcome(outcome: &Outcome) -> String {
     match outcome {
         Outcome::Complete(complete) => format!("output {}", excerpt(&complete.output)),
+        Outcome::Defer(_) => "a deferral".into(),
         Outcome::Fail(fail) => format!(
             "failure {} (retryable: {}, unknown: {}) {:?}",
             fail.error_code,

@@ -89,6 +89,8 @@ impl Connection {
         };
         let endpoint = endpoint
             .connect_timeout(Duration::from_secs(5))
+            // Unread streams must not use up the window that other requests share.
+            .initial_connection_window_size(1 << 30)
             .http2_keep_alive_interval(Duration::from_secs(10))
             .keep_alive_timeout(Duration::from_secs(10));
         // Like other gRPC clients, use HTTPS_PROXY even without TLS.

@@ -9,6 +9,7 @@ use serde::{Serialize, de::DeserializeOwned};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
+use crate::deferral::Deferral;
 use crate::{Failure, json};
 
 /// The cause of a handler's cancellation.
@@ -91,6 +92,7 @@ pub(crate) struct Progress {
     pub(crate) heartbeat_due: bool,
     /// Start of the handler's current poll, if it is being polled.
     pub(crate) polled_at: Option<Instant>,
+    pub(crate) deferral: Deferral,
     cancel_reason: Option<CancelReason>,
 }
 

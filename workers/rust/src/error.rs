@@ -53,7 +53,10 @@ impl Error {
     }
 
     pub(crate) fn from_status(status: &Status) -> Self {
-        let message = status.message().to_owned();
+        let mut message = status.message().to_owned();
+        if orbit_code(status) == Some("METHOD_NOT_ALLOWED") {
+            message += "; the node is too old for this call, so upgrade it";
+        }
         match (orbit_code(status), StdError::source(status)) {
             (Some(code), _) => Self::Request { code: code.to_owned(), message },
             (None, Some(source)) => Self::Transport(with_causes(source)),

@@ -43,8 +43,12 @@ where
 {
     let call = async {
         let input = decode(&input)?;
-        let output = json::encode(handler(input, context.clone()).await?)
-            .map_err(|error| Failure::new("INVALID_OUTPUT", error).non_retryable().unknown())?;
+        let output = handler(input, context.clone()).await?;
+        if context.is_deferred() {
+            return Ok(Bytes::from_static(b"null"));
+        }
+        let output =
+            json::encode(output).map_err(|error| Failure::new("INVALID_OUTPUT", error).non_retryable().unknown())?;
         within_limit(output.into(), context.payload_limit)
     };
     guarded(call, &context).await

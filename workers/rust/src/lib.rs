@@ -1,7 +1,7 @@
 //! Worker and client for Orbit workflows.
 //!
 //! - [`Worker`] runs handlers: async functions of an input and a [`Context`] that return an output or a [`Failure`].
-//! - [`Client`] starts, signals, queries and awaits executions, and manages schedules.
+//! - [`Client`] starts, signals, queries, streams and awaits executions, and manages schedules.
 //! - [`Connection`] holds the addresses, TLS settings and token of either.
 //! - [`interceptor`] wraps handlers and client calls. The feature `opentelemetry` adds `otel::TracingInterceptor`.
 //! - [`testing`] runs a handler without a node, or workflows on a throwaway node.
@@ -12,6 +12,7 @@ mod backoff;
 mod client;
 mod connection;
 mod context;
+mod deferral;
 mod dev_node;
 mod error;
 mod failure;
@@ -26,8 +27,8 @@ mod token;
 mod worker;
 
 pub use client::{
-    Client, Count, Execution, Filter, Listing, Occurrence, Redrive, Schedule, ScheduleEdit, ScheduleState, Start, Stub,
-    Summary,
+    Client, Count, DeferredResult, Execution, Filter, KeyedSignal, Listing, Occurrence, Redrive, Schedule,
+    ScheduleEdit, ScheduleState, SignalByKey, Start, StreamOptions, Stub, Summary, Update,
 };
 pub use connection::Connection;
 pub use context::{CancelReason, Context, Task};

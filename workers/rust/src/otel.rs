@@ -112,8 +112,9 @@ fn attributes(call: &Call) -> Vec<KeyValue> {
         StartExecutionRequest GetExecutionRequest GetHistoryRequest WaitExecutionRequest CancelExecutionRequest
         SignalExecutionRequest QueryExecutionRequest PauseExecutionRequest ResumeExecutionRequest
         RedriveExecutionRequest DeleteExecutionRequest GetPayloadRequest ListUnitsRequest ListRunsRequest
+        StreamExecutionRequest
     );
-    let workflow = field!(workflow of StartExecutionRequest ListExecutionsRequest);
+    let workflow = field!(workflow of StartExecutionRequest ListExecutionsRequest SignalByKeyRequest);
     let attributes = [("orbit.execution.id", id), ("orbit.workflow.name", workflow)];
     attributes.into_iter().filter_map(|(key, value)| Some(KeyValue::new(key, value?))).collect()
 }

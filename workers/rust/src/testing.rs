@@ -9,7 +9,7 @@ pub use crate::dev_node::DevNode;
 use crate::handler::{DEFAULT_PAYLOAD_LIMIT, invoke};
 use crate::{CancelReason, Context, Failure, Task, json};
 
-/// A simulated delivery. By default it is attempt 1, with the idempotency key `test`.
+/// A simulated delivery. By default it is attempt 1, with the idempotency key and completion token `test`.
 #[derive(Debug)]
 #[non_exhaustive]
 #[must_use]
@@ -52,6 +52,11 @@ impl TestTask {
     /// The latest heartbeat details that the handler sent.
     pub fn details(&self) -> Option<Value> {
         serde_json::from_slice(self.0.progress().details.as_ref()?).ok()
+    }
+
+    /// True if the handler has deferred the task. [`run`](Self::run) then returns null, unless the handler fails.
+    pub fn is_deferred(&self) -> bool {
+        self.0.is_deferred()
     }
 
     /// Runs the handler, and returns the JSON output or the failure that a worker would report.

@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used)]
 
+mod callbacks;
 mod client;
 mod connections;
 mod examples;

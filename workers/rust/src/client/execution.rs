@@ -117,7 +117,7 @@ impl Execution {
 
     /// The current value of one of the workflow's queries.
     pub async fn query<T: DeserializeOwned>(&self, name: &str) -> Result<T, Error> {
-        let request = QueryExecutionRequest { execution_id: self.id.clone(), query: name.into(), wait_ms: None };
+        let request = QueryExecutionRequest { execution_id: self.id.clone(), query: name.into(), ..Default::default() };
         let reply = rpc!(self.client, query_execution, request)?;
         if !reply.omitted.is_empty() {
             let message = format!("the value of query {name} is too large");

@@ -11,13 +11,16 @@ macro_rules! rpc {
     }};
 }
 
+mod deferred;
 mod execution;
+mod keyed_signal;
 mod listing;
 mod redrive;
 mod rpc;
 mod schedule;
 mod schedule_edit;
 mod start;
+mod stream;
 
 use std::fmt;
 use std::sync::Arc;
@@ -29,13 +32,16 @@ use orbit_wire::api::orbit_service_client::OrbitServiceClient;
 use serde::Serialize;
 use tonic::{Request, Response, Status};
 
+pub use self::deferred::DeferredResult;
 pub use self::execution::Execution;
+pub use self::keyed_signal::{KeyedSignal, SignalByKey};
 pub use self::listing::{Count, Filter, Listing, Summary};
 pub use self::redrive::Redrive;
 use self::rpc::Retry;
 pub use self::schedule::{Occurrence, Schedule, ScheduleState};
 pub use self::schedule_edit::ScheduleEdit;
 pub use self::start::Start;
+pub use self::stream::{StreamOptions, Update};
 use crate::connection::{Channel, Connection, Node};
 use crate::interceptor::Interceptor;
 use crate::{Error, json};
@@ -59,8 +65,12 @@ impl Client {
     /// # Panics
     /// Outside a Tokio runtime.
     pub fn new(connection: impl Into<Connection>) -> Result<Self, Error> {
-        let nodes = connection.into().nodes()?.iter().map(|node| (node.clone(), node.channel())).collect();
-        Ok(Self { nodes, current: Arc::default(), retry_for: Duration::from_secs(30), interceptors: Arc::default() })
+        Ok(Self::of_nodes(&connection.into().nodes()?))
+    }
+
+    pub(crate) fn of_nodes(nodes: &[Node]) -> Self {
+        let nodes = nodes.iter().map(|node| (node.clone(), node.channel())).collect();
+        Self { nodes, current: Arc::default(), retry_for: Duration::from_secs(30), interceptors: Arc::default() }
     }
 
     /// Adds an interceptor around each request. The first one added is the outermost.

@@ -28,7 +28,7 @@ pub(super) enum Retry {
 }
 
 impl Retry {
-    fn allows(self, status: &Status) -> bool {
+    pub(super) fn allows(self, status: &Status) -> bool {
         match (self, orbit_code(status)) {
             (Self::Idempotent, Some(_)) => is_transient(status),
             // The network or a proxy. `OutOfRange` is gRPC's own limit on the message size.

@@ -19,8 +19,9 @@ use super::outbox::Outbox;
 use super::stream::Stream;
 use super::{Event, Worker};
 use crate::backoff::Backoff;
+use crate::deferral::TokenSource;
 use crate::handler::{Outcome, intercepted, with_stack_trace};
-use crate::{CancelReason, Context, Failure, Task};
+use crate::{CancelReason, Client, Context, Failure, Task};
 
 const BLOCKED_AFTER: Duration = Duration::from_secs(1);
 /// A cancel this close to the deadline is a timeout, because the node's timer starts earlier.
@@ -44,11 +45,14 @@ impl Delivery {
     fn report(&mut self, token: &str, outbox: &mut Outbox) {
         self.resend_at = None;
         let details = self.context.progress().details.clone();
-        if details.is_some() && !matches!(self.outcome, Some(Ok(_))) {
+        let is_deferred = self.context.is_deferred();
+        if details.is_some() && (is_deferred || !matches!(self.outcome, Some(Ok(_)))) {
             outbox.push_heartbeat(token, details);
         }
-        if let Some(outcome) = &self.outcome {
-            outbox.push_result(token, outcome.clone());
+        match &self.outcome {
+            Some(Ok(_)) if is_deferred => outbox.push_deferral(token),
+            Some(outcome) => outbox.push_result(token, outcome.clone()),
+            None => {}
         }
     }
 }
@@ -63,6 +67,8 @@ impl Drop for Delivery {
 
 pub(super) struct Deliveries<'a> {
     worker: &'a Worker,
+    /// Requests completion tokens. It connects on first use.
+    client: Client,
     runtime: Handle,
     outcomes: UnboundedSender<(String, Outcome)>,
     by_token: HashMap<String, Delivery>,
@@ -75,9 +81,15 @@ pub(super) struct Deliveries<'a> {
 }
 
 impl<'a> Deliveries<'a> {
-    pub(super) fn new(worker: &'a Worker, runtime: Handle, outcomes: UnboundedSender<(String, Outcome)>) -> Self {
+    pub(super) fn new(
+        worker: &'a Worker,
+        client: Client,
+        runtime: Handle,
+        outcomes: UnboundedSender<(String, Outcome)>,
+    ) -> Self {
         Self {
             worker,
+            client,
             runtime,
             outcomes,
             by_token: HashMap::new(),
@@ -114,6 +126,8 @@ impl<'a> Deliveries<'a> {
         let interval_ms = task.heartbeat_timeout_ms.map_or(1000, |timeout| (timeout / 4).min(1000));
         let mut context = Context::new(Task::received(task), stream.outbox.payload_limit);
         context.shutdown = self.shutdown.clone();
+        context.progress().deferral.source =
+            TokenSource::Cluster { client: self.client.clone(), task_token: token.clone() };
         let Task { name, workflow, execution_id, run, step_id: step, attempt, traceparent, .. } = context.task();
         let span = tracing::info_span!("task", name, workflow, execution_id, run, step, attempt, traceparent);
         let call = self.call(input, &context);
@@ -297,7 +311,9 @@ mod tests {
     #[tokio::test]
     async fn the_reason_for_resending_is_logged_once() {
         let worker = Worker::new("127.0.0.1:1");
-        let mut deliveries = Deliveries::new(&worker, Handle::current(), tokio::sync::mpsc::unbounded_channel().0);
+        let client = Client::new("127.0.0.1:1").unwrap();
+        let mut deliveries =
+            Deliveries::new(&worker, client, Handle::current(), tokio::sync::mpsc::unbounded_channel().0);
         let delivery = Delivery {
             context: Context::new(Task::received(proto::Task::default()), 0),
             started: Instant::now(),

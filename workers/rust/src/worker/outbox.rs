@@ -45,6 +45,11 @@ impl Outbox {
         self.entries.push_back(WorkerMessage { results: vec![proto::Result { result }], ..Default::default() });
     }
 
+    pub(super) fn push_deferral(&mut self, token: &str) {
+        let result = Some(result::Result::Defer(proto::DeferRequest { token: token.into() }));
+        self.entries.push_back(WorkerMessage { results: vec![proto::Result { result }], ..Default::default() });
+    }
+
     fn fail_request(&self, token: String, mut failure: Failure) -> FailRequest {
         let mut details = failure.details.map(|details| Bytes::from(details.to_string()));
         if let Some(dropped) = details.take_if(|details| details.len() > self.payload_limit) {
@@ -95,7 +100,7 @@ mod tests {
             outbox.fill(&mut message);
             assert!(message.encoded_len() <= limit);
             codes.extend(message.results.into_iter().map(|entry| match entry.result.unwrap() {
-                result::Result::Complete(_) => String::new(),
+                result::Result::Complete(_) | result::Result::Defer(_) => String::new(),
                 result::Result::Fail(failure) => failure.error_code,
             }));
         }

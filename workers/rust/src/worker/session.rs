@@ -14,6 +14,7 @@ use super::deliveries::Deliveries;
 use super::dialer::Dialer;
 use super::stream::Stream;
 use super::{Event, Worker};
+use crate::Client;
 use crate::error::{Error, is_transient, orbit_code, retry_after};
 use crate::handler::Outcome;
 
@@ -38,11 +39,13 @@ pub(super) struct Session<'a> {
 impl<'a> Session<'a> {
     pub(super) fn new(worker: &'a Worker, handlers: Handle) -> Result<Self, Error> {
         let (sender, outcomes) = mpsc::unbounded_channel();
+        let nodes = worker.connection.nodes()?;
+        let client = Client::of_nodes(&nodes);
         Ok(Self {
             worker,
-            dialer: Dialer::new(worker.connection.nodes()?),
+            dialer: Dialer::new(nodes),
             id: worker.session_file.load()?,
-            deliveries: Deliveries::new(worker, handlers, sender),
+            deliveries: Deliveries::new(worker, client, handlers, sender),
             outcomes,
             stream: None,
             failures: 0,
