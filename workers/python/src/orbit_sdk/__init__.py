@@ -1,6 +1,7 @@
 """Worker and client for the Orbit workflow runtime."""
 
 from . import api, events, testing
+from ._callbacks import DeferredResult, KeyedSignal
 from ._client import Client
 from ._context import CancelReason, Context, LogFilter, current_context
 from ._errors import ExecutionFailed, Failure, OrbitError
@@ -8,6 +9,7 @@ from ._execution import Execution
 from ._interceptor import Call, Interceptor
 from ._listing import Count, ExecutionSummary, Filter, Page, RunSummary
 from ._schedule import Occurrence, Schedule, ScheduleSettings, ScheduleState
+from ._stream import Update
 from ._sync_client import SyncClient, SyncExecution, SyncSchedule
 from ._transport import Tls
 from ._worker import Worker
@@ -19,12 +21,14 @@ __all__ = [
     "Client",
     "Context",
     "Count",
+    "DeferredResult",
     "Execution",
     "ExecutionFailed",
     "ExecutionSummary",
     "Failure",
     "Filter",
     "Interceptor",
+    "KeyedSignal",
     "LogFilter",
     "Occurrence",
     "OrbitError",
@@ -37,6 +41,7 @@ __all__ = [
     "SyncExecution",
     "SyncSchedule",
     "Tls",
+    "Update",
     "Worker",
     "__version__",
     "api",

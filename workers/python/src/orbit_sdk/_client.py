@@ -7,6 +7,8 @@ from pathlib import Path
 from typing import Any, Self, Unpack
 
 from . import _execution, _listing
+from ._callbacks import DeferredResult, KeyedSignal
+from ._errors import Failure
 from ._execution import Execution
 from ._gen import orbit_pb2 as pb
 from ._interceptor import Interceptor
@@ -101,6 +103,53 @@ class Client:
         request.start.CopyFrom(pb.SignalStart(workflow=workflow, version=version, input=_execution.payload(input)))
         response = await self._rpc.call("OrbitService/SignalExecution", request, pb.SignalExecutionResponse)
         return Execution(self, response.execution_id, response.created)
+
+    async def signal_by_key(
+        self,
+        workflow: str,
+        signal: str,
+        payload: Any = None,
+        *,
+        key: str | int,
+        dedup_id: str | None = None,
+        ttl: timedelta | float | None = None,
+    ) -> KeyedSignal:
+        """Sends a signal to the wait that has this correlation key. Those with the same `dedup_id` are delivered once.
+
+        An early signal is kept for `ttl`, a timedelta or seconds. The default is 7 days.
+        """
+        if isinstance(key, bool) or not isinstance(key, str | int):
+            raise TypeError(f"a key must be a string or an integer; got {type(key).__name__}")
+        seconds = ttl.total_seconds() if isinstance(ttl, timedelta) else ttl
+        request = pb.SignalByKeyRequest(
+            workflow=workflow,
+            signal=signal,
+            key=key if isinstance(key, str) else str(int(key)),
+            payload=_execution.payload(payload),
+            dedup_id=str(uuid.uuid4()) if dedup_id is None else dedup_id,
+            ttl_ms=None if seconds is None else max(0, round(seconds * 1000)),
+        )
+        sent = await self._rpc.call("OrbitService/SignalByKey", request, pb.SignalByKeyResponse)
+        return KeyedSignal(sent.state, sent.duplicate, sent.execution_id or None, _listing.to_time(sent.expires_at_ms))
+
+    async def complete_deferred(self, token: str, output: Any = None) -> DeferredResult:
+        """Completes the task of a completion token. Repeating the call is safe. An unknown token is NOT_FOUND."""
+        request = pb.CompleteDeferredRequest(token=token, output=_execution.payload(output))
+        response = await self._rpc.call("OrbitService/CompleteDeferred", request, pb.DeferredResultResponse)
+        return DeferredResult(response.accepted, response.reason or None)
+
+    async def fail_deferred(self, token: str, failure: Failure) -> DeferredResult:
+        """Like `complete_deferred`, but fails the attempt. The failure's `retry_after` is ignored."""
+        request = pb.FailDeferredRequest(
+            token=token,
+            error_code=failure.code,
+            error_message=str(failure.message),
+            retryable=bool(failure.retryable),
+            unknown=bool(failure.unknown),
+            details=_execution.payload(failure.details),
+        )
+        response = await self._rpc.call("OrbitService/FailDeferred", request, pb.DeferredResultResponse)
+        return DeferredResult(response.accepted, response.reason or None)
 
     def execution(self, id: str) -> Execution:
         """Returns the handle of an existing execution, without a request."""

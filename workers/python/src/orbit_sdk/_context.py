@@ -4,6 +4,7 @@ import asyncio
 import logging
 import threading
 from collections.abc import Callable
+from concurrent.futures import Future, wait
 from contextvars import ContextVar
 from dataclasses import dataclass, field
 from datetime import datetime
@@ -11,8 +12,10 @@ from enum import StrEnum
 from typing import Any
 
 from . import _json
+from ._errors import Failure
 
 SHUTDOWN_POLL_SECONDS = 0.05
+CANCEL_POLL_SECONDS = 0.05
 
 
 class CancelReason(StrEnum):
@@ -34,6 +37,21 @@ class Cancellation(threading.Event):
     def request(self, reason: CancelReason) -> None:
         self.reason = self.reason or reason
         self.set()
+
+
+def fixed_token(token: str = "test") -> Future[str]:
+    future: Future[str] = Future()
+    future.set_result(token)
+    return future
+
+
+@dataclass
+class Deferral:
+    """An attempt's progress towards deferred completion."""
+
+    request_token: Callable[[], Future[str]] = fixed_token
+    has_token: bool = False
+    requested: bool = False
 
 
 @dataclass(frozen=True, kw_only=True, eq=False)
@@ -60,10 +78,41 @@ class Context:
     _cancel: Cancellation = field(repr=False)
     _shutting_down: Callable[[], bool] = field(repr=False)
     _heartbeat: Callable[[bytes | None], None] = field(repr=False)
+    _deferral: Deferral = field(default_factory=Deferral, repr=False)
 
     def heartbeat(self, details: Any = None) -> None:
         """Reports progress without blocking. With None, the earlier details stay."""
         self._heartbeat(None if details is None else _json.encode(details))
+
+    async def completion_token(self) -> str:
+        """Returns a secret with which an outside system can complete or fail this attempt.
+
+        Every delivery of the attempt gets the same one. Transient errors are retried for 30 s, then raise `OrbitError`.
+        """
+        token = await asyncio.wrap_future(self._deferral.request_token())
+        self._deferral.has_token = True
+        return token
+
+    def completion_token_sync(self) -> str:
+        """`completion_token` for a plain `def` handler."""
+        future = self._deferral.request_token()
+        while not future.done() and not self.cancelled:
+            wait([future], CANCEL_POLL_SECONDS)
+        if future.cancel():
+            raise asyncio.CancelledError
+        token = future.result()
+        self._deferral.has_token = True
+        return token
+
+    def defer(self) -> Any:
+        """Leaves the task open when the handler returns: its slot is freed, and its output is ignored.
+
+        Raises the failure NO_COMPLETION_TOKEN unless the handler has obtained the completion token.
+        """
+        if not self._deferral.has_token:
+            message = "get the completion token and hand it over before deferring the task"
+            raise Failure("NO_COMPLETION_TOKEN", message, retryable=False, unknown=True)
+        self._deferral.requested = True
 
     @property
     def cancelled(self) -> bool:

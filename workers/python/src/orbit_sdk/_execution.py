@@ -2,10 +2,10 @@
 
 import asyncio
 import uuid
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import AsyncGenerator, AsyncIterator, Sequence
 from typing import TYPE_CHECKING, Any, Literal, TypeVar, overload
 
-from . import _json, _listing
+from . import _json, _listing, _stream
 from ._errors import ExecutionFailed, OrbitError
 from ._gen import orbit_pb2 as pb
 from ._rpc import ATTEMPT_SECONDS
@@ -32,6 +32,7 @@ class Execution:
 
     def __init__(self, client: "Client", id: str, created: bool = False) -> None:
         self._call, self.id = client._rpc.call, id
+        self.__rpc = client._rpc
         self.created = created
         """True if the call that returned this handle started the execution. If you chose the id and a response was
         lost, the client's retry finds the execution and reports False."""
@@ -100,6 +101,17 @@ class Execution:
             if not page.HasField("next"):
                 return
             request.run, start = page.run, page.next
+
+    def stream(
+        self, *, run: int | None = None, start: int = 1, omit_payloads: bool = False
+    ) -> AsyncGenerator[_stream.Update, None]:
+        """Yields events and heartbeat details until the execution ends. It begins like `history`.
+
+        After a broken connection it resumes on any node, and no event is lost or repeated. Leave the loop to cancel it.
+        """
+        request = pb.StreamExecutionRequest(execution_id=self.id, run=run, omit_payloads=omit_payloads)
+        setattr(request, "from", start)
+        return _stream.follow(self.__rpc, request)
 
     async def runs(self) -> AsyncIterator[_listing.RunSummary]:
         """Yields the runs, oldest first."""

@@ -12,7 +12,8 @@ from datetime import UTC, datetime
 from functools import partial
 
 from . import _json, _messages
-from ._context import Context
+from ._completion_tokens import CompletionTokens
+from ._context import Context, Deferral
 from ._errors import Failure
 from ._handler import Handler, Outcome, Output
 from ._session import Job, Session
@@ -60,7 +61,9 @@ class Executor:
         session: Session,
         loop: asyncio.AbstractEventLoop,
         emit: Callable[[Event], None],
+        tokens: CompletionTokens,
     ) -> None:
+        self._tokens = tokens
         self._handlers, self._session, self._loop, self._emit = handlers, session, loop, emit
         self._pool = DaemonPool(session.free_slots)
         # The loop holds only weak references to its tasks.
@@ -113,6 +116,7 @@ class Executor:
 
     def close(self) -> None:
         self._pool.close()
+        self._tokens.close()
         with suppress(RuntimeError):  # The loop is closed.
             self._loop.call_soon_threadsafe(self._abandon_tasks)
 
@@ -197,6 +201,7 @@ class Executor:
             _cancel=job.cancelled,
             _shutting_down=lambda: self._session.stopping,
             _heartbeat=partial(self._session.heartbeat, job),
+            _deferral=Deferral(partial(self._tokens.request, task.token)),
         )
 
 

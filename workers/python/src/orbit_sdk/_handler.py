@@ -32,6 +32,7 @@ class Options:
 class Output(NamedTuple):
     value: Any
     json: bytes
+    deferred: bool = False
 
 
 Outcome = Output | Failure
@@ -65,7 +66,7 @@ class Handler:
         CURRENT.set(context)
         try:
             result = self._invoke(_parse(payload), context)
-            return result if _is_pending(result) else _output(result)
+            return result if _is_pending(result) else _output(result, context)
         except BaseException as error:  # noqa: BLE001 - even SystemExit fails only the task
             return self._failure(error, context)
 
@@ -86,7 +87,7 @@ class Handler:
     async def _outcome(self, start: Callable[[], Awaitable[Any]], context: Context) -> Outcome:
         CURRENT.set(context)
         try:
-            return _output(await start())
+            return _output(await start(), context)
         except BaseException as error:  # noqa: BLE001 - even SystemExit and GeneratorExit fail only the task
             return self._failure(error, context)
 
@@ -186,7 +187,9 @@ def _accepts(signature: inspect.Signature, count: int) -> bool:
     return True
 
 
-def _output(value: Any) -> Output:
+def _output(value: Any, context: Context) -> Output:
+    if context._deferral.requested:
+        return Output(None, b"", deferred=True)
     try:
         return Output(value, _json.encode(value))
     except Exception as error:

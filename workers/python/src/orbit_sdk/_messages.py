@@ -27,6 +27,8 @@ class Limits:
 
 def result(token: str, outcome: Outcome) -> pb.Result:
     if not isinstance(outcome, Failure):
+        if outcome.deferred:
+            return pb.Result(defer=pb.DeferRequest(token=token))
         return pb.Result(complete=pb.CompleteRequest(token=token, output=outcome.json))
     try:
         return _failure(token, outcome)
@@ -69,6 +71,8 @@ def replacement(refused: pb.Result, ack: pb.Ack) -> pb.Result:
     """A failure to report in place of a result that the node cannot read. Without one, the task would run again."""
     if refused.HasField("complete"):
         return result(ack.token, Failure("INVALID_OUTPUT", ack.reason, retryable=False, unknown=True))
+    if refused.HasField("defer"):
+        return result(ack.token, Failure("NO_COMPLETION_TOKEN", ack.reason, retryable=False, unknown=True))
     fail, details = refused.fail, {"error_code": refused.fail.error_code}
     return result(
         ack.token,

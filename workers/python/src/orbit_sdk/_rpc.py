@@ -3,8 +3,10 @@
 import asyncio
 import math
 import re
+import threading
 import time
 from collections.abc import Awaitable, Callable, Sequence
+from concurrent.futures import Future
 from contextlib import suppress
 from functools import partial
 from typing import Any, TypeVar
@@ -26,6 +28,13 @@ REFUSED_CODES = frozenset({"NO_LEADER", "OVERLOADED"})
 NOT_SENT = re.compile("failed to connect to all addresses|DNS resolution failed|errors resolving")
 
 
+class NoResponse(grpc.aio.AioRpcError):
+    """A stream that ended or fell silent. It counts as a network failure."""
+
+    def __init__(self, message: str) -> None:
+        super().__init__(grpc.StatusCode.UNAVAILABLE, grpc.aio.Metadata(), grpc.aio.Metadata(), message, None)
+
+
 class Channel:
     """A connection to one node, and the number of its open requests."""
 
@@ -43,6 +52,15 @@ class Channel:
 
     async def _invoke(self, method: Any, request: Message, **options: Any) -> Any:
         return await method(request, **options)
+
+    def stream(self, call: Call, response: type[M], metadata: Metadata) -> Any:
+        serialize = type(call.request).SerializeToString
+        method = self._channel.unary_stream(f"/{call.method}", serialize, response.FromString)
+        return method(call.request, metadata=metadata)
+
+    async def read(self, stream: Any) -> object:
+        """The next message of a stream, or `grpc.aio.EOF`."""
+        return await stream.read()
 
     async def close(self) -> None:
         await self._channel.close(None)
@@ -69,13 +87,34 @@ class ThreadedChannel(Channel):
         finally:
             future.cancel()
 
+    async def read(self, stream: Any) -> object:
+        future: Future[object] = Future()
+        future.set_running_or_notify_cancel()
+
+        def work() -> None:
+            try:
+                future.set_result(next(stream, grpc.aio.EOF))
+            except grpc.RpcError as error:
+                future.set_exception(error)
+
+        # A few idle streams would fill a thread pool. Cancelling the stream ends the thread.
+        threading.Thread(target=work, name="orbit-stream", daemon=True).start()
+        return await asyncio.wrap_future(future)
+
     async def close(self) -> None:
         self._channel.close()
 
 
+# One attempt of a request.
+Send = Callable[[Channel, Call, Any, float | None, Metadata], Awaitable[Any]]
+
+
 class Rpc:
-    def __init__(self, transport: Transport, retry_for: float, interceptors: Sequence[Interceptor]) -> None:
+    def __init__(
+        self, transport: Transport, retry_for: float, interceptors: Sequence[Interceptor], package: str = "orbit.api.v1"
+    ) -> None:
         self._transport, self._retry_for, self._interceptors = transport, retry_for, tuple(interceptors)
+        self._package = package
         self.channel_type = Channel
         self._current: Channel | None = None
         self._channels: set[Channel] = set()
@@ -95,19 +134,21 @@ class Rpc:
         timeout: float | None = ATTEMPT_SECONDS,
         metadata: dict[str, str] | None = None,
         idempotent: bool = True,
+        send: Send = Channel.send,
     ) -> M:
         """`timeout` limits each attempt. A request that is not idempotent is retried only if it had no effect."""
-        proceed: Callable[[Call], Awaitable[M]] = partial(self._retry, response, timeout, idempotent)
+        proceed: Callable[[Call], Awaitable[M]] = partial(self._retry, send, response, timeout, idempotent)
         for interceptor in reversed(self._interceptors):
             proceed = partial(_intercept, interceptor, proceed)
-        return await proceed(Call(f"orbit.api.v1.{method}", request, metadata or {}))
+        return await proceed(Call(f"{self._package}.{method}", request, metadata or {}))
 
-    async def _retry(self, response: type[M], timeout: float | None, idempotent: bool, call: Call) -> M:
+    async def _retry(self, send: Send, response: type[M], timeout: float | None, idempotent: bool, call: Call) -> M:
         backoff, deadline, token_retried = Backoff(), math.inf, False
         while True:
             token, channel = self._transport.metadata(), self._acquire()
             try:
-                return await channel.send(call, response, timeout, (*token, *call.metadata.items()))
+                result: M = await send(channel, call, response, timeout, (*token, *call.metadata.items()))
+                return result
             except grpc.RpcError as cause:
                 error, code = orbit_error(cause, channel.address), node_code(cause)
                 if code == "UNAUTHENTICATED" and not token_retried and self._transport.metadata() != token:
@@ -121,7 +162,7 @@ class Rpc:
                 if not idempotent and not _had_no_effect(error, code):
                     raise error from None
             finally:
-                await self._release(channel)
+                await self.release(channel)
             deadline = min(deadline, time.monotonic() + self._retry_for)
             if (left := deadline - time.monotonic()) <= 0:
                 raise error
@@ -136,7 +177,7 @@ class Rpc:
         self._current.requests += 1
         return self._current
 
-    async def _release(self, channel: Channel) -> None:
+    async def release(self, channel: Channel) -> None:
         """Closes a replaced channel after its last request."""
         channel.requests -= 1
         if channel is not self._current and not channel.requests:

@@ -209,7 +209,7 @@ class Session:
                 del stream.results_due[job]
                 stream.task_heartbeats.discard(job)
                 job.result = _messages.fit(job.result, stream.limits)
-                if job.details is not None and job.result.HasField("fail"):
+                if job.details is not None and not job.result.HasField("complete"):
                     parts.append(self._task_heartbeat(job))
                 parts.append(job.result)
             if stream.task_heartbeats and now >= stream.task_heartbeats_due:

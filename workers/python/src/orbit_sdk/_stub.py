@@ -1,4 +1,4 @@
-"""Every method of the client API, with the generated messages."""
+"""Every unary method of the client API, with the generated messages."""
 
 from collections.abc import Callable, Coroutine
 from typing import Any
@@ -8,7 +8,12 @@ from google.protobuf.message import Message
 from ._gen import orbit_pb2 as pb
 from ._rpc import Rpc
 
-METHODS = {method.name: method for service in pb.DESCRIPTOR.services_by_name.values() for method in service.methods}
+METHODS = {
+    method.name: method
+    for service in pb.DESCRIPTOR.services_by_name.values()
+    for method in service.methods
+    if not method.server_streaming
+}
 READ_ONLY_PREFIXES = ("Get", "List", "Count", "Query", "Wait", "Check", "Preview")
 
 
@@ -27,7 +32,7 @@ class Stub:
 
     def __getattr__(self, name: str) -> Callable[..., Any]:
         if (method := METHODS.get(name)) is None:
-            raise AttributeError(f"the client API has no method {name}")
+            raise AttributeError(f"the client API has no unary method {name}")
         path, response = f"{method.containing_service.name}/{name}", getattr(pb, method.output_type.name)
 
         def call(request: Message, *, timeout: float | None = None) -> Any:

@@ -4,6 +4,7 @@ import asyncio
 import functools
 import threading
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequence
+from concurrent.futures import Future
 from pathlib import Path
 from typing import Any, Concatenate, ParamSpec, Self, TypeVar, overload
 
@@ -31,6 +32,13 @@ class LoopThread:
         self._closed = False
 
     def run(self, start: Callable[[], Awaitable[T]]) -> T:
+        future = self.submit(start)
+        try:
+            return future.result()
+        finally:
+            future.cancel()  # After a KeyboardInterrupt.
+
+    def submit(self, start: Callable[[], Awaitable[T]]) -> Future[T]:
         async def work() -> T:
             return await start()
 
@@ -43,11 +51,7 @@ class LoopThread:
                 self._thread.start()
             elif not self._thread.is_alive():
                 raise RuntimeError("the client was used before this process forked; create one in each process")
-            future = asyncio.run_coroutine_threadsafe(work(), self._loop)
-        try:
-            return future.result()
-        finally:
-            future.cancel()  # After a KeyboardInterrupt.
+            return asyncio.run_coroutine_threadsafe(work(), self._loop)
 
     def close(self) -> None:
         with self._lock:
@@ -137,6 +141,9 @@ class SyncClient:
     deploy = _blocking(Client.deploy)
     start = _starting(Client.start)
     signal_with_start = _starting(Client.signal_with_start)
+    signal_by_key = _blocking(Client.signal_by_key)
+    complete_deferred = _blocking(Client.complete_deferred)
+    fail_deferred = _blocking(Client.fail_deferred)
     list_executions = _iterating(Client.list_executions)
     list_page = _blocking(Client.list_page)
     count_executions = _blocking(Client.count_executions)
@@ -180,6 +187,7 @@ class SyncExecution:
     redrive = _blocking(Execution.redrive)
     delete = _blocking(Execution.delete)
     history = _iterating(Execution.history)
+    stream = _iterating(Execution.stream)
     runs = _iterating(Execution.runs)
     units = _iterating(Execution.units)
 

@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 from . import _process
+from ._completion_tokens import CompletionTokens
 from ._connection import Connection
 from ._executor import Executor
 from ._gen import worker_pb2 as pb
@@ -57,6 +58,7 @@ class Worker:
         if not isinstance(slots, int) or not 1 <= slots <= MAX_SLOTS:
             raise ValueError(f"slots must be an integer from 1 to {MAX_SLOTS}; got {slots!r}")
         self._transport = Transport(address, tls, token, token_file, random_start=True)
+        self.__completion_tokens = CompletionTokens(Transport(address, tls, token, token_file, random_start=True))
         self._options = Options(tuple(interceptors), stack_traces)
         self._id = socket.gethostname() if id is None else id
         self._slots, self._on_event = slots, on_event
@@ -186,7 +188,7 @@ class Worker:
 
     def _supervise(self, loop: asyncio.AbstractEventLoop, grace: float) -> None:
         session = self._session
-        executor = Executor(self._handlers, session, loop, self._emit)
+        executor = Executor(self._handlers, session, loop, self._emit, self.__completion_tokens)
         connection = Connection(self._transport, self._hello(), session, self._session_file, executor.start, self._emit)
         connection.start()
         try:

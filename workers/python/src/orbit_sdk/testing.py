@@ -2,19 +2,27 @@
 
 import asyncio
 from collections.abc import Callable, Sequence
+from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from functools import partial
 from typing import Any
 
 from . import _json
-from ._context import Cancellation, CancelReason, Context
+from ._context import Cancellation, CancelReason, Context, Deferral, fixed_token
 from ._dev_node import DevNode
 from ._errors import Failure
 from ._failures import retry_after_ms
 from ._handler import Handler, Options
 from ._interceptor import Interceptor
 
-__all__ = ["DevNode", "retry_after_ms", "run"]
+__all__ = ["Deferred", "DevNode", "retry_after_ms", "run"]
+
+
+@dataclass(frozen=True)
+class Deferred:
+    """The result of `run` for a handler that has deferred its task."""
+
+    token: str
 
 
 async def run(
@@ -26,13 +34,14 @@ async def run(
     cancel_reason: CancelReason = CancelReason.TIMEOUT,
     shutting_down: bool = False,
     interceptors: Sequence[Interceptor] = (),
+    completion_token: str = "test",
     **fields: Any,
 ) -> Any:
     """Returns the handler's output, or raises the `Failure` that a worker would report.
 
     The input passes through JSON, and the output must be serialisable. Heartbeat details are appended to `heartbeats`.
     The handler is cancelled after `timeout` seconds, with `cancel_reason`. `shutting_down` and `fields` set attributes
-    of the `Context`, such as `attempt`.
+    of the `Context`, such as `attempt`. A deferred task returns `Deferred(completion_token)`.
     """
     cancel = Cancellation()
     recorded = [] if heartbeats is None else heartbeats
@@ -56,6 +65,7 @@ async def run(
         _cancel=cancel,
         _shutting_down=lambda: shutting_down or cancel.reason is CancelReason.SHUTDOWN,
         _heartbeat=lambda details: recorded.append(_json.parse(details or b"")),
+        _deferral=Deferral(partial(fixed_token, completion_token)),
     )
     handler = Handler(function, Options(interceptors))
     submit = partial(asyncio.get_running_loop().run_in_executor, None)
@@ -68,4 +78,4 @@ async def run(
             job.cancel()
     if isinstance(outcome := await job, Failure):
         raise outcome
-    return outcome.value
+    return Deferred(completion_token) if outcome.deferred else outcome.value

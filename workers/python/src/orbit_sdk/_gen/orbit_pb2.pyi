@@ -326,26 +326,32 @@ class SignalExecutionResponse(_message.Message):
     def __init__(self, execution_id: _Optional[str] = ..., run: _Optional[int] = ..., signal: _Optional[str] = ..., accepted: bool = ..., seq: _Optional[int] = ..., created: bool = ...) -> None: ...
 
 class QueryExecutionRequest(_message.Message):
-    __slots__ = ("execution_id", "query", "wait_ms")
+    __slots__ = ("execution_id", "query", "wait_ms", "changed_from")
     EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
     QUERY_FIELD_NUMBER: _ClassVar[int]
     WAIT_MS_FIELD_NUMBER: _ClassVar[int]
+    CHANGED_FROM_FIELD_NUMBER: _ClassVar[int]
     execution_id: str
     query: str
     wait_ms: int
-    def __init__(self, execution_id: _Optional[str] = ..., query: _Optional[str] = ..., wait_ms: _Optional[int] = ...) -> None: ...
+    changed_from: str
+    def __init__(self, execution_id: _Optional[str] = ..., query: _Optional[str] = ..., wait_ms: _Optional[int] = ..., changed_from: _Optional[str] = ...) -> None: ...
 
 class QueryExecutionResponse(_message.Message):
-    __slots__ = ("execution_id", "query", "value", "omitted")
+    __slots__ = ("execution_id", "query", "value", "omitted", "digest", "finished")
     EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
     QUERY_FIELD_NUMBER: _ClassVar[int]
     VALUE_FIELD_NUMBER: _ClassVar[int]
     OMITTED_FIELD_NUMBER: _ClassVar[int]
+    DIGEST_FIELD_NUMBER: _ClassVar[int]
+    FINISHED_FIELD_NUMBER: _ClassVar[int]
     execution_id: str
     query: str
     value: bytes
     omitted: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, execution_id: _Optional[str] = ..., query: _Optional[str] = ..., value: _Optional[bytes] = ..., omitted: _Optional[_Iterable[str]] = ...) -> None: ...
+    digest: str
+    finished: bool
+    def __init__(self, execution_id: _Optional[str] = ..., query: _Optional[str] = ..., value: _Optional[bytes] = ..., omitted: _Optional[_Iterable[str]] = ..., digest: _Optional[str] = ..., finished: bool = ...) -> None: ...
 
 class PauseExecutionRequest(_message.Message):
     __slots__ = ("execution_id",)
@@ -1535,7 +1541,7 @@ class UnitSummary(_message.Message):
     def __init__(self, key: _Optional[str] = ..., step: _Optional[str] = ..., status: _Optional[str] = ..., attempt: _Optional[int] = ..., first_seq: _Optional[int] = ..., started_at_ms: _Optional[int] = ..., dispatched_at_ms: _Optional[int] = ..., finished_at_ms: _Optional[int] = ..., error: _Optional[_Union[Error, _Mapping]] = ..., handled: bool = ..., outcome_unknown: bool = ..., task_name: _Optional[str] = ..., worker_id: _Optional[str] = ..., child_execution_id: _Optional[str] = ..., wait: _Optional[_Union[Wait, _Mapping]] = ...) -> None: ...
 
 class Wait(_message.Message):
-    __slots__ = ("reason", "message", "until_ms", "signals", "unmatched", "unmatched_count", "limit")
+    __slots__ = ("reason", "message", "until_ms", "signals", "unmatched", "unmatched_count", "limit", "key")
     REASON_FIELD_NUMBER: _ClassVar[int]
     MESSAGE_FIELD_NUMBER: _ClassVar[int]
     UNTIL_MS_FIELD_NUMBER: _ClassVar[int]
@@ -1543,6 +1549,7 @@ class Wait(_message.Message):
     UNMATCHED_FIELD_NUMBER: _ClassVar[int]
     UNMATCHED_COUNT_FIELD_NUMBER: _ClassVar[int]
     LIMIT_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
     reason: str
     message: str
     until_ms: int
@@ -1550,7 +1557,8 @@ class Wait(_message.Message):
     unmatched: _containers.RepeatedCompositeFieldContainer[BufferedSignal]
     unmatched_count: int
     limit: LimitWait
-    def __init__(self, reason: _Optional[str] = ..., message: _Optional[str] = ..., until_ms: _Optional[int] = ..., signals: _Optional[_Iterable[str]] = ..., unmatched: _Optional[_Iterable[_Union[BufferedSignal, _Mapping]]] = ..., unmatched_count: _Optional[int] = ..., limit: _Optional[_Union[LimitWait, _Mapping]] = ...) -> None: ...
+    key: str
+    def __init__(self, reason: _Optional[str] = ..., message: _Optional[str] = ..., until_ms: _Optional[int] = ..., signals: _Optional[_Iterable[str]] = ..., unmatched: _Optional[_Iterable[_Union[BufferedSignal, _Mapping]]] = ..., unmatched_count: _Optional[int] = ..., limit: _Optional[_Union[LimitWait, _Mapping]] = ..., key: _Optional[str] = ...) -> None: ...
 
 class BufferedSignal(_message.Message):
     __slots__ = ("signal", "seq")
@@ -2180,3 +2188,304 @@ class LimitWait(_message.Message):
     key_error: str
     usage: LimitKey
     def __init__(self, name: _Optional[str] = ..., key: _Optional[str] = ..., key_error: _Optional[str] = ..., usage: _Optional[_Union[LimitKey, _Mapping]] = ...) -> None: ...
+
+class SignalByKeyRequest(_message.Message):
+    __slots__ = ("workflow", "signal", "key", "payload", "dedup_id", "ttl_ms")
+    WORKFLOW_FIELD_NUMBER: _ClassVar[int]
+    SIGNAL_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    PAYLOAD_FIELD_NUMBER: _ClassVar[int]
+    DEDUP_ID_FIELD_NUMBER: _ClassVar[int]
+    TTL_MS_FIELD_NUMBER: _ClassVar[int]
+    workflow: str
+    signal: str
+    key: str
+    payload: bytes
+    dedup_id: str
+    ttl_ms: int
+    def __init__(self, workflow: _Optional[str] = ..., signal: _Optional[str] = ..., key: _Optional[str] = ..., payload: _Optional[bytes] = ..., dedup_id: _Optional[str] = ..., ttl_ms: _Optional[int] = ...) -> None: ...
+
+class SignalByKeyResponse(_message.Message):
+    __slots__ = ("accepted", "duplicate", "state", "execution_id", "expires_at_ms")
+    ACCEPTED_FIELD_NUMBER: _ClassVar[int]
+    DUPLICATE_FIELD_NUMBER: _ClassVar[int]
+    STATE_FIELD_NUMBER: _ClassVar[int]
+    EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
+    EXPIRES_AT_MS_FIELD_NUMBER: _ClassVar[int]
+    accepted: bool
+    duplicate: bool
+    state: str
+    execution_id: str
+    expires_at_ms: int
+    def __init__(self, accepted: bool = ..., duplicate: bool = ..., state: _Optional[str] = ..., execution_id: _Optional[str] = ..., expires_at_ms: _Optional[int] = ...) -> None: ...
+
+class ListKeyedSignalsRequest(_message.Message):
+    __slots__ = ("workflow", "key", "limit")
+    WORKFLOW_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    LIMIT_FIELD_NUMBER: _ClassVar[int]
+    workflow: str
+    key: str
+    limit: int
+    def __init__(self, workflow: _Optional[str] = ..., key: _Optional[str] = ..., limit: _Optional[int] = ...) -> None: ...
+
+class ListKeyedSignalsResponse(_message.Message):
+    __slots__ = ("signals", "waits", "truncated")
+    SIGNALS_FIELD_NUMBER: _ClassVar[int]
+    WAITS_FIELD_NUMBER: _ClassVar[int]
+    TRUNCATED_FIELD_NUMBER: _ClassVar[int]
+    signals: _containers.RepeatedCompositeFieldContainer[KeyedSignal]
+    waits: _containers.RepeatedCompositeFieldContainer[KeyedWait]
+    truncated: bool
+    def __init__(self, signals: _Optional[_Iterable[_Union[KeyedSignal, _Mapping]]] = ..., waits: _Optional[_Iterable[_Union[KeyedWait, _Mapping]]] = ..., truncated: bool = ...) -> None: ...
+
+class KeyedSignal(_message.Message):
+    __slots__ = ("signal", "key", "dedup_id", "state", "received_at_ms", "expires_at_ms", "execution_id", "error")
+    SIGNAL_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    DEDUP_ID_FIELD_NUMBER: _ClassVar[int]
+    STATE_FIELD_NUMBER: _ClassVar[int]
+    RECEIVED_AT_MS_FIELD_NUMBER: _ClassVar[int]
+    EXPIRES_AT_MS_FIELD_NUMBER: _ClassVar[int]
+    EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
+    ERROR_FIELD_NUMBER: _ClassVar[int]
+    signal: str
+    key: str
+    dedup_id: str
+    state: str
+    received_at_ms: int
+    expires_at_ms: int
+    execution_id: str
+    error: str
+    def __init__(self, signal: _Optional[str] = ..., key: _Optional[str] = ..., dedup_id: _Optional[str] = ..., state: _Optional[str] = ..., received_at_ms: _Optional[int] = ..., expires_at_ms: _Optional[int] = ..., execution_id: _Optional[str] = ..., error: _Optional[str] = ...) -> None: ...
+
+class KeyedWait(_message.Message):
+    __slots__ = ("execution_id", "run", "unit", "signals", "since_ms")
+    EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
+    RUN_FIELD_NUMBER: _ClassVar[int]
+    UNIT_FIELD_NUMBER: _ClassVar[int]
+    SIGNALS_FIELD_NUMBER: _ClassVar[int]
+    SINCE_MS_FIELD_NUMBER: _ClassVar[int]
+    execution_id: str
+    run: int
+    unit: str
+    signals: _containers.RepeatedScalarFieldContainer[str]
+    since_ms: int
+    def __init__(self, execution_id: _Optional[str] = ..., run: _Optional[int] = ..., unit: _Optional[str] = ..., signals: _Optional[_Iterable[str]] = ..., since_ms: _Optional[int] = ...) -> None: ...
+
+class CompleteDeferredRequest(_message.Message):
+    __slots__ = ("token", "output")
+    TOKEN_FIELD_NUMBER: _ClassVar[int]
+    OUTPUT_FIELD_NUMBER: _ClassVar[int]
+    token: str
+    output: bytes
+    def __init__(self, token: _Optional[str] = ..., output: _Optional[bytes] = ...) -> None: ...
+
+class FailDeferredRequest(_message.Message):
+    __slots__ = ("token", "error_code", "error_message", "retryable", "unknown", "details")
+    TOKEN_FIELD_NUMBER: _ClassVar[int]
+    ERROR_CODE_FIELD_NUMBER: _ClassVar[int]
+    ERROR_MESSAGE_FIELD_NUMBER: _ClassVar[int]
+    RETRYABLE_FIELD_NUMBER: _ClassVar[int]
+    UNKNOWN_FIELD_NUMBER: _ClassVar[int]
+    DETAILS_FIELD_NUMBER: _ClassVar[int]
+    token: str
+    error_code: str
+    error_message: str
+    retryable: bool
+    unknown: bool
+    details: bytes
+    def __init__(self, token: _Optional[str] = ..., error_code: _Optional[str] = ..., error_message: _Optional[str] = ..., retryable: bool = ..., unknown: bool = ..., details: _Optional[bytes] = ...) -> None: ...
+
+class DeferredResultResponse(_message.Message):
+    __slots__ = ("accepted", "reason")
+    ACCEPTED_FIELD_NUMBER: _ClassVar[int]
+    REASON_FIELD_NUMBER: _ClassVar[int]
+    accepted: bool
+    reason: str
+    def __init__(self, accepted: bool = ..., reason: _Optional[str] = ...) -> None: ...
+
+class StreamExecutionRequest(_message.Message):
+    __slots__ = ("execution_id", "run", "omit_payloads")
+    EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
+    RUN_FIELD_NUMBER: _ClassVar[int]
+    FROM_FIELD_NUMBER: _ClassVar[int]
+    OMIT_PAYLOADS_FIELD_NUMBER: _ClassVar[int]
+    execution_id: str
+    run: int
+    omit_payloads: bool
+    def __init__(self, execution_id: _Optional[str] = ..., run: _Optional[int] = ..., omit_payloads: bool = ..., **kwargs) -> None: ...
+
+class ExecutionUpdate(_message.Message):
+    __slots__ = ("kind", "run", "seq", "event", "unit", "details", "status")
+    KIND_FIELD_NUMBER: _ClassVar[int]
+    RUN_FIELD_NUMBER: _ClassVar[int]
+    SEQ_FIELD_NUMBER: _ClassVar[int]
+    EVENT_FIELD_NUMBER: _ClassVar[int]
+    UNIT_FIELD_NUMBER: _ClassVar[int]
+    DETAILS_FIELD_NUMBER: _ClassVar[int]
+    STATUS_FIELD_NUMBER: _ClassVar[int]
+    kind: str
+    run: int
+    seq: int
+    event: bytes
+    unit: str
+    details: bytes
+    status: str
+    def __init__(self, kind: _Optional[str] = ..., run: _Optional[int] = ..., seq: _Optional[int] = ..., event: _Optional[bytes] = ..., unit: _Optional[str] = ..., details: _Optional[bytes] = ..., status: _Optional[str] = ...) -> None: ...
+
+class WebhookSettings(_message.Message):
+    __slots__ = ("workflow", "version", "signal", "execution_id", "key", "payload", "filter", "dedup_id", "ttl_ms", "scheme", "replay_window_ms", "hmac")
+    WORKFLOW_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    SIGNAL_FIELD_NUMBER: _ClassVar[int]
+    EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    PAYLOAD_FIELD_NUMBER: _ClassVar[int]
+    FILTER_FIELD_NUMBER: _ClassVar[int]
+    DEDUP_ID_FIELD_NUMBER: _ClassVar[int]
+    TTL_MS_FIELD_NUMBER: _ClassVar[int]
+    SCHEME_FIELD_NUMBER: _ClassVar[int]
+    REPLAY_WINDOW_MS_FIELD_NUMBER: _ClassVar[int]
+    HMAC_FIELD_NUMBER: _ClassVar[int]
+    workflow: str
+    version: str
+    signal: str
+    execution_id: str
+    key: str
+    payload: str
+    filter: str
+    dedup_id: str
+    ttl_ms: int
+    scheme: str
+    replay_window_ms: int
+    hmac: HmacSettings
+    def __init__(self, workflow: _Optional[str] = ..., version: _Optional[str] = ..., signal: _Optional[str] = ..., execution_id: _Optional[str] = ..., key: _Optional[str] = ..., payload: _Optional[str] = ..., filter: _Optional[str] = ..., dedup_id: _Optional[str] = ..., ttl_ms: _Optional[int] = ..., scheme: _Optional[str] = ..., replay_window_ms: _Optional[int] = ..., hmac: _Optional[_Union[HmacSettings, _Mapping]] = ...) -> None: ...
+
+class HmacSettings(_message.Message):
+    __slots__ = ("header", "algorithm", "encoding", "prefix", "timestamp_header")
+    HEADER_FIELD_NUMBER: _ClassVar[int]
+    ALGORITHM_FIELD_NUMBER: _ClassVar[int]
+    ENCODING_FIELD_NUMBER: _ClassVar[int]
+    PREFIX_FIELD_NUMBER: _ClassVar[int]
+    TIMESTAMP_HEADER_FIELD_NUMBER: _ClassVar[int]
+    header: str
+    algorithm: str
+    encoding: str
+    prefix: str
+    timestamp_header: str
+    def __init__(self, header: _Optional[str] = ..., algorithm: _Optional[str] = ..., encoding: _Optional[str] = ..., prefix: _Optional[str] = ..., timestamp_header: _Optional[str] = ...) -> None: ...
+
+class Webhook(_message.Message):
+    __slots__ = ("name", "settings", "path", "url", "secret", "previous_secret_until_ms", "revision", "created_at_ms", "updated_at_ms")
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    SETTINGS_FIELD_NUMBER: _ClassVar[int]
+    PATH_FIELD_NUMBER: _ClassVar[int]
+    URL_FIELD_NUMBER: _ClassVar[int]
+    SECRET_FIELD_NUMBER: _ClassVar[int]
+    PREVIOUS_SECRET_UNTIL_MS_FIELD_NUMBER: _ClassVar[int]
+    REVISION_FIELD_NUMBER: _ClassVar[int]
+    CREATED_AT_MS_FIELD_NUMBER: _ClassVar[int]
+    UPDATED_AT_MS_FIELD_NUMBER: _ClassVar[int]
+    name: str
+    settings: WebhookSettings
+    path: str
+    url: str
+    secret: str
+    previous_secret_until_ms: int
+    revision: int
+    created_at_ms: int
+    updated_at_ms: int
+    def __init__(self, name: _Optional[str] = ..., settings: _Optional[_Union[WebhookSettings, _Mapping]] = ..., path: _Optional[str] = ..., url: _Optional[str] = ..., secret: _Optional[str] = ..., previous_secret_until_ms: _Optional[int] = ..., revision: _Optional[int] = ..., created_at_ms: _Optional[int] = ..., updated_at_ms: _Optional[int] = ...) -> None: ...
+
+class CreateWebhookRequest(_message.Message):
+    __slots__ = ("name", "settings", "secret")
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    SETTINGS_FIELD_NUMBER: _ClassVar[int]
+    SECRET_FIELD_NUMBER: _ClassVar[int]
+    name: str
+    settings: WebhookSettings
+    secret: str
+    def __init__(self, name: _Optional[str] = ..., settings: _Optional[_Union[WebhookSettings, _Mapping]] = ..., secret: _Optional[str] = ...) -> None: ...
+
+class ListWebhooksRequest(_message.Message):
+    __slots__ = ("workflow",)
+    WORKFLOW_FIELD_NUMBER: _ClassVar[int]
+    workflow: str
+    def __init__(self, workflow: _Optional[str] = ...) -> None: ...
+
+class ListWebhooksResponse(_message.Message):
+    __slots__ = ("webhooks",)
+    WEBHOOKS_FIELD_NUMBER: _ClassVar[int]
+    webhooks: _containers.RepeatedCompositeFieldContainer[Webhook]
+    def __init__(self, webhooks: _Optional[_Iterable[_Union[Webhook, _Mapping]]] = ...) -> None: ...
+
+class GetWebhookRequest(_message.Message):
+    __slots__ = ("name",)
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    name: str
+    def __init__(self, name: _Optional[str] = ...) -> None: ...
+
+class UpdateWebhookRequest(_message.Message):
+    __slots__ = ("name", "settings", "revision")
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    SETTINGS_FIELD_NUMBER: _ClassVar[int]
+    REVISION_FIELD_NUMBER: _ClassVar[int]
+    name: str
+    settings: WebhookSettings
+    revision: int
+    def __init__(self, name: _Optional[str] = ..., settings: _Optional[_Union[WebhookSettings, _Mapping]] = ..., revision: _Optional[int] = ...) -> None: ...
+
+class RotateWebhookSecretRequest(_message.Message):
+    __slots__ = ("name", "secret", "grace_ms")
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    SECRET_FIELD_NUMBER: _ClassVar[int]
+    GRACE_MS_FIELD_NUMBER: _ClassVar[int]
+    name: str
+    secret: str
+    grace_ms: int
+    def __init__(self, name: _Optional[str] = ..., secret: _Optional[str] = ..., grace_ms: _Optional[int] = ...) -> None: ...
+
+class DeleteWebhookRequest(_message.Message):
+    __slots__ = ("name",)
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    name: str
+    def __init__(self, name: _Optional[str] = ...) -> None: ...
+
+class DeleteWebhookResponse(_message.Message):
+    __slots__ = ("name",)
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    name: str
+    def __init__(self, name: _Optional[str] = ...) -> None: ...
+
+class ListWebhookDeliveriesRequest(_message.Message):
+    __slots__ = ("name", "limit")
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    LIMIT_FIELD_NUMBER: _ClassVar[int]
+    name: str
+    limit: int
+    def __init__(self, name: _Optional[str] = ..., limit: _Optional[int] = ...) -> None: ...
+
+class ListWebhookDeliveriesResponse(_message.Message):
+    __slots__ = ("deliveries",)
+    DELIVERIES_FIELD_NUMBER: _ClassVar[int]
+    deliveries: _containers.RepeatedCompositeFieldContainer[WebhookDelivery]
+    def __init__(self, deliveries: _Optional[_Iterable[_Union[WebhookDelivery, _Mapping]]] = ...) -> None: ...
+
+class WebhookDelivery(_message.Message):
+    __slots__ = ("received_at_ms", "outcome", "delivery_id", "execution_id", "key", "error_code", "error_message")
+    RECEIVED_AT_MS_FIELD_NUMBER: _ClassVar[int]
+    OUTCOME_FIELD_NUMBER: _ClassVar[int]
+    DELIVERY_ID_FIELD_NUMBER: _ClassVar[int]
+    EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    ERROR_CODE_FIELD_NUMBER: _ClassVar[int]
+    ERROR_MESSAGE_FIELD_NUMBER: _ClassVar[int]
+    received_at_ms: int
+    outcome: str
+    delivery_id: str
+    execution_id: str
+    key: str
+    error_code: str
+    error_message: str
+    def __init__(self, received_at_ms: _Optional[int] = ..., outcome: _Optional[str] = ..., delivery_id: _Optional[str] = ..., execution_id: _Optional[str] = ..., key: _Optional[str] = ..., error_code: _Optional[str] = ..., error_message: _Optional[str] = ...) -> None: ...

@@ -218,12 +218,14 @@ class WorkerMessage(_message.Message):
     def __init__(self, hello: _Optional[_Union[RegisterRequest, _Mapping]] = ..., slots: _Optional[int] = ..., receipts: _Optional[_Iterable[str]] = ..., results: _Optional[_Iterable[_Union[Result, _Mapping]]] = ..., heartbeat: _Optional[_Union[Tokens, _Mapping]] = ..., task_heartbeats: _Optional[_Iterable[_Union[TaskHeartbeatRequest, _Mapping]]] = ...) -> None: ...
 
 class Result(_message.Message):
-    __slots__ = ("complete", "fail")
+    __slots__ = ("complete", "fail", "defer")
     COMPLETE_FIELD_NUMBER: _ClassVar[int]
     FAIL_FIELD_NUMBER: _ClassVar[int]
+    DEFER_FIELD_NUMBER: _ClassVar[int]
     complete: CompleteRequest
     fail: FailRequest
-    def __init__(self, complete: _Optional[_Union[CompleteRequest, _Mapping]] = ..., fail: _Optional[_Union[FailRequest, _Mapping]] = ...) -> None: ...
+    defer: DeferRequest
+    def __init__(self, complete: _Optional[_Union[CompleteRequest, _Mapping]] = ..., fail: _Optional[_Union[FailRequest, _Mapping]] = ..., defer: _Optional[_Union[DeferRequest, _Mapping]] = ...) -> None: ...
 
 class NodeMessage(_message.Message):
     __slots__ = ("welcome", "tasks", "cancel", "acks", "drain", "warning")
@@ -252,3 +254,21 @@ class Ack(_message.Message):
     reason: str
     error_code: str
     def __init__(self, token: _Optional[str] = ..., accepted: bool = ..., reason: _Optional[str] = ..., error_code: _Optional[str] = ...) -> None: ...
+
+class CreateCompletionTokenRequest(_message.Message):
+    __slots__ = ("token",)
+    TOKEN_FIELD_NUMBER: _ClassVar[int]
+    token: str
+    def __init__(self, token: _Optional[str] = ...) -> None: ...
+
+class CreateCompletionTokenResponse(_message.Message):
+    __slots__ = ("completion_token",)
+    COMPLETION_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    completion_token: str
+    def __init__(self, completion_token: _Optional[str] = ...) -> None: ...
+
+class DeferRequest(_message.Message):
+    __slots__ = ("token",)
+    TOKEN_FIELD_NUMBER: _ClassVar[int]
+    token: str
+    def __init__(self, token: _Optional[str] = ...) -> None: ...
