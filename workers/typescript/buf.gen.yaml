@@ -8,5 +8,6 @@ plugins:
       - orbit.worker.v1.WorkerService.Work
       - orbit.worker.v1.WorkerService.TaskHeartbeat
       - orbit.worker.v1.WorkerService.Unregister
+      - orbit.worker.v1.WorkerService.CreateCompletionToken
       - orbit.api.v1.OrbitService
       - orbit.api.v1.PayloadService

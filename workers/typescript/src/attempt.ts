@@ -1,3 +1,4 @@
+import { deferrals } from "./deferral.js";
 import type { Task } from "./gen/orbit/worker/v1/worker_pb.js";
 import { decode, encode } from "./json.js";
 import type { Outcome } from "./outcome.js";
@@ -16,6 +17,7 @@ const ABORT_MESSAGES: Record<CancelReason, string> = {
 
 interface AttemptOptions extends ExecuteOptions {
   heartbeat: (details?: Uint8Array) => void;
+  requestToken: (signal: AbortSignal) => Promise<string>;
   warn: (message: string) => void;
 }
 
@@ -35,6 +37,7 @@ export class Attempt {
     private readonly options: AttemptOptions,
   ) {
     this.ctx = this.#context();
+    deferrals.set(this.ctx, { requestToken: () => options.requestToken(this.ctx.signal) });
   }
 
   /** Runs the handler after `predecessor`, unless the attempt is cancelled first. */

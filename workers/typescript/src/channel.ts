@@ -1,9 +1,10 @@
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
-import type { DescMessage, DescMethod, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
+import type { DescMessage, DescMethod, Message, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 import * as grpc from "@grpc/grpc-js";
 import { OrbitError } from "./errors.js";
 import type { TlsOptions } from "./options.js";
 import { proxyFor, recordFailure } from "./proxy.js";
+import { within } from "./wait.js";
 
 export type Method<I extends DescMessage, O extends DescMessage> = DescMethod & { input: I; output: O };
 
@@ -12,6 +13,12 @@ export interface UnaryOptions {
   signal?: AbortSignal;
   token?: string;
   metadata?: Readonly<Record<string, string>>;
+}
+
+export interface ServerStream {
+  /** Rejects with a TransportError if the stream ends or stays silent. */
+  next(timeoutMs: number): Promise<Message>;
+  cancel(): void;
 }
 
 /** A status without Orbit's error code, which comes from the network or a proxy. */
@@ -26,6 +33,7 @@ export class TransportError extends OrbitError {
 export class Channel {
   readonly #client: grpc.Client;
   readonly #proxy?: string;
+  readonly #streams = new Set<() => void>();
 
   constructor(
     readonly address: string,
@@ -88,7 +96,43 @@ export class Channel {
     return stream.on("status", (status: grpc.StatusObject) => this.#onStatus(status));
   }
 
+  serverStream(
+    method: Method<DescMessage, DescMessage>,
+    request: Message,
+    { signal, token, metadata }: UnaryOptions,
+  ): ServerStream {
+    signal?.throwIfAborted();
+    const [path, serialize, deserialize] = marshal(method);
+    const bytes = serialize(request);
+    const call = this.#client.makeServerStreamRequest(
+      path,
+      () => bytes,
+      deserialize,
+      request,
+      toMetadata(token, metadata),
+    );
+    // The iterator reports errors, but one can also follow a cancel.
+    call.on("error", (status: grpc.ServiceError) => this.#onStatus(status));
+    const messages: AsyncIterator<Message> = call[Symbol.asyncIterator]();
+    const cancel = (): void => {
+      signal?.removeEventListener("abort", cancel);
+      this.#streams.delete(cancel);
+      call.cancel();
+    };
+    signal?.addEventListener("abort", cancel);
+    this.#streams.add(cancel);
+    const next = async (timeoutMs: number): Promise<Message> => {
+      const item = await within(timeoutMs, messages.next()).catch((status: grpc.ServiceError) => {
+        throw this.#error(status);
+      });
+      if (item && !item.done) return item.value;
+      throw new TransportError("UNAVAILABLE", item ? "the node closed the stream" : "the node sent nothing");
+    };
+    return { next, cancel };
+  }
+
   close(): void {
+    for (const cancel of this.#streams) cancel();
     this.#client.close();
   }
 
@@ -103,6 +147,9 @@ export class Channel {
 
   #error(status: grpc.StatusObject): OrbitError {
     const [code, message] = [codeOf(status), this.describe(status)];
+    if (code === "METHOD_NOT_ALLOWED") {
+      return new OrbitError(code, `${message}; the node is too old for this call, so upgrade it`);
+    }
     return code ? new OrbitError(code, message) : new TransportError(grpc.status[status.code], message);
   }
 }

@@ -1,4 +1,5 @@
 import { randomUUID } from "node:crypto";
+import type { Failure } from "./errors.js";
 import { Execution } from "./execution.js";
 import { Failover } from "./failover.js";
 import { OrbitService } from "./gen/orbit/api/v1/orbit_pb.js";
@@ -43,6 +44,32 @@ export interface SignalWithStartOptions extends CallOptions {
   dedupId?: string;
   /** Defaults to the latest version. */
   version?: string;
+}
+
+export interface SignalByKeyOptions extends CallOptions {
+  /** Signals with the same id, key and name are delivered once. Defaults to a random UUID. */
+  dedupId?: string;
+  /** Time for which the signal is kept if nothing waits for it. Defaults to 7 days. */
+  ttlMs?: number;
+}
+
+/** A committed keyed signal. */
+export interface KeyedSignal {
+  /** `kept`, `delivering`, `delivered`, `expired` or `rejected`. */
+  state: string;
+  /** An earlier request had the same `dedupId`, possibly an attempt whose response was lost. */
+  duplicate: boolean;
+  /** The receiving execution, if there is one yet. */
+  executionId?: string;
+  expiresAt: Date;
+}
+
+/** The response to the result of a deferred task. */
+export interface DeferredResult {
+  /** The result was committed, by this request or an identical one. */
+  accepted: boolean;
+  /** `already used`, `too late`, or the code with which an invalid output has failed the attempt. */
+  reason?: string;
 }
 
 export interface ListOptions extends CallOptions {
@@ -98,6 +125,39 @@ export class Client {
     const request = { executionId: id, signal: signalName, payload: encode(payload), dedupId, start };
     const { created } = await this.#nodes.call(api.signalExecution, request, options);
     return new Execution(id, this.#nodes, created);
+  }
+
+  /** Sends a signal to the wait that has this correlation key. An early signal is kept until there is one. */
+  async signalByKey(
+    workflow: string,
+    signal: string,
+    key: string | number | bigint,
+    payload: unknown = {},
+    options: SignalByKeyOptions = {},
+  ): Promise<KeyedSignal> {
+    if (typeof key !== "string" && typeof key !== "bigint" && !Number.isSafeInteger(key)) {
+      throw new TypeError("a key must be a string or an integer");
+    }
+    const [dedupId, ttlMs] = [options.dedupId ?? randomUUID(), milliseconds("ttlMs", options.ttlMs)];
+    const request = { workflow, signal, key: String(key), payload: encode(payload), dedupId, ttlMs };
+    const { state, duplicate, executionId, expiresAtMs } = await this.#nodes.call(api.signalByKey, request, options);
+    return { state, duplicate, executionId, expiresAt: new Date(Number(expiresAtMs)) };
+  }
+
+  /** Completes the task of a completion token. Repeating the call is safe. An unknown token is NOT_FOUND. */
+  async completeDeferred(token: string, output?: unknown, options: CallOptions = {}): Promise<DeferredResult> {
+    const request = { token, output: encode(output) };
+    const { accepted, reason } = await this.#nodes.call(api.completeDeferred, request, options);
+    return { accepted, reason };
+  }
+
+  /** Like `completeDeferred`, but fails the attempt. The failure's `retryAfterMs` is ignored. */
+  async failDeferred(token: string, failure: Failure, options: CallOptions = {}): Promise<DeferredResult> {
+    const { code: errorCode, message: errorMessage, retryable, unknown } = failure;
+    const details = failure.details === undefined ? undefined : encode(failure.details);
+    const request = { token, errorCode, errorMessage, retryable, unknown, details };
+    const { accepted, reason } = await this.#nodes.call(api.failDeferred, request, options);
+    return { accepted, reason };
   }
 
   /** Yields the matching executions, newest first. It fetches pages as needed. */

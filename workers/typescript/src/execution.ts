@@ -8,6 +8,7 @@ import { decode, encode } from "./json.js";
 import { runSummary, type RunSummary } from "./listing.js";
 import { type CallOptions, checkInteger } from "./options.js";
 import { type Schema, validate } from "./schema.js";
+import { follow, type StreamOptions, type Update } from "./updates.js";
 
 const api = OrbitService.method;
 const LONG_POLL_MS = 20_000;
@@ -123,6 +124,14 @@ export class Execution {
       for (const event of page.events) yield decode(event) as HistoryEvent;
       [run, from] = [page.run, page.next];
     }
+  }
+
+  /**
+   * Yields events and heartbeat details until the execution ends. Leave the loop or abort `signal` to cancel it.
+   * After a broken connection it resumes on any node, and no event is lost or repeated.
+   */
+  stream(options: StreamOptions = {}): AsyncGenerator<Update, void> {
+    return follow(this.#nodes, this.id, options);
   }
 
   /** Yields the runs, oldest first. */

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { create, type DescMessage, type Message, type MessageInitShape, type MessageShape } from "@bufbuild/protobuf";
 import { backoffMs } from "./backoff.js";
-import { Channel, type Method, TransportError } from "./channel.js";
+import { Channel, type Method, TransportError, type UnaryOptions } from "./channel.js";
 import { OrbitError } from "./errors.js";
 import type { Call, Interceptor } from "./interceptor.js";
 import type { CallOptions, ConnectionOptions } from "./options.js";
@@ -11,7 +11,7 @@ const REQUEST_TIMEOUT_MS = 15_000;
 const OVERLOADED_PAUSE_MS = 1_000;
 /** Codes with which a node refuses a request before it has any effect. */
 const REFUSED = new Set(["NO_LEADER", "OVERLOADED"]);
-const TRANSIENT = new Set([
+export const TRANSIENT = new Set([
   ...REFUSED,
   "OUTCOME_UNKNOWN",
   "INTERNAL",
@@ -22,7 +22,12 @@ const TRANSIENT = new Set([
   "UNKNOWN",
 ]);
 
+/** One attempt of a request. */
+export type Send = (channel: Channel, request: Message, options: UnaryOptions) => Promise<Message>;
+
 interface RequestPolicy {
+  /** Defaults to a unary call. */
+  send?: Send;
   /** Time for which the node may hold the request. */
   waitMs?: number;
   /** Defaults to true. Other requests are retried only if they had no effect. */
@@ -75,7 +80,7 @@ export class Failover {
     method: Method<DescMessage, DescMessage>,
     { request, metadata }: Call,
     callerSignal: AbortSignal | undefined,
-    { waitMs = 0, idempotent = true }: RequestPolicy,
+    { waitMs = 0, idempotent = true, send = (channel, ...rest) => channel.unary(method, ...rest) }: RequestPolicy,
   ): Promise<Message> {
     if (this.#closed) throw new Error("the client is closed");
     const controller = new AbortController();
@@ -83,11 +88,7 @@ export class Failover {
     const unary = { signal, metadata, timeoutMs: REQUEST_TIMEOUT_MS + waitMs };
     this.#calls.add(controller);
     try {
-      return await this.#retry(
-        (channel, token) => channel.unary(method, request, { ...unary, token }),
-        signal,
-        idempotent,
-      );
+      return await this.#retry((channel, token) => send(channel, request, { ...unary, token }), signal, idempotent);
     } catch (error) {
       throw signal.aborted ? signal.reason : error;
     } finally {

@@ -1,5 +1,7 @@
 export { Client } from "./client.js";
 export type { ClientOptions, ListOptions, SignalWithStartOptions, StartOptions } from "./client.js";
+export type { DeferredResult, KeyedSignal, SignalByKeyOptions } from "./client.js";
+export { completionToken, defer } from "./deferral.js";
 export { ExecutionError, Failure, OrbitError } from "./errors.js";
 export type { FailureOptions } from "./errors.js";
 export { Execution } from "./execution.js";
@@ -13,5 +15,6 @@ export type { Schema } from "./schema.js";
 export { currentContext, logFields } from "./scope.js";
 export type { Stub } from "./stub.js";
 export type { CancelReason, Context, Handler, TaskDefinition, TaskInfo } from "./task.js";
+export type { StreamOptions, Update } from "./updates.js";
 export { Worker } from "./worker.js";
 export type { RunOptions, WorkerOptions } from "./worker.js";

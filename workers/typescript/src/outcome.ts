@@ -12,7 +12,7 @@ export interface FailureReport {
 }
 
 /** The serialised result of an attempt. */
-export type Outcome = { output: Uint8Array } | FailureReport;
+export type Outcome = { output: Uint8Array } | { deferred: true } | FailureReport;
 
 const SDK_FAILURES = {
   UNHANDLED_ERROR: { retryable: true, unknown: true },
@@ -20,6 +20,7 @@ const SDK_FAILURES = {
   INVALID_OUTPUT: { retryable: false, unknown: true },
   OUTPUT_TOO_LARGE: { retryable: false, unknown: true },
   NO_HANDLER: { retryable: true, unknown: false },
+  NO_COMPLETION_TOKEN: { retryable: false, unknown: true },
   STOPPED: { retryable: true, unknown: true },
 };
 

@@ -14,6 +14,7 @@ interface RunnerOptions extends ExecuteOptions {
   slots: number;
   logger: Logger;
   record: (metric: Metric) => void;
+  requestToken: (taskToken: string, signal: AbortSignal) => Promise<string>;
   send: (command: Command) => void;
 }
 
@@ -39,6 +40,7 @@ export class Runner {
       interceptors,
       stackTraces,
       heartbeat: (details) => send({ type: "heartbeat", token, details }),
+      requestToken: (signal) => this.options.requestToken(token, signal),
       warn: (message) => logger.warn(message),
     });
     if (this.#shuttingDown) attempt.announceShutdown();
@@ -52,7 +54,7 @@ export class Runner {
 
     this.#monitor.check();
     this.#running.delete(token);
-    const failure = "output" in outcome ? undefined : outcome;
+    const failure = "errorCode" in outcome ? outcome : undefined;
     if (failure?.errorCode === "UNHANDLED_ERROR") {
       attempt.inScope(() => logger.warn(`task ${name} threw ${failure.stack ?? failure.errorMessage}`));
     }

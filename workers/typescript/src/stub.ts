@@ -6,7 +6,7 @@ import type { CallOptions } from "./options.js";
 const READ_ONLY = /^(Get|List|Count|Query|Wait|Check|Preview)/;
 
 type Methods<S extends DescService> = {
-  readonly [Name in keyof S["method"]]: S["method"][Name] extends {
+  readonly [Name in Exclude<keyof S["method"], "streamExecution">]: S["method"][Name] extends {
     input: infer I extends DescMessage;
     output: infer O extends DescMessage;
   }
@@ -14,11 +14,14 @@ type Methods<S extends DescService> = {
     : never;
 };
 
-/** Every method of `OrbitService` and `PayloadService`. `orbit-sdk/api` exports their messages. */
+/** Every unary method of `OrbitService` and `PayloadService`. `orbit-sdk/api` exports their messages. */
 export type Stub = Methods<typeof OrbitService> & Methods<typeof PayloadService>;
 
 export function createStub(nodes: Failover): Stub {
-  const entries = [...OrbitService.methods, ...PayloadService.methods].map((method) => {
+  const methods = [...OrbitService.methods, ...PayloadService.methods].filter(
+    ({ methodKind }) => methodKind === "unary",
+  );
+  const entries = methods.map((method) => {
     // Some methods take as long as the data is large, so only the caller's signal limits them.
     const policy = { idempotent: READ_ONLY.test(method.name), waitMs: Infinity };
     const call = (request: MessageInitShape<DescMessage>, options: CallOptions = {}): Promise<unknown> =>

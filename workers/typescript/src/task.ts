@@ -1,3 +1,4 @@
+import { deferrals } from "./deferral.js";
 import { Failure, messageOf } from "./errors.js";
 import type { Interceptor } from "./interceptor.js";
 import { decode, encode } from "./json.js";
@@ -83,6 +84,7 @@ export async function execute(
   } catch (error) {
     return report(error, ctx.signal, options);
   }
+  if (deferrals.get(ctx)?.requested) return { deferred: true };
   try {
     return { output: encode(output) };
   } catch (error) {

@@ -1,3 +1,4 @@
+import { deferrals } from "./deferral.js";
 import { Failure } from "./errors.js";
 import { decode, encode } from "./json.js";
 import { scope } from "./scope.js";
@@ -6,15 +7,21 @@ import { type Context, execute, type ExecuteOptions, type TaskDefinition } from 
 export { DevNode, type DevNodeOptions } from "./dev-node.js";
 export { retryAfterMsOf } from "./errors.js";
 
+/** The result of `run` for a handler that has deferred its task. */
+export class Deferred {
+  constructor(readonly token: string) {}
+}
+
 /**
  * Runs a task without a node. Input, output and details pass through JSON and validation as in a worker.
  * Returns the output, or throws the Failure that the worker would report.
+ * A deferred task returns a `Deferred` with `completionToken`, which defaults to "test".
  */
 export async function run(
   task: TaskDefinition,
   input: unknown,
   context: Partial<Context> = {},
-  options: ExecuteOptions = {},
+  options: ExecuteOptions & { completionToken?: string } = {},
 ): Promise<unknown> {
   const ctx: Context = {
     task: task.name,
@@ -34,7 +41,10 @@ export async function run(
       context.heartbeat?.(stored);
     },
   };
+  const token = options.completionToken ?? "test";
+  deferrals.set(ctx, { requestToken: () => Promise.resolve(token) });
   const outcome = await scope.run({ ctx }, () => execute(task, encode(input), ctx, options));
+  if ("deferred" in outcome) return new Deferred(token);
   if ("output" in outcome) return decode(outcome.output);
   const { errorCode, errorMessage: message, retryable, unknown, retryAfterMs, details } = outcome;
   throw new Failure(errorCode, { message, retryable, unknown, retryAfterMs, details: details && decode(details) });

@@ -3,6 +3,8 @@ import { hostname } from "node:os";
 import { join } from "node:path";
 import { Worker as Thread } from "node:worker_threads";
 import { attempt, messageOf, OrbitError } from "./errors.js";
+import { Failover } from "./failover.js";
+import { WorkerService } from "./gen/orbit/worker/v1/worker_pb.js";
 import { checkInteger, connectionOptions, MAX_TIMER_MS, parseAddresses } from "./options.js";
 import type { ConnectionOptions, Logger, Metric } from "./options.js";
 import { Runner } from "./runner.js";
@@ -36,6 +38,8 @@ export interface RunOptions {
    */
   exitAfterMs?: number;
 }
+
+const COMPLETION_TOKEN_RETRY_MS = 30_000;
 
 const STDERR_LOGGER: Logger = {
   info: (message) => console.error(`INFO orbit: ${message}`),
@@ -113,6 +117,7 @@ export class Worker {
     const workerData: SessionConfig = { ...this.#config, contracts };
     const thread = new Thread(join(__dirname, "session/thread.js"), { workerData, execArgv: [] });
     const send = (command: Command): void => thread.postMessage(command);
+    let nodes: Failover | undefined;
     const runner = new Runner({
       tasks: this.#tasks,
       busyKeys: this.#busyKeys,
@@ -121,6 +126,11 @@ export class Worker {
       stackTraces: this.#options.stackTraces,
       logger: this.#logger,
       record: (metric) => this.#record(metric),
+      requestToken: async (token, signal) => {
+        signal.throwIfAborted();
+        nodes ??= new Failover(workerData.addresses, this.#options, COMPLETION_TOKEN_RETRY_MS, []);
+        return (await nodes.call(WorkerService.method.createCompletionToken, { token }, { signal })).completionToken;
+      },
       send,
     });
     const stop = (): void => {
@@ -135,6 +145,7 @@ export class Worker {
       await this.#serve(thread, runner);
     } finally {
       runner.close();
+      nodes?.close();
       await thread.terminate();
       signal?.removeEventListener("abort", stop);
       process.off("SIGTERM", stop).off("SIGINT", stop);

@@ -18,12 +18,12 @@ export function nodeError(code) {
 
 /**
  * A scripted node. `check(token, method)` can return an error code for a request or stream.
- * `requests` holds `[method, token, request]`, and `next(kind)` awaits a `hello`, `slots` or `result`.
+ * `requests` holds `[method, token, request]`, and `next(kind)` awaits a `hello`, `slots`, `result` or `stream`.
  */
 export async function mockNode(t, check = () => {}, welcome = {}) {
   const server = new grpc.Server();
   const events = new EventEmitter();
-  const queues = Object.fromEntries(["hello", "slots", "result"].map((kind) => [kind, on(events, kind)]));
+  const queues = Object.fromEntries(["hello", "slots", "result", "stream"].map((kind) => [kind, on(events, kind)]));
   const node = { requests: [], next: async (kind) => (await queues[kind].next()).value[0] };
   const serve = (method) => (call, respond) => {
     const token = call.metadata.get("authorization")[0]?.replace("Bearer ", "");
@@ -31,6 +31,7 @@ export async function mockNode(t, check = () => {}, welcome = {}) {
     const code = check(token, method.name);
     if (respond) return respond(code && nodeError(code), {});
     if (code) return call.emit("error", nodeError(code));
+    if (method.methodKind === "server_streaming") return events.emit("stream", call);
     node.send = (message) => call.write(message);
     node.disconnect = () => call.end();
     call.on("data", ({ hello, slots, results }) => {
@@ -46,7 +47,7 @@ export async function mockNode(t, check = () => {}, welcome = {}) {
   };
   for (const method of [...WorkerService.methods, ...OrbitService.methods]) {
     const encode = (message) => Buffer.from(toBinary(method.output, create(method.output, message)));
-    const kind = method.methodKind === "unary" ? "unary" : "bidi";
+    const kind = { unary: "unary", server_streaming: "serverStream" }[method.methodKind] ?? "bidi";
     const path = `/${method.parent.typeName}/${method.name}`;
     server.register(path, serve(method), encode, (bytes) => fromBinary(method.input, bytes), kind);
   }

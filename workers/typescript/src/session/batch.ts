@@ -41,6 +41,7 @@ export class Batch {
   }
 
   result(token: string, outcome: Outcome): void {
+    if ("deferred" in outcome) return this.#add(token.length, { result: { case: "defer", value: { token } } });
     if ("output" in outcome) {
       const { output } = outcome;
       const limit = this.#maxPayload(token.length);

@@ -163,6 +163,7 @@ export class HeldTasks {
 
 /** A failure that every node accepts. Without a result, the task would run again even after a final failure. */
 function substitute(outcome: Outcome, reason: string): Outcome {
+  if ("deferred" in outcome) return sdkFailure("NO_COMPLETION_TOKEN", reason);
   if ("output" in outcome) return sdkFailure("INVALID_OUTPUT", reason);
   return { ...outcome, errorCode: "TASK_FAILED", details: encode({ error_code: outcome.errorCode }) };
 }
