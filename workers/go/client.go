@@ -45,11 +45,15 @@ func NewClient(addresses string, options ClientOptions) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
+	return newClient(n, options.RetryFor)
+}
+
+func newClient(n nodes, retryFor time.Duration) (*Client, error) {
 	// By default, gRPC waits up to two minutes before it notices that a node is back.
 	delays := grpcbackoff.Config{BaseDelay: time.Second, Multiplier: 1, Jitter: 0.5, MaxDelay: time.Second}
 	reconnect := grpc.ConnectParams{Backoff: delays, MinConnectTimeout: 5 * time.Second}
 	n.options = append(n.options, grpc.WithConnectParams(reconnect))
-	c := &Client{nodes: n, retryFor: cmp.Or(options.RetryFor, 30*time.Second)}
+	c := &Client{nodes: n, retryFor: cmp.Or(retryFor, 30*time.Second)}
 	for _, address := range n.addresses {
 		conn, err := n.dial(address)
 		if err != nil {

@@ -26,6 +26,8 @@ type callPolicy struct {
 	// timeout limits each attempt, unless it is zero.
 	timeout time.Duration
 	options []grpc.CallOption
+	// openStream replaces the unary call, if it is set.
+	openStream func(context.Context, *grpc.ClientConn, *Call, grpc.CallOption) *RequestError
 }
 
 // call sends an idempotent request.
@@ -90,6 +92,12 @@ func (c *Client) attempt(
 		ctx, cancel = context.WithTimeout(ctx, policy.timeout)
 		defer cancel()
 	}
+	if policy.openStream != nil {
+		if failure := policy.openStream(ctx, c.conns[node], call, token); failure != nil {
+			return failure.namingProxy(c.nodes.addresses[node])
+		}
+		return nil
+	}
 	var trailer metadata.MD
 	var server peer.Peer
 	options := slices.Concat([]grpc.CallOption{token, grpc.Trailer(&trailer), grpc.Peer(&server)}, policy.options)
@@ -123,5 +131,5 @@ func (s stubConn) Invoke(ctx context.Context, method string, request, response a
 }
 
 func (stubConn) NewStream(context.Context, *grpc.StreamDesc, string, ...grpc.CallOption) (grpc.ClientStream, error) {
-	return nil, errors.New("orbit: the client API has no streaming methods")
+	return nil, errors.New("orbit: the stub cannot stream; use Execution.Stream")
 }

@@ -37,6 +37,9 @@ func requestError(err error, trailer metadata.MD) *RequestError {
 	if code := trailer.Get("orbit-error-code"); len(code) > 0 {
 		e.Code = code[0]
 	}
+	if e.Code == "METHOD_NOT_ALLOWED" {
+		e.Message += "; the node is too old for this call, so upgrade it"
+	}
 	for _, detail := range s.Details() {
 		if info, ok := detail.(*errdetails.RetryInfo); ok {
 			e.retryAfter = info.GetRetryDelay().AsDuration()

@@ -57,21 +57,29 @@ func (e *Execution) History(ctx context.Context, options HistoryOptions) iter.Se
 			return nil, next, err
 		}
 		for _, data := range page.Events {
-			var header struct {
-				Seq         uint64
-				Type        string
-				TimestampMs uint64 `json:"timestamp_ms"`
+			event, err := e.parseEvent(data)
+			if err != nil {
+				return nil, next, err
 			}
-			if err := decode(data, &header); err != nil {
-				return nil, next, fmt.Errorf("orbit: history of execution %s: %w", e.ID, err)
-			}
-			events = append(events, Event{header.Seq, header.Type, toTime(header.TimestampMs), data})
+			events = append(events, event)
 		}
 		if page.Next != nil {
 			next = position{page.Run, *page.Next}
 		}
 		return events, next, nil
 	})
+}
+
+func (e *Execution) parseEvent(data []byte) (Event, error) {
+	var header struct {
+		Seq         uint64
+		Type        string
+		TimestampMs uint64 `json:"timestamp_ms"`
+	}
+	if err := decode(data, &header); err != nil {
+		return Event{}, fmt.Errorf("orbit: history of execution %s: %w", e.ID, err)
+	}
+	return Event{header.Seq, header.Type, toTime(header.TimestampMs), data}, nil
 }
 
 // RunSummary describes one run of an execution.

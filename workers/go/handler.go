@@ -30,6 +30,9 @@ func (h Handler[In, Out]) raw(ctx context.Context, data []byte) ([]byte, error) 
 	if err != nil {
 		return nil, err
 	}
+	if task := TaskFrom(ctx); task != nil && task.deferral.requested.Load() {
+		return []byte("null"), nil
+	}
 	if data, err = encodeLossless(output); err != nil {
 		return nil, Fail("INVALID_OUTPUT", err).Final().Unknown()
 	}
@@ -53,6 +56,9 @@ func (h rawHandler) invoke(ctx context.Context, task *Task, input []byte, done f
 func (h rawHandler) attempt(ctx context.Context, input []byte) (output []byte, _ *Failure) {
 	err := Recover(func() (err error) {
 		output, err = h(ctx, input)
+		if task := TaskFrom(ctx); err == nil && task != nil && task.deferral.requested.Load() {
+			return task.deferral.check() // The handler may have ignored the error of Defer.
+		}
 		return err
 	})()
 	if err != nil {
@@ -63,6 +69,7 @@ func (h rawHandler) attempt(ctx context.Context, input []byte) (output []byte, _
 
 // RunTask runs a handler without a node, for tests. Input and output pass through JSON, and a failed task returns the
 // [Failure] that a worker would report. The task may be nil; Attempt defaults to 1 and IdempotencyKey to "test".
+// A deferred task returns [ErrDeferred].
 func RunTask[In, Out any](ctx context.Context, handler Handler[In, Out], input any, task *Task) (Out, error) {
 	var output Out
 	data, err := encode(input)
@@ -71,10 +78,13 @@ func RunTask[In, Out any](ctx context.Context, handler Handler[In, Out], input a
 	}
 	task = cmp.Or(task, &Task{})
 	task.Attempt, task.IdempotencyKey = cmp.Or(task.Attempt, 1), cmp.Or(task.IdempotencyKey, "test")
+	task.deferral = deferral{}
 	defer task.watch(ctx)()
 	rawHandler(handler.raw).invoke(ctx, task, data, func(data []byte, failure *Failure) {
 		if failure != nil {
 			err = failure
+		} else if task.deferral.requested.Load() {
+			err = ErrDeferred
 		} else {
 			err = decode(data, &output)
 		}

@@ -19,10 +19,11 @@ func newLimits(message, payload int) limits {
 	return limits{message, min(payload, message-2*text), text}
 }
 
-// result is a handler's serialised output, or its failure.
+// result is a handler's serialised output, its failure, or a deferral.
 type result struct {
-	output  []byte
-	failure *Failure
+	output   []byte
+	failure  *Failure
+	deferred bool // ignored after a failure
 }
 
 // within replaces an oversized output with a failure.
@@ -35,6 +36,9 @@ func (r result) within(l limits) result {
 }
 
 func (r result) message(token string, l limits) *workerpb.Result {
+	if r.failure == nil && r.deferred {
+		return &workerpb.Result{Result: &workerpb.Result_Defer{Defer: &workerpb.DeferRequest{Token: token}}}
+	}
 	if r.failure == nil {
 		complete := &workerpb.CompleteRequest{Token: token, Output: r.output}
 		return &workerpb.Result{Result: &workerpb.Result_Complete{Complete: complete}}

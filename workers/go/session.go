@@ -19,6 +19,7 @@ type session struct {
 	handlers     map[contract]rawHandler
 	interceptors []TaskInterceptor
 	nodes        nodes
+	client       *Client // requests completion tokens, and connects on first use
 	ctx          context.Context
 	cancel       context.CancelFunc
 	events       chan func()

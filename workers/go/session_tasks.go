@@ -50,6 +50,7 @@ func (s *session) start(task *workerpb.Task, l limits) {
 		d.heartbeatInterval = min(d.heartbeatInterval, milliseconds(*task.HeartbeatTimeoutMs)/4)
 	}
 	d.task.ShuttingDown, d.task.logger, d.task.noStackTraces = s.shuttingDown, s.Logger, s.NoStackTraces
+	d.task.deferral.client, d.task.deferral.taskToken = s.client, task.Token
 	if task.TimeoutMs != nil {
 		d.ctx, d.cancel = context.WithTimeout(s.ctx, milliseconds(*task.TimeoutMs))
 	} else {
@@ -81,12 +82,13 @@ func (s *session) enqueue(d *delivery, handler rawHandler, input []byte, l limit
 		d.returned = make(chan struct{})
 		started := time.Now()
 		go handler.invoke(d.ctx, d.task, input, func(output []byte, failure *Failure) {
+			r := result{output, failure, d.task.deferral.requested.Load()}
 			release()
 			d.cancel()
 			close(d.returned)
 			s.post(func() {
 				s.dequeue(key, d)
-				s.finished(d, result{output, failure}.within(l), time.Since(started))
+				s.finished(d, r.within(l), time.Since(started))
 			})
 		})
 	}
@@ -151,7 +153,7 @@ func (s *session) queueResult(d *delivery) {
 		return
 	}
 	*d.result = d.result.within(st.limits) // Another node may have lower limits.
-	if d.result.failure != nil && d.task.Details() != nil {
+	if (d.result.failure != nil || d.result.deferred) && d.task.Details() != nil {
 		s.queueTaskHeartbeat(d)
 	}
 	results := []*workerpb.Result{d.result.message(d.token, st.limits)}

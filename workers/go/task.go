@@ -34,6 +34,7 @@ type Task struct {
 
 	logger        *slog.Logger
 	noStackTraces bool
+	deferral      deferral
 
 	mutex      sync.Mutex
 	details    []byte

@@ -92,13 +92,18 @@ func (w *Worker) Run(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("orbit: session file: %w", err)
 	}
+	client, err := newClient(nodes, 0)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
 	// Tasks and the connection outlive ctx by the grace period.
 	lifetime, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	s := &session{
 		WorkerOptions: w.options, handlers: w.handlers, nodes: nodes, id: id, ctx: lifetime, cancel: cancel,
 		events: make(chan func(), 256), held: map[string]*delivery{}, byKey: map[string][]*delivery{},
-		interceptors: w.interceptors, shuttingDown: make(chan struct{}),
+		interceptors: w.interceptors, shuttingDown: make(chan struct{}), client: client,
 		dialer: dialer{node: rand.N(len(nodes.addresses)), mayRetryToken: true},
 	}
 	return s.run(ctx.Done())

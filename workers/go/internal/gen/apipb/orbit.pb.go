@@ -1782,6 +1782,7 @@ type QueryExecutionRequest struct {
 	ExecutionId   string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
 	Query         string                 `protobuf:"bytes,2,opt,name=query,proto3" json:"query,omitempty"`
 	WaitMs        *uint64                `protobuf:"varint,3,opt,name=wait_ms,json=waitMs,proto3,oneof" json:"wait_ms,omitempty"`
+	ChangedFrom   *string                `protobuf:"bytes,4,opt,name=changed_from,json=changedFrom,proto3,oneof" json:"changed_from,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1837,12 +1838,21 @@ func (x *QueryExecutionRequest) GetWaitMs() uint64 {
 	return 0
 }
 
+func (x *QueryExecutionRequest) GetChangedFrom() string {
+	if x != nil && x.ChangedFrom != nil {
+		return *x.ChangedFrom
+	}
+	return ""
+}
+
 type QueryExecutionResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	ExecutionId   string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
 	Query         string                 `protobuf:"bytes,2,opt,name=query,proto3" json:"query,omitempty"`
 	Value         []byte                 `protobuf:"bytes,3,opt,name=value,proto3" json:"value,omitempty"`
 	Omitted       []string               `protobuf:"bytes,4,rep,name=omitted,proto3" json:"omitted,omitempty"`
+	Digest        string                 `protobuf:"bytes,5,opt,name=digest,proto3" json:"digest,omitempty"`
+	Finished      bool                   `protobuf:"varint,6,opt,name=finished,proto3" json:"finished,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1903,6 +1913,20 @@ func (x *QueryExecutionResponse) GetOmitted() []string {
 		return x.Omitted
 	}
 	return nil
+}
+
+func (x *QueryExecutionResponse) GetDigest() string {
+	if x != nil {
+		return x.Digest
+	}
+	return ""
+}
+
+func (x *QueryExecutionResponse) GetFinished() bool {
+	if x != nil {
+		return x.Finished
+	}
+	return false
 }
 
 type PauseExecutionRequest struct {
@@ -8670,6 +8694,7 @@ type Wait struct {
 	Unmatched      []*BufferedSignal      `protobuf:"bytes,5,rep,name=unmatched,proto3" json:"unmatched,omitempty"`
 	UnmatchedCount uint64                 `protobuf:"varint,6,opt,name=unmatched_count,json=unmatchedCount,proto3" json:"unmatched_count,omitempty"`
 	Limit          *LimitWait             `protobuf:"bytes,7,opt,name=limit,proto3" json:"limit,omitempty"`
+	Key            *string                `protobuf:"bytes,8,opt,name=key,proto3,oneof" json:"key,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -8751,6 +8776,13 @@ func (x *Wait) GetLimit() *LimitWait {
 		return x.Limit
 	}
 	return nil
+}
+
+func (x *Wait) GetKey() string {
+	if x != nil && x.Key != nil {
+		return *x.Key
+	}
+	return ""
 }
 
 type BufferedSignal struct {
@@ -12269,6 +12301,1714 @@ func (x *LimitWait) GetUsage() *LimitKey {
 	return nil
 }
 
+type SignalByKeyRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Workflow      string                 `protobuf:"bytes,1,opt,name=workflow,proto3" json:"workflow,omitempty"`
+	Signal        string                 `protobuf:"bytes,2,opt,name=signal,proto3" json:"signal,omitempty"`
+	Key           string                 `protobuf:"bytes,3,opt,name=key,proto3" json:"key,omitempty"`
+	Payload       []byte                 `protobuf:"bytes,4,opt,name=payload,proto3" json:"payload,omitempty"`
+	DedupId       *string                `protobuf:"bytes,5,opt,name=dedup_id,json=dedupId,proto3,oneof" json:"dedup_id,omitempty"`
+	TtlMs         *uint64                `protobuf:"varint,6,opt,name=ttl_ms,json=ttlMs,proto3,oneof" json:"ttl_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SignalByKeyRequest) Reset() {
+	*x = SignalByKeyRequest{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[180]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SignalByKeyRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SignalByKeyRequest) ProtoMessage() {}
+
+func (x *SignalByKeyRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[180]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SignalByKeyRequest.ProtoReflect.Descriptor instead.
+func (*SignalByKeyRequest) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{180}
+}
+
+func (x *SignalByKeyRequest) GetWorkflow() string {
+	if x != nil {
+		return x.Workflow
+	}
+	return ""
+}
+
+func (x *SignalByKeyRequest) GetSignal() string {
+	if x != nil {
+		return x.Signal
+	}
+	return ""
+}
+
+func (x *SignalByKeyRequest) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *SignalByKeyRequest) GetPayload() []byte {
+	if x != nil {
+		return x.Payload
+	}
+	return nil
+}
+
+func (x *SignalByKeyRequest) GetDedupId() string {
+	if x != nil && x.DedupId != nil {
+		return *x.DedupId
+	}
+	return ""
+}
+
+func (x *SignalByKeyRequest) GetTtlMs() uint64 {
+	if x != nil && x.TtlMs != nil {
+		return *x.TtlMs
+	}
+	return 0
+}
+
+type SignalByKeyResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Accepted      bool                   `protobuf:"varint,1,opt,name=accepted,proto3" json:"accepted,omitempty"`
+	Duplicate     bool                   `protobuf:"varint,2,opt,name=duplicate,proto3" json:"duplicate,omitempty"`
+	State         string                 `protobuf:"bytes,3,opt,name=state,proto3" json:"state,omitempty"`
+	ExecutionId   *string                `protobuf:"bytes,4,opt,name=execution_id,json=executionId,proto3,oneof" json:"execution_id,omitempty"`
+	ExpiresAtMs   uint64                 `protobuf:"varint,5,opt,name=expires_at_ms,json=expiresAtMs,proto3" json:"expires_at_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SignalByKeyResponse) Reset() {
+	*x = SignalByKeyResponse{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[181]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SignalByKeyResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SignalByKeyResponse) ProtoMessage() {}
+
+func (x *SignalByKeyResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[181]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SignalByKeyResponse.ProtoReflect.Descriptor instead.
+func (*SignalByKeyResponse) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{181}
+}
+
+func (x *SignalByKeyResponse) GetAccepted() bool {
+	if x != nil {
+		return x.Accepted
+	}
+	return false
+}
+
+func (x *SignalByKeyResponse) GetDuplicate() bool {
+	if x != nil {
+		return x.Duplicate
+	}
+	return false
+}
+
+func (x *SignalByKeyResponse) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+func (x *SignalByKeyResponse) GetExecutionId() string {
+	if x != nil && x.ExecutionId != nil {
+		return *x.ExecutionId
+	}
+	return ""
+}
+
+func (x *SignalByKeyResponse) GetExpiresAtMs() uint64 {
+	if x != nil {
+		return x.ExpiresAtMs
+	}
+	return 0
+}
+
+type ListKeyedSignalsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Workflow      string                 `protobuf:"bytes,1,opt,name=workflow,proto3" json:"workflow,omitempty"`
+	Key           *string                `protobuf:"bytes,2,opt,name=key,proto3,oneof" json:"key,omitempty"`
+	Limit         *uint32                `protobuf:"varint,3,opt,name=limit,proto3,oneof" json:"limit,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListKeyedSignalsRequest) Reset() {
+	*x = ListKeyedSignalsRequest{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[182]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListKeyedSignalsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListKeyedSignalsRequest) ProtoMessage() {}
+
+func (x *ListKeyedSignalsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[182]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListKeyedSignalsRequest.ProtoReflect.Descriptor instead.
+func (*ListKeyedSignalsRequest) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{182}
+}
+
+func (x *ListKeyedSignalsRequest) GetWorkflow() string {
+	if x != nil {
+		return x.Workflow
+	}
+	return ""
+}
+
+func (x *ListKeyedSignalsRequest) GetKey() string {
+	if x != nil && x.Key != nil {
+		return *x.Key
+	}
+	return ""
+}
+
+func (x *ListKeyedSignalsRequest) GetLimit() uint32 {
+	if x != nil && x.Limit != nil {
+		return *x.Limit
+	}
+	return 0
+}
+
+type ListKeyedSignalsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Signals       []*KeyedSignal         `protobuf:"bytes,1,rep,name=signals,proto3" json:"signals,omitempty"`
+	Waits         []*KeyedWait           `protobuf:"bytes,2,rep,name=waits,proto3" json:"waits,omitempty"`
+	Truncated     bool                   `protobuf:"varint,3,opt,name=truncated,proto3" json:"truncated,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListKeyedSignalsResponse) Reset() {
+	*x = ListKeyedSignalsResponse{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[183]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListKeyedSignalsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListKeyedSignalsResponse) ProtoMessage() {}
+
+func (x *ListKeyedSignalsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[183]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListKeyedSignalsResponse.ProtoReflect.Descriptor instead.
+func (*ListKeyedSignalsResponse) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{183}
+}
+
+func (x *ListKeyedSignalsResponse) GetSignals() []*KeyedSignal {
+	if x != nil {
+		return x.Signals
+	}
+	return nil
+}
+
+func (x *ListKeyedSignalsResponse) GetWaits() []*KeyedWait {
+	if x != nil {
+		return x.Waits
+	}
+	return nil
+}
+
+func (x *ListKeyedSignalsResponse) GetTruncated() bool {
+	if x != nil {
+		return x.Truncated
+	}
+	return false
+}
+
+type KeyedSignal struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Signal        string                 `protobuf:"bytes,1,opt,name=signal,proto3" json:"signal,omitempty"`
+	Key           string                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
+	DedupId       *string                `protobuf:"bytes,3,opt,name=dedup_id,json=dedupId,proto3,oneof" json:"dedup_id,omitempty"`
+	State         string                 `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"`
+	ReceivedAtMs  uint64                 `protobuf:"varint,5,opt,name=received_at_ms,json=receivedAtMs,proto3" json:"received_at_ms,omitempty"`
+	ExpiresAtMs   uint64                 `protobuf:"varint,6,opt,name=expires_at_ms,json=expiresAtMs,proto3" json:"expires_at_ms,omitempty"`
+	ExecutionId   *string                `protobuf:"bytes,7,opt,name=execution_id,json=executionId,proto3,oneof" json:"execution_id,omitempty"`
+	Error         *string                `protobuf:"bytes,8,opt,name=error,proto3,oneof" json:"error,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeyedSignal) Reset() {
+	*x = KeyedSignal{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[184]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeyedSignal) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeyedSignal) ProtoMessage() {}
+
+func (x *KeyedSignal) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[184]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeyedSignal.ProtoReflect.Descriptor instead.
+func (*KeyedSignal) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{184}
+}
+
+func (x *KeyedSignal) GetSignal() string {
+	if x != nil {
+		return x.Signal
+	}
+	return ""
+}
+
+func (x *KeyedSignal) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *KeyedSignal) GetDedupId() string {
+	if x != nil && x.DedupId != nil {
+		return *x.DedupId
+	}
+	return ""
+}
+
+func (x *KeyedSignal) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+func (x *KeyedSignal) GetReceivedAtMs() uint64 {
+	if x != nil {
+		return x.ReceivedAtMs
+	}
+	return 0
+}
+
+func (x *KeyedSignal) GetExpiresAtMs() uint64 {
+	if x != nil {
+		return x.ExpiresAtMs
+	}
+	return 0
+}
+
+func (x *KeyedSignal) GetExecutionId() string {
+	if x != nil && x.ExecutionId != nil {
+		return *x.ExecutionId
+	}
+	return ""
+}
+
+func (x *KeyedSignal) GetError() string {
+	if x != nil && x.Error != nil {
+		return *x.Error
+	}
+	return ""
+}
+
+type KeyedWait struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	ExecutionId   string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
+	Run           uint32                 `protobuf:"varint,2,opt,name=run,proto3" json:"run,omitempty"`
+	Unit          string                 `protobuf:"bytes,3,opt,name=unit,proto3" json:"unit,omitempty"`
+	Signals       []string               `protobuf:"bytes,4,rep,name=signals,proto3" json:"signals,omitempty"`
+	SinceMs       uint64                 `protobuf:"varint,5,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeyedWait) Reset() {
+	*x = KeyedWait{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[185]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeyedWait) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeyedWait) ProtoMessage() {}
+
+func (x *KeyedWait) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[185]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeyedWait.ProtoReflect.Descriptor instead.
+func (*KeyedWait) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{185}
+}
+
+func (x *KeyedWait) GetExecutionId() string {
+	if x != nil {
+		return x.ExecutionId
+	}
+	return ""
+}
+
+func (x *KeyedWait) GetRun() uint32 {
+	if x != nil {
+		return x.Run
+	}
+	return 0
+}
+
+func (x *KeyedWait) GetUnit() string {
+	if x != nil {
+		return x.Unit
+	}
+	return ""
+}
+
+func (x *KeyedWait) GetSignals() []string {
+	if x != nil {
+		return x.Signals
+	}
+	return nil
+}
+
+func (x *KeyedWait) GetSinceMs() uint64 {
+	if x != nil {
+		return x.SinceMs
+	}
+	return 0
+}
+
+type CompleteDeferredRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Token         string                 `protobuf:"bytes,1,opt,name=token,proto3" json:"token,omitempty"`
+	Output        []byte                 `protobuf:"bytes,2,opt,name=output,proto3" json:"output,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CompleteDeferredRequest) Reset() {
+	*x = CompleteDeferredRequest{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[186]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CompleteDeferredRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CompleteDeferredRequest) ProtoMessage() {}
+
+func (x *CompleteDeferredRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[186]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CompleteDeferredRequest.ProtoReflect.Descriptor instead.
+func (*CompleteDeferredRequest) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{186}
+}
+
+func (x *CompleteDeferredRequest) GetToken() string {
+	if x != nil {
+		return x.Token
+	}
+	return ""
+}
+
+func (x *CompleteDeferredRequest) GetOutput() []byte {
+	if x != nil {
+		return x.Output
+	}
+	return nil
+}
+
+type FailDeferredRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Token         string                 `protobuf:"bytes,1,opt,name=token,proto3" json:"token,omitempty"`
+	ErrorCode     string                 `protobuf:"bytes,2,opt,name=error_code,json=errorCode,proto3" json:"error_code,omitempty"`
+	ErrorMessage  string                 `protobuf:"bytes,3,opt,name=error_message,json=errorMessage,proto3" json:"error_message,omitempty"`
+	Retryable     *bool                  `protobuf:"varint,4,opt,name=retryable,proto3,oneof" json:"retryable,omitempty"`
+	Unknown       *bool                  `protobuf:"varint,5,opt,name=unknown,proto3,oneof" json:"unknown,omitempty"`
+	Details       []byte                 `protobuf:"bytes,6,opt,name=details,proto3,oneof" json:"details,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FailDeferredRequest) Reset() {
+	*x = FailDeferredRequest{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[187]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FailDeferredRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FailDeferredRequest) ProtoMessage() {}
+
+func (x *FailDeferredRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[187]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FailDeferredRequest.ProtoReflect.Descriptor instead.
+func (*FailDeferredRequest) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{187}
+}
+
+func (x *FailDeferredRequest) GetToken() string {
+	if x != nil {
+		return x.Token
+	}
+	return ""
+}
+
+func (x *FailDeferredRequest) GetErrorCode() string {
+	if x != nil {
+		return x.ErrorCode
+	}
+	return ""
+}
+
+func (x *FailDeferredRequest) GetErrorMessage() string {
+	if x != nil {
+		return x.ErrorMessage
+	}
+	return ""
+}
+
+func (x *FailDeferredRequest) GetRetryable() bool {
+	if x != nil && x.Retryable != nil {
+		return *x.Retryable
+	}
+	return false
+}
+
+func (x *FailDeferredRequest) GetUnknown() bool {
+	if x != nil && x.Unknown != nil {
+		return *x.Unknown
+	}
+	return false
+}
+
+func (x *FailDeferredRequest) GetDetails() []byte {
+	if x != nil {
+		return x.Details
+	}
+	return nil
+}
+
+type DeferredResultResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Accepted      bool                   `protobuf:"varint,1,opt,name=accepted,proto3" json:"accepted,omitempty"`
+	Reason        *string                `protobuf:"bytes,2,opt,name=reason,proto3,oneof" json:"reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeferredResultResponse) Reset() {
+	*x = DeferredResultResponse{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[188]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeferredResultResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeferredResultResponse) ProtoMessage() {}
+
+func (x *DeferredResultResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[188]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeferredResultResponse.ProtoReflect.Descriptor instead.
+func (*DeferredResultResponse) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{188}
+}
+
+func (x *DeferredResultResponse) GetAccepted() bool {
+	if x != nil {
+		return x.Accepted
+	}
+	return false
+}
+
+func (x *DeferredResultResponse) GetReason() string {
+	if x != nil && x.Reason != nil {
+		return *x.Reason
+	}
+	return ""
+}
+
+type StreamExecutionRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	ExecutionId   string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
+	Run           *uint32                `protobuf:"varint,2,opt,name=run,proto3,oneof" json:"run,omitempty"`
+	From          *uint64                `protobuf:"varint,3,opt,name=from,proto3,oneof" json:"from,omitempty"`
+	OmitPayloads  bool                   `protobuf:"varint,4,opt,name=omit_payloads,json=omitPayloads,proto3" json:"omit_payloads,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StreamExecutionRequest) Reset() {
+	*x = StreamExecutionRequest{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[189]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StreamExecutionRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StreamExecutionRequest) ProtoMessage() {}
+
+func (x *StreamExecutionRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[189]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StreamExecutionRequest.ProtoReflect.Descriptor instead.
+func (*StreamExecutionRequest) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{189}
+}
+
+func (x *StreamExecutionRequest) GetExecutionId() string {
+	if x != nil {
+		return x.ExecutionId
+	}
+	return ""
+}
+
+func (x *StreamExecutionRequest) GetRun() uint32 {
+	if x != nil && x.Run != nil {
+		return *x.Run
+	}
+	return 0
+}
+
+func (x *StreamExecutionRequest) GetFrom() uint64 {
+	if x != nil && x.From != nil {
+		return *x.From
+	}
+	return 0
+}
+
+func (x *StreamExecutionRequest) GetOmitPayloads() bool {
+	if x != nil {
+		return x.OmitPayloads
+	}
+	return false
+}
+
+type ExecutionUpdate struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Kind          string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
+	Run           uint32                 `protobuf:"varint,2,opt,name=run,proto3" json:"run,omitempty"`
+	Seq           uint64                 `protobuf:"varint,3,opt,name=seq,proto3" json:"seq,omitempty"`
+	Event         []byte                 `protobuf:"bytes,4,opt,name=event,proto3,oneof" json:"event,omitempty"`
+	Unit          *string                `protobuf:"bytes,5,opt,name=unit,proto3,oneof" json:"unit,omitempty"`
+	Details       []byte                 `protobuf:"bytes,6,opt,name=details,proto3,oneof" json:"details,omitempty"`
+	Status        *string                `protobuf:"bytes,7,opt,name=status,proto3,oneof" json:"status,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExecutionUpdate) Reset() {
+	*x = ExecutionUpdate{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[190]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExecutionUpdate) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExecutionUpdate) ProtoMessage() {}
+
+func (x *ExecutionUpdate) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[190]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExecutionUpdate.ProtoReflect.Descriptor instead.
+func (*ExecutionUpdate) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{190}
+}
+
+func (x *ExecutionUpdate) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *ExecutionUpdate) GetRun() uint32 {
+	if x != nil {
+		return x.Run
+	}
+	return 0
+}
+
+func (x *ExecutionUpdate) GetSeq() uint64 {
+	if x != nil {
+		return x.Seq
+	}
+	return 0
+}
+
+func (x *ExecutionUpdate) GetEvent() []byte {
+	if x != nil {
+		return x.Event
+	}
+	return nil
+}
+
+func (x *ExecutionUpdate) GetUnit() string {
+	if x != nil && x.Unit != nil {
+		return *x.Unit
+	}
+	return ""
+}
+
+func (x *ExecutionUpdate) GetDetails() []byte {
+	if x != nil {
+		return x.Details
+	}
+	return nil
+}
+
+func (x *ExecutionUpdate) GetStatus() string {
+	if x != nil && x.Status != nil {
+		return *x.Status
+	}
+	return ""
+}
+
+type WebhookSettings struct {
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Workflow       string                 `protobuf:"bytes,1,opt,name=workflow,proto3" json:"workflow,omitempty"`
+	Version        *string                `protobuf:"bytes,2,opt,name=version,proto3,oneof" json:"version,omitempty"`
+	Signal         *string                `protobuf:"bytes,3,opt,name=signal,proto3,oneof" json:"signal,omitempty"`
+	ExecutionId    *string                `protobuf:"bytes,4,opt,name=execution_id,json=executionId,proto3,oneof" json:"execution_id,omitempty"`
+	Key            *string                `protobuf:"bytes,5,opt,name=key,proto3,oneof" json:"key,omitempty"`
+	Payload        *string                `protobuf:"bytes,6,opt,name=payload,proto3,oneof" json:"payload,omitempty"`
+	Filter         *string                `protobuf:"bytes,7,opt,name=filter,proto3,oneof" json:"filter,omitempty"`
+	DedupId        *string                `protobuf:"bytes,8,opt,name=dedup_id,json=dedupId,proto3,oneof" json:"dedup_id,omitempty"`
+	TtlMs          *uint64                `protobuf:"varint,9,opt,name=ttl_ms,json=ttlMs,proto3,oneof" json:"ttl_ms,omitempty"`
+	Scheme         *string                `protobuf:"bytes,10,opt,name=scheme,proto3,oneof" json:"scheme,omitempty"`
+	ReplayWindowMs *uint64                `protobuf:"varint,11,opt,name=replay_window_ms,json=replayWindowMs,proto3,oneof" json:"replay_window_ms,omitempty"`
+	Hmac           *HmacSettings          `protobuf:"bytes,12,opt,name=hmac,proto3" json:"hmac,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *WebhookSettings) Reset() {
+	*x = WebhookSettings{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[191]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WebhookSettings) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WebhookSettings) ProtoMessage() {}
+
+func (x *WebhookSettings) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[191]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WebhookSettings.ProtoReflect.Descriptor instead.
+func (*WebhookSettings) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{191}
+}
+
+func (x *WebhookSettings) GetWorkflow() string {
+	if x != nil {
+		return x.Workflow
+	}
+	return ""
+}
+
+func (x *WebhookSettings) GetVersion() string {
+	if x != nil && x.Version != nil {
+		return *x.Version
+	}
+	return ""
+}
+
+func (x *WebhookSettings) GetSignal() string {
+	if x != nil && x.Signal != nil {
+		return *x.Signal
+	}
+	return ""
+}
+
+func (x *WebhookSettings) GetExecutionId() string {
+	if x != nil && x.ExecutionId != nil {
+		return *x.ExecutionId
+	}
+	return ""
+}
+
+func (x *WebhookSettings) GetKey() string {
+	if x != nil && x.Key != nil {
+		return *x.Key
+	}
+	return ""
+}
+
+func (x *WebhookSettings) GetPayload() string {
+	if x != nil && x.Payload != nil {
+		return *x.Payload
+	}
+	return ""
+}
+
+func (x *WebhookSettings) GetFilter() string {
+	if x != nil && x.Filter != nil {
+		return *x.Filter
+	}
+	return ""
+}
+
+func (x *WebhookSettings) GetDedupId() string {
+	if x != nil && x.DedupId != nil {
+		return *x.DedupId
+	}
+	return ""
+}
+
+func (x *WebhookSettings) GetTtlMs() uint64 {
+	if x != nil && x.TtlMs != nil {
+		return *x.TtlMs
+	}
+	return 0
+}
+
+func (x *WebhookSettings) GetScheme() string {
+	if x != nil && x.Scheme != nil {
+		return *x.Scheme
+	}
+	return ""
+}
+
+func (x *WebhookSettings) GetReplayWindowMs() uint64 {
+	if x != nil && x.ReplayWindowMs != nil {
+		return *x.ReplayWindowMs
+	}
+	return 0
+}
+
+func (x *WebhookSettings) GetHmac() *HmacSettings {
+	if x != nil {
+		return x.Hmac
+	}
+	return nil
+}
+
+type HmacSettings struct {
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Header          *string                `protobuf:"bytes,1,opt,name=header,proto3,oneof" json:"header,omitempty"`
+	Algorithm       *string                `protobuf:"bytes,2,opt,name=algorithm,proto3,oneof" json:"algorithm,omitempty"`
+	Encoding        *string                `protobuf:"bytes,3,opt,name=encoding,proto3,oneof" json:"encoding,omitempty"`
+	Prefix          *string                `protobuf:"bytes,4,opt,name=prefix,proto3,oneof" json:"prefix,omitempty"`
+	TimestampHeader *string                `protobuf:"bytes,5,opt,name=timestamp_header,json=timestampHeader,proto3,oneof" json:"timestamp_header,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *HmacSettings) Reset() {
+	*x = HmacSettings{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[192]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HmacSettings) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HmacSettings) ProtoMessage() {}
+
+func (x *HmacSettings) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[192]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HmacSettings.ProtoReflect.Descriptor instead.
+func (*HmacSettings) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{192}
+}
+
+func (x *HmacSettings) GetHeader() string {
+	if x != nil && x.Header != nil {
+		return *x.Header
+	}
+	return ""
+}
+
+func (x *HmacSettings) GetAlgorithm() string {
+	if x != nil && x.Algorithm != nil {
+		return *x.Algorithm
+	}
+	return ""
+}
+
+func (x *HmacSettings) GetEncoding() string {
+	if x != nil && x.Encoding != nil {
+		return *x.Encoding
+	}
+	return ""
+}
+
+func (x *HmacSettings) GetPrefix() string {
+	if x != nil && x.Prefix != nil {
+		return *x.Prefix
+	}
+	return ""
+}
+
+func (x *HmacSettings) GetTimestampHeader() string {
+	if x != nil && x.TimestampHeader != nil {
+		return *x.TimestampHeader
+	}
+	return ""
+}
+
+type Webhook struct {
+	state                 protoimpl.MessageState `protogen:"open.v1"`
+	Name                  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Settings              *WebhookSettings       `protobuf:"bytes,2,opt,name=settings,proto3" json:"settings,omitempty"`
+	Path                  string                 `protobuf:"bytes,3,opt,name=path,proto3" json:"path,omitempty"`
+	Url                   *string                `protobuf:"bytes,4,opt,name=url,proto3,oneof" json:"url,omitempty"`
+	Secret                *string                `protobuf:"bytes,5,opt,name=secret,proto3,oneof" json:"secret,omitempty"`
+	PreviousSecretUntilMs *uint64                `protobuf:"varint,6,opt,name=previous_secret_until_ms,json=previousSecretUntilMs,proto3,oneof" json:"previous_secret_until_ms,omitempty"`
+	Revision              uint64                 `protobuf:"varint,7,opt,name=revision,proto3" json:"revision,omitempty"`
+	CreatedAtMs           uint64                 `protobuf:"varint,8,opt,name=created_at_ms,json=createdAtMs,proto3" json:"created_at_ms,omitempty"`
+	UpdatedAtMs           uint64                 `protobuf:"varint,9,opt,name=updated_at_ms,json=updatedAtMs,proto3" json:"updated_at_ms,omitempty"`
+	unknownFields         protoimpl.UnknownFields
+	sizeCache             protoimpl.SizeCache
+}
+
+func (x *Webhook) Reset() {
+	*x = Webhook{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[193]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Webhook) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Webhook) ProtoMessage() {}
+
+func (x *Webhook) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[193]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Webhook.ProtoReflect.Descriptor instead.
+func (*Webhook) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{193}
+}
+
+func (x *Webhook) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Webhook) GetSettings() *WebhookSettings {
+	if x != nil {
+		return x.Settings
+	}
+	return nil
+}
+
+func (x *Webhook) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *Webhook) GetUrl() string {
+	if x != nil && x.Url != nil {
+		return *x.Url
+	}
+	return ""
+}
+
+func (x *Webhook) GetSecret() string {
+	if x != nil && x.Secret != nil {
+		return *x.Secret
+	}
+	return ""
+}
+
+func (x *Webhook) GetPreviousSecretUntilMs() uint64 {
+	if x != nil && x.PreviousSecretUntilMs != nil {
+		return *x.PreviousSecretUntilMs
+	}
+	return 0
+}
+
+func (x *Webhook) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *Webhook) GetCreatedAtMs() uint64 {
+	if x != nil {
+		return x.CreatedAtMs
+	}
+	return 0
+}
+
+func (x *Webhook) GetUpdatedAtMs() uint64 {
+	if x != nil {
+		return x.UpdatedAtMs
+	}
+	return 0
+}
+
+type CreateWebhookRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Settings      *WebhookSettings       `protobuf:"bytes,2,opt,name=settings,proto3" json:"settings,omitempty"`
+	Secret        *string                `protobuf:"bytes,3,opt,name=secret,proto3,oneof" json:"secret,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CreateWebhookRequest) Reset() {
+	*x = CreateWebhookRequest{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[194]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CreateWebhookRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CreateWebhookRequest) ProtoMessage() {}
+
+func (x *CreateWebhookRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[194]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CreateWebhookRequest.ProtoReflect.Descriptor instead.
+func (*CreateWebhookRequest) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{194}
+}
+
+func (x *CreateWebhookRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *CreateWebhookRequest) GetSettings() *WebhookSettings {
+	if x != nil {
+		return x.Settings
+	}
+	return nil
+}
+
+func (x *CreateWebhookRequest) GetSecret() string {
+	if x != nil && x.Secret != nil {
+		return *x.Secret
+	}
+	return ""
+}
+
+type ListWebhooksRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Workflow      *string                `protobuf:"bytes,1,opt,name=workflow,proto3,oneof" json:"workflow,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListWebhooksRequest) Reset() {
+	*x = ListWebhooksRequest{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[195]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListWebhooksRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListWebhooksRequest) ProtoMessage() {}
+
+func (x *ListWebhooksRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[195]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListWebhooksRequest.ProtoReflect.Descriptor instead.
+func (*ListWebhooksRequest) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{195}
+}
+
+func (x *ListWebhooksRequest) GetWorkflow() string {
+	if x != nil && x.Workflow != nil {
+		return *x.Workflow
+	}
+	return ""
+}
+
+type ListWebhooksResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Webhooks      []*Webhook             `protobuf:"bytes,1,rep,name=webhooks,proto3" json:"webhooks,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListWebhooksResponse) Reset() {
+	*x = ListWebhooksResponse{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[196]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListWebhooksResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListWebhooksResponse) ProtoMessage() {}
+
+func (x *ListWebhooksResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[196]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListWebhooksResponse.ProtoReflect.Descriptor instead.
+func (*ListWebhooksResponse) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{196}
+}
+
+func (x *ListWebhooksResponse) GetWebhooks() []*Webhook {
+	if x != nil {
+		return x.Webhooks
+	}
+	return nil
+}
+
+type GetWebhookRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetWebhookRequest) Reset() {
+	*x = GetWebhookRequest{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[197]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetWebhookRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetWebhookRequest) ProtoMessage() {}
+
+func (x *GetWebhookRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[197]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetWebhookRequest.ProtoReflect.Descriptor instead.
+func (*GetWebhookRequest) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{197}
+}
+
+func (x *GetWebhookRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+type UpdateWebhookRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Settings      *WebhookSettings       `protobuf:"bytes,2,opt,name=settings,proto3" json:"settings,omitempty"`
+	Revision      *uint64                `protobuf:"varint,3,opt,name=revision,proto3,oneof" json:"revision,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UpdateWebhookRequest) Reset() {
+	*x = UpdateWebhookRequest{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[198]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UpdateWebhookRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UpdateWebhookRequest) ProtoMessage() {}
+
+func (x *UpdateWebhookRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[198]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UpdateWebhookRequest.ProtoReflect.Descriptor instead.
+func (*UpdateWebhookRequest) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{198}
+}
+
+func (x *UpdateWebhookRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *UpdateWebhookRequest) GetSettings() *WebhookSettings {
+	if x != nil {
+		return x.Settings
+	}
+	return nil
+}
+
+func (x *UpdateWebhookRequest) GetRevision() uint64 {
+	if x != nil && x.Revision != nil {
+		return *x.Revision
+	}
+	return 0
+}
+
+type RotateWebhookSecretRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Secret        *string                `protobuf:"bytes,2,opt,name=secret,proto3,oneof" json:"secret,omitempty"`
+	GraceMs       *uint64                `protobuf:"varint,3,opt,name=grace_ms,json=graceMs,proto3,oneof" json:"grace_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RotateWebhookSecretRequest) Reset() {
+	*x = RotateWebhookSecretRequest{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[199]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RotateWebhookSecretRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RotateWebhookSecretRequest) ProtoMessage() {}
+
+func (x *RotateWebhookSecretRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[199]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RotateWebhookSecretRequest.ProtoReflect.Descriptor instead.
+func (*RotateWebhookSecretRequest) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{199}
+}
+
+func (x *RotateWebhookSecretRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *RotateWebhookSecretRequest) GetSecret() string {
+	if x != nil && x.Secret != nil {
+		return *x.Secret
+	}
+	return ""
+}
+
+func (x *RotateWebhookSecretRequest) GetGraceMs() uint64 {
+	if x != nil && x.GraceMs != nil {
+		return *x.GraceMs
+	}
+	return 0
+}
+
+type DeleteWebhookRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeleteWebhookRequest) Reset() {
+	*x = DeleteWebhookRequest{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[200]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeleteWebhookRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeleteWebhookRequest) ProtoMessage() {}
+
+func (x *DeleteWebhookRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[200]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeleteWebhookRequest.ProtoReflect.Descriptor instead.
+func (*DeleteWebhookRequest) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{200}
+}
+
+func (x *DeleteWebhookRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+type DeleteWebhookResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeleteWebhookResponse) Reset() {
+	*x = DeleteWebhookResponse{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[201]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeleteWebhookResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeleteWebhookResponse) ProtoMessage() {}
+
+func (x *DeleteWebhookResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[201]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeleteWebhookResponse.ProtoReflect.Descriptor instead.
+func (*DeleteWebhookResponse) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{201}
+}
+
+func (x *DeleteWebhookResponse) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+type ListWebhookDeliveriesRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Limit         *uint32                `protobuf:"varint,2,opt,name=limit,proto3,oneof" json:"limit,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListWebhookDeliveriesRequest) Reset() {
+	*x = ListWebhookDeliveriesRequest{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[202]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListWebhookDeliveriesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListWebhookDeliveriesRequest) ProtoMessage() {}
+
+func (x *ListWebhookDeliveriesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[202]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListWebhookDeliveriesRequest.ProtoReflect.Descriptor instead.
+func (*ListWebhookDeliveriesRequest) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{202}
+}
+
+func (x *ListWebhookDeliveriesRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *ListWebhookDeliveriesRequest) GetLimit() uint32 {
+	if x != nil && x.Limit != nil {
+		return *x.Limit
+	}
+	return 0
+}
+
+type ListWebhookDeliveriesResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Deliveries    []*WebhookDelivery     `protobuf:"bytes,1,rep,name=deliveries,proto3" json:"deliveries,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListWebhookDeliveriesResponse) Reset() {
+	*x = ListWebhookDeliveriesResponse{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[203]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListWebhookDeliveriesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListWebhookDeliveriesResponse) ProtoMessage() {}
+
+func (x *ListWebhookDeliveriesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[203]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListWebhookDeliveriesResponse.ProtoReflect.Descriptor instead.
+func (*ListWebhookDeliveriesResponse) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{203}
+}
+
+func (x *ListWebhookDeliveriesResponse) GetDeliveries() []*WebhookDelivery {
+	if x != nil {
+		return x.Deliveries
+	}
+	return nil
+}
+
+type WebhookDelivery struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	ReceivedAtMs  uint64                 `protobuf:"varint,1,opt,name=received_at_ms,json=receivedAtMs,proto3" json:"received_at_ms,omitempty"`
+	Outcome       string                 `protobuf:"bytes,2,opt,name=outcome,proto3" json:"outcome,omitempty"`
+	DeliveryId    *string                `protobuf:"bytes,3,opt,name=delivery_id,json=deliveryId,proto3,oneof" json:"delivery_id,omitempty"`
+	ExecutionId   *string                `protobuf:"bytes,4,opt,name=execution_id,json=executionId,proto3,oneof" json:"execution_id,omitempty"`
+	Key           *string                `protobuf:"bytes,5,opt,name=key,proto3,oneof" json:"key,omitempty"`
+	ErrorCode     *string                `protobuf:"bytes,6,opt,name=error_code,json=errorCode,proto3,oneof" json:"error_code,omitempty"`
+	ErrorMessage  *string                `protobuf:"bytes,7,opt,name=error_message,json=errorMessage,proto3,oneof" json:"error_message,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WebhookDelivery) Reset() {
+	*x = WebhookDelivery{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[204]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WebhookDelivery) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WebhookDelivery) ProtoMessage() {}
+
+func (x *WebhookDelivery) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[204]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WebhookDelivery.ProtoReflect.Descriptor instead.
+func (*WebhookDelivery) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{204}
+}
+
+func (x *WebhookDelivery) GetReceivedAtMs() uint64 {
+	if x != nil {
+		return x.ReceivedAtMs
+	}
+	return 0
+}
+
+func (x *WebhookDelivery) GetOutcome() string {
+	if x != nil {
+		return x.Outcome
+	}
+	return ""
+}
+
+func (x *WebhookDelivery) GetDeliveryId() string {
+	if x != nil && x.DeliveryId != nil {
+		return *x.DeliveryId
+	}
+	return ""
+}
+
+func (x *WebhookDelivery) GetExecutionId() string {
+	if x != nil && x.ExecutionId != nil {
+		return *x.ExecutionId
+	}
+	return ""
+}
+
+func (x *WebhookDelivery) GetKey() string {
+	if x != nil && x.Key != nil {
+		return *x.Key
+	}
+	return ""
+}
+
+func (x *WebhookDelivery) GetErrorCode() string {
+	if x != nil && x.ErrorCode != nil {
+		return *x.ErrorCode
+	}
+	return ""
+}
+
+func (x *WebhookDelivery) GetErrorMessage() string {
+	if x != nil && x.ErrorMessage != nil {
+		return *x.ErrorMessage
+	}
+	return ""
+}
+
 var File_orbit_api_v1_orbit_proto protoreflect.FileDescriptor
 
 const file_orbit_api_v1_orbit_proto_rawDesc = "" +
@@ -12462,18 +14202,22 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\x03seq\x18\x05 \x01(\x04R\x03seq\x12\x1d\n" +
 	"\acreated\x18\x06 \x01(\bH\x00R\acreated\x88\x01\x01B\n" +
 	"\n" +
-	"\b_created\"z\n" +
+	"\b_created\"\xb3\x01\n" +
 	"\x15QueryExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x14\n" +
 	"\x05query\x18\x02 \x01(\tR\x05query\x12\x1c\n" +
-	"\await_ms\x18\x03 \x01(\x04H\x00R\x06waitMs\x88\x01\x01B\n" +
+	"\await_ms\x18\x03 \x01(\x04H\x00R\x06waitMs\x88\x01\x01\x12&\n" +
+	"\fchanged_from\x18\x04 \x01(\tH\x01R\vchangedFrom\x88\x01\x01B\n" +
 	"\n" +
-	"\b_wait_ms\"\x81\x01\n" +
+	"\b_wait_msB\x0f\n" +
+	"\r_changed_from\"\xb5\x01\n" +
 	"\x16QueryExecutionResponse\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x14\n" +
 	"\x05query\x18\x02 \x01(\tR\x05query\x12\x14\n" +
 	"\x05value\x18\x03 \x01(\fR\x05value\x12\x18\n" +
-	"\aomitted\x18\x04 \x03(\tR\aomitted\":\n" +
+	"\aomitted\x18\x04 \x03(\tR\aomitted\x12\x16\n" +
+	"\x06digest\x18\x05 \x01(\tR\x06digest\x12\x1a\n" +
+	"\bfinished\x18\x06 \x01(\bR\bfinished\":\n" +
 	"\x15PauseExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\";\n" +
 	"\x16ResumeExecutionRequest\x12!\n" +
@@ -13196,7 +14940,7 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"_task_nameB\f\n" +
 	"\n" +
 	"_worker_idB\x15\n" +
-	"\x13_child_execution_id\"\x93\x02\n" +
+	"\x13_child_execution_id\"\xb2\x02\n" +
 	"\x04Wait\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x1e\n" +
@@ -13204,8 +14948,10 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\asignals\x18\x04 \x03(\tR\asignals\x12:\n" +
 	"\tunmatched\x18\x05 \x03(\v2\x1c.orbit.api.v1.BufferedSignalR\tunmatched\x12'\n" +
 	"\x0funmatched_count\x18\x06 \x01(\x04R\x0eunmatchedCount\x12-\n" +
-	"\x05limit\x18\a \x01(\v2\x17.orbit.api.v1.LimitWaitR\x05limitB\v\n" +
-	"\t_until_ms\":\n" +
+	"\x05limit\x18\a \x01(\v2\x17.orbit.api.v1.LimitWaitR\x05limit\x12\x15\n" +
+	"\x03key\x18\b \x01(\tH\x01R\x03key\x88\x01\x01B\v\n" +
+	"\t_until_msB\x06\n" +
+	"\x04_key\":\n" +
 	"\x0eBufferedSignal\x12\x16\n" +
 	"\x06signal\x18\x01 \x01(\tR\x06signal\x12\x10\n" +
 	"\x03seq\x18\x02 \x01(\x04R\x03seq\"\xbb\x02\n" +
@@ -13562,7 +15308,193 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\tkey_error\x18\x03 \x01(\tH\x00R\bkeyError\x88\x01\x01\x12,\n" +
 	"\x05usage\x18\x04 \x01(\v2\x16.orbit.api.v1.LimitKeyR\x05usageB\f\n" +
 	"\n" +
-	"_key_error2\xe6/\n" +
+	"_key_error\"\xc8\x01\n" +
+	"\x12SignalByKeyRequest\x12\x1a\n" +
+	"\bworkflow\x18\x01 \x01(\tR\bworkflow\x12\x16\n" +
+	"\x06signal\x18\x02 \x01(\tR\x06signal\x12\x10\n" +
+	"\x03key\x18\x03 \x01(\tR\x03key\x12\x18\n" +
+	"\apayload\x18\x04 \x01(\fR\apayload\x12\x1e\n" +
+	"\bdedup_id\x18\x05 \x01(\tH\x00R\adedupId\x88\x01\x01\x12\x1a\n" +
+	"\x06ttl_ms\x18\x06 \x01(\x04H\x01R\x05ttlMs\x88\x01\x01B\v\n" +
+	"\t_dedup_idB\t\n" +
+	"\a_ttl_ms\"\xc2\x01\n" +
+	"\x13SignalByKeyResponse\x12\x1a\n" +
+	"\baccepted\x18\x01 \x01(\bR\baccepted\x12\x1c\n" +
+	"\tduplicate\x18\x02 \x01(\bR\tduplicate\x12\x14\n" +
+	"\x05state\x18\x03 \x01(\tR\x05state\x12&\n" +
+	"\fexecution_id\x18\x04 \x01(\tH\x00R\vexecutionId\x88\x01\x01\x12\"\n" +
+	"\rexpires_at_ms\x18\x05 \x01(\x04R\vexpiresAtMsB\x0f\n" +
+	"\r_execution_id\"y\n" +
+	"\x17ListKeyedSignalsRequest\x12\x1a\n" +
+	"\bworkflow\x18\x01 \x01(\tR\bworkflow\x12\x15\n" +
+	"\x03key\x18\x02 \x01(\tH\x00R\x03key\x88\x01\x01\x12\x19\n" +
+	"\x05limit\x18\x03 \x01(\rH\x01R\x05limit\x88\x01\x01B\x06\n" +
+	"\x04_keyB\b\n" +
+	"\x06_limit\"\x9c\x01\n" +
+	"\x18ListKeyedSignalsResponse\x123\n" +
+	"\asignals\x18\x01 \x03(\v2\x19.orbit.api.v1.KeyedSignalR\asignals\x12-\n" +
+	"\x05waits\x18\x02 \x03(\v2\x17.orbit.api.v1.KeyedWaitR\x05waits\x12\x1c\n" +
+	"\ttruncated\x18\x03 \x01(\bR\ttruncated\"\xa2\x02\n" +
+	"\vKeyedSignal\x12\x16\n" +
+	"\x06signal\x18\x01 \x01(\tR\x06signal\x12\x10\n" +
+	"\x03key\x18\x02 \x01(\tR\x03key\x12\x1e\n" +
+	"\bdedup_id\x18\x03 \x01(\tH\x00R\adedupId\x88\x01\x01\x12\x14\n" +
+	"\x05state\x18\x04 \x01(\tR\x05state\x12$\n" +
+	"\x0ereceived_at_ms\x18\x05 \x01(\x04R\freceivedAtMs\x12\"\n" +
+	"\rexpires_at_ms\x18\x06 \x01(\x04R\vexpiresAtMs\x12&\n" +
+	"\fexecution_id\x18\a \x01(\tH\x01R\vexecutionId\x88\x01\x01\x12\x19\n" +
+	"\x05error\x18\b \x01(\tH\x02R\x05error\x88\x01\x01B\v\n" +
+	"\t_dedup_idB\x0f\n" +
+	"\r_execution_idB\b\n" +
+	"\x06_error\"\x89\x01\n" +
+	"\tKeyedWait\x12!\n" +
+	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x10\n" +
+	"\x03run\x18\x02 \x01(\rR\x03run\x12\x12\n" +
+	"\x04unit\x18\x03 \x01(\tR\x04unit\x12\x18\n" +
+	"\asignals\x18\x04 \x03(\tR\asignals\x12\x19\n" +
+	"\bsince_ms\x18\x05 \x01(\x04R\asinceMs\"G\n" +
+	"\x17CompleteDeferredRequest\x12\x14\n" +
+	"\x05token\x18\x01 \x01(\tR\x05token\x12\x16\n" +
+	"\x06output\x18\x02 \x01(\fR\x06output\"\xf6\x01\n" +
+	"\x13FailDeferredRequest\x12\x14\n" +
+	"\x05token\x18\x01 \x01(\tR\x05token\x12\x1d\n" +
+	"\n" +
+	"error_code\x18\x02 \x01(\tR\terrorCode\x12#\n" +
+	"\rerror_message\x18\x03 \x01(\tR\ferrorMessage\x12!\n" +
+	"\tretryable\x18\x04 \x01(\bH\x00R\tretryable\x88\x01\x01\x12\x1d\n" +
+	"\aunknown\x18\x05 \x01(\bH\x01R\aunknown\x88\x01\x01\x12\x1d\n" +
+	"\adetails\x18\x06 \x01(\fH\x02R\adetails\x88\x01\x01B\f\n" +
+	"\n" +
+	"_retryableB\n" +
+	"\n" +
+	"\b_unknownB\n" +
+	"\n" +
+	"\b_details\"\\\n" +
+	"\x16DeferredResultResponse\x12\x1a\n" +
+	"\baccepted\x18\x01 \x01(\bR\baccepted\x12\x1b\n" +
+	"\x06reason\x18\x02 \x01(\tH\x00R\x06reason\x88\x01\x01B\t\n" +
+	"\a_reason\"\xa1\x01\n" +
+	"\x16StreamExecutionRequest\x12!\n" +
+	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x15\n" +
+	"\x03run\x18\x02 \x01(\rH\x00R\x03run\x88\x01\x01\x12\x17\n" +
+	"\x04from\x18\x03 \x01(\x04H\x01R\x04from\x88\x01\x01\x12#\n" +
+	"\romit_payloads\x18\x04 \x01(\bR\fomitPayloadsB\x06\n" +
+	"\x04_runB\a\n" +
+	"\x05_from\"\xe3\x01\n" +
+	"\x0fExecutionUpdate\x12\x12\n" +
+	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x10\n" +
+	"\x03run\x18\x02 \x01(\rR\x03run\x12\x10\n" +
+	"\x03seq\x18\x03 \x01(\x04R\x03seq\x12\x19\n" +
+	"\x05event\x18\x04 \x01(\fH\x00R\x05event\x88\x01\x01\x12\x17\n" +
+	"\x04unit\x18\x05 \x01(\tH\x01R\x04unit\x88\x01\x01\x12\x1d\n" +
+	"\adetails\x18\x06 \x01(\fH\x02R\adetails\x88\x01\x01\x12\x1b\n" +
+	"\x06status\x18\a \x01(\tH\x03R\x06status\x88\x01\x01B\b\n" +
+	"\x06_eventB\a\n" +
+	"\x05_unitB\n" +
+	"\n" +
+	"\b_detailsB\t\n" +
+	"\a_status\"\x9b\x04\n" +
+	"\x0fWebhookSettings\x12\x1a\n" +
+	"\bworkflow\x18\x01 \x01(\tR\bworkflow\x12\x1d\n" +
+	"\aversion\x18\x02 \x01(\tH\x00R\aversion\x88\x01\x01\x12\x1b\n" +
+	"\x06signal\x18\x03 \x01(\tH\x01R\x06signal\x88\x01\x01\x12&\n" +
+	"\fexecution_id\x18\x04 \x01(\tH\x02R\vexecutionId\x88\x01\x01\x12\x15\n" +
+	"\x03key\x18\x05 \x01(\tH\x03R\x03key\x88\x01\x01\x12\x1d\n" +
+	"\apayload\x18\x06 \x01(\tH\x04R\apayload\x88\x01\x01\x12\x1b\n" +
+	"\x06filter\x18\a \x01(\tH\x05R\x06filter\x88\x01\x01\x12\x1e\n" +
+	"\bdedup_id\x18\b \x01(\tH\x06R\adedupId\x88\x01\x01\x12\x1a\n" +
+	"\x06ttl_ms\x18\t \x01(\x04H\aR\x05ttlMs\x88\x01\x01\x12\x1b\n" +
+	"\x06scheme\x18\n" +
+	" \x01(\tH\bR\x06scheme\x88\x01\x01\x12-\n" +
+	"\x10replay_window_ms\x18\v \x01(\x04H\tR\x0ereplayWindowMs\x88\x01\x01\x12.\n" +
+	"\x04hmac\x18\f \x01(\v2\x1a.orbit.api.v1.HmacSettingsR\x04hmacB\n" +
+	"\n" +
+	"\b_versionB\t\n" +
+	"\a_signalB\x0f\n" +
+	"\r_execution_idB\x06\n" +
+	"\x04_keyB\n" +
+	"\n" +
+	"\b_payloadB\t\n" +
+	"\a_filterB\v\n" +
+	"\t_dedup_idB\t\n" +
+	"\a_ttl_msB\t\n" +
+	"\a_schemeB\x13\n" +
+	"\x11_replay_window_ms\"\x82\x02\n" +
+	"\fHmacSettings\x12\x1b\n" +
+	"\x06header\x18\x01 \x01(\tH\x00R\x06header\x88\x01\x01\x12!\n" +
+	"\talgorithm\x18\x02 \x01(\tH\x01R\talgorithm\x88\x01\x01\x12\x1f\n" +
+	"\bencoding\x18\x03 \x01(\tH\x02R\bencoding\x88\x01\x01\x12\x1b\n" +
+	"\x06prefix\x18\x04 \x01(\tH\x03R\x06prefix\x88\x01\x01\x12.\n" +
+	"\x10timestamp_header\x18\x05 \x01(\tH\x04R\x0ftimestampHeader\x88\x01\x01B\t\n" +
+	"\a_headerB\f\n" +
+	"\n" +
+	"_algorithmB\v\n" +
+	"\t_encodingB\t\n" +
+	"\a_prefixB\x13\n" +
+	"\x11_timestamp_header\"\xf2\x02\n" +
+	"\aWebhook\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x129\n" +
+	"\bsettings\x18\x02 \x01(\v2\x1d.orbit.api.v1.WebhookSettingsR\bsettings\x12\x12\n" +
+	"\x04path\x18\x03 \x01(\tR\x04path\x12\x15\n" +
+	"\x03url\x18\x04 \x01(\tH\x00R\x03url\x88\x01\x01\x12\x1b\n" +
+	"\x06secret\x18\x05 \x01(\tH\x01R\x06secret\x88\x01\x01\x12<\n" +
+	"\x18previous_secret_until_ms\x18\x06 \x01(\x04H\x02R\x15previousSecretUntilMs\x88\x01\x01\x12\x1a\n" +
+	"\brevision\x18\a \x01(\x04R\brevision\x12\"\n" +
+	"\rcreated_at_ms\x18\b \x01(\x04R\vcreatedAtMs\x12\"\n" +
+	"\rupdated_at_ms\x18\t \x01(\x04R\vupdatedAtMsB\x06\n" +
+	"\x04_urlB\t\n" +
+	"\a_secretB\x1b\n" +
+	"\x19_previous_secret_until_ms\"\x8d\x01\n" +
+	"\x14CreateWebhookRequest\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x129\n" +
+	"\bsettings\x18\x02 \x01(\v2\x1d.orbit.api.v1.WebhookSettingsR\bsettings\x12\x1b\n" +
+	"\x06secret\x18\x03 \x01(\tH\x00R\x06secret\x88\x01\x01B\t\n" +
+	"\a_secret\"C\n" +
+	"\x13ListWebhooksRequest\x12\x1f\n" +
+	"\bworkflow\x18\x01 \x01(\tH\x00R\bworkflow\x88\x01\x01B\v\n" +
+	"\t_workflow\"I\n" +
+	"\x14ListWebhooksResponse\x121\n" +
+	"\bwebhooks\x18\x01 \x03(\v2\x15.orbit.api.v1.WebhookR\bwebhooks\"'\n" +
+	"\x11GetWebhookRequest\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\"\x93\x01\n" +
+	"\x14UpdateWebhookRequest\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x129\n" +
+	"\bsettings\x18\x02 \x01(\v2\x1d.orbit.api.v1.WebhookSettingsR\bsettings\x12\x1f\n" +
+	"\brevision\x18\x03 \x01(\x04H\x00R\brevision\x88\x01\x01B\v\n" +
+	"\t_revision\"\x85\x01\n" +
+	"\x1aRotateWebhookSecretRequest\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1b\n" +
+	"\x06secret\x18\x02 \x01(\tH\x00R\x06secret\x88\x01\x01\x12\x1e\n" +
+	"\bgrace_ms\x18\x03 \x01(\x04H\x01R\agraceMs\x88\x01\x01B\t\n" +
+	"\a_secretB\v\n" +
+	"\t_grace_ms\"*\n" +
+	"\x14DeleteWebhookRequest\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\"+\n" +
+	"\x15DeleteWebhookResponse\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\"W\n" +
+	"\x1cListWebhookDeliveriesRequest\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
+	"\x05limit\x18\x02 \x01(\rH\x00R\x05limit\x88\x01\x01B\b\n" +
+	"\x06_limit\"^\n" +
+	"\x1dListWebhookDeliveriesResponse\x12=\n" +
+	"\n" +
+	"deliveries\x18\x01 \x03(\v2\x1d.orbit.api.v1.WebhookDeliveryR\n" +
+	"deliveries\"\xce\x02\n" +
+	"\x0fWebhookDelivery\x12$\n" +
+	"\x0ereceived_at_ms\x18\x01 \x01(\x04R\freceivedAtMs\x12\x18\n" +
+	"\aoutcome\x18\x02 \x01(\tR\aoutcome\x12$\n" +
+	"\vdelivery_id\x18\x03 \x01(\tH\x00R\n" +
+	"deliveryId\x88\x01\x01\x12&\n" +
+	"\fexecution_id\x18\x04 \x01(\tH\x01R\vexecutionId\x88\x01\x01\x12\x15\n" +
+	"\x03key\x18\x05 \x01(\tH\x02R\x03key\x88\x01\x01\x12\"\n" +
+	"\n" +
+	"error_code\x18\x06 \x01(\tH\x03R\terrorCode\x88\x01\x01\x12(\n" +
+	"\rerror_message\x18\a \x01(\tH\x04R\ferrorMessage\x88\x01\x01B\x0e\n" +
+	"\f_delivery_idB\x0f\n" +
+	"\r_execution_idB\x06\n" +
+	"\x04_keyB\r\n" +
+	"\v_error_codeB\x10\n" +
+	"\x0e_error_message2\x8a8\n" +
 	"\fOrbitService\x12d\n" +
 	"\x11RegisterWorkflows\x12&.orbit.api.v1.RegisterWorkflowsRequest\x1a'.orbit.api.v1.RegisterWorkflowsResponse\x12X\n" +
 	"\rListWorkflows\x12\".orbit.api.v1.ListWorkflowsRequest\x1a#.orbit.api.v1.ListWorkflowsResponse\x12R\n" +
@@ -13643,7 +15575,20 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\n" +
 	"ListLimits\x12\x1f.orbit.api.v1.ListLimitsRequest\x1a .orbit.api.v1.ListLimitsResponse\x12I\n" +
 	"\bGetLimit\x12\x1d.orbit.api.v1.GetLimitRequest\x1a\x1e.orbit.api.v1.GetLimitResponse\x12R\n" +
-	"\vDeleteLimit\x12 .orbit.api.v1.DeleteLimitRequest\x1a!.orbit.api.v1.DeleteLimitResponse2\xaf\x01\n" +
+	"\vDeleteLimit\x12 .orbit.api.v1.DeleteLimitRequest\x1a!.orbit.api.v1.DeleteLimitResponse\x12R\n" +
+	"\vSignalByKey\x12 .orbit.api.v1.SignalByKeyRequest\x1a!.orbit.api.v1.SignalByKeyResponse\x12a\n" +
+	"\x10ListKeyedSignals\x12%.orbit.api.v1.ListKeyedSignalsRequest\x1a&.orbit.api.v1.ListKeyedSignalsResponse\x12_\n" +
+	"\x10CompleteDeferred\x12%.orbit.api.v1.CompleteDeferredRequest\x1a$.orbit.api.v1.DeferredResultResponse\x12W\n" +
+	"\fFailDeferred\x12!.orbit.api.v1.FailDeferredRequest\x1a$.orbit.api.v1.DeferredResultResponse\x12X\n" +
+	"\x0fStreamExecution\x12$.orbit.api.v1.StreamExecutionRequest\x1a\x1d.orbit.api.v1.ExecutionUpdate0\x01\x12J\n" +
+	"\rCreateWebhook\x12\".orbit.api.v1.CreateWebhookRequest\x1a\x15.orbit.api.v1.Webhook\x12U\n" +
+	"\fListWebhooks\x12!.orbit.api.v1.ListWebhooksRequest\x1a\".orbit.api.v1.ListWebhooksResponse\x12D\n" +
+	"\n" +
+	"GetWebhook\x12\x1f.orbit.api.v1.GetWebhookRequest\x1a\x15.orbit.api.v1.Webhook\x12J\n" +
+	"\rUpdateWebhook\x12\".orbit.api.v1.UpdateWebhookRequest\x1a\x15.orbit.api.v1.Webhook\x12V\n" +
+	"\x13RotateWebhookSecret\x12(.orbit.api.v1.RotateWebhookSecretRequest\x1a\x15.orbit.api.v1.Webhook\x12X\n" +
+	"\rDeleteWebhook\x12\".orbit.api.v1.DeleteWebhookRequest\x1a#.orbit.api.v1.DeleteWebhookResponse\x12p\n" +
+	"\x15ListWebhookDeliveries\x12*.orbit.api.v1.ListWebhookDeliveriesRequest\x1a+.orbit.api.v1.ListWebhookDeliveriesResponse2\xaf\x01\n" +
 	"\x0ePayloadService\x12M\n" +
 	"\bGetInput\x12\x1f.orbit.api.v1.GetPayloadRequest\x1a .orbit.api.v1.GetPayloadResponse\x12N\n" +
 	"\tGetOutput\x12\x1f.orbit.api.v1.GetPayloadRequest\x1a .orbit.api.v1.GetPayloadResponseb\x06proto3"
@@ -13660,203 +15605,228 @@ func file_orbit_api_v1_orbit_proto_rawDescGZIP() []byte {
 	return file_orbit_api_v1_orbit_proto_rawDescData
 }
 
-var file_orbit_api_v1_orbit_proto_msgTypes = make([]protoimpl.MessageInfo, 183)
+var file_orbit_api_v1_orbit_proto_msgTypes = make([]protoimpl.MessageInfo, 208)
 var file_orbit_api_v1_orbit_proto_goTypes = []any{
-	(*GetPayloadRequest)(nil),          // 0: orbit.api.v1.GetPayloadRequest
-	(*GetPayloadResponse)(nil),         // 1: orbit.api.v1.GetPayloadResponse
-	(*RegisterWorkflowsRequest)(nil),   // 2: orbit.api.v1.RegisterWorkflowsRequest
-	(*RegisterWorkflowsResponse)(nil),  // 3: orbit.api.v1.RegisterWorkflowsResponse
-	(*RegisteredWorkflow)(nil),         // 4: orbit.api.v1.RegisteredWorkflow
-	(*ListWorkflowsRequest)(nil),       // 5: orbit.api.v1.ListWorkflowsRequest
-	(*ListWorkflowsResponse)(nil),      // 6: orbit.api.v1.ListWorkflowsResponse
-	(*WorkflowSummary)(nil),            // 7: orbit.api.v1.WorkflowSummary
-	(*GetWorkflowRequest)(nil),         // 8: orbit.api.v1.GetWorkflowRequest
-	(*GetWorkflowResponse)(nil),        // 9: orbit.api.v1.GetWorkflowResponse
-	(*StartExecutionRequest)(nil),      // 10: orbit.api.v1.StartExecutionRequest
-	(*StartExecutionResponse)(nil),     // 11: orbit.api.v1.StartExecutionResponse
-	(*ListExecutionsRequest)(nil),      // 12: orbit.api.v1.ListExecutionsRequest
-	(*ListExecutionsResponse)(nil),     // 13: orbit.api.v1.ListExecutionsResponse
-	(*ExecutionSummary)(nil),           // 14: orbit.api.v1.ExecutionSummary
-	(*Error)(nil),                      // 15: orbit.api.v1.Error
-	(*GetExecutionRequest)(nil),        // 16: orbit.api.v1.GetExecutionRequest
-	(*ExecutionState)(nil),             // 17: orbit.api.v1.ExecutionState
-	(*GetHistoryRequest)(nil),          // 18: orbit.api.v1.GetHistoryRequest
-	(*GetHistoryResponse)(nil),         // 19: orbit.api.v1.GetHistoryResponse
-	(*WaitExecutionRequest)(nil),       // 20: orbit.api.v1.WaitExecutionRequest
-	(*CancelExecutionRequest)(nil),     // 21: orbit.api.v1.CancelExecutionRequest
-	(*SignalExecutionRequest)(nil),     // 22: orbit.api.v1.SignalExecutionRequest
-	(*SignalStart)(nil),                // 23: orbit.api.v1.SignalStart
-	(*SignalExecutionResponse)(nil),    // 24: orbit.api.v1.SignalExecutionResponse
-	(*QueryExecutionRequest)(nil),      // 25: orbit.api.v1.QueryExecutionRequest
-	(*QueryExecutionResponse)(nil),     // 26: orbit.api.v1.QueryExecutionResponse
-	(*PauseExecutionRequest)(nil),      // 27: orbit.api.v1.PauseExecutionRequest
-	(*ResumeExecutionRequest)(nil),     // 28: orbit.api.v1.ResumeExecutionRequest
-	(*RedriveExecutionRequest)(nil),    // 29: orbit.api.v1.RedriveExecutionRequest
-	(*DeleteExecutionRequest)(nil),     // 30: orbit.api.v1.DeleteExecutionRequest
-	(*DeleteExecutionResponse)(nil),    // 31: orbit.api.v1.DeleteExecutionResponse
-	(*ExecutionFilter)(nil),            // 32: orbit.api.v1.ExecutionFilter
-	(*StartBatchRequest)(nil),          // 33: orbit.api.v1.StartBatchRequest
-	(*StartBatchResponse)(nil),         // 34: orbit.api.v1.StartBatchResponse
-	(*GetBatchRequest)(nil),            // 35: orbit.api.v1.GetBatchRequest
-	(*StopBatchRequest)(nil),           // 36: orbit.api.v1.StopBatchRequest
-	(*Batch)(nil),                      // 37: orbit.api.v1.Batch
-	(*BatchFault)(nil),                 // 38: orbit.api.v1.BatchFault
-	(*GetClusterRequest)(nil),          // 39: orbit.api.v1.GetClusterRequest
-	(*Cluster)(nil),                    // 40: orbit.api.v1.Cluster
-	(*ClusterNode)(nil),                // 41: orbit.api.v1.ClusterNode
-	(*NodeCondition)(nil),              // 42: orbit.api.v1.NodeCondition
-	(*GetClusterPlanRequest)(nil),      // 43: orbit.api.v1.GetClusterPlanRequest
-	(*ClusterPlan)(nil),                // 44: orbit.api.v1.ClusterPlan
-	(*PlannedMove)(nil),                // 45: orbit.api.v1.PlannedMove
-	(*HeldLeadership)(nil),             // 46: orbit.api.v1.HeldLeadership
-	(*TransferLeadershipRequest)(nil),  // 47: orbit.api.v1.TransferLeadershipRequest
-	(*TransferLeadershipResponse)(nil), // 48: orbit.api.v1.TransferLeadershipResponse
-	(*RaiseClusterRequest)(nil),        // 49: orbit.api.v1.RaiseClusterRequest
-	(*RaiseClusterResponse)(nil),       // 50: orbit.api.v1.RaiseClusterResponse
-	(*LeaveClusterRequest)(nil),        // 51: orbit.api.v1.LeaveClusterRequest
-	(*DrainNodeRequest)(nil),           // 52: orbit.api.v1.DrainNodeRequest
-	(*DrainNodeResponse)(nil),          // 53: orbit.api.v1.DrainNodeResponse
-	(*CheckClusterRequest)(nil),        // 54: orbit.api.v1.CheckClusterRequest
-	(*CheckReport)(nil),                // 55: orbit.api.v1.CheckReport
-	(*ShardCheck)(nil),                 // 56: orbit.api.v1.ShardCheck
-	(*Finding)(nil),                    // 57: orbit.api.v1.Finding
-	(*ReplicaCheck)(nil),               // 58: orbit.api.v1.ReplicaCheck
-	(*CountExecutionsRequest)(nil),     // 59: orbit.api.v1.CountExecutionsRequest
-	(*CountExecutionsResponse)(nil),    // 60: orbit.api.v1.CountExecutionsResponse
-	(*ListUnitsRequest)(nil),           // 61: orbit.api.v1.ListUnitsRequest
-	(*ListUnitsResponse)(nil),          // 62: orbit.api.v1.ListUnitsResponse
-	(*ListRunsRequest)(nil),            // 63: orbit.api.v1.ListRunsRequest
-	(*ListRunsResponse)(nil),           // 64: orbit.api.v1.ListRunsResponse
-	(*RunSummary)(nil),                 // 65: orbit.api.v1.RunSummary
-	(*ListWorkersRequest)(nil),         // 66: orbit.api.v1.ListWorkersRequest
-	(*ListWorkersResponse)(nil),        // 67: orbit.api.v1.ListWorkersResponse
-	(*WorkerSummary)(nil),              // 68: orbit.api.v1.WorkerSummary
-	(*WorkerContract)(nil),             // 69: orbit.api.v1.WorkerContract
-	(*ListQueuesRequest)(nil),          // 70: orbit.api.v1.ListQueuesRequest
-	(*ListQueuesResponse)(nil),         // 71: orbit.api.v1.ListQueuesResponse
-	(*QueueSummary)(nil),               // 72: orbit.api.v1.QueueSummary
-	(*InitClusterRequest)(nil),         // 73: orbit.api.v1.InitClusterRequest
-	(*InitClusterResponse)(nil),        // 74: orbit.api.v1.InitClusterResponse
-	(*JoinClusterRequest)(nil),         // 75: orbit.api.v1.JoinClusterRequest
-	(*JoinClusterResponse)(nil),        // 76: orbit.api.v1.JoinClusterResponse
-	(*SetLogLevelRequest)(nil),         // 77: orbit.api.v1.SetLogLevelRequest
-	(*SetLogLevelResponse)(nil),        // 78: orbit.api.v1.SetLogLevelResponse
-	(*GetMetricsRequest)(nil),          // 79: orbit.api.v1.GetMetricsRequest
-	(*GetMetricsResponse)(nil),         // 80: orbit.api.v1.GetMetricsResponse
-	(*CreateBackupRequest)(nil),        // 81: orbit.api.v1.CreateBackupRequest
-	(*Backup)(nil),                     // 82: orbit.api.v1.Backup
-	(*ListBackupsRequest)(nil),         // 83: orbit.api.v1.ListBackupsRequest
-	(*ListBackupsResponse)(nil),        // 84: orbit.api.v1.ListBackupsResponse
-	(*GetBackupRequest)(nil),           // 85: orbit.api.v1.GetBackupRequest
-	(*VerifyBackupRequest)(nil),        // 86: orbit.api.v1.VerifyBackupRequest
-	(*VerifyBackupResponse)(nil),       // 87: orbit.api.v1.VerifyBackupResponse
-	(*PruneBackupsRequest)(nil),        // 88: orbit.api.v1.PruneBackupsRequest
-	(*PruneBackupsResponse)(nil),       // 89: orbit.api.v1.PruneBackupsResponse
-	(*RestoreClusterRequest)(nil),      // 90: orbit.api.v1.RestoreClusterRequest
-	(*GetRestoreRequest)(nil),          // 91: orbit.api.v1.GetRestoreRequest
-	(*Restore)(nil),                    // 92: orbit.api.v1.Restore
-	(*ResumeClusterRequest)(nil),       // 93: orbit.api.v1.ResumeClusterRequest
-	(*ResumeClusterResponse)(nil),      // 94: orbit.api.v1.ResumeClusterResponse
-	(*PendingWork)(nil),                // 95: orbit.api.v1.PendingWork
-	(*CreateScheduleRequest)(nil),      // 96: orbit.api.v1.CreateScheduleRequest
-	(*Schedule)(nil),                   // 97: orbit.api.v1.Schedule
-	(*ScheduleBacklog)(nil),            // 98: orbit.api.v1.ScheduleBacklog
-	(*ScheduleOccurrence)(nil),         // 99: orbit.api.v1.ScheduleOccurrence
-	(*ListSchedulesRequest)(nil),       // 100: orbit.api.v1.ListSchedulesRequest
-	(*ListSchedulesResponse)(nil),      // 101: orbit.api.v1.ListSchedulesResponse
-	(*GetScheduleRequest)(nil),         // 102: orbit.api.v1.GetScheduleRequest
-	(*UpdateScheduleRequest)(nil),      // 103: orbit.api.v1.UpdateScheduleRequest
-	(*DeleteScheduleRequest)(nil),      // 104: orbit.api.v1.DeleteScheduleRequest
-	(*DeleteScheduleResponse)(nil),     // 105: orbit.api.v1.DeleteScheduleResponse
-	(*PauseScheduleRequest)(nil),       // 106: orbit.api.v1.PauseScheduleRequest
-	(*ResumeScheduleRequest)(nil),      // 107: orbit.api.v1.ResumeScheduleRequest
-	(*TriggerScheduleRequest)(nil),     // 108: orbit.api.v1.TriggerScheduleRequest
-	(*TriggerScheduleResponse)(nil),    // 109: orbit.api.v1.TriggerScheduleResponse
-	(*BackfillScheduleRequest)(nil),    // 110: orbit.api.v1.BackfillScheduleRequest
-	(*BackfillScheduleResponse)(nil),   // 111: orbit.api.v1.BackfillScheduleResponse
-	(*PreviewScheduleRequest)(nil),     // 112: orbit.api.v1.PreviewScheduleRequest
-	(*PreviewScheduleResponse)(nil),    // 113: orbit.api.v1.PreviewScheduleResponse
-	(*ListProblemsRequest)(nil),        // 114: orbit.api.v1.ListProblemsRequest
-	(*ListProblemsResponse)(nil),       // 115: orbit.api.v1.ListProblemsResponse
-	(*Problem)(nil),                    // 116: orbit.api.v1.Problem
-	(*ProblemGroup)(nil),               // 117: orbit.api.v1.ProblemGroup
-	(*ProblemCause)(nil),               // 118: orbit.api.v1.ProblemCause
-	(*ExecutionCount)(nil),             // 119: orbit.api.v1.ExecutionCount
-	(*ListBatchesRequest)(nil),         // 120: orbit.api.v1.ListBatchesRequest
-	(*ListBatchesResponse)(nil),        // 121: orbit.api.v1.ListBatchesResponse
-	(*ExplainExecutionRequest)(nil),    // 122: orbit.api.v1.ExplainExecutionRequest
-	(*Explanation)(nil),                // 123: orbit.api.v1.Explanation
-	(*RootCause)(nil),                  // 124: orbit.api.v1.RootCause
-	(*StepSummary)(nil),                // 125: orbit.api.v1.StepSummary
-	(*StatusCount)(nil),                // 126: orbit.api.v1.StatusCount
-	(*UnitSummary)(nil),                // 127: orbit.api.v1.UnitSummary
-	(*Wait)(nil),                       // 128: orbit.api.v1.Wait
-	(*BufferedSignal)(nil),             // 129: orbit.api.v1.BufferedSignal
-	(*SearchUnitsRequest)(nil),         // 130: orbit.api.v1.SearchUnitsRequest
-	(*SearchUnitsResponse)(nil),        // 131: orbit.api.v1.SearchUnitsResponse
-	(*GetUnitRequest)(nil),             // 132: orbit.api.v1.GetUnitRequest
-	(*Unit)(nil),                       // 133: orbit.api.v1.Unit
-	(*EvaluateExpressionRequest)(nil),  // 134: orbit.api.v1.EvaluateExpressionRequest
-	(*EvaluateExpressionResponse)(nil), // 135: orbit.api.v1.EvaluateExpressionResponse
-	(*CountStepsRequest)(nil),          // 136: orbit.api.v1.CountStepsRequest
-	(*CountStepsResponse)(nil),         // 137: orbit.api.v1.CountStepsResponse
-	(*StepCount)(nil),                  // 138: orbit.api.v1.StepCount
-	(*GetCallerRequest)(nil),           // 139: orbit.api.v1.GetCallerRequest
-	(*Caller)(nil),                     // 140: orbit.api.v1.Caller
-	(*Annotation)(nil),                 // 141: orbit.api.v1.Annotation
-	(*MigrateExecutionRequest)(nil),    // 142: orbit.api.v1.MigrateExecutionRequest
-	(*MigrateExecutionResponse)(nil),   // 143: orbit.api.v1.MigrateExecutionResponse
-	(*MigrationFinding)(nil),           // 144: orbit.api.v1.MigrationFinding
-	(*CheckMigrationRequest)(nil),      // 145: orbit.api.v1.CheckMigrationRequest
-	(*CheckMigrationResponse)(nil),     // 146: orbit.api.v1.CheckMigrationResponse
-	(*FindingGroup)(nil),               // 147: orbit.api.v1.FindingGroup
-	(*RerunExecutionRequest)(nil),      // 148: orbit.api.v1.RerunExecutionRequest
-	(*RerunExecutionResponse)(nil),     // 149: orbit.api.v1.RerunExecutionResponse
-	(*PreviewCommandRequest)(nil),      // 150: orbit.api.v1.PreviewCommandRequest
-	(*PreviewCommandResponse)(nil),     // 151: orbit.api.v1.PreviewCommandResponse
-	(*Effect)(nil),                     // 152: orbit.api.v1.Effect
-	(*WithdrawWorkflowRequest)(nil),    // 153: orbit.api.v1.WithdrawWorkflowRequest
-	(*WithdrawWorkflowResponse)(nil),   // 154: orbit.api.v1.WithdrawWorkflowResponse
-	(*ReinstateWorkflowRequest)(nil),   // 155: orbit.api.v1.ReinstateWorkflowRequest
-	(*ReinstateWorkflowResponse)(nil),  // 156: orbit.api.v1.ReinstateWorkflowResponse
-	(*DiffWorkflowRequest)(nil),        // 157: orbit.api.v1.DiffWorkflowRequest
-	(*DiffWorkflowResponse)(nil),       // 158: orbit.api.v1.DiffWorkflowResponse
-	(*ComparedVersion)(nil),            // 159: orbit.api.v1.ComparedVersion
-	(*DefinitionChange)(nil),           // 160: orbit.api.v1.DefinitionChange
-	(*BacktestWorkflowRequest)(nil),    // 161: orbit.api.v1.BacktestWorkflowRequest
-	(*BacktestWorkflowResponse)(nil),   // 162: orbit.api.v1.BacktestWorkflowResponse
-	(*BacktestGroup)(nil),              // 163: orbit.api.v1.BacktestGroup
-	(*BacktestExample)(nil),            // 164: orbit.api.v1.BacktestExample
-	(*LimitSettings)(nil),              // 165: orbit.api.v1.LimitSettings
-	(*LimitOverride)(nil),              // 166: orbit.api.v1.LimitOverride
-	(*Limit)(nil),                      // 167: orbit.api.v1.Limit
-	(*LimitUsage)(nil),                 // 168: orbit.api.v1.LimitUsage
-	(*SetLimitRequest)(nil),            // 169: orbit.api.v1.SetLimitRequest
-	(*SetLimitResponse)(nil),           // 170: orbit.api.v1.SetLimitResponse
-	(*ListLimitsRequest)(nil),          // 171: orbit.api.v1.ListLimitsRequest
-	(*ListLimitsResponse)(nil),         // 172: orbit.api.v1.ListLimitsResponse
-	(*GetLimitRequest)(nil),            // 173: orbit.api.v1.GetLimitRequest
-	(*GetLimitResponse)(nil),           // 174: orbit.api.v1.GetLimitResponse
-	(*LimitKey)(nil),                   // 175: orbit.api.v1.LimitKey
-	(*Permit)(nil),                     // 176: orbit.api.v1.Permit
-	(*DeleteLimitRequest)(nil),         // 177: orbit.api.v1.DeleteLimitRequest
-	(*DeleteLimitResponse)(nil),        // 178: orbit.api.v1.DeleteLimitResponse
-	(*LimitWait)(nil),                  // 179: orbit.api.v1.LimitWait
-	nil,                                // 180: orbit.api.v1.ListExecutionsRequest.AttributesEntry
-	nil,                                // 181: orbit.api.v1.ExecutionFilter.AttributesEntry
-	nil,                                // 182: orbit.api.v1.LimitSettings.OverridesEntry
+	(*GetPayloadRequest)(nil),             // 0: orbit.api.v1.GetPayloadRequest
+	(*GetPayloadResponse)(nil),            // 1: orbit.api.v1.GetPayloadResponse
+	(*RegisterWorkflowsRequest)(nil),      // 2: orbit.api.v1.RegisterWorkflowsRequest
+	(*RegisterWorkflowsResponse)(nil),     // 3: orbit.api.v1.RegisterWorkflowsResponse
+	(*RegisteredWorkflow)(nil),            // 4: orbit.api.v1.RegisteredWorkflow
+	(*ListWorkflowsRequest)(nil),          // 5: orbit.api.v1.ListWorkflowsRequest
+	(*ListWorkflowsResponse)(nil),         // 6: orbit.api.v1.ListWorkflowsResponse
+	(*WorkflowSummary)(nil),               // 7: orbit.api.v1.WorkflowSummary
+	(*GetWorkflowRequest)(nil),            // 8: orbit.api.v1.GetWorkflowRequest
+	(*GetWorkflowResponse)(nil),           // 9: orbit.api.v1.GetWorkflowResponse
+	(*StartExecutionRequest)(nil),         // 10: orbit.api.v1.StartExecutionRequest
+	(*StartExecutionResponse)(nil),        // 11: orbit.api.v1.StartExecutionResponse
+	(*ListExecutionsRequest)(nil),         // 12: orbit.api.v1.ListExecutionsRequest
+	(*ListExecutionsResponse)(nil),        // 13: orbit.api.v1.ListExecutionsResponse
+	(*ExecutionSummary)(nil),              // 14: orbit.api.v1.ExecutionSummary
+	(*Error)(nil),                         // 15: orbit.api.v1.Error
+	(*GetExecutionRequest)(nil),           // 16: orbit.api.v1.GetExecutionRequest
+	(*ExecutionState)(nil),                // 17: orbit.api.v1.ExecutionState
+	(*GetHistoryRequest)(nil),             // 18: orbit.api.v1.GetHistoryRequest
+	(*GetHistoryResponse)(nil),            // 19: orbit.api.v1.GetHistoryResponse
+	(*WaitExecutionRequest)(nil),          // 20: orbit.api.v1.WaitExecutionRequest
+	(*CancelExecutionRequest)(nil),        // 21: orbit.api.v1.CancelExecutionRequest
+	(*SignalExecutionRequest)(nil),        // 22: orbit.api.v1.SignalExecutionRequest
+	(*SignalStart)(nil),                   // 23: orbit.api.v1.SignalStart
+	(*SignalExecutionResponse)(nil),       // 24: orbit.api.v1.SignalExecutionResponse
+	(*QueryExecutionRequest)(nil),         // 25: orbit.api.v1.QueryExecutionRequest
+	(*QueryExecutionResponse)(nil),        // 26: orbit.api.v1.QueryExecutionResponse
+	(*PauseExecutionRequest)(nil),         // 27: orbit.api.v1.PauseExecutionRequest
+	(*ResumeExecutionRequest)(nil),        // 28: orbit.api.v1.ResumeExecutionRequest
+	(*RedriveExecutionRequest)(nil),       // 29: orbit.api.v1.RedriveExecutionRequest
+	(*DeleteExecutionRequest)(nil),        // 30: orbit.api.v1.DeleteExecutionRequest
+	(*DeleteExecutionResponse)(nil),       // 31: orbit.api.v1.DeleteExecutionResponse
+	(*ExecutionFilter)(nil),               // 32: orbit.api.v1.ExecutionFilter
+	(*StartBatchRequest)(nil),             // 33: orbit.api.v1.StartBatchRequest
+	(*StartBatchResponse)(nil),            // 34: orbit.api.v1.StartBatchResponse
+	(*GetBatchRequest)(nil),               // 35: orbit.api.v1.GetBatchRequest
+	(*StopBatchRequest)(nil),              // 36: orbit.api.v1.StopBatchRequest
+	(*Batch)(nil),                         // 37: orbit.api.v1.Batch
+	(*BatchFault)(nil),                    // 38: orbit.api.v1.BatchFault
+	(*GetClusterRequest)(nil),             // 39: orbit.api.v1.GetClusterRequest
+	(*Cluster)(nil),                       // 40: orbit.api.v1.Cluster
+	(*ClusterNode)(nil),                   // 41: orbit.api.v1.ClusterNode
+	(*NodeCondition)(nil),                 // 42: orbit.api.v1.NodeCondition
+	(*GetClusterPlanRequest)(nil),         // 43: orbit.api.v1.GetClusterPlanRequest
+	(*ClusterPlan)(nil),                   // 44: orbit.api.v1.ClusterPlan
+	(*PlannedMove)(nil),                   // 45: orbit.api.v1.PlannedMove
+	(*HeldLeadership)(nil),                // 46: orbit.api.v1.HeldLeadership
+	(*TransferLeadershipRequest)(nil),     // 47: orbit.api.v1.TransferLeadershipRequest
+	(*TransferLeadershipResponse)(nil),    // 48: orbit.api.v1.TransferLeadershipResponse
+	(*RaiseClusterRequest)(nil),           // 49: orbit.api.v1.RaiseClusterRequest
+	(*RaiseClusterResponse)(nil),          // 50: orbit.api.v1.RaiseClusterResponse
+	(*LeaveClusterRequest)(nil),           // 51: orbit.api.v1.LeaveClusterRequest
+	(*DrainNodeRequest)(nil),              // 52: orbit.api.v1.DrainNodeRequest
+	(*DrainNodeResponse)(nil),             // 53: orbit.api.v1.DrainNodeResponse
+	(*CheckClusterRequest)(nil),           // 54: orbit.api.v1.CheckClusterRequest
+	(*CheckReport)(nil),                   // 55: orbit.api.v1.CheckReport
+	(*ShardCheck)(nil),                    // 56: orbit.api.v1.ShardCheck
+	(*Finding)(nil),                       // 57: orbit.api.v1.Finding
+	(*ReplicaCheck)(nil),                  // 58: orbit.api.v1.ReplicaCheck
+	(*CountExecutionsRequest)(nil),        // 59: orbit.api.v1.CountExecutionsRequest
+	(*CountExecutionsResponse)(nil),       // 60: orbit.api.v1.CountExecutionsResponse
+	(*ListUnitsRequest)(nil),              // 61: orbit.api.v1.ListUnitsRequest
+	(*ListUnitsResponse)(nil),             // 62: orbit.api.v1.ListUnitsResponse
+	(*ListRunsRequest)(nil),               // 63: orbit.api.v1.ListRunsRequest
+	(*ListRunsResponse)(nil),              // 64: orbit.api.v1.ListRunsResponse
+	(*RunSummary)(nil),                    // 65: orbit.api.v1.RunSummary
+	(*ListWorkersRequest)(nil),            // 66: orbit.api.v1.ListWorkersRequest
+	(*ListWorkersResponse)(nil),           // 67: orbit.api.v1.ListWorkersResponse
+	(*WorkerSummary)(nil),                 // 68: orbit.api.v1.WorkerSummary
+	(*WorkerContract)(nil),                // 69: orbit.api.v1.WorkerContract
+	(*ListQueuesRequest)(nil),             // 70: orbit.api.v1.ListQueuesRequest
+	(*ListQueuesResponse)(nil),            // 71: orbit.api.v1.ListQueuesResponse
+	(*QueueSummary)(nil),                  // 72: orbit.api.v1.QueueSummary
+	(*InitClusterRequest)(nil),            // 73: orbit.api.v1.InitClusterRequest
+	(*InitClusterResponse)(nil),           // 74: orbit.api.v1.InitClusterResponse
+	(*JoinClusterRequest)(nil),            // 75: orbit.api.v1.JoinClusterRequest
+	(*JoinClusterResponse)(nil),           // 76: orbit.api.v1.JoinClusterResponse
+	(*SetLogLevelRequest)(nil),            // 77: orbit.api.v1.SetLogLevelRequest
+	(*SetLogLevelResponse)(nil),           // 78: orbit.api.v1.SetLogLevelResponse
+	(*GetMetricsRequest)(nil),             // 79: orbit.api.v1.GetMetricsRequest
+	(*GetMetricsResponse)(nil),            // 80: orbit.api.v1.GetMetricsResponse
+	(*CreateBackupRequest)(nil),           // 81: orbit.api.v1.CreateBackupRequest
+	(*Backup)(nil),                        // 82: orbit.api.v1.Backup
+	(*ListBackupsRequest)(nil),            // 83: orbit.api.v1.ListBackupsRequest
+	(*ListBackupsResponse)(nil),           // 84: orbit.api.v1.ListBackupsResponse
+	(*GetBackupRequest)(nil),              // 85: orbit.api.v1.GetBackupRequest
+	(*VerifyBackupRequest)(nil),           // 86: orbit.api.v1.VerifyBackupRequest
+	(*VerifyBackupResponse)(nil),          // 87: orbit.api.v1.VerifyBackupResponse
+	(*PruneBackupsRequest)(nil),           // 88: orbit.api.v1.PruneBackupsRequest
+	(*PruneBackupsResponse)(nil),          // 89: orbit.api.v1.PruneBackupsResponse
+	(*RestoreClusterRequest)(nil),         // 90: orbit.api.v1.RestoreClusterRequest
+	(*GetRestoreRequest)(nil),             // 91: orbit.api.v1.GetRestoreRequest
+	(*Restore)(nil),                       // 92: orbit.api.v1.Restore
+	(*ResumeClusterRequest)(nil),          // 93: orbit.api.v1.ResumeClusterRequest
+	(*ResumeClusterResponse)(nil),         // 94: orbit.api.v1.ResumeClusterResponse
+	(*PendingWork)(nil),                   // 95: orbit.api.v1.PendingWork
+	(*CreateScheduleRequest)(nil),         // 96: orbit.api.v1.CreateScheduleRequest
+	(*Schedule)(nil),                      // 97: orbit.api.v1.Schedule
+	(*ScheduleBacklog)(nil),               // 98: orbit.api.v1.ScheduleBacklog
+	(*ScheduleOccurrence)(nil),            // 99: orbit.api.v1.ScheduleOccurrence
+	(*ListSchedulesRequest)(nil),          // 100: orbit.api.v1.ListSchedulesRequest
+	(*ListSchedulesResponse)(nil),         // 101: orbit.api.v1.ListSchedulesResponse
+	(*GetScheduleRequest)(nil),            // 102: orbit.api.v1.GetScheduleRequest
+	(*UpdateScheduleRequest)(nil),         // 103: orbit.api.v1.UpdateScheduleRequest
+	(*DeleteScheduleRequest)(nil),         // 104: orbit.api.v1.DeleteScheduleRequest
+	(*DeleteScheduleResponse)(nil),        // 105: orbit.api.v1.DeleteScheduleResponse
+	(*PauseScheduleRequest)(nil),          // 106: orbit.api.v1.PauseScheduleRequest
+	(*ResumeScheduleRequest)(nil),         // 107: orbit.api.v1.ResumeScheduleRequest
+	(*TriggerScheduleRequest)(nil),        // 108: orbit.api.v1.TriggerScheduleRequest
+	(*TriggerScheduleResponse)(nil),       // 109: orbit.api.v1.TriggerScheduleResponse
+	(*BackfillScheduleRequest)(nil),       // 110: orbit.api.v1.BackfillScheduleRequest
+	(*BackfillScheduleResponse)(nil),      // 111: orbit.api.v1.BackfillScheduleResponse
+	(*PreviewScheduleRequest)(nil),        // 112: orbit.api.v1.PreviewScheduleRequest
+	(*PreviewScheduleResponse)(nil),       // 113: orbit.api.v1.PreviewScheduleResponse
+	(*ListProblemsRequest)(nil),           // 114: orbit.api.v1.ListProblemsRequest
+	(*ListProblemsResponse)(nil),          // 115: orbit.api.v1.ListProblemsResponse
+	(*Problem)(nil),                       // 116: orbit.api.v1.Problem
+	(*ProblemGroup)(nil),                  // 117: orbit.api.v1.ProblemGroup
+	(*ProblemCause)(nil),                  // 118: orbit.api.v1.ProblemCause
+	(*ExecutionCount)(nil),                // 119: orbit.api.v1.ExecutionCount
+	(*ListBatchesRequest)(nil),            // 120: orbit.api.v1.ListBatchesRequest
+	(*ListBatchesResponse)(nil),           // 121: orbit.api.v1.ListBatchesResponse
+	(*ExplainExecutionRequest)(nil),       // 122: orbit.api.v1.ExplainExecutionRequest
+	(*Explanation)(nil),                   // 123: orbit.api.v1.Explanation
+	(*RootCause)(nil),                     // 124: orbit.api.v1.RootCause
+	(*StepSummary)(nil),                   // 125: orbit.api.v1.StepSummary
+	(*StatusCount)(nil),                   // 126: orbit.api.v1.StatusCount
+	(*UnitSummary)(nil),                   // 127: orbit.api.v1.UnitSummary
+	(*Wait)(nil),                          // 128: orbit.api.v1.Wait
+	(*BufferedSignal)(nil),                // 129: orbit.api.v1.BufferedSignal
+	(*SearchUnitsRequest)(nil),            // 130: orbit.api.v1.SearchUnitsRequest
+	(*SearchUnitsResponse)(nil),           // 131: orbit.api.v1.SearchUnitsResponse
+	(*GetUnitRequest)(nil),                // 132: orbit.api.v1.GetUnitRequest
+	(*Unit)(nil),                          // 133: orbit.api.v1.Unit
+	(*EvaluateExpressionRequest)(nil),     // 134: orbit.api.v1.EvaluateExpressionRequest
+	(*EvaluateExpressionResponse)(nil),    // 135: orbit.api.v1.EvaluateExpressionResponse
+	(*CountStepsRequest)(nil),             // 136: orbit.api.v1.CountStepsRequest
+	(*CountStepsResponse)(nil),            // 137: orbit.api.v1.CountStepsResponse
+	(*StepCount)(nil),                     // 138: orbit.api.v1.StepCount
+	(*GetCallerRequest)(nil),              // 139: orbit.api.v1.GetCallerRequest
+	(*Caller)(nil),                        // 140: orbit.api.v1.Caller
+	(*Annotation)(nil),                    // 141: orbit.api.v1.Annotation
+	(*MigrateExecutionRequest)(nil),       // 142: orbit.api.v1.MigrateExecutionRequest
+	(*MigrateExecutionResponse)(nil),      // 143: orbit.api.v1.MigrateExecutionResponse
+	(*MigrationFinding)(nil),              // 144: orbit.api.v1.MigrationFinding
+	(*CheckMigrationRequest)(nil),         // 145: orbit.api.v1.CheckMigrationRequest
+	(*CheckMigrationResponse)(nil),        // 146: orbit.api.v1.CheckMigrationResponse
+	(*FindingGroup)(nil),                  // 147: orbit.api.v1.FindingGroup
+	(*RerunExecutionRequest)(nil),         // 148: orbit.api.v1.RerunExecutionRequest
+	(*RerunExecutionResponse)(nil),        // 149: orbit.api.v1.RerunExecutionResponse
+	(*PreviewCommandRequest)(nil),         // 150: orbit.api.v1.PreviewCommandRequest
+	(*PreviewCommandResponse)(nil),        // 151: orbit.api.v1.PreviewCommandResponse
+	(*Effect)(nil),                        // 152: orbit.api.v1.Effect
+	(*WithdrawWorkflowRequest)(nil),       // 153: orbit.api.v1.WithdrawWorkflowRequest
+	(*WithdrawWorkflowResponse)(nil),      // 154: orbit.api.v1.WithdrawWorkflowResponse
+	(*ReinstateWorkflowRequest)(nil),      // 155: orbit.api.v1.ReinstateWorkflowRequest
+	(*ReinstateWorkflowResponse)(nil),     // 156: orbit.api.v1.ReinstateWorkflowResponse
+	(*DiffWorkflowRequest)(nil),           // 157: orbit.api.v1.DiffWorkflowRequest
+	(*DiffWorkflowResponse)(nil),          // 158: orbit.api.v1.DiffWorkflowResponse
+	(*ComparedVersion)(nil),               // 159: orbit.api.v1.ComparedVersion
+	(*DefinitionChange)(nil),              // 160: orbit.api.v1.DefinitionChange
+	(*BacktestWorkflowRequest)(nil),       // 161: orbit.api.v1.BacktestWorkflowRequest
+	(*BacktestWorkflowResponse)(nil),      // 162: orbit.api.v1.BacktestWorkflowResponse
+	(*BacktestGroup)(nil),                 // 163: orbit.api.v1.BacktestGroup
+	(*BacktestExample)(nil),               // 164: orbit.api.v1.BacktestExample
+	(*LimitSettings)(nil),                 // 165: orbit.api.v1.LimitSettings
+	(*LimitOverride)(nil),                 // 166: orbit.api.v1.LimitOverride
+	(*Limit)(nil),                         // 167: orbit.api.v1.Limit
+	(*LimitUsage)(nil),                    // 168: orbit.api.v1.LimitUsage
+	(*SetLimitRequest)(nil),               // 169: orbit.api.v1.SetLimitRequest
+	(*SetLimitResponse)(nil),              // 170: orbit.api.v1.SetLimitResponse
+	(*ListLimitsRequest)(nil),             // 171: orbit.api.v1.ListLimitsRequest
+	(*ListLimitsResponse)(nil),            // 172: orbit.api.v1.ListLimitsResponse
+	(*GetLimitRequest)(nil),               // 173: orbit.api.v1.GetLimitRequest
+	(*GetLimitResponse)(nil),              // 174: orbit.api.v1.GetLimitResponse
+	(*LimitKey)(nil),                      // 175: orbit.api.v1.LimitKey
+	(*Permit)(nil),                        // 176: orbit.api.v1.Permit
+	(*DeleteLimitRequest)(nil),            // 177: orbit.api.v1.DeleteLimitRequest
+	(*DeleteLimitResponse)(nil),           // 178: orbit.api.v1.DeleteLimitResponse
+	(*LimitWait)(nil),                     // 179: orbit.api.v1.LimitWait
+	(*SignalByKeyRequest)(nil),            // 180: orbit.api.v1.SignalByKeyRequest
+	(*SignalByKeyResponse)(nil),           // 181: orbit.api.v1.SignalByKeyResponse
+	(*ListKeyedSignalsRequest)(nil),       // 182: orbit.api.v1.ListKeyedSignalsRequest
+	(*ListKeyedSignalsResponse)(nil),      // 183: orbit.api.v1.ListKeyedSignalsResponse
+	(*KeyedSignal)(nil),                   // 184: orbit.api.v1.KeyedSignal
+	(*KeyedWait)(nil),                     // 185: orbit.api.v1.KeyedWait
+	(*CompleteDeferredRequest)(nil),       // 186: orbit.api.v1.CompleteDeferredRequest
+	(*FailDeferredRequest)(nil),           // 187: orbit.api.v1.FailDeferredRequest
+	(*DeferredResultResponse)(nil),        // 188: orbit.api.v1.DeferredResultResponse
+	(*StreamExecutionRequest)(nil),        // 189: orbit.api.v1.StreamExecutionRequest
+	(*ExecutionUpdate)(nil),               // 190: orbit.api.v1.ExecutionUpdate
+	(*WebhookSettings)(nil),               // 191: orbit.api.v1.WebhookSettings
+	(*HmacSettings)(nil),                  // 192: orbit.api.v1.HmacSettings
+	(*Webhook)(nil),                       // 193: orbit.api.v1.Webhook
+	(*CreateWebhookRequest)(nil),          // 194: orbit.api.v1.CreateWebhookRequest
+	(*ListWebhooksRequest)(nil),           // 195: orbit.api.v1.ListWebhooksRequest
+	(*ListWebhooksResponse)(nil),          // 196: orbit.api.v1.ListWebhooksResponse
+	(*GetWebhookRequest)(nil),             // 197: orbit.api.v1.GetWebhookRequest
+	(*UpdateWebhookRequest)(nil),          // 198: orbit.api.v1.UpdateWebhookRequest
+	(*RotateWebhookSecretRequest)(nil),    // 199: orbit.api.v1.RotateWebhookSecretRequest
+	(*DeleteWebhookRequest)(nil),          // 200: orbit.api.v1.DeleteWebhookRequest
+	(*DeleteWebhookResponse)(nil),         // 201: orbit.api.v1.DeleteWebhookResponse
+	(*ListWebhookDeliveriesRequest)(nil),  // 202: orbit.api.v1.ListWebhookDeliveriesRequest
+	(*ListWebhookDeliveriesResponse)(nil), // 203: orbit.api.v1.ListWebhookDeliveriesResponse
+	(*WebhookDelivery)(nil),               // 204: orbit.api.v1.WebhookDelivery
+	nil,                                   // 205: orbit.api.v1.ListExecutionsRequest.AttributesEntry
+	nil,                                   // 206: orbit.api.v1.ExecutionFilter.AttributesEntry
+	nil,                                   // 207: orbit.api.v1.LimitSettings.OverridesEntry
 }
 var file_orbit_api_v1_orbit_proto_depIdxs = []int32{
 	4,   // 0: orbit.api.v1.RegisterWorkflowsResponse.workflows:type_name -> orbit.api.v1.RegisteredWorkflow
 	7,   // 1: orbit.api.v1.ListWorkflowsResponse.workflows:type_name -> orbit.api.v1.WorkflowSummary
-	180, // 2: orbit.api.v1.ListExecutionsRequest.attributes:type_name -> orbit.api.v1.ListExecutionsRequest.AttributesEntry
+	205, // 2: orbit.api.v1.ListExecutionsRequest.attributes:type_name -> orbit.api.v1.ListExecutionsRequest.AttributesEntry
 	14,  // 3: orbit.api.v1.ListExecutionsResponse.executions:type_name -> orbit.api.v1.ExecutionSummary
 	15,  // 4: orbit.api.v1.ExecutionSummary.error:type_name -> orbit.api.v1.Error
 	116, // 5: orbit.api.v1.ExecutionSummary.problems:type_name -> orbit.api.v1.Problem
 	14,  // 6: orbit.api.v1.ExecutionState.summary:type_name -> orbit.api.v1.ExecutionSummary
 	141, // 7: orbit.api.v1.GetHistoryResponse.annotations:type_name -> orbit.api.v1.Annotation
 	23,  // 8: orbit.api.v1.SignalExecutionRequest.start:type_name -> orbit.api.v1.SignalStart
-	181, // 9: orbit.api.v1.ExecutionFilter.attributes:type_name -> orbit.api.v1.ExecutionFilter.AttributesEntry
+	206, // 9: orbit.api.v1.ExecutionFilter.attributes:type_name -> orbit.api.v1.ExecutionFilter.AttributesEntry
 	32,  // 10: orbit.api.v1.StartBatchRequest.filter:type_name -> orbit.api.v1.ExecutionFilter
 	38,  // 11: orbit.api.v1.Batch.errors:type_name -> orbit.api.v1.BatchFault
 	41,  // 12: orbit.api.v1.Cluster.nodes:type_name -> orbit.api.v1.ClusterNode
@@ -13913,7 +15883,7 @@ var file_orbit_api_v1_orbit_proto_depIdxs = []int32{
 	32,  // 63: orbit.api.v1.BacktestWorkflowRequest.filter:type_name -> orbit.api.v1.ExecutionFilter
 	163, // 64: orbit.api.v1.BacktestWorkflowResponse.groups:type_name -> orbit.api.v1.BacktestGroup
 	164, // 65: orbit.api.v1.BacktestGroup.examples:type_name -> orbit.api.v1.BacktestExample
-	182, // 66: orbit.api.v1.LimitSettings.overrides:type_name -> orbit.api.v1.LimitSettings.OverridesEntry
+	207, // 66: orbit.api.v1.LimitSettings.overrides:type_name -> orbit.api.v1.LimitSettings.OverridesEntry
 	165, // 67: orbit.api.v1.Limit.settings:type_name -> orbit.api.v1.LimitSettings
 	168, // 68: orbit.api.v1.Limit.usage:type_name -> orbit.api.v1.LimitUsage
 	165, // 69: orbit.api.v1.SetLimitRequest.settings:type_name -> orbit.api.v1.LimitSettings
@@ -13924,160 +15894,192 @@ var file_orbit_api_v1_orbit_proto_depIdxs = []int32{
 	176, // 74: orbit.api.v1.LimitKey.holders:type_name -> orbit.api.v1.Permit
 	176, // 75: orbit.api.v1.LimitKey.waiters:type_name -> orbit.api.v1.Permit
 	175, // 76: orbit.api.v1.LimitWait.usage:type_name -> orbit.api.v1.LimitKey
-	166, // 77: orbit.api.v1.LimitSettings.OverridesEntry.value:type_name -> orbit.api.v1.LimitOverride
-	2,   // 78: orbit.api.v1.OrbitService.RegisterWorkflows:input_type -> orbit.api.v1.RegisterWorkflowsRequest
-	5,   // 79: orbit.api.v1.OrbitService.ListWorkflows:input_type -> orbit.api.v1.ListWorkflowsRequest
-	8,   // 80: orbit.api.v1.OrbitService.GetWorkflow:input_type -> orbit.api.v1.GetWorkflowRequest
-	10,  // 81: orbit.api.v1.OrbitService.StartExecution:input_type -> orbit.api.v1.StartExecutionRequest
-	12,  // 82: orbit.api.v1.OrbitService.ListExecutions:input_type -> orbit.api.v1.ListExecutionsRequest
-	16,  // 83: orbit.api.v1.OrbitService.GetExecution:input_type -> orbit.api.v1.GetExecutionRequest
-	18,  // 84: orbit.api.v1.OrbitService.GetHistory:input_type -> orbit.api.v1.GetHistoryRequest
-	20,  // 85: orbit.api.v1.OrbitService.WaitExecution:input_type -> orbit.api.v1.WaitExecutionRequest
-	21,  // 86: orbit.api.v1.OrbitService.CancelExecution:input_type -> orbit.api.v1.CancelExecutionRequest
-	22,  // 87: orbit.api.v1.OrbitService.SignalExecution:input_type -> orbit.api.v1.SignalExecutionRequest
-	25,  // 88: orbit.api.v1.OrbitService.QueryExecution:input_type -> orbit.api.v1.QueryExecutionRequest
-	27,  // 89: orbit.api.v1.OrbitService.PauseExecution:input_type -> orbit.api.v1.PauseExecutionRequest
-	28,  // 90: orbit.api.v1.OrbitService.ResumeExecution:input_type -> orbit.api.v1.ResumeExecutionRequest
-	29,  // 91: orbit.api.v1.OrbitService.RedriveExecution:input_type -> orbit.api.v1.RedriveExecutionRequest
-	30,  // 92: orbit.api.v1.OrbitService.DeleteExecution:input_type -> orbit.api.v1.DeleteExecutionRequest
-	33,  // 93: orbit.api.v1.OrbitService.StartBatch:input_type -> orbit.api.v1.StartBatchRequest
-	35,  // 94: orbit.api.v1.OrbitService.GetBatch:input_type -> orbit.api.v1.GetBatchRequest
-	36,  // 95: orbit.api.v1.OrbitService.StopBatch:input_type -> orbit.api.v1.StopBatchRequest
-	39,  // 96: orbit.api.v1.OrbitService.GetCluster:input_type -> orbit.api.v1.GetClusterRequest
-	43,  // 97: orbit.api.v1.OrbitService.GetClusterPlan:input_type -> orbit.api.v1.GetClusterPlanRequest
-	47,  // 98: orbit.api.v1.OrbitService.TransferLeadership:input_type -> orbit.api.v1.TransferLeadershipRequest
-	51,  // 99: orbit.api.v1.OrbitService.LeaveCluster:input_type -> orbit.api.v1.LeaveClusterRequest
-	49,  // 100: orbit.api.v1.OrbitService.RaiseCluster:input_type -> orbit.api.v1.RaiseClusterRequest
-	52,  // 101: orbit.api.v1.OrbitService.DrainNode:input_type -> orbit.api.v1.DrainNodeRequest
-	54,  // 102: orbit.api.v1.OrbitService.CheckCluster:input_type -> orbit.api.v1.CheckClusterRequest
-	59,  // 103: orbit.api.v1.OrbitService.CountExecutions:input_type -> orbit.api.v1.CountExecutionsRequest
-	61,  // 104: orbit.api.v1.OrbitService.ListUnits:input_type -> orbit.api.v1.ListUnitsRequest
-	63,  // 105: orbit.api.v1.OrbitService.ListRuns:input_type -> orbit.api.v1.ListRunsRequest
-	66,  // 106: orbit.api.v1.OrbitService.ListWorkers:input_type -> orbit.api.v1.ListWorkersRequest
-	70,  // 107: orbit.api.v1.OrbitService.ListQueues:input_type -> orbit.api.v1.ListQueuesRequest
-	73,  // 108: orbit.api.v1.OrbitService.InitCluster:input_type -> orbit.api.v1.InitClusterRequest
-	75,  // 109: orbit.api.v1.OrbitService.JoinCluster:input_type -> orbit.api.v1.JoinClusterRequest
-	77,  // 110: orbit.api.v1.OrbitService.SetLogLevel:input_type -> orbit.api.v1.SetLogLevelRequest
-	79,  // 111: orbit.api.v1.OrbitService.GetMetrics:input_type -> orbit.api.v1.GetMetricsRequest
-	81,  // 112: orbit.api.v1.OrbitService.CreateBackup:input_type -> orbit.api.v1.CreateBackupRequest
-	83,  // 113: orbit.api.v1.OrbitService.ListBackups:input_type -> orbit.api.v1.ListBackupsRequest
-	85,  // 114: orbit.api.v1.OrbitService.GetBackup:input_type -> orbit.api.v1.GetBackupRequest
-	86,  // 115: orbit.api.v1.OrbitService.VerifyBackup:input_type -> orbit.api.v1.VerifyBackupRequest
-	88,  // 116: orbit.api.v1.OrbitService.PruneBackups:input_type -> orbit.api.v1.PruneBackupsRequest
-	90,  // 117: orbit.api.v1.OrbitService.RestoreCluster:input_type -> orbit.api.v1.RestoreClusterRequest
-	91,  // 118: orbit.api.v1.OrbitService.GetRestore:input_type -> orbit.api.v1.GetRestoreRequest
-	93,  // 119: orbit.api.v1.OrbitService.ResumeCluster:input_type -> orbit.api.v1.ResumeClusterRequest
-	96,  // 120: orbit.api.v1.OrbitService.CreateSchedule:input_type -> orbit.api.v1.CreateScheduleRequest
-	100, // 121: orbit.api.v1.OrbitService.ListSchedules:input_type -> orbit.api.v1.ListSchedulesRequest
-	102, // 122: orbit.api.v1.OrbitService.GetSchedule:input_type -> orbit.api.v1.GetScheduleRequest
-	103, // 123: orbit.api.v1.OrbitService.UpdateSchedule:input_type -> orbit.api.v1.UpdateScheduleRequest
-	104, // 124: orbit.api.v1.OrbitService.DeleteSchedule:input_type -> orbit.api.v1.DeleteScheduleRequest
-	106, // 125: orbit.api.v1.OrbitService.PauseSchedule:input_type -> orbit.api.v1.PauseScheduleRequest
-	107, // 126: orbit.api.v1.OrbitService.ResumeSchedule:input_type -> orbit.api.v1.ResumeScheduleRequest
-	108, // 127: orbit.api.v1.OrbitService.TriggerSchedule:input_type -> orbit.api.v1.TriggerScheduleRequest
-	110, // 128: orbit.api.v1.OrbitService.BackfillSchedule:input_type -> orbit.api.v1.BackfillScheduleRequest
-	112, // 129: orbit.api.v1.OrbitService.PreviewSchedule:input_type -> orbit.api.v1.PreviewScheduleRequest
-	114, // 130: orbit.api.v1.OrbitService.ListProblems:input_type -> orbit.api.v1.ListProblemsRequest
-	120, // 131: orbit.api.v1.OrbitService.ListBatches:input_type -> orbit.api.v1.ListBatchesRequest
-	122, // 132: orbit.api.v1.OrbitService.ExplainExecution:input_type -> orbit.api.v1.ExplainExecutionRequest
-	130, // 133: orbit.api.v1.OrbitService.SearchUnits:input_type -> orbit.api.v1.SearchUnitsRequest
-	132, // 134: orbit.api.v1.OrbitService.GetUnit:input_type -> orbit.api.v1.GetUnitRequest
-	134, // 135: orbit.api.v1.OrbitService.EvaluateExpression:input_type -> orbit.api.v1.EvaluateExpressionRequest
-	136, // 136: orbit.api.v1.OrbitService.CountSteps:input_type -> orbit.api.v1.CountStepsRequest
-	139, // 137: orbit.api.v1.OrbitService.GetCaller:input_type -> orbit.api.v1.GetCallerRequest
-	142, // 138: orbit.api.v1.OrbitService.MigrateExecution:input_type -> orbit.api.v1.MigrateExecutionRequest
-	145, // 139: orbit.api.v1.OrbitService.CheckMigration:input_type -> orbit.api.v1.CheckMigrationRequest
-	148, // 140: orbit.api.v1.OrbitService.RerunExecution:input_type -> orbit.api.v1.RerunExecutionRequest
-	150, // 141: orbit.api.v1.OrbitService.PreviewCommand:input_type -> orbit.api.v1.PreviewCommandRequest
-	153, // 142: orbit.api.v1.OrbitService.WithdrawWorkflow:input_type -> orbit.api.v1.WithdrawWorkflowRequest
-	155, // 143: orbit.api.v1.OrbitService.ReinstateWorkflow:input_type -> orbit.api.v1.ReinstateWorkflowRequest
-	157, // 144: orbit.api.v1.OrbitService.DiffWorkflow:input_type -> orbit.api.v1.DiffWorkflowRequest
-	161, // 145: orbit.api.v1.OrbitService.BacktestWorkflow:input_type -> orbit.api.v1.BacktestWorkflowRequest
-	169, // 146: orbit.api.v1.OrbitService.SetLimit:input_type -> orbit.api.v1.SetLimitRequest
-	171, // 147: orbit.api.v1.OrbitService.ListLimits:input_type -> orbit.api.v1.ListLimitsRequest
-	173, // 148: orbit.api.v1.OrbitService.GetLimit:input_type -> orbit.api.v1.GetLimitRequest
-	177, // 149: orbit.api.v1.OrbitService.DeleteLimit:input_type -> orbit.api.v1.DeleteLimitRequest
-	0,   // 150: orbit.api.v1.PayloadService.GetInput:input_type -> orbit.api.v1.GetPayloadRequest
-	0,   // 151: orbit.api.v1.PayloadService.GetOutput:input_type -> orbit.api.v1.GetPayloadRequest
-	3,   // 152: orbit.api.v1.OrbitService.RegisterWorkflows:output_type -> orbit.api.v1.RegisterWorkflowsResponse
-	6,   // 153: orbit.api.v1.OrbitService.ListWorkflows:output_type -> orbit.api.v1.ListWorkflowsResponse
-	9,   // 154: orbit.api.v1.OrbitService.GetWorkflow:output_type -> orbit.api.v1.GetWorkflowResponse
-	11,  // 155: orbit.api.v1.OrbitService.StartExecution:output_type -> orbit.api.v1.StartExecutionResponse
-	13,  // 156: orbit.api.v1.OrbitService.ListExecutions:output_type -> orbit.api.v1.ListExecutionsResponse
-	17,  // 157: orbit.api.v1.OrbitService.GetExecution:output_type -> orbit.api.v1.ExecutionState
-	19,  // 158: orbit.api.v1.OrbitService.GetHistory:output_type -> orbit.api.v1.GetHistoryResponse
-	17,  // 159: orbit.api.v1.OrbitService.WaitExecution:output_type -> orbit.api.v1.ExecutionState
-	17,  // 160: orbit.api.v1.OrbitService.CancelExecution:output_type -> orbit.api.v1.ExecutionState
-	24,  // 161: orbit.api.v1.OrbitService.SignalExecution:output_type -> orbit.api.v1.SignalExecutionResponse
-	26,  // 162: orbit.api.v1.OrbitService.QueryExecution:output_type -> orbit.api.v1.QueryExecutionResponse
-	17,  // 163: orbit.api.v1.OrbitService.PauseExecution:output_type -> orbit.api.v1.ExecutionState
-	17,  // 164: orbit.api.v1.OrbitService.ResumeExecution:output_type -> orbit.api.v1.ExecutionState
-	17,  // 165: orbit.api.v1.OrbitService.RedriveExecution:output_type -> orbit.api.v1.ExecutionState
-	31,  // 166: orbit.api.v1.OrbitService.DeleteExecution:output_type -> orbit.api.v1.DeleteExecutionResponse
-	34,  // 167: orbit.api.v1.OrbitService.StartBatch:output_type -> orbit.api.v1.StartBatchResponse
-	37,  // 168: orbit.api.v1.OrbitService.GetBatch:output_type -> orbit.api.v1.Batch
-	37,  // 169: orbit.api.v1.OrbitService.StopBatch:output_type -> orbit.api.v1.Batch
-	40,  // 170: orbit.api.v1.OrbitService.GetCluster:output_type -> orbit.api.v1.Cluster
-	44,  // 171: orbit.api.v1.OrbitService.GetClusterPlan:output_type -> orbit.api.v1.ClusterPlan
-	48,  // 172: orbit.api.v1.OrbitService.TransferLeadership:output_type -> orbit.api.v1.TransferLeadershipResponse
-	40,  // 173: orbit.api.v1.OrbitService.LeaveCluster:output_type -> orbit.api.v1.Cluster
-	50,  // 174: orbit.api.v1.OrbitService.RaiseCluster:output_type -> orbit.api.v1.RaiseClusterResponse
-	53,  // 175: orbit.api.v1.OrbitService.DrainNode:output_type -> orbit.api.v1.DrainNodeResponse
-	55,  // 176: orbit.api.v1.OrbitService.CheckCluster:output_type -> orbit.api.v1.CheckReport
-	60,  // 177: orbit.api.v1.OrbitService.CountExecutions:output_type -> orbit.api.v1.CountExecutionsResponse
-	62,  // 178: orbit.api.v1.OrbitService.ListUnits:output_type -> orbit.api.v1.ListUnitsResponse
-	64,  // 179: orbit.api.v1.OrbitService.ListRuns:output_type -> orbit.api.v1.ListRunsResponse
-	67,  // 180: orbit.api.v1.OrbitService.ListWorkers:output_type -> orbit.api.v1.ListWorkersResponse
-	71,  // 181: orbit.api.v1.OrbitService.ListQueues:output_type -> orbit.api.v1.ListQueuesResponse
-	74,  // 182: orbit.api.v1.OrbitService.InitCluster:output_type -> orbit.api.v1.InitClusterResponse
-	76,  // 183: orbit.api.v1.OrbitService.JoinCluster:output_type -> orbit.api.v1.JoinClusterResponse
-	78,  // 184: orbit.api.v1.OrbitService.SetLogLevel:output_type -> orbit.api.v1.SetLogLevelResponse
-	80,  // 185: orbit.api.v1.OrbitService.GetMetrics:output_type -> orbit.api.v1.GetMetricsResponse
-	82,  // 186: orbit.api.v1.OrbitService.CreateBackup:output_type -> orbit.api.v1.Backup
-	84,  // 187: orbit.api.v1.OrbitService.ListBackups:output_type -> orbit.api.v1.ListBackupsResponse
-	82,  // 188: orbit.api.v1.OrbitService.GetBackup:output_type -> orbit.api.v1.Backup
-	87,  // 189: orbit.api.v1.OrbitService.VerifyBackup:output_type -> orbit.api.v1.VerifyBackupResponse
-	89,  // 190: orbit.api.v1.OrbitService.PruneBackups:output_type -> orbit.api.v1.PruneBackupsResponse
-	92,  // 191: orbit.api.v1.OrbitService.RestoreCluster:output_type -> orbit.api.v1.Restore
-	92,  // 192: orbit.api.v1.OrbitService.GetRestore:output_type -> orbit.api.v1.Restore
-	94,  // 193: orbit.api.v1.OrbitService.ResumeCluster:output_type -> orbit.api.v1.ResumeClusterResponse
-	97,  // 194: orbit.api.v1.OrbitService.CreateSchedule:output_type -> orbit.api.v1.Schedule
-	101, // 195: orbit.api.v1.OrbitService.ListSchedules:output_type -> orbit.api.v1.ListSchedulesResponse
-	97,  // 196: orbit.api.v1.OrbitService.GetSchedule:output_type -> orbit.api.v1.Schedule
-	97,  // 197: orbit.api.v1.OrbitService.UpdateSchedule:output_type -> orbit.api.v1.Schedule
-	105, // 198: orbit.api.v1.OrbitService.DeleteSchedule:output_type -> orbit.api.v1.DeleteScheduleResponse
-	97,  // 199: orbit.api.v1.OrbitService.PauseSchedule:output_type -> orbit.api.v1.Schedule
-	97,  // 200: orbit.api.v1.OrbitService.ResumeSchedule:output_type -> orbit.api.v1.Schedule
-	109, // 201: orbit.api.v1.OrbitService.TriggerSchedule:output_type -> orbit.api.v1.TriggerScheduleResponse
-	111, // 202: orbit.api.v1.OrbitService.BackfillSchedule:output_type -> orbit.api.v1.BackfillScheduleResponse
-	113, // 203: orbit.api.v1.OrbitService.PreviewSchedule:output_type -> orbit.api.v1.PreviewScheduleResponse
-	115, // 204: orbit.api.v1.OrbitService.ListProblems:output_type -> orbit.api.v1.ListProblemsResponse
-	121, // 205: orbit.api.v1.OrbitService.ListBatches:output_type -> orbit.api.v1.ListBatchesResponse
-	123, // 206: orbit.api.v1.OrbitService.ExplainExecution:output_type -> orbit.api.v1.Explanation
-	131, // 207: orbit.api.v1.OrbitService.SearchUnits:output_type -> orbit.api.v1.SearchUnitsResponse
-	133, // 208: orbit.api.v1.OrbitService.GetUnit:output_type -> orbit.api.v1.Unit
-	135, // 209: orbit.api.v1.OrbitService.EvaluateExpression:output_type -> orbit.api.v1.EvaluateExpressionResponse
-	137, // 210: orbit.api.v1.OrbitService.CountSteps:output_type -> orbit.api.v1.CountStepsResponse
-	140, // 211: orbit.api.v1.OrbitService.GetCaller:output_type -> orbit.api.v1.Caller
-	143, // 212: orbit.api.v1.OrbitService.MigrateExecution:output_type -> orbit.api.v1.MigrateExecutionResponse
-	146, // 213: orbit.api.v1.OrbitService.CheckMigration:output_type -> orbit.api.v1.CheckMigrationResponse
-	149, // 214: orbit.api.v1.OrbitService.RerunExecution:output_type -> orbit.api.v1.RerunExecutionResponse
-	151, // 215: orbit.api.v1.OrbitService.PreviewCommand:output_type -> orbit.api.v1.PreviewCommandResponse
-	154, // 216: orbit.api.v1.OrbitService.WithdrawWorkflow:output_type -> orbit.api.v1.WithdrawWorkflowResponse
-	156, // 217: orbit.api.v1.OrbitService.ReinstateWorkflow:output_type -> orbit.api.v1.ReinstateWorkflowResponse
-	158, // 218: orbit.api.v1.OrbitService.DiffWorkflow:output_type -> orbit.api.v1.DiffWorkflowResponse
-	162, // 219: orbit.api.v1.OrbitService.BacktestWorkflow:output_type -> orbit.api.v1.BacktestWorkflowResponse
-	170, // 220: orbit.api.v1.OrbitService.SetLimit:output_type -> orbit.api.v1.SetLimitResponse
-	172, // 221: orbit.api.v1.OrbitService.ListLimits:output_type -> orbit.api.v1.ListLimitsResponse
-	174, // 222: orbit.api.v1.OrbitService.GetLimit:output_type -> orbit.api.v1.GetLimitResponse
-	178, // 223: orbit.api.v1.OrbitService.DeleteLimit:output_type -> orbit.api.v1.DeleteLimitResponse
-	1,   // 224: orbit.api.v1.PayloadService.GetInput:output_type -> orbit.api.v1.GetPayloadResponse
-	1,   // 225: orbit.api.v1.PayloadService.GetOutput:output_type -> orbit.api.v1.GetPayloadResponse
-	152, // [152:226] is the sub-list for method output_type
-	78,  // [78:152] is the sub-list for method input_type
-	78,  // [78:78] is the sub-list for extension type_name
-	78,  // [78:78] is the sub-list for extension extendee
-	0,   // [0:78] is the sub-list for field type_name
+	184, // 77: orbit.api.v1.ListKeyedSignalsResponse.signals:type_name -> orbit.api.v1.KeyedSignal
+	185, // 78: orbit.api.v1.ListKeyedSignalsResponse.waits:type_name -> orbit.api.v1.KeyedWait
+	192, // 79: orbit.api.v1.WebhookSettings.hmac:type_name -> orbit.api.v1.HmacSettings
+	191, // 80: orbit.api.v1.Webhook.settings:type_name -> orbit.api.v1.WebhookSettings
+	191, // 81: orbit.api.v1.CreateWebhookRequest.settings:type_name -> orbit.api.v1.WebhookSettings
+	193, // 82: orbit.api.v1.ListWebhooksResponse.webhooks:type_name -> orbit.api.v1.Webhook
+	191, // 83: orbit.api.v1.UpdateWebhookRequest.settings:type_name -> orbit.api.v1.WebhookSettings
+	204, // 84: orbit.api.v1.ListWebhookDeliveriesResponse.deliveries:type_name -> orbit.api.v1.WebhookDelivery
+	166, // 85: orbit.api.v1.LimitSettings.OverridesEntry.value:type_name -> orbit.api.v1.LimitOverride
+	2,   // 86: orbit.api.v1.OrbitService.RegisterWorkflows:input_type -> orbit.api.v1.RegisterWorkflowsRequest
+	5,   // 87: orbit.api.v1.OrbitService.ListWorkflows:input_type -> orbit.api.v1.ListWorkflowsRequest
+	8,   // 88: orbit.api.v1.OrbitService.GetWorkflow:input_type -> orbit.api.v1.GetWorkflowRequest
+	10,  // 89: orbit.api.v1.OrbitService.StartExecution:input_type -> orbit.api.v1.StartExecutionRequest
+	12,  // 90: orbit.api.v1.OrbitService.ListExecutions:input_type -> orbit.api.v1.ListExecutionsRequest
+	16,  // 91: orbit.api.v1.OrbitService.GetExecution:input_type -> orbit.api.v1.GetExecutionRequest
+	18,  // 92: orbit.api.v1.OrbitService.GetHistory:input_type -> orbit.api.v1.GetHistoryRequest
+	20,  // 93: orbit.api.v1.OrbitService.WaitExecution:input_type -> orbit.api.v1.WaitExecutionRequest
+	21,  // 94: orbit.api.v1.OrbitService.CancelExecution:input_type -> orbit.api.v1.CancelExecutionRequest
+	22,  // 95: orbit.api.v1.OrbitService.SignalExecution:input_type -> orbit.api.v1.SignalExecutionRequest
+	25,  // 96: orbit.api.v1.OrbitService.QueryExecution:input_type -> orbit.api.v1.QueryExecutionRequest
+	27,  // 97: orbit.api.v1.OrbitService.PauseExecution:input_type -> orbit.api.v1.PauseExecutionRequest
+	28,  // 98: orbit.api.v1.OrbitService.ResumeExecution:input_type -> orbit.api.v1.ResumeExecutionRequest
+	29,  // 99: orbit.api.v1.OrbitService.RedriveExecution:input_type -> orbit.api.v1.RedriveExecutionRequest
+	30,  // 100: orbit.api.v1.OrbitService.DeleteExecution:input_type -> orbit.api.v1.DeleteExecutionRequest
+	33,  // 101: orbit.api.v1.OrbitService.StartBatch:input_type -> orbit.api.v1.StartBatchRequest
+	35,  // 102: orbit.api.v1.OrbitService.GetBatch:input_type -> orbit.api.v1.GetBatchRequest
+	36,  // 103: orbit.api.v1.OrbitService.StopBatch:input_type -> orbit.api.v1.StopBatchRequest
+	39,  // 104: orbit.api.v1.OrbitService.GetCluster:input_type -> orbit.api.v1.GetClusterRequest
+	43,  // 105: orbit.api.v1.OrbitService.GetClusterPlan:input_type -> orbit.api.v1.GetClusterPlanRequest
+	47,  // 106: orbit.api.v1.OrbitService.TransferLeadership:input_type -> orbit.api.v1.TransferLeadershipRequest
+	51,  // 107: orbit.api.v1.OrbitService.LeaveCluster:input_type -> orbit.api.v1.LeaveClusterRequest
+	49,  // 108: orbit.api.v1.OrbitService.RaiseCluster:input_type -> orbit.api.v1.RaiseClusterRequest
+	52,  // 109: orbit.api.v1.OrbitService.DrainNode:input_type -> orbit.api.v1.DrainNodeRequest
+	54,  // 110: orbit.api.v1.OrbitService.CheckCluster:input_type -> orbit.api.v1.CheckClusterRequest
+	59,  // 111: orbit.api.v1.OrbitService.CountExecutions:input_type -> orbit.api.v1.CountExecutionsRequest
+	61,  // 112: orbit.api.v1.OrbitService.ListUnits:input_type -> orbit.api.v1.ListUnitsRequest
+	63,  // 113: orbit.api.v1.OrbitService.ListRuns:input_type -> orbit.api.v1.ListRunsRequest
+	66,  // 114: orbit.api.v1.OrbitService.ListWorkers:input_type -> orbit.api.v1.ListWorkersRequest
+	70,  // 115: orbit.api.v1.OrbitService.ListQueues:input_type -> orbit.api.v1.ListQueuesRequest
+	73,  // 116: orbit.api.v1.OrbitService.InitCluster:input_type -> orbit.api.v1.InitClusterRequest
+	75,  // 117: orbit.api.v1.OrbitService.JoinCluster:input_type -> orbit.api.v1.JoinClusterRequest
+	77,  // 118: orbit.api.v1.OrbitService.SetLogLevel:input_type -> orbit.api.v1.SetLogLevelRequest
+	79,  // 119: orbit.api.v1.OrbitService.GetMetrics:input_type -> orbit.api.v1.GetMetricsRequest
+	81,  // 120: orbit.api.v1.OrbitService.CreateBackup:input_type -> orbit.api.v1.CreateBackupRequest
+	83,  // 121: orbit.api.v1.OrbitService.ListBackups:input_type -> orbit.api.v1.ListBackupsRequest
+	85,  // 122: orbit.api.v1.OrbitService.GetBackup:input_type -> orbit.api.v1.GetBackupRequest
+	86,  // 123: orbit.api.v1.OrbitService.VerifyBackup:input_type -> orbit.api.v1.VerifyBackupRequest
+	88,  // 124: orbit.api.v1.OrbitService.PruneBackups:input_type -> orbit.api.v1.PruneBackupsRequest
+	90,  // 125: orbit.api.v1.OrbitService.RestoreCluster:input_type -> orbit.api.v1.RestoreClusterRequest
+	91,  // 126: orbit.api.v1.OrbitService.GetRestore:input_type -> orbit.api.v1.GetRestoreRequest
+	93,  // 127: orbit.api.v1.OrbitService.ResumeCluster:input_type -> orbit.api.v1.ResumeClusterRequest
+	96,  // 128: orbit.api.v1.OrbitService.CreateSchedule:input_type -> orbit.api.v1.CreateScheduleRequest
+	100, // 129: orbit.api.v1.OrbitService.ListSchedules:input_type -> orbit.api.v1.ListSchedulesRequest
+	102, // 130: orbit.api.v1.OrbitService.GetSchedule:input_type -> orbit.api.v1.GetScheduleRequest
+	103, // 131: orbit.api.v1.OrbitService.UpdateSchedule:input_type -> orbit.api.v1.UpdateScheduleRequest
+	104, // 132: orbit.api.v1.OrbitService.DeleteSchedule:input_type -> orbit.api.v1.DeleteScheduleRequest
+	106, // 133: orbit.api.v1.OrbitService.PauseSchedule:input_type -> orbit.api.v1.PauseScheduleRequest
+	107, // 134: orbit.api.v1.OrbitService.ResumeSchedule:input_type -> orbit.api.v1.ResumeScheduleRequest
+	108, // 135: orbit.api.v1.OrbitService.TriggerSchedule:input_type -> orbit.api.v1.TriggerScheduleRequest
+	110, // 136: orbit.api.v1.OrbitService.BackfillSchedule:input_type -> orbit.api.v1.BackfillScheduleRequest
+	112, // 137: orbit.api.v1.OrbitService.PreviewSchedule:input_type -> orbit.api.v1.PreviewScheduleRequest
+	114, // 138: orbit.api.v1.OrbitService.ListProblems:input_type -> orbit.api.v1.ListProblemsRequest
+	120, // 139: orbit.api.v1.OrbitService.ListBatches:input_type -> orbit.api.v1.ListBatchesRequest
+	122, // 140: orbit.api.v1.OrbitService.ExplainExecution:input_type -> orbit.api.v1.ExplainExecutionRequest
+	130, // 141: orbit.api.v1.OrbitService.SearchUnits:input_type -> orbit.api.v1.SearchUnitsRequest
+	132, // 142: orbit.api.v1.OrbitService.GetUnit:input_type -> orbit.api.v1.GetUnitRequest
+	134, // 143: orbit.api.v1.OrbitService.EvaluateExpression:input_type -> orbit.api.v1.EvaluateExpressionRequest
+	136, // 144: orbit.api.v1.OrbitService.CountSteps:input_type -> orbit.api.v1.CountStepsRequest
+	139, // 145: orbit.api.v1.OrbitService.GetCaller:input_type -> orbit.api.v1.GetCallerRequest
+	142, // 146: orbit.api.v1.OrbitService.MigrateExecution:input_type -> orbit.api.v1.MigrateExecutionRequest
+	145, // 147: orbit.api.v1.OrbitService.CheckMigration:input_type -> orbit.api.v1.CheckMigrationRequest
+	148, // 148: orbit.api.v1.OrbitService.RerunExecution:input_type -> orbit.api.v1.RerunExecutionRequest
+	150, // 149: orbit.api.v1.OrbitService.PreviewCommand:input_type -> orbit.api.v1.PreviewCommandRequest
+	153, // 150: orbit.api.v1.OrbitService.WithdrawWorkflow:input_type -> orbit.api.v1.WithdrawWorkflowRequest
+	155, // 151: orbit.api.v1.OrbitService.ReinstateWorkflow:input_type -> orbit.api.v1.ReinstateWorkflowRequest
+	157, // 152: orbit.api.v1.OrbitService.DiffWorkflow:input_type -> orbit.api.v1.DiffWorkflowRequest
+	161, // 153: orbit.api.v1.OrbitService.BacktestWorkflow:input_type -> orbit.api.v1.BacktestWorkflowRequest
+	169, // 154: orbit.api.v1.OrbitService.SetLimit:input_type -> orbit.api.v1.SetLimitRequest
+	171, // 155: orbit.api.v1.OrbitService.ListLimits:input_type -> orbit.api.v1.ListLimitsRequest
+	173, // 156: orbit.api.v1.OrbitService.GetLimit:input_type -> orbit.api.v1.GetLimitRequest
+	177, // 157: orbit.api.v1.OrbitService.DeleteLimit:input_type -> orbit.api.v1.DeleteLimitRequest
+	180, // 158: orbit.api.v1.OrbitService.SignalByKey:input_type -> orbit.api.v1.SignalByKeyRequest
+	182, // 159: orbit.api.v1.OrbitService.ListKeyedSignals:input_type -> orbit.api.v1.ListKeyedSignalsRequest
+	186, // 160: orbit.api.v1.OrbitService.CompleteDeferred:input_type -> orbit.api.v1.CompleteDeferredRequest
+	187, // 161: orbit.api.v1.OrbitService.FailDeferred:input_type -> orbit.api.v1.FailDeferredRequest
+	189, // 162: orbit.api.v1.OrbitService.StreamExecution:input_type -> orbit.api.v1.StreamExecutionRequest
+	194, // 163: orbit.api.v1.OrbitService.CreateWebhook:input_type -> orbit.api.v1.CreateWebhookRequest
+	195, // 164: orbit.api.v1.OrbitService.ListWebhooks:input_type -> orbit.api.v1.ListWebhooksRequest
+	197, // 165: orbit.api.v1.OrbitService.GetWebhook:input_type -> orbit.api.v1.GetWebhookRequest
+	198, // 166: orbit.api.v1.OrbitService.UpdateWebhook:input_type -> orbit.api.v1.UpdateWebhookRequest
+	199, // 167: orbit.api.v1.OrbitService.RotateWebhookSecret:input_type -> orbit.api.v1.RotateWebhookSecretRequest
+	200, // 168: orbit.api.v1.OrbitService.DeleteWebhook:input_type -> orbit.api.v1.DeleteWebhookRequest
+	202, // 169: orbit.api.v1.OrbitService.ListWebhookDeliveries:input_type -> orbit.api.v1.ListWebhookDeliveriesRequest
+	0,   // 170: orbit.api.v1.PayloadService.GetInput:input_type -> orbit.api.v1.GetPayloadRequest
+	0,   // 171: orbit.api.v1.PayloadService.GetOutput:input_type -> orbit.api.v1.GetPayloadRequest
+	3,   // 172: orbit.api.v1.OrbitService.RegisterWorkflows:output_type -> orbit.api.v1.RegisterWorkflowsResponse
+	6,   // 173: orbit.api.v1.OrbitService.ListWorkflows:output_type -> orbit.api.v1.ListWorkflowsResponse
+	9,   // 174: orbit.api.v1.OrbitService.GetWorkflow:output_type -> orbit.api.v1.GetWorkflowResponse
+	11,  // 175: orbit.api.v1.OrbitService.StartExecution:output_type -> orbit.api.v1.StartExecutionResponse
+	13,  // 176: orbit.api.v1.OrbitService.ListExecutions:output_type -> orbit.api.v1.ListExecutionsResponse
+	17,  // 177: orbit.api.v1.OrbitService.GetExecution:output_type -> orbit.api.v1.ExecutionState
+	19,  // 178: orbit.api.v1.OrbitService.GetHistory:output_type -> orbit.api.v1.GetHistoryResponse
+	17,  // 179: orbit.api.v1.OrbitService.WaitExecution:output_type -> orbit.api.v1.ExecutionState
+	17,  // 180: orbit.api.v1.OrbitService.CancelExecution:output_type -> orbit.api.v1.ExecutionState
+	24,  // 181: orbit.api.v1.OrbitService.SignalExecution:output_type -> orbit.api.v1.SignalExecutionResponse
+	26,  // 182: orbit.api.v1.OrbitService.QueryExecution:output_type -> orbit.api.v1.QueryExecutionResponse
+	17,  // 183: orbit.api.v1.OrbitService.PauseExecution:output_type -> orbit.api.v1.ExecutionState
+	17,  // 184: orbit.api.v1.OrbitService.ResumeExecution:output_type -> orbit.api.v1.ExecutionState
+	17,  // 185: orbit.api.v1.OrbitService.RedriveExecution:output_type -> orbit.api.v1.ExecutionState
+	31,  // 186: orbit.api.v1.OrbitService.DeleteExecution:output_type -> orbit.api.v1.DeleteExecutionResponse
+	34,  // 187: orbit.api.v1.OrbitService.StartBatch:output_type -> orbit.api.v1.StartBatchResponse
+	37,  // 188: orbit.api.v1.OrbitService.GetBatch:output_type -> orbit.api.v1.Batch
+	37,  // 189: orbit.api.v1.OrbitService.StopBatch:output_type -> orbit.api.v1.Batch
+	40,  // 190: orbit.api.v1.OrbitService.GetCluster:output_type -> orbit.api.v1.Cluster
+	44,  // 191: orbit.api.v1.OrbitService.GetClusterPlan:output_type -> orbit.api.v1.ClusterPlan
+	48,  // 192: orbit.api.v1.OrbitService.TransferLeadership:output_type -> orbit.api.v1.TransferLeadershipResponse
+	40,  // 193: orbit.api.v1.OrbitService.LeaveCluster:output_type -> orbit.api.v1.Cluster
+	50,  // 194: orbit.api.v1.OrbitService.RaiseCluster:output_type -> orbit.api.v1.RaiseClusterResponse
+	53,  // 195: orbit.api.v1.OrbitService.DrainNode:output_type -> orbit.api.v1.DrainNodeResponse
+	55,  // 196: orbit.api.v1.OrbitService.CheckCluster:output_type -> orbit.api.v1.CheckReport
+	60,  // 197: orbit.api.v1.OrbitService.CountExecutions:output_type -> orbit.api.v1.CountExecutionsResponse
+	62,  // 198: orbit.api.v1.OrbitService.ListUnits:output_type -> orbit.api.v1.ListUnitsResponse
+	64,  // 199: orbit.api.v1.OrbitService.ListRuns:output_type -> orbit.api.v1.ListRunsResponse
+	67,  // 200: orbit.api.v1.OrbitService.ListWorkers:output_type -> orbit.api.v1.ListWorkersResponse
+	71,  // 201: orbit.api.v1.OrbitService.ListQueues:output_type -> orbit.api.v1.ListQueuesResponse
+	74,  // 202: orbit.api.v1.OrbitService.InitCluster:output_type -> orbit.api.v1.InitClusterResponse
+	76,  // 203: orbit.api.v1.OrbitService.JoinCluster:output_type -> orbit.api.v1.JoinClusterResponse
+	78,  // 204: orbit.api.v1.OrbitService.SetLogLevel:output_type -> orbit.api.v1.SetLogLevelResponse
+	80,  // 205: orbit.api.v1.OrbitService.GetMetrics:output_type -> orbit.api.v1.GetMetricsResponse
+	82,  // 206: orbit.api.v1.OrbitService.CreateBackup:output_type -> orbit.api.v1.Backup
+	84,  // 207: orbit.api.v1.OrbitService.ListBackups:output_type -> orbit.api.v1.ListBackupsResponse
+	82,  // 208: orbit.api.v1.OrbitService.GetBackup:output_type -> orbit.api.v1.Backup
+	87,  // 209: orbit.api.v1.OrbitService.VerifyBackup:output_type -> orbit.api.v1.VerifyBackupResponse
+	89,  // 210: orbit.api.v1.OrbitService.PruneBackups:output_type -> orbit.api.v1.PruneBackupsResponse
+	92,  // 211: orbit.api.v1.OrbitService.RestoreCluster:output_type -> orbit.api.v1.Restore
+	92,  // 212: orbit.api.v1.OrbitService.GetRestore:output_type -> orbit.api.v1.Restore
+	94,  // 213: orbit.api.v1.OrbitService.ResumeCluster:output_type -> orbit.api.v1.ResumeClusterResponse
+	97,  // 214: orbit.api.v1.OrbitService.CreateSchedule:output_type -> orbit.api.v1.Schedule
+	101, // 215: orbit.api.v1.OrbitService.ListSchedules:output_type -> orbit.api.v1.ListSchedulesResponse
+	97,  // 216: orbit.api.v1.OrbitService.GetSchedule:output_type -> orbit.api.v1.Schedule
+	97,  // 217: orbit.api.v1.OrbitService.UpdateSchedule:output_type -> orbit.api.v1.Schedule
+	105, // 218: orbit.api.v1.OrbitService.DeleteSchedule:output_type -> orbit.api.v1.DeleteScheduleResponse
+	97,  // 219: orbit.api.v1.OrbitService.PauseSchedule:output_type -> orbit.api.v1.Schedule
+	97,  // 220: orbit.api.v1.OrbitService.ResumeSchedule:output_type -> orbit.api.v1.Schedule
+	109, // 221: orbit.api.v1.OrbitService.TriggerSchedule:output_type -> orbit.api.v1.TriggerScheduleResponse
+	111, // 222: orbit.api.v1.OrbitService.BackfillSchedule:output_type -> orbit.api.v1.BackfillScheduleResponse
+	113, // 223: orbit.api.v1.OrbitService.PreviewSchedule:output_type -> orbit.api.v1.PreviewScheduleResponse
+	115, // 224: orbit.api.v1.OrbitService.ListProblems:output_type -> orbit.api.v1.ListProblemsResponse
+	121, // 225: orbit.api.v1.OrbitService.ListBatches:output_type -> orbit.api.v1.ListBatchesResponse
+	123, // 226: orbit.api.v1.OrbitService.ExplainExecution:output_type -> orbit.api.v1.Explanation
+	131, // 227: orbit.api.v1.OrbitService.SearchUnits:output_type -> orbit.api.v1.SearchUnitsResponse
+	133, // 228: orbit.api.v1.OrbitService.GetUnit:output_type -> orbit.api.v1.Unit
+	135, // 229: orbit.api.v1.OrbitService.EvaluateExpression:output_type -> orbit.api.v1.EvaluateExpressionResponse
+	137, // 230: orbit.api.v1.OrbitService.CountSteps:output_type -> orbit.api.v1.CountStepsResponse
+	140, // 231: orbit.api.v1.OrbitService.GetCaller:output_type -> orbit.api.v1.Caller
+	143, // 232: orbit.api.v1.OrbitService.MigrateExecution:output_type -> orbit.api.v1.MigrateExecutionResponse
+	146, // 233: orbit.api.v1.OrbitService.CheckMigration:output_type -> orbit.api.v1.CheckMigrationResponse
+	149, // 234: orbit.api.v1.OrbitService.RerunExecution:output_type -> orbit.api.v1.RerunExecutionResponse
+	151, // 235: orbit.api.v1.OrbitService.PreviewCommand:output_type -> orbit.api.v1.PreviewCommandResponse
+	154, // 236: orbit.api.v1.OrbitService.WithdrawWorkflow:output_type -> orbit.api.v1.WithdrawWorkflowResponse
+	156, // 237: orbit.api.v1.OrbitService.ReinstateWorkflow:output_type -> orbit.api.v1.ReinstateWorkflowResponse
+	158, // 238: orbit.api.v1.OrbitService.DiffWorkflow:output_type -> orbit.api.v1.DiffWorkflowResponse
+	162, // 239: orbit.api.v1.OrbitService.BacktestWorkflow:output_type -> orbit.api.v1.BacktestWorkflowResponse
+	170, // 240: orbit.api.v1.OrbitService.SetLimit:output_type -> orbit.api.v1.SetLimitResponse
+	172, // 241: orbit.api.v1.OrbitService.ListLimits:output_type -> orbit.api.v1.ListLimitsResponse
+	174, // 242: orbit.api.v1.OrbitService.GetLimit:output_type -> orbit.api.v1.GetLimitResponse
+	178, // 243: orbit.api.v1.OrbitService.DeleteLimit:output_type -> orbit.api.v1.DeleteLimitResponse
+	181, // 244: orbit.api.v1.OrbitService.SignalByKey:output_type -> orbit.api.v1.SignalByKeyResponse
+	183, // 245: orbit.api.v1.OrbitService.ListKeyedSignals:output_type -> orbit.api.v1.ListKeyedSignalsResponse
+	188, // 246: orbit.api.v1.OrbitService.CompleteDeferred:output_type -> orbit.api.v1.DeferredResultResponse
+	188, // 247: orbit.api.v1.OrbitService.FailDeferred:output_type -> orbit.api.v1.DeferredResultResponse
+	190, // 248: orbit.api.v1.OrbitService.StreamExecution:output_type -> orbit.api.v1.ExecutionUpdate
+	193, // 249: orbit.api.v1.OrbitService.CreateWebhook:output_type -> orbit.api.v1.Webhook
+	196, // 250: orbit.api.v1.OrbitService.ListWebhooks:output_type -> orbit.api.v1.ListWebhooksResponse
+	193, // 251: orbit.api.v1.OrbitService.GetWebhook:output_type -> orbit.api.v1.Webhook
+	193, // 252: orbit.api.v1.OrbitService.UpdateWebhook:output_type -> orbit.api.v1.Webhook
+	193, // 253: orbit.api.v1.OrbitService.RotateWebhookSecret:output_type -> orbit.api.v1.Webhook
+	201, // 254: orbit.api.v1.OrbitService.DeleteWebhook:output_type -> orbit.api.v1.DeleteWebhookResponse
+	203, // 255: orbit.api.v1.OrbitService.ListWebhookDeliveries:output_type -> orbit.api.v1.ListWebhookDeliveriesResponse
+	1,   // 256: orbit.api.v1.PayloadService.GetInput:output_type -> orbit.api.v1.GetPayloadResponse
+	1,   // 257: orbit.api.v1.PayloadService.GetOutput:output_type -> orbit.api.v1.GetPayloadResponse
+	172, // [172:258] is the sub-list for method output_type
+	86,  // [86:172] is the sub-list for method input_type
+	86,  // [86:86] is the sub-list for extension type_name
+	86,  // [86:86] is the sub-list for extension extendee
+	0,   // [0:86] is the sub-list for field type_name
 }
 
 func init() { file_orbit_api_v1_orbit_proto_init() }
@@ -14181,13 +16183,30 @@ func file_orbit_api_v1_orbit_proto_init() {
 	file_orbit_api_v1_orbit_proto_msgTypes[175].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[176].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[179].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[180].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[181].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[182].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[184].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[187].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[188].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[189].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[190].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[191].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[192].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[193].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[194].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[195].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[198].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[199].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[202].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[204].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_orbit_api_v1_orbit_proto_rawDesc), len(file_orbit_api_v1_orbit_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   183,
+			NumMessages:   208,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

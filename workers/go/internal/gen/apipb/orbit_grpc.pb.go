@@ -19,78 +19,90 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	OrbitService_RegisterWorkflows_FullMethodName  = "/orbit.api.v1.OrbitService/RegisterWorkflows"
-	OrbitService_ListWorkflows_FullMethodName      = "/orbit.api.v1.OrbitService/ListWorkflows"
-	OrbitService_GetWorkflow_FullMethodName        = "/orbit.api.v1.OrbitService/GetWorkflow"
-	OrbitService_StartExecution_FullMethodName     = "/orbit.api.v1.OrbitService/StartExecution"
-	OrbitService_ListExecutions_FullMethodName     = "/orbit.api.v1.OrbitService/ListExecutions"
-	OrbitService_GetExecution_FullMethodName       = "/orbit.api.v1.OrbitService/GetExecution"
-	OrbitService_GetHistory_FullMethodName         = "/orbit.api.v1.OrbitService/GetHistory"
-	OrbitService_WaitExecution_FullMethodName      = "/orbit.api.v1.OrbitService/WaitExecution"
-	OrbitService_CancelExecution_FullMethodName    = "/orbit.api.v1.OrbitService/CancelExecution"
-	OrbitService_SignalExecution_FullMethodName    = "/orbit.api.v1.OrbitService/SignalExecution"
-	OrbitService_QueryExecution_FullMethodName     = "/orbit.api.v1.OrbitService/QueryExecution"
-	OrbitService_PauseExecution_FullMethodName     = "/orbit.api.v1.OrbitService/PauseExecution"
-	OrbitService_ResumeExecution_FullMethodName    = "/orbit.api.v1.OrbitService/ResumeExecution"
-	OrbitService_RedriveExecution_FullMethodName   = "/orbit.api.v1.OrbitService/RedriveExecution"
-	OrbitService_DeleteExecution_FullMethodName    = "/orbit.api.v1.OrbitService/DeleteExecution"
-	OrbitService_StartBatch_FullMethodName         = "/orbit.api.v1.OrbitService/StartBatch"
-	OrbitService_GetBatch_FullMethodName           = "/orbit.api.v1.OrbitService/GetBatch"
-	OrbitService_StopBatch_FullMethodName          = "/orbit.api.v1.OrbitService/StopBatch"
-	OrbitService_GetCluster_FullMethodName         = "/orbit.api.v1.OrbitService/GetCluster"
-	OrbitService_GetClusterPlan_FullMethodName     = "/orbit.api.v1.OrbitService/GetClusterPlan"
-	OrbitService_TransferLeadership_FullMethodName = "/orbit.api.v1.OrbitService/TransferLeadership"
-	OrbitService_LeaveCluster_FullMethodName       = "/orbit.api.v1.OrbitService/LeaveCluster"
-	OrbitService_RaiseCluster_FullMethodName       = "/orbit.api.v1.OrbitService/RaiseCluster"
-	OrbitService_DrainNode_FullMethodName          = "/orbit.api.v1.OrbitService/DrainNode"
-	OrbitService_CheckCluster_FullMethodName       = "/orbit.api.v1.OrbitService/CheckCluster"
-	OrbitService_CountExecutions_FullMethodName    = "/orbit.api.v1.OrbitService/CountExecutions"
-	OrbitService_ListUnits_FullMethodName          = "/orbit.api.v1.OrbitService/ListUnits"
-	OrbitService_ListRuns_FullMethodName           = "/orbit.api.v1.OrbitService/ListRuns"
-	OrbitService_ListWorkers_FullMethodName        = "/orbit.api.v1.OrbitService/ListWorkers"
-	OrbitService_ListQueues_FullMethodName         = "/orbit.api.v1.OrbitService/ListQueues"
-	OrbitService_InitCluster_FullMethodName        = "/orbit.api.v1.OrbitService/InitCluster"
-	OrbitService_JoinCluster_FullMethodName        = "/orbit.api.v1.OrbitService/JoinCluster"
-	OrbitService_SetLogLevel_FullMethodName        = "/orbit.api.v1.OrbitService/SetLogLevel"
-	OrbitService_GetMetrics_FullMethodName         = "/orbit.api.v1.OrbitService/GetMetrics"
-	OrbitService_CreateBackup_FullMethodName       = "/orbit.api.v1.OrbitService/CreateBackup"
-	OrbitService_ListBackups_FullMethodName        = "/orbit.api.v1.OrbitService/ListBackups"
-	OrbitService_GetBackup_FullMethodName          = "/orbit.api.v1.OrbitService/GetBackup"
-	OrbitService_VerifyBackup_FullMethodName       = "/orbit.api.v1.OrbitService/VerifyBackup"
-	OrbitService_PruneBackups_FullMethodName       = "/orbit.api.v1.OrbitService/PruneBackups"
-	OrbitService_RestoreCluster_FullMethodName     = "/orbit.api.v1.OrbitService/RestoreCluster"
-	OrbitService_GetRestore_FullMethodName         = "/orbit.api.v1.OrbitService/GetRestore"
-	OrbitService_ResumeCluster_FullMethodName      = "/orbit.api.v1.OrbitService/ResumeCluster"
-	OrbitService_CreateSchedule_FullMethodName     = "/orbit.api.v1.OrbitService/CreateSchedule"
-	OrbitService_ListSchedules_FullMethodName      = "/orbit.api.v1.OrbitService/ListSchedules"
-	OrbitService_GetSchedule_FullMethodName        = "/orbit.api.v1.OrbitService/GetSchedule"
-	OrbitService_UpdateSchedule_FullMethodName     = "/orbit.api.v1.OrbitService/UpdateSchedule"
-	OrbitService_DeleteSchedule_FullMethodName     = "/orbit.api.v1.OrbitService/DeleteSchedule"
-	OrbitService_PauseSchedule_FullMethodName      = "/orbit.api.v1.OrbitService/PauseSchedule"
-	OrbitService_ResumeSchedule_FullMethodName     = "/orbit.api.v1.OrbitService/ResumeSchedule"
-	OrbitService_TriggerSchedule_FullMethodName    = "/orbit.api.v1.OrbitService/TriggerSchedule"
-	OrbitService_BackfillSchedule_FullMethodName   = "/orbit.api.v1.OrbitService/BackfillSchedule"
-	OrbitService_PreviewSchedule_FullMethodName    = "/orbit.api.v1.OrbitService/PreviewSchedule"
-	OrbitService_ListProblems_FullMethodName       = "/orbit.api.v1.OrbitService/ListProblems"
-	OrbitService_ListBatches_FullMethodName        = "/orbit.api.v1.OrbitService/ListBatches"
-	OrbitService_ExplainExecution_FullMethodName   = "/orbit.api.v1.OrbitService/ExplainExecution"
-	OrbitService_SearchUnits_FullMethodName        = "/orbit.api.v1.OrbitService/SearchUnits"
-	OrbitService_GetUnit_FullMethodName            = "/orbit.api.v1.OrbitService/GetUnit"
-	OrbitService_EvaluateExpression_FullMethodName = "/orbit.api.v1.OrbitService/EvaluateExpression"
-	OrbitService_CountSteps_FullMethodName         = "/orbit.api.v1.OrbitService/CountSteps"
-	OrbitService_GetCaller_FullMethodName          = "/orbit.api.v1.OrbitService/GetCaller"
-	OrbitService_MigrateExecution_FullMethodName   = "/orbit.api.v1.OrbitService/MigrateExecution"
-	OrbitService_CheckMigration_FullMethodName     = "/orbit.api.v1.OrbitService/CheckMigration"
-	OrbitService_RerunExecution_FullMethodName     = "/orbit.api.v1.OrbitService/RerunExecution"
-	OrbitService_PreviewCommand_FullMethodName     = "/orbit.api.v1.OrbitService/PreviewCommand"
-	OrbitService_WithdrawWorkflow_FullMethodName   = "/orbit.api.v1.OrbitService/WithdrawWorkflow"
-	OrbitService_ReinstateWorkflow_FullMethodName  = "/orbit.api.v1.OrbitService/ReinstateWorkflow"
-	OrbitService_DiffWorkflow_FullMethodName       = "/orbit.api.v1.OrbitService/DiffWorkflow"
-	OrbitService_BacktestWorkflow_FullMethodName   = "/orbit.api.v1.OrbitService/BacktestWorkflow"
-	OrbitService_SetLimit_FullMethodName           = "/orbit.api.v1.OrbitService/SetLimit"
-	OrbitService_ListLimits_FullMethodName         = "/orbit.api.v1.OrbitService/ListLimits"
-	OrbitService_GetLimit_FullMethodName           = "/orbit.api.v1.OrbitService/GetLimit"
-	OrbitService_DeleteLimit_FullMethodName        = "/orbit.api.v1.OrbitService/DeleteLimit"
+	OrbitService_RegisterWorkflows_FullMethodName     = "/orbit.api.v1.OrbitService/RegisterWorkflows"
+	OrbitService_ListWorkflows_FullMethodName         = "/orbit.api.v1.OrbitService/ListWorkflows"
+	OrbitService_GetWorkflow_FullMethodName           = "/orbit.api.v1.OrbitService/GetWorkflow"
+	OrbitService_StartExecution_FullMethodName        = "/orbit.api.v1.OrbitService/StartExecution"
+	OrbitService_ListExecutions_FullMethodName        = "/orbit.api.v1.OrbitService/ListExecutions"
+	OrbitService_GetExecution_FullMethodName          = "/orbit.api.v1.OrbitService/GetExecution"
+	OrbitService_GetHistory_FullMethodName            = "/orbit.api.v1.OrbitService/GetHistory"
+	OrbitService_WaitExecution_FullMethodName         = "/orbit.api.v1.OrbitService/WaitExecution"
+	OrbitService_CancelExecution_FullMethodName       = "/orbit.api.v1.OrbitService/CancelExecution"
+	OrbitService_SignalExecution_FullMethodName       = "/orbit.api.v1.OrbitService/SignalExecution"
+	OrbitService_QueryExecution_FullMethodName        = "/orbit.api.v1.OrbitService/QueryExecution"
+	OrbitService_PauseExecution_FullMethodName        = "/orbit.api.v1.OrbitService/PauseExecution"
+	OrbitService_ResumeExecution_FullMethodName       = "/orbit.api.v1.OrbitService/ResumeExecution"
+	OrbitService_RedriveExecution_FullMethodName      = "/orbit.api.v1.OrbitService/RedriveExecution"
+	OrbitService_DeleteExecution_FullMethodName       = "/orbit.api.v1.OrbitService/DeleteExecution"
+	OrbitService_StartBatch_FullMethodName            = "/orbit.api.v1.OrbitService/StartBatch"
+	OrbitService_GetBatch_FullMethodName              = "/orbit.api.v1.OrbitService/GetBatch"
+	OrbitService_StopBatch_FullMethodName             = "/orbit.api.v1.OrbitService/StopBatch"
+	OrbitService_GetCluster_FullMethodName            = "/orbit.api.v1.OrbitService/GetCluster"
+	OrbitService_GetClusterPlan_FullMethodName        = "/orbit.api.v1.OrbitService/GetClusterPlan"
+	OrbitService_TransferLeadership_FullMethodName    = "/orbit.api.v1.OrbitService/TransferLeadership"
+	OrbitService_LeaveCluster_FullMethodName          = "/orbit.api.v1.OrbitService/LeaveCluster"
+	OrbitService_RaiseCluster_FullMethodName          = "/orbit.api.v1.OrbitService/RaiseCluster"
+	OrbitService_DrainNode_FullMethodName             = "/orbit.api.v1.OrbitService/DrainNode"
+	OrbitService_CheckCluster_FullMethodName          = "/orbit.api.v1.OrbitService/CheckCluster"
+	OrbitService_CountExecutions_FullMethodName       = "/orbit.api.v1.OrbitService/CountExecutions"
+	OrbitService_ListUnits_FullMethodName             = "/orbit.api.v1.OrbitService/ListUnits"
+	OrbitService_ListRuns_FullMethodName              = "/orbit.api.v1.OrbitService/ListRuns"
+	OrbitService_ListWorkers_FullMethodName           = "/orbit.api.v1.OrbitService/ListWorkers"
+	OrbitService_ListQueues_FullMethodName            = "/orbit.api.v1.OrbitService/ListQueues"
+	OrbitService_InitCluster_FullMethodName           = "/orbit.api.v1.OrbitService/InitCluster"
+	OrbitService_JoinCluster_FullMethodName           = "/orbit.api.v1.OrbitService/JoinCluster"
+	OrbitService_SetLogLevel_FullMethodName           = "/orbit.api.v1.OrbitService/SetLogLevel"
+	OrbitService_GetMetrics_FullMethodName            = "/orbit.api.v1.OrbitService/GetMetrics"
+	OrbitService_CreateBackup_FullMethodName          = "/orbit.api.v1.OrbitService/CreateBackup"
+	OrbitService_ListBackups_FullMethodName           = "/orbit.api.v1.OrbitService/ListBackups"
+	OrbitService_GetBackup_FullMethodName             = "/orbit.api.v1.OrbitService/GetBackup"
+	OrbitService_VerifyBackup_FullMethodName          = "/orbit.api.v1.OrbitService/VerifyBackup"
+	OrbitService_PruneBackups_FullMethodName          = "/orbit.api.v1.OrbitService/PruneBackups"
+	OrbitService_RestoreCluster_FullMethodName        = "/orbit.api.v1.OrbitService/RestoreCluster"
+	OrbitService_GetRestore_FullMethodName            = "/orbit.api.v1.OrbitService/GetRestore"
+	OrbitService_ResumeCluster_FullMethodName         = "/orbit.api.v1.OrbitService/ResumeCluster"
+	OrbitService_CreateSchedule_FullMethodName        = "/orbit.api.v1.OrbitService/CreateSchedule"
+	OrbitService_ListSchedules_FullMethodName         = "/orbit.api.v1.OrbitService/ListSchedules"
+	OrbitService_GetSchedule_FullMethodName           = "/orbit.api.v1.OrbitService/GetSchedule"
+	OrbitService_UpdateSchedule_FullMethodName        = "/orbit.api.v1.OrbitService/UpdateSchedule"
+	OrbitService_DeleteSchedule_FullMethodName        = "/orbit.api.v1.OrbitService/DeleteSchedule"
+	OrbitService_PauseSchedule_FullMethodName         = "/orbit.api.v1.OrbitService/PauseSchedule"
+	OrbitService_ResumeSchedule_FullMethodName        = "/orbit.api.v1.OrbitService/ResumeSchedule"
+	OrbitService_TriggerSchedule_FullMethodName       = "/orbit.api.v1.OrbitService/TriggerSchedule"
+	OrbitService_BackfillSchedule_FullMethodName      = "/orbit.api.v1.OrbitService/BackfillSchedule"
+	OrbitService_PreviewSchedule_FullMethodName       = "/orbit.api.v1.OrbitService/PreviewSchedule"
+	OrbitService_ListProblems_FullMethodName          = "/orbit.api.v1.OrbitService/ListProblems"
+	OrbitService_ListBatches_FullMethodName           = "/orbit.api.v1.OrbitService/ListBatches"
+	OrbitService_ExplainExecution_FullMethodName      = "/orbit.api.v1.OrbitService/ExplainExecution"
+	OrbitService_SearchUnits_FullMethodName           = "/orbit.api.v1.OrbitService/SearchUnits"
+	OrbitService_GetUnit_FullMethodName               = "/orbit.api.v1.OrbitService/GetUnit"
+	OrbitService_EvaluateExpression_FullMethodName    = "/orbit.api.v1.OrbitService/EvaluateExpression"
+	OrbitService_CountSteps_FullMethodName            = "/orbit.api.v1.OrbitService/CountSteps"
+	OrbitService_GetCaller_FullMethodName             = "/orbit.api.v1.OrbitService/GetCaller"
+	OrbitService_MigrateExecution_FullMethodName      = "/orbit.api.v1.OrbitService/MigrateExecution"
+	OrbitService_CheckMigration_FullMethodName        = "/orbit.api.v1.OrbitService/CheckMigration"
+	OrbitService_RerunExecution_FullMethodName        = "/orbit.api.v1.OrbitService/RerunExecution"
+	OrbitService_PreviewCommand_FullMethodName        = "/orbit.api.v1.OrbitService/PreviewCommand"
+	OrbitService_WithdrawWorkflow_FullMethodName      = "/orbit.api.v1.OrbitService/WithdrawWorkflow"
+	OrbitService_ReinstateWorkflow_FullMethodName     = "/orbit.api.v1.OrbitService/ReinstateWorkflow"
+	OrbitService_DiffWorkflow_FullMethodName          = "/orbit.api.v1.OrbitService/DiffWorkflow"
+	OrbitService_BacktestWorkflow_FullMethodName      = "/orbit.api.v1.OrbitService/BacktestWorkflow"
+	OrbitService_SetLimit_FullMethodName              = "/orbit.api.v1.OrbitService/SetLimit"
+	OrbitService_ListLimits_FullMethodName            = "/orbit.api.v1.OrbitService/ListLimits"
+	OrbitService_GetLimit_FullMethodName              = "/orbit.api.v1.OrbitService/GetLimit"
+	OrbitService_DeleteLimit_FullMethodName           = "/orbit.api.v1.OrbitService/DeleteLimit"
+	OrbitService_SignalByKey_FullMethodName           = "/orbit.api.v1.OrbitService/SignalByKey"
+	OrbitService_ListKeyedSignals_FullMethodName      = "/orbit.api.v1.OrbitService/ListKeyedSignals"
+	OrbitService_CompleteDeferred_FullMethodName      = "/orbit.api.v1.OrbitService/CompleteDeferred"
+	OrbitService_FailDeferred_FullMethodName          = "/orbit.api.v1.OrbitService/FailDeferred"
+	OrbitService_StreamExecution_FullMethodName       = "/orbit.api.v1.OrbitService/StreamExecution"
+	OrbitService_CreateWebhook_FullMethodName         = "/orbit.api.v1.OrbitService/CreateWebhook"
+	OrbitService_ListWebhooks_FullMethodName          = "/orbit.api.v1.OrbitService/ListWebhooks"
+	OrbitService_GetWebhook_FullMethodName            = "/orbit.api.v1.OrbitService/GetWebhook"
+	OrbitService_UpdateWebhook_FullMethodName         = "/orbit.api.v1.OrbitService/UpdateWebhook"
+	OrbitService_RotateWebhookSecret_FullMethodName   = "/orbit.api.v1.OrbitService/RotateWebhookSecret"
+	OrbitService_DeleteWebhook_FullMethodName         = "/orbit.api.v1.OrbitService/DeleteWebhook"
+	OrbitService_ListWebhookDeliveries_FullMethodName = "/orbit.api.v1.OrbitService/ListWebhookDeliveries"
 )
 
 // OrbitServiceClient is the client API for OrbitService service.
@@ -169,6 +181,18 @@ type OrbitServiceClient interface {
 	ListLimits(ctx context.Context, in *ListLimitsRequest, opts ...grpc.CallOption) (*ListLimitsResponse, error)
 	GetLimit(ctx context.Context, in *GetLimitRequest, opts ...grpc.CallOption) (*GetLimitResponse, error)
 	DeleteLimit(ctx context.Context, in *DeleteLimitRequest, opts ...grpc.CallOption) (*DeleteLimitResponse, error)
+	SignalByKey(ctx context.Context, in *SignalByKeyRequest, opts ...grpc.CallOption) (*SignalByKeyResponse, error)
+	ListKeyedSignals(ctx context.Context, in *ListKeyedSignalsRequest, opts ...grpc.CallOption) (*ListKeyedSignalsResponse, error)
+	CompleteDeferred(ctx context.Context, in *CompleteDeferredRequest, opts ...grpc.CallOption) (*DeferredResultResponse, error)
+	FailDeferred(ctx context.Context, in *FailDeferredRequest, opts ...grpc.CallOption) (*DeferredResultResponse, error)
+	StreamExecution(ctx context.Context, in *StreamExecutionRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ExecutionUpdate], error)
+	CreateWebhook(ctx context.Context, in *CreateWebhookRequest, opts ...grpc.CallOption) (*Webhook, error)
+	ListWebhooks(ctx context.Context, in *ListWebhooksRequest, opts ...grpc.CallOption) (*ListWebhooksResponse, error)
+	GetWebhook(ctx context.Context, in *GetWebhookRequest, opts ...grpc.CallOption) (*Webhook, error)
+	UpdateWebhook(ctx context.Context, in *UpdateWebhookRequest, opts ...grpc.CallOption) (*Webhook, error)
+	RotateWebhookSecret(ctx context.Context, in *RotateWebhookSecretRequest, opts ...grpc.CallOption) (*Webhook, error)
+	DeleteWebhook(ctx context.Context, in *DeleteWebhookRequest, opts ...grpc.CallOption) (*DeleteWebhookResponse, error)
+	ListWebhookDeliveries(ctx context.Context, in *ListWebhookDeliveriesRequest, opts ...grpc.CallOption) (*ListWebhookDeliveriesResponse, error)
 }
 
 type orbitServiceClient struct {
@@ -899,6 +923,135 @@ func (c *orbitServiceClient) DeleteLimit(ctx context.Context, in *DeleteLimitReq
 	return out, nil
 }
 
+func (c *orbitServiceClient) SignalByKey(ctx context.Context, in *SignalByKeyRequest, opts ...grpc.CallOption) (*SignalByKeyResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(SignalByKeyResponse)
+	err := c.cc.Invoke(ctx, OrbitService_SignalByKey_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *orbitServiceClient) ListKeyedSignals(ctx context.Context, in *ListKeyedSignalsRequest, opts ...grpc.CallOption) (*ListKeyedSignalsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListKeyedSignalsResponse)
+	err := c.cc.Invoke(ctx, OrbitService_ListKeyedSignals_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *orbitServiceClient) CompleteDeferred(ctx context.Context, in *CompleteDeferredRequest, opts ...grpc.CallOption) (*DeferredResultResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DeferredResultResponse)
+	err := c.cc.Invoke(ctx, OrbitService_CompleteDeferred_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *orbitServiceClient) FailDeferred(ctx context.Context, in *FailDeferredRequest, opts ...grpc.CallOption) (*DeferredResultResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DeferredResultResponse)
+	err := c.cc.Invoke(ctx, OrbitService_FailDeferred_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *orbitServiceClient) StreamExecution(ctx context.Context, in *StreamExecutionRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ExecutionUpdate], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &OrbitService_ServiceDesc.Streams[0], OrbitService_StreamExecution_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[StreamExecutionRequest, ExecutionUpdate]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type OrbitService_StreamExecutionClient = grpc.ServerStreamingClient[ExecutionUpdate]
+
+func (c *orbitServiceClient) CreateWebhook(ctx context.Context, in *CreateWebhookRequest, opts ...grpc.CallOption) (*Webhook, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(Webhook)
+	err := c.cc.Invoke(ctx, OrbitService_CreateWebhook_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *orbitServiceClient) ListWebhooks(ctx context.Context, in *ListWebhooksRequest, opts ...grpc.CallOption) (*ListWebhooksResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListWebhooksResponse)
+	err := c.cc.Invoke(ctx, OrbitService_ListWebhooks_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *orbitServiceClient) GetWebhook(ctx context.Context, in *GetWebhookRequest, opts ...grpc.CallOption) (*Webhook, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(Webhook)
+	err := c.cc.Invoke(ctx, OrbitService_GetWebhook_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *orbitServiceClient) UpdateWebhook(ctx context.Context, in *UpdateWebhookRequest, opts ...grpc.CallOption) (*Webhook, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(Webhook)
+	err := c.cc.Invoke(ctx, OrbitService_UpdateWebhook_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *orbitServiceClient) RotateWebhookSecret(ctx context.Context, in *RotateWebhookSecretRequest, opts ...grpc.CallOption) (*Webhook, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(Webhook)
+	err := c.cc.Invoke(ctx, OrbitService_RotateWebhookSecret_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *orbitServiceClient) DeleteWebhook(ctx context.Context, in *DeleteWebhookRequest, opts ...grpc.CallOption) (*DeleteWebhookResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DeleteWebhookResponse)
+	err := c.cc.Invoke(ctx, OrbitService_DeleteWebhook_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *orbitServiceClient) ListWebhookDeliveries(ctx context.Context, in *ListWebhookDeliveriesRequest, opts ...grpc.CallOption) (*ListWebhookDeliveriesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListWebhookDeliveriesResponse)
+	err := c.cc.Invoke(ctx, OrbitService_ListWebhookDeliveries_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // OrbitServiceServer is the server API for OrbitService service.
 // All implementations must embed UnimplementedOrbitServiceServer
 // for forward compatibility.
@@ -975,6 +1128,18 @@ type OrbitServiceServer interface {
 	ListLimits(context.Context, *ListLimitsRequest) (*ListLimitsResponse, error)
 	GetLimit(context.Context, *GetLimitRequest) (*GetLimitResponse, error)
 	DeleteLimit(context.Context, *DeleteLimitRequest) (*DeleteLimitResponse, error)
+	SignalByKey(context.Context, *SignalByKeyRequest) (*SignalByKeyResponse, error)
+	ListKeyedSignals(context.Context, *ListKeyedSignalsRequest) (*ListKeyedSignalsResponse, error)
+	CompleteDeferred(context.Context, *CompleteDeferredRequest) (*DeferredResultResponse, error)
+	FailDeferred(context.Context, *FailDeferredRequest) (*DeferredResultResponse, error)
+	StreamExecution(*StreamExecutionRequest, grpc.ServerStreamingServer[ExecutionUpdate]) error
+	CreateWebhook(context.Context, *CreateWebhookRequest) (*Webhook, error)
+	ListWebhooks(context.Context, *ListWebhooksRequest) (*ListWebhooksResponse, error)
+	GetWebhook(context.Context, *GetWebhookRequest) (*Webhook, error)
+	UpdateWebhook(context.Context, *UpdateWebhookRequest) (*Webhook, error)
+	RotateWebhookSecret(context.Context, *RotateWebhookSecretRequest) (*Webhook, error)
+	DeleteWebhook(context.Context, *DeleteWebhookRequest) (*DeleteWebhookResponse, error)
+	ListWebhookDeliveries(context.Context, *ListWebhookDeliveriesRequest) (*ListWebhookDeliveriesResponse, error)
 	mustEmbedUnimplementedOrbitServiceServer()
 }
 
@@ -1200,6 +1365,42 @@ func (UnimplementedOrbitServiceServer) GetLimit(context.Context, *GetLimitReques
 }
 func (UnimplementedOrbitServiceServer) DeleteLimit(context.Context, *DeleteLimitRequest) (*DeleteLimitResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method DeleteLimit not implemented")
+}
+func (UnimplementedOrbitServiceServer) SignalByKey(context.Context, *SignalByKeyRequest) (*SignalByKeyResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method SignalByKey not implemented")
+}
+func (UnimplementedOrbitServiceServer) ListKeyedSignals(context.Context, *ListKeyedSignalsRequest) (*ListKeyedSignalsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListKeyedSignals not implemented")
+}
+func (UnimplementedOrbitServiceServer) CompleteDeferred(context.Context, *CompleteDeferredRequest) (*DeferredResultResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method CompleteDeferred not implemented")
+}
+func (UnimplementedOrbitServiceServer) FailDeferred(context.Context, *FailDeferredRequest) (*DeferredResultResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method FailDeferred not implemented")
+}
+func (UnimplementedOrbitServiceServer) StreamExecution(*StreamExecutionRequest, grpc.ServerStreamingServer[ExecutionUpdate]) error {
+	return status.Error(codes.Unimplemented, "method StreamExecution not implemented")
+}
+func (UnimplementedOrbitServiceServer) CreateWebhook(context.Context, *CreateWebhookRequest) (*Webhook, error) {
+	return nil, status.Error(codes.Unimplemented, "method CreateWebhook not implemented")
+}
+func (UnimplementedOrbitServiceServer) ListWebhooks(context.Context, *ListWebhooksRequest) (*ListWebhooksResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListWebhooks not implemented")
+}
+func (UnimplementedOrbitServiceServer) GetWebhook(context.Context, *GetWebhookRequest) (*Webhook, error) {
+	return nil, status.Error(codes.Unimplemented, "method GetWebhook not implemented")
+}
+func (UnimplementedOrbitServiceServer) UpdateWebhook(context.Context, *UpdateWebhookRequest) (*Webhook, error) {
+	return nil, status.Error(codes.Unimplemented, "method UpdateWebhook not implemented")
+}
+func (UnimplementedOrbitServiceServer) RotateWebhookSecret(context.Context, *RotateWebhookSecretRequest) (*Webhook, error) {
+	return nil, status.Error(codes.Unimplemented, "method RotateWebhookSecret not implemented")
+}
+func (UnimplementedOrbitServiceServer) DeleteWebhook(context.Context, *DeleteWebhookRequest) (*DeleteWebhookResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DeleteWebhook not implemented")
+}
+func (UnimplementedOrbitServiceServer) ListWebhookDeliveries(context.Context, *ListWebhookDeliveriesRequest) (*ListWebhookDeliveriesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListWebhookDeliveries not implemented")
 }
 func (UnimplementedOrbitServiceServer) mustEmbedUnimplementedOrbitServiceServer() {}
 func (UnimplementedOrbitServiceServer) testEmbeddedByValue()                      {}
@@ -2518,6 +2719,215 @@ func _OrbitService_DeleteLimit_Handler(srv interface{}, ctx context.Context, dec
 	return interceptor(ctx, in, info, handler)
 }
 
+func _OrbitService_SignalByKey_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(SignalByKeyRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OrbitServiceServer).SignalByKey(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: OrbitService_SignalByKey_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OrbitServiceServer).SignalByKey(ctx, req.(*SignalByKeyRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _OrbitService_ListKeyedSignals_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListKeyedSignalsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OrbitServiceServer).ListKeyedSignals(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: OrbitService_ListKeyedSignals_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OrbitServiceServer).ListKeyedSignals(ctx, req.(*ListKeyedSignalsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _OrbitService_CompleteDeferred_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CompleteDeferredRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OrbitServiceServer).CompleteDeferred(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: OrbitService_CompleteDeferred_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OrbitServiceServer).CompleteDeferred(ctx, req.(*CompleteDeferredRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _OrbitService_FailDeferred_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(FailDeferredRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OrbitServiceServer).FailDeferred(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: OrbitService_FailDeferred_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OrbitServiceServer).FailDeferred(ctx, req.(*FailDeferredRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _OrbitService_StreamExecution_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(StreamExecutionRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(OrbitServiceServer).StreamExecution(m, &grpc.GenericServerStream[StreamExecutionRequest, ExecutionUpdate]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type OrbitService_StreamExecutionServer = grpc.ServerStreamingServer[ExecutionUpdate]
+
+func _OrbitService_CreateWebhook_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CreateWebhookRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OrbitServiceServer).CreateWebhook(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: OrbitService_CreateWebhook_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OrbitServiceServer).CreateWebhook(ctx, req.(*CreateWebhookRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _OrbitService_ListWebhooks_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListWebhooksRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OrbitServiceServer).ListWebhooks(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: OrbitService_ListWebhooks_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OrbitServiceServer).ListWebhooks(ctx, req.(*ListWebhooksRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _OrbitService_GetWebhook_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(GetWebhookRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OrbitServiceServer).GetWebhook(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: OrbitService_GetWebhook_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OrbitServiceServer).GetWebhook(ctx, req.(*GetWebhookRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _OrbitService_UpdateWebhook_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(UpdateWebhookRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OrbitServiceServer).UpdateWebhook(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: OrbitService_UpdateWebhook_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OrbitServiceServer).UpdateWebhook(ctx, req.(*UpdateWebhookRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _OrbitService_RotateWebhookSecret_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RotateWebhookSecretRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OrbitServiceServer).RotateWebhookSecret(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: OrbitService_RotateWebhookSecret_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OrbitServiceServer).RotateWebhookSecret(ctx, req.(*RotateWebhookSecretRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _OrbitService_DeleteWebhook_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DeleteWebhookRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OrbitServiceServer).DeleteWebhook(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: OrbitService_DeleteWebhook_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OrbitServiceServer).DeleteWebhook(ctx, req.(*DeleteWebhookRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _OrbitService_ListWebhookDeliveries_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListWebhookDeliveriesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OrbitServiceServer).ListWebhookDeliveries(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: OrbitService_ListWebhookDeliveries_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OrbitServiceServer).ListWebhookDeliveries(ctx, req.(*ListWebhookDeliveriesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // OrbitService_ServiceDesc is the grpc.ServiceDesc for OrbitService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -2813,8 +3223,58 @@ var OrbitService_ServiceDesc = grpc.ServiceDesc{
 			MethodName: "DeleteLimit",
 			Handler:    _OrbitService_DeleteLimit_Handler,
 		},
+		{
+			MethodName: "SignalByKey",
+			Handler:    _OrbitService_SignalByKey_Handler,
+		},
+		{
+			MethodName: "ListKeyedSignals",
+			Handler:    _OrbitService_ListKeyedSignals_Handler,
+		},
+		{
+			MethodName: "CompleteDeferred",
+			Handler:    _OrbitService_CompleteDeferred_Handler,
+		},
+		{
+			MethodName: "FailDeferred",
+			Handler:    _OrbitService_FailDeferred_Handler,
+		},
+		{
+			MethodName: "CreateWebhook",
+			Handler:    _OrbitService_CreateWebhook_Handler,
+		},
+		{
+			MethodName: "ListWebhooks",
+			Handler:    _OrbitService_ListWebhooks_Handler,
+		},
+		{
+			MethodName: "GetWebhook",
+			Handler:    _OrbitService_GetWebhook_Handler,
+		},
+		{
+			MethodName: "UpdateWebhook",
+			Handler:    _OrbitService_UpdateWebhook_Handler,
+		},
+		{
+			MethodName: "RotateWebhookSecret",
+			Handler:    _OrbitService_RotateWebhookSecret_Handler,
+		},
+		{
+			MethodName: "DeleteWebhook",
+			Handler:    _OrbitService_DeleteWebhook_Handler,
+		},
+		{
+			MethodName: "ListWebhookDeliveries",
+			Handler:    _OrbitService_ListWebhookDeliveries_Handler,
+		},
 	},
-	Streams:  []grpc.StreamDesc{},
+	Streams: []grpc.StreamDesc{
+		{
+			StreamName:    "StreamExecution",
+			Handler:       _OrbitService_StreamExecution_Handler,
+			ServerStreams: true,
+		},
+	},
 	Metadata: "orbit/api/v1/orbit.proto",
 }
 

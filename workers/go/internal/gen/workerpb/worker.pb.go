@@ -1215,6 +1215,7 @@ type Result struct {
 	//
 	//	*Result_Complete
 	//	*Result_Fail
+	//	*Result_Defer
 	Result        isResult_Result `protobuf_oneof:"result"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1275,6 +1276,15 @@ func (x *Result) GetFail() *FailRequest {
 	return nil
 }
 
+func (x *Result) GetDefer() *DeferRequest {
+	if x != nil {
+		if x, ok := x.Result.(*Result_Defer); ok {
+			return x.Defer
+		}
+	}
+	return nil
+}
+
 type isResult_Result interface {
 	isResult_Result()
 }
@@ -1287,9 +1297,15 @@ type Result_Fail struct {
 	Fail *FailRequest `protobuf:"bytes,2,opt,name=fail,proto3,oneof"`
 }
 
+type Result_Defer struct {
+	Defer *DeferRequest `protobuf:"bytes,3,opt,name=defer,proto3,oneof"`
+}
+
 func (*Result_Complete) isResult_Result() {}
 
 func (*Result_Fail) isResult_Result() {}
+
+func (*Result_Defer) isResult_Result() {}
 
 type NodeMessage struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1443,6 +1459,138 @@ func (x *Ack) GetErrorCode() string {
 	return ""
 }
 
+type CreateCompletionTokenRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Token         string                 `protobuf:"bytes,1,opt,name=token,proto3" json:"token,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CreateCompletionTokenRequest) Reset() {
+	*x = CreateCompletionTokenRequest{}
+	mi := &file_orbit_worker_v1_worker_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CreateCompletionTokenRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CreateCompletionTokenRequest) ProtoMessage() {}
+
+func (x *CreateCompletionTokenRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_worker_v1_worker_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CreateCompletionTokenRequest.ProtoReflect.Descriptor instead.
+func (*CreateCompletionTokenRequest) Descriptor() ([]byte, []int) {
+	return file_orbit_worker_v1_worker_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *CreateCompletionTokenRequest) GetToken() string {
+	if x != nil {
+		return x.Token
+	}
+	return ""
+}
+
+type CreateCompletionTokenResponse struct {
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	CompletionToken string                 `protobuf:"bytes,1,opt,name=completion_token,json=completionToken,proto3" json:"completion_token,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *CreateCompletionTokenResponse) Reset() {
+	*x = CreateCompletionTokenResponse{}
+	mi := &file_orbit_worker_v1_worker_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CreateCompletionTokenResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CreateCompletionTokenResponse) ProtoMessage() {}
+
+func (x *CreateCompletionTokenResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_worker_v1_worker_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CreateCompletionTokenResponse.ProtoReflect.Descriptor instead.
+func (*CreateCompletionTokenResponse) Descriptor() ([]byte, []int) {
+	return file_orbit_worker_v1_worker_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *CreateCompletionTokenResponse) GetCompletionToken() string {
+	if x != nil {
+		return x.CompletionToken
+	}
+	return ""
+}
+
+type DeferRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Token         string                 `protobuf:"bytes,1,opt,name=token,proto3" json:"token,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeferRequest) Reset() {
+	*x = DeferRequest{}
+	mi := &file_orbit_worker_v1_worker_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeferRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeferRequest) ProtoMessage() {}
+
+func (x *DeferRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_worker_v1_worker_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeferRequest.ProtoReflect.Descriptor instead.
+func (*DeferRequest) Descriptor() ([]byte, []int) {
+	return file_orbit_worker_v1_worker_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *DeferRequest) GetToken() string {
+	if x != nil {
+		return x.Token
+	}
+	return ""
+}
+
 var File_orbit_worker_v1_worker_proto protoreflect.FileDescriptor
 
 const file_orbit_worker_v1_worker_proto_rawDesc = "" +
@@ -1574,10 +1722,11 @@ const file_orbit_worker_v1_worker_proto_rawDesc = "" +
 	"\breceipts\x18\x03 \x03(\tR\breceipts\x121\n" +
 	"\aresults\x18\x04 \x03(\v2\x17.orbit.worker.v1.ResultR\aresults\x125\n" +
 	"\theartbeat\x18\x05 \x01(\v2\x17.orbit.worker.v1.TokensR\theartbeat\x12N\n" +
-	"\x0ftask_heartbeats\x18\x06 \x03(\v2%.orbit.worker.v1.TaskHeartbeatRequestR\x0etaskHeartbeats\"\x86\x01\n" +
+	"\x0ftask_heartbeats\x18\x06 \x03(\v2%.orbit.worker.v1.TaskHeartbeatRequestR\x0etaskHeartbeats\"\xbd\x01\n" +
 	"\x06Result\x12>\n" +
 	"\bcomplete\x18\x01 \x01(\v2 .orbit.worker.v1.CompleteRequestH\x00R\bcomplete\x122\n" +
-	"\x04fail\x18\x02 \x01(\v2\x1c.orbit.worker.v1.FailRequestH\x00R\x04failB\b\n" +
+	"\x04fail\x18\x02 \x01(\v2\x1c.orbit.worker.v1.FailRequestH\x00R\x04fail\x125\n" +
+	"\x05defer\x18\x03 \x01(\v2\x1d.orbit.worker.v1.DeferRequestH\x00R\x05deferB\b\n" +
 	"\x06result\"\xfa\x01\n" +
 	"\vNodeMessage\x12;\n" +
 	"\awelcome\x18\x01 \x01(\v2!.orbit.worker.v1.RegisterResponseR\awelcome\x12+\n" +
@@ -1595,7 +1744,13 @@ const file_orbit_worker_v1_worker_proto_rawDesc = "" +
 	"\n" +
 	"error_code\x18\x04 \x01(\tH\x01R\terrorCode\x88\x01\x01B\t\n" +
 	"\a_reasonB\r\n" +
-	"\v_error_code2\x90\x05\n" +
+	"\v_error_code\"4\n" +
+	"\x1cCreateCompletionTokenRequest\x12\x14\n" +
+	"\x05token\x18\x01 \x01(\tR\x05token\"J\n" +
+	"\x1dCreateCompletionTokenResponse\x12)\n" +
+	"\x10completion_token\x18\x01 \x01(\tR\x0fcompletionToken\"$\n" +
+	"\fDeferRequest\x12\x14\n" +
+	"\x05token\x18\x01 \x01(\tR\x05token2\xd1\x06\n" +
 	"\rWorkerService\x12O\n" +
 	"\bRegister\x12 .orbit.worker.v1.RegisterRequest\x1a!.orbit.worker.v1.RegisterResponse\x12R\n" +
 	"\tHeartbeat\x12!.orbit.worker.v1.HeartbeatRequest\x1a\".orbit.worker.v1.HeartbeatResponse\x12C\n" +
@@ -1605,7 +1760,9 @@ const file_orbit_worker_v1_worker_proto_rawDesc = "" +
 	"\rTaskHeartbeat\x12%.orbit.worker.v1.TaskHeartbeatRequest\x1a&.orbit.worker.v1.TaskHeartbeatResponse\x12U\n" +
 	"\n" +
 	"Unregister\x12\".orbit.worker.v1.UnregisterRequest\x1a#.orbit.worker.v1.UnregisterResponse\x12H\n" +
-	"\x04Work\x12\x1e.orbit.worker.v1.WorkerMessage\x1a\x1c.orbit.worker.v1.NodeMessage(\x010\x01b\x06proto3"
+	"\x04Work\x12\x1e.orbit.worker.v1.WorkerMessage\x1a\x1c.orbit.worker.v1.NodeMessage(\x010\x01\x12v\n" +
+	"\x15CreateCompletionToken\x12-.orbit.worker.v1.CreateCompletionTokenRequest\x1a..orbit.worker.v1.CreateCompletionTokenResponse\x12G\n" +
+	"\x05Defer\x12\x1d.orbit.worker.v1.DeferRequest\x1a\x1f.orbit.worker.v1.ResultResponseb\x06proto3"
 
 var (
 	file_orbit_worker_v1_worker_proto_rawDescOnce sync.Once
@@ -1619,28 +1776,31 @@ func file_orbit_worker_v1_worker_proto_rawDescGZIP() []byte {
 	return file_orbit_worker_v1_worker_proto_rawDescData
 }
 
-var file_orbit_worker_v1_worker_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
+var file_orbit_worker_v1_worker_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
 var file_orbit_worker_v1_worker_proto_goTypes = []any{
-	(*TaskContract)(nil),          // 0: orbit.worker.v1.TaskContract
-	(*RegisterRequest)(nil),       // 1: orbit.worker.v1.RegisterRequest
-	(*RegisterResponse)(nil),      // 2: orbit.worker.v1.RegisterResponse
-	(*Tokens)(nil),                // 3: orbit.worker.v1.Tokens
-	(*HeartbeatRequest)(nil),      // 4: orbit.worker.v1.HeartbeatRequest
-	(*HeartbeatResponse)(nil),     // 5: orbit.worker.v1.HeartbeatResponse
-	(*PollRequest)(nil),           // 6: orbit.worker.v1.PollRequest
-	(*PollResponse)(nil),          // 7: orbit.worker.v1.PollResponse
-	(*Task)(nil),                  // 8: orbit.worker.v1.Task
-	(*CompleteRequest)(nil),       // 9: orbit.worker.v1.CompleteRequest
-	(*FailRequest)(nil),           // 10: orbit.worker.v1.FailRequest
-	(*ResultResponse)(nil),        // 11: orbit.worker.v1.ResultResponse
-	(*TaskHeartbeatRequest)(nil),  // 12: orbit.worker.v1.TaskHeartbeatRequest
-	(*TaskHeartbeatResponse)(nil), // 13: orbit.worker.v1.TaskHeartbeatResponse
-	(*UnregisterRequest)(nil),     // 14: orbit.worker.v1.UnregisterRequest
-	(*UnregisterResponse)(nil),    // 15: orbit.worker.v1.UnregisterResponse
-	(*WorkerMessage)(nil),         // 16: orbit.worker.v1.WorkerMessage
-	(*Result)(nil),                // 17: orbit.worker.v1.Result
-	(*NodeMessage)(nil),           // 18: orbit.worker.v1.NodeMessage
-	(*Ack)(nil),                   // 19: orbit.worker.v1.Ack
+	(*TaskContract)(nil),                  // 0: orbit.worker.v1.TaskContract
+	(*RegisterRequest)(nil),               // 1: orbit.worker.v1.RegisterRequest
+	(*RegisterResponse)(nil),              // 2: orbit.worker.v1.RegisterResponse
+	(*Tokens)(nil),                        // 3: orbit.worker.v1.Tokens
+	(*HeartbeatRequest)(nil),              // 4: orbit.worker.v1.HeartbeatRequest
+	(*HeartbeatResponse)(nil),             // 5: orbit.worker.v1.HeartbeatResponse
+	(*PollRequest)(nil),                   // 6: orbit.worker.v1.PollRequest
+	(*PollResponse)(nil),                  // 7: orbit.worker.v1.PollResponse
+	(*Task)(nil),                          // 8: orbit.worker.v1.Task
+	(*CompleteRequest)(nil),               // 9: orbit.worker.v1.CompleteRequest
+	(*FailRequest)(nil),                   // 10: orbit.worker.v1.FailRequest
+	(*ResultResponse)(nil),                // 11: orbit.worker.v1.ResultResponse
+	(*TaskHeartbeatRequest)(nil),          // 12: orbit.worker.v1.TaskHeartbeatRequest
+	(*TaskHeartbeatResponse)(nil),         // 13: orbit.worker.v1.TaskHeartbeatResponse
+	(*UnregisterRequest)(nil),             // 14: orbit.worker.v1.UnregisterRequest
+	(*UnregisterResponse)(nil),            // 15: orbit.worker.v1.UnregisterResponse
+	(*WorkerMessage)(nil),                 // 16: orbit.worker.v1.WorkerMessage
+	(*Result)(nil),                        // 17: orbit.worker.v1.Result
+	(*NodeMessage)(nil),                   // 18: orbit.worker.v1.NodeMessage
+	(*Ack)(nil),                           // 19: orbit.worker.v1.Ack
+	(*CreateCompletionTokenRequest)(nil),  // 20: orbit.worker.v1.CreateCompletionTokenRequest
+	(*CreateCompletionTokenResponse)(nil), // 21: orbit.worker.v1.CreateCompletionTokenResponse
+	(*DeferRequest)(nil),                  // 22: orbit.worker.v1.DeferRequest
 }
 var file_orbit_worker_v1_worker_proto_depIdxs = []int32{
 	0,  // 0: orbit.worker.v1.RegisterRequest.contracts:type_name -> orbit.worker.v1.TaskContract
@@ -1653,30 +1813,35 @@ var file_orbit_worker_v1_worker_proto_depIdxs = []int32{
 	12, // 7: orbit.worker.v1.WorkerMessage.task_heartbeats:type_name -> orbit.worker.v1.TaskHeartbeatRequest
 	9,  // 8: orbit.worker.v1.Result.complete:type_name -> orbit.worker.v1.CompleteRequest
 	10, // 9: orbit.worker.v1.Result.fail:type_name -> orbit.worker.v1.FailRequest
-	2,  // 10: orbit.worker.v1.NodeMessage.welcome:type_name -> orbit.worker.v1.RegisterResponse
-	8,  // 11: orbit.worker.v1.NodeMessage.tasks:type_name -> orbit.worker.v1.Task
-	19, // 12: orbit.worker.v1.NodeMessage.acks:type_name -> orbit.worker.v1.Ack
-	1,  // 13: orbit.worker.v1.WorkerService.Register:input_type -> orbit.worker.v1.RegisterRequest
-	4,  // 14: orbit.worker.v1.WorkerService.Heartbeat:input_type -> orbit.worker.v1.HeartbeatRequest
-	6,  // 15: orbit.worker.v1.WorkerService.Poll:input_type -> orbit.worker.v1.PollRequest
-	9,  // 16: orbit.worker.v1.WorkerService.Complete:input_type -> orbit.worker.v1.CompleteRequest
-	10, // 17: orbit.worker.v1.WorkerService.Fail:input_type -> orbit.worker.v1.FailRequest
-	12, // 18: orbit.worker.v1.WorkerService.TaskHeartbeat:input_type -> orbit.worker.v1.TaskHeartbeatRequest
-	14, // 19: orbit.worker.v1.WorkerService.Unregister:input_type -> orbit.worker.v1.UnregisterRequest
-	16, // 20: orbit.worker.v1.WorkerService.Work:input_type -> orbit.worker.v1.WorkerMessage
-	2,  // 21: orbit.worker.v1.WorkerService.Register:output_type -> orbit.worker.v1.RegisterResponse
-	5,  // 22: orbit.worker.v1.WorkerService.Heartbeat:output_type -> orbit.worker.v1.HeartbeatResponse
-	7,  // 23: orbit.worker.v1.WorkerService.Poll:output_type -> orbit.worker.v1.PollResponse
-	11, // 24: orbit.worker.v1.WorkerService.Complete:output_type -> orbit.worker.v1.ResultResponse
-	11, // 25: orbit.worker.v1.WorkerService.Fail:output_type -> orbit.worker.v1.ResultResponse
-	13, // 26: orbit.worker.v1.WorkerService.TaskHeartbeat:output_type -> orbit.worker.v1.TaskHeartbeatResponse
-	15, // 27: orbit.worker.v1.WorkerService.Unregister:output_type -> orbit.worker.v1.UnregisterResponse
-	18, // 28: orbit.worker.v1.WorkerService.Work:output_type -> orbit.worker.v1.NodeMessage
-	21, // [21:29] is the sub-list for method output_type
-	13, // [13:21] is the sub-list for method input_type
-	13, // [13:13] is the sub-list for extension type_name
-	13, // [13:13] is the sub-list for extension extendee
-	0,  // [0:13] is the sub-list for field type_name
+	22, // 10: orbit.worker.v1.Result.defer:type_name -> orbit.worker.v1.DeferRequest
+	2,  // 11: orbit.worker.v1.NodeMessage.welcome:type_name -> orbit.worker.v1.RegisterResponse
+	8,  // 12: orbit.worker.v1.NodeMessage.tasks:type_name -> orbit.worker.v1.Task
+	19, // 13: orbit.worker.v1.NodeMessage.acks:type_name -> orbit.worker.v1.Ack
+	1,  // 14: orbit.worker.v1.WorkerService.Register:input_type -> orbit.worker.v1.RegisterRequest
+	4,  // 15: orbit.worker.v1.WorkerService.Heartbeat:input_type -> orbit.worker.v1.HeartbeatRequest
+	6,  // 16: orbit.worker.v1.WorkerService.Poll:input_type -> orbit.worker.v1.PollRequest
+	9,  // 17: orbit.worker.v1.WorkerService.Complete:input_type -> orbit.worker.v1.CompleteRequest
+	10, // 18: orbit.worker.v1.WorkerService.Fail:input_type -> orbit.worker.v1.FailRequest
+	12, // 19: orbit.worker.v1.WorkerService.TaskHeartbeat:input_type -> orbit.worker.v1.TaskHeartbeatRequest
+	14, // 20: orbit.worker.v1.WorkerService.Unregister:input_type -> orbit.worker.v1.UnregisterRequest
+	16, // 21: orbit.worker.v1.WorkerService.Work:input_type -> orbit.worker.v1.WorkerMessage
+	20, // 22: orbit.worker.v1.WorkerService.CreateCompletionToken:input_type -> orbit.worker.v1.CreateCompletionTokenRequest
+	22, // 23: orbit.worker.v1.WorkerService.Defer:input_type -> orbit.worker.v1.DeferRequest
+	2,  // 24: orbit.worker.v1.WorkerService.Register:output_type -> orbit.worker.v1.RegisterResponse
+	5,  // 25: orbit.worker.v1.WorkerService.Heartbeat:output_type -> orbit.worker.v1.HeartbeatResponse
+	7,  // 26: orbit.worker.v1.WorkerService.Poll:output_type -> orbit.worker.v1.PollResponse
+	11, // 27: orbit.worker.v1.WorkerService.Complete:output_type -> orbit.worker.v1.ResultResponse
+	11, // 28: orbit.worker.v1.WorkerService.Fail:output_type -> orbit.worker.v1.ResultResponse
+	13, // 29: orbit.worker.v1.WorkerService.TaskHeartbeat:output_type -> orbit.worker.v1.TaskHeartbeatResponse
+	15, // 30: orbit.worker.v1.WorkerService.Unregister:output_type -> orbit.worker.v1.UnregisterResponse
+	18, // 31: orbit.worker.v1.WorkerService.Work:output_type -> orbit.worker.v1.NodeMessage
+	21, // 32: orbit.worker.v1.WorkerService.CreateCompletionToken:output_type -> orbit.worker.v1.CreateCompletionTokenResponse
+	11, // 33: orbit.worker.v1.WorkerService.Defer:output_type -> orbit.worker.v1.ResultResponse
+	24, // [24:34] is the sub-list for method output_type
+	14, // [14:24] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_orbit_worker_v1_worker_proto_init() }
@@ -1696,6 +1861,7 @@ func file_orbit_worker_v1_worker_proto_init() {
 	file_orbit_worker_v1_worker_proto_msgTypes[17].OneofWrappers = []any{
 		(*Result_Complete)(nil),
 		(*Result_Fail)(nil),
+		(*Result_Defer)(nil),
 	}
 	file_orbit_worker_v1_worker_proto_msgTypes[18].OneofWrappers = []any{}
 	file_orbit_worker_v1_worker_proto_msgTypes[19].OneofWrappers = []any{}
@@ -1705,7 +1871,7 @@ func file_orbit_worker_v1_worker_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_orbit_worker_v1_worker_proto_rawDesc), len(file_orbit_worker_v1_worker_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   20,
+			NumMessages:   23,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

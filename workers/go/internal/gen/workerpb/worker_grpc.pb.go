@@ -19,14 +19,16 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	WorkerService_Register_FullMethodName      = "/orbit.worker.v1.WorkerService/Register"
-	WorkerService_Heartbeat_FullMethodName     = "/orbit.worker.v1.WorkerService/Heartbeat"
-	WorkerService_Poll_FullMethodName          = "/orbit.worker.v1.WorkerService/Poll"
-	WorkerService_Complete_FullMethodName      = "/orbit.worker.v1.WorkerService/Complete"
-	WorkerService_Fail_FullMethodName          = "/orbit.worker.v1.WorkerService/Fail"
-	WorkerService_TaskHeartbeat_FullMethodName = "/orbit.worker.v1.WorkerService/TaskHeartbeat"
-	WorkerService_Unregister_FullMethodName    = "/orbit.worker.v1.WorkerService/Unregister"
-	WorkerService_Work_FullMethodName          = "/orbit.worker.v1.WorkerService/Work"
+	WorkerService_Register_FullMethodName              = "/orbit.worker.v1.WorkerService/Register"
+	WorkerService_Heartbeat_FullMethodName             = "/orbit.worker.v1.WorkerService/Heartbeat"
+	WorkerService_Poll_FullMethodName                  = "/orbit.worker.v1.WorkerService/Poll"
+	WorkerService_Complete_FullMethodName              = "/orbit.worker.v1.WorkerService/Complete"
+	WorkerService_Fail_FullMethodName                  = "/orbit.worker.v1.WorkerService/Fail"
+	WorkerService_TaskHeartbeat_FullMethodName         = "/orbit.worker.v1.WorkerService/TaskHeartbeat"
+	WorkerService_Unregister_FullMethodName            = "/orbit.worker.v1.WorkerService/Unregister"
+	WorkerService_Work_FullMethodName                  = "/orbit.worker.v1.WorkerService/Work"
+	WorkerService_CreateCompletionToken_FullMethodName = "/orbit.worker.v1.WorkerService/CreateCompletionToken"
+	WorkerService_Defer_FullMethodName                 = "/orbit.worker.v1.WorkerService/Defer"
 )
 
 // WorkerServiceClient is the client API for WorkerService service.
@@ -41,6 +43,8 @@ type WorkerServiceClient interface {
 	TaskHeartbeat(ctx context.Context, in *TaskHeartbeatRequest, opts ...grpc.CallOption) (*TaskHeartbeatResponse, error)
 	Unregister(ctx context.Context, in *UnregisterRequest, opts ...grpc.CallOption) (*UnregisterResponse, error)
 	Work(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[WorkerMessage, NodeMessage], error)
+	CreateCompletionToken(ctx context.Context, in *CreateCompletionTokenRequest, opts ...grpc.CallOption) (*CreateCompletionTokenResponse, error)
+	Defer(ctx context.Context, in *DeferRequest, opts ...grpc.CallOption) (*ResultResponse, error)
 }
 
 type workerServiceClient struct {
@@ -134,6 +138,26 @@ func (c *workerServiceClient) Work(ctx context.Context, opts ...grpc.CallOption)
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type WorkerService_WorkClient = grpc.BidiStreamingClient[WorkerMessage, NodeMessage]
 
+func (c *workerServiceClient) CreateCompletionToken(ctx context.Context, in *CreateCompletionTokenRequest, opts ...grpc.CallOption) (*CreateCompletionTokenResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(CreateCompletionTokenResponse)
+	err := c.cc.Invoke(ctx, WorkerService_CreateCompletionToken_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *workerServiceClient) Defer(ctx context.Context, in *DeferRequest, opts ...grpc.CallOption) (*ResultResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ResultResponse)
+	err := c.cc.Invoke(ctx, WorkerService_Defer_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // WorkerServiceServer is the server API for WorkerService service.
 // All implementations must embed UnimplementedWorkerServiceServer
 // for forward compatibility.
@@ -146,6 +170,8 @@ type WorkerServiceServer interface {
 	TaskHeartbeat(context.Context, *TaskHeartbeatRequest) (*TaskHeartbeatResponse, error)
 	Unregister(context.Context, *UnregisterRequest) (*UnregisterResponse, error)
 	Work(grpc.BidiStreamingServer[WorkerMessage, NodeMessage]) error
+	CreateCompletionToken(context.Context, *CreateCompletionTokenRequest) (*CreateCompletionTokenResponse, error)
+	Defer(context.Context, *DeferRequest) (*ResultResponse, error)
 	mustEmbedUnimplementedWorkerServiceServer()
 }
 
@@ -179,6 +205,12 @@ func (UnimplementedWorkerServiceServer) Unregister(context.Context, *UnregisterR
 }
 func (UnimplementedWorkerServiceServer) Work(grpc.BidiStreamingServer[WorkerMessage, NodeMessage]) error {
 	return status.Error(codes.Unimplemented, "method Work not implemented")
+}
+func (UnimplementedWorkerServiceServer) CreateCompletionToken(context.Context, *CreateCompletionTokenRequest) (*CreateCompletionTokenResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method CreateCompletionToken not implemented")
+}
+func (UnimplementedWorkerServiceServer) Defer(context.Context, *DeferRequest) (*ResultResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Defer not implemented")
 }
 func (UnimplementedWorkerServiceServer) mustEmbedUnimplementedWorkerServiceServer() {}
 func (UnimplementedWorkerServiceServer) testEmbeddedByValue()                       {}
@@ -334,6 +366,42 @@ func _WorkerService_Work_Handler(srv interface{}, stream grpc.ServerStream) erro
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type WorkerService_WorkServer = grpc.BidiStreamingServer[WorkerMessage, NodeMessage]
 
+func _WorkerService_CreateCompletionToken_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CreateCompletionTokenRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(WorkerServiceServer).CreateCompletionToken(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: WorkerService_CreateCompletionToken_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(WorkerServiceServer).CreateCompletionToken(ctx, req.(*CreateCompletionTokenRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _WorkerService_Defer_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DeferRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(WorkerServiceServer).Defer(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: WorkerService_Defer_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(WorkerServiceServer).Defer(ctx, req.(*DeferRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // WorkerService_ServiceDesc is the grpc.ServiceDesc for WorkerService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -368,6 +436,14 @@ var WorkerService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Unregister",
 			Handler:    _WorkerService_Unregister_Handler,
+		},
+		{
+			MethodName: "CreateCompletionToken",
+			Handler:    _WorkerService_CreateCompletionToken_Handler,
+		},
+		{
+			MethodName: "Defer",
+			Handler:    _WorkerService_Defer_Handler,
 		},
 	},
 	Streams: []grpc.StreamDesc{
