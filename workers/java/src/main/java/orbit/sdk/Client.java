@@ -4,7 +4,9 @@ import com.google.protobuf.Message;
 import io.grpc.CallOptions;
 import io.grpc.Metadata;
 import io.grpc.MethodDescriptor;
+import io.grpc.stub.ClientCalls;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
@@ -20,7 +22,7 @@ import orbit.api.v1.PayloadServiceGrpc;
 /** Deploys workflows and starts executions. Thread-safe. A failed request throws {@link OrbitException}. */
 public final class Client implements AutoCloseable {
     static final Metadata.Key<String> TRACEPARENT = Endpoint.header("traceparent");
-    private static final long REQUEST_TIMEOUT_MS = 15_000;
+    static final long REQUEST_TIMEOUT_MS = 15_000;
 
     private final Failover nodes;
     private final List<Interceptor> interceptors = new CopyOnWriteArrayList<>();
@@ -125,6 +127,47 @@ public final class Client implements AutoCloseable {
         return new Execution(this, response.getExecutionId(), response.getCreated());
     }
 
+    /** Sends a signal to the wait that has this correlation key. An early signal is kept until there is one. */
+    public KeyedSignal signalByKey(String workflow, String signal, String key, Object payload)
+            throws InterruptedException {
+        return signalByKey(workflow, signal, key, payload, new SignalByKeyOptions());
+    }
+
+    /** Sends a keyed signal. It is delivered once, even if the client has to retry. */
+    public KeyedSignal signalByKey(
+            String workflow, String signal, String key, Object payload, SignalByKeyOptions options)
+            throws InterruptedException {
+        var request = options.newRequest()
+                .setWorkflow(workflow)
+                .setSignal(signal)
+                .setKey(key)
+                .setPayload(Payloads.encode(codec, payload));
+        var sent = call(OrbitServiceGrpc.getSignalByKeyMethod(), request.build(), 0);
+        Optional<String> id = sent.hasExecutionId() ? Optional.of(sent.getExecutionId()) : Optional.empty();
+        return new KeyedSignal(sent.getState(), sent.getDuplicate(), id, Instant.ofEpochMilli(sent.getExpiresAtMs()));
+    }
+
+    /** Completes the task of a completion token. Repeating the call is safe. An unknown token is NOT_FOUND. */
+    public DeferredTaskResult completeDeferred(String token, Object output) throws InterruptedException {
+        var request =
+                Orbit.CompleteDeferredRequest.newBuilder().setToken(token).setOutput(Payloads.encode(codec, output));
+        return DeferredTaskResult.of(call(OrbitServiceGrpc.getCompleteDeferredMethod(), request.build(), 0));
+    }
+
+    /** Like {@link #completeDeferred}, but fails the attempt. The failure's retry delay is ignored. */
+    public DeferredTaskResult failDeferred(String token, Failure failure) throws InterruptedException {
+        var request = Orbit.FailDeferredRequest.newBuilder()
+                .setToken(token)
+                .setErrorCode(failure.code())
+                .setErrorMessage(failure.getMessage())
+                .setRetryable(failure.retryable())
+                .setUnknown(failure.unknown());
+        if (failure.details() != null) {
+            request.setDetails(Payloads.encode(codec, failure.details()));
+        }
+        return DeferredTaskResult.of(call(OrbitServiceGrpc.getFailDeferredMethod(), request.build(), 0));
+    }
+
     /**
      * The matching executions, newest first. The stream fetches further pages as needed. If that is interrupted, it
      * throws {@link OrbitException} with the code CANCELLED and keeps the thread's interrupt status.
@@ -224,14 +267,25 @@ public final class Client implements AutoCloseable {
         return call(method, request, new Metadata(), policy(0, false));
     }
 
-    @SuppressWarnings("unchecked") // Interceptors keep the types of the request and the response.
     <Q, R> R call(MethodDescriptor<Q, R> method, Q request, Metadata metadata, Failover.Policy policy)
+            throws InterruptedException {
+        return call(method, request, metadata, policy, ClientCalls::blockingUnaryCall);
+    }
+
+    @SuppressWarnings("unchecked") // Interceptors keep the types of the request and the response.
+    <Q, R> R call(
+            MethodDescriptor<Q, R> method,
+            Q request,
+            Metadata metadata,
+            Failover.Policy policy,
+            Failover.Attempt<Q, R> attempt)
             throws InterruptedException {
         String parent = traceparent.get();
         if (parent != null && !metadata.containsKey(TRACEPARENT)) {
             metadata.put(TRACEPARENT, parent);
         }
-        Call.Sender chain = call -> (Message) nodes.call(method, (Q) call.request(), call.metadata(), policy, retryFor);
+        Call.Sender chain =
+                call -> (Message) nodes.call(method, (Q) call.request(), call.metadata(), policy, retryFor, attempt);
         for (int index = interceptors.size() - 1; index >= 0; index--) {
             Interceptor interceptor = interceptors.get(index);
             Call.Sender next = chain;

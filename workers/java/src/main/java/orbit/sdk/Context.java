@@ -15,12 +15,21 @@ public final class Context {
     private final Codec codec;
     private final Consumer<ByteString> heartbeats;
     private final Cancellation cancellation;
+    private final CompletionTokens.Source tokens;
+    private volatile boolean hasToken;
+    private volatile boolean deferred;
 
-    Context(Task task, Codec codec, Consumer<ByteString> heartbeats, Cancellation cancellation) {
+    Context(
+            Task task,
+            Codec codec,
+            Consumer<ByteString> heartbeats,
+            Cancellation cancellation,
+            CompletionTokens.Source tokens) {
         this.task = task;
         this.codec = codec;
         this.heartbeats = heartbeats;
         this.cancellation = cancellation;
+        this.tokens = tokens;
     }
 
     /** Identical for every attempt and redelivery. Pass it to the system that performs the side effect. */
@@ -129,6 +138,33 @@ public final class Context {
     /** Waits up to the given time for the grace period to begin, and returns {@link #shuttingDown}. */
     public boolean awaitShutdown(Duration timeout) throws InterruptedException {
         return cancellation.shutdown().await(TimeUnit.NANOSECONDS.convert(timeout), TimeUnit.NANOSECONDS);
+    }
+
+    /**
+     * Requests a secret with which an outside system can complete or fail this attempt. Every delivery of the attempt
+     * gets the same one. Transient errors are retried for 30 s, and then throw {@link OrbitException}.
+     */
+    public String completionToken() throws InterruptedException {
+        String token = tokens.request(task.getToken());
+        hasToken = true;
+        return token;
+    }
+
+    /**
+     * Leaves the task open when the handler returns: its slot is freed, and its output is ignored. Returns null, for
+     * {@code return ctx.defer()}. Throws the failure NO_COMPLETION_TOKEN unless {@link #completionToken} has succeeded.
+     */
+    public <T> T defer() {
+        if (!hasToken) {
+            throw SdkFailure.NO_COMPLETION_TOKEN.failure(
+                    "get the completion token and hand it over before deferring the task");
+        }
+        deferred = true;
+        return null;
+    }
+
+    boolean deferred() {
+        return deferred;
     }
 
     /** Resets the task's heartbeat timeout. */

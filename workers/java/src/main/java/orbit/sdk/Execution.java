@@ -149,6 +149,20 @@ public final class Execution {
                 .map(event -> Payloads.decode(JacksonCodec.DEFAULT, event, Map.class));
     }
 
+    /** Follows the execution from the start of its latest run. */
+    public Stream<ExecutionUpdate> stream() {
+        return stream(new ExecutionStreamOptions());
+    }
+
+    /**
+     * Events and heartbeat details until the execution ends. After a broken connection the stream resumes on any node,
+     * and no event is lost or repeated. Close it, from any thread, to end it early. An interrupt is handled as in
+     * {@link Client#list}.
+     */
+    public Stream<ExecutionUpdate> stream(ExecutionStreamOptions options) {
+        return UpdateReader.stream(client, options.newRequest().setExecutionId(id), UpdateReader.SILENCE_MS);
+    }
+
     /** The state of the latest run, with the fields of the HTTP API. */
     public Map<?, ?> state() throws InterruptedException {
         var request = Orbit.GetExecutionRequest.newBuilder().setExecutionId(id);

@@ -2,13 +2,13 @@ package orbit.sdk;
 
 import io.grpc.Attributes;
 import io.grpc.CallOptions;
+import io.grpc.Channel;
 import io.grpc.ClientStreamTracer;
 import io.grpc.Deadline;
 import io.grpc.ManagedChannel;
 import io.grpc.Metadata;
 import io.grpc.MethodDescriptor;
 import io.grpc.StatusRuntimeException;
-import io.grpc.stub.ClientCalls;
 import java.time.Duration;
 import java.util.List;
 import java.util.Set;
@@ -39,12 +39,24 @@ final class Failover {
     /** The options of each attempt. A request that is not idempotent is retried only if it had no effect. */
     record Policy(Supplier<CallOptions> options, boolean idempotent) {}
 
+    /** Sends a request once. It throws StatusRuntimeException if that fails. */
+    interface Attempt<Q, R> {
+        R send(Channel channel, MethodDescriptor<Q, R> method, CallOptions options, Q request)
+                throws InterruptedException;
+    }
+
     Failover(Endpoint endpoint) {
         this.endpoint = endpoint;
         this.channels = endpoint.addresses().stream().map(endpoint::open).toList();
     }
 
-    <Q, R> R call(MethodDescriptor<Q, R> method, Q request, Metadata metadata, Policy policy, Duration retryFor)
+    <Q, R> R call(
+            MethodDescriptor<Q, R> method,
+            Q request,
+            Metadata metadata,
+            Policy policy,
+            Duration retryFor,
+            Attempt<Q, R> attempt)
             throws InterruptedException {
         var backoff = new Backoff();
         Deadline giveUp = null;
@@ -59,7 +71,7 @@ final class Failover {
             OrbitException error;
             try {
                 CallOptions options = policy.options().get().withStreamTracerFactory(detector);
-                return ClientCalls.blockingUnaryCall(Endpoint.withHeaders(channel, headers), method, options, request);
+                return attempt.send(Endpoint.withHeaders(channel, headers), method, options, request);
             } catch (StatusRuntimeException e) {
                 error = OrbitException.of(
                         e.getStatus(), e.getTrailers(), endpoint.addresses().get(index));
@@ -74,7 +86,7 @@ final class Failover {
                 tokenRetried = true;
                 continue;
             }
-            if (error.fromNode() && !TRANSIENT.contains(error.code())) {
+            if (isPermanent(error)) {
                 throw error;
             }
             preferred = (index + 1) % channels.size();
@@ -89,6 +101,10 @@ final class Failover {
             }
             Thread.sleep(backoff.nextMs() + (error.code().equals("OVERLOADED") ? OVERLOADED_PAUSE_MS : 0));
         }
+    }
+
+    static boolean isPermanent(OrbitException error) {
+        return error.fromNode() && !TRANSIENT.contains(error.code());
     }
 
     void close() {

@@ -40,6 +40,7 @@ final class HeldTasks {
     private final EventLoop loop;
     private final Runnable requestFlush;
     private final ExecutorService threads;
+    private final CompletionTokens completionTokens;
     private int running;
 
     private static final class HeldTask {
@@ -86,6 +87,7 @@ final class HeldTasks {
         this.loop = loop;
         this.requestFlush = requestFlush;
         this.threads = HandlerThreads.create(config.slots());
+        this.completionTokens = new CompletionTokens(config.endpoint());
     }
 
     Set<String> tokens() {
@@ -197,6 +199,7 @@ final class HeldTasks {
         announceShutdown();
         tasks.values().forEach(held -> held.cancellation.cancel(CancelReason.SHUTDOWN));
         threads.shutdown();
+        completionTokens.close();
     }
 
     /** Waits for cancelled handlers to clean up, because the JVM may exit next. */
@@ -249,7 +252,12 @@ final class HeldTasks {
             return SdkFailure.NO_HANDLER.result(
                     held.token, "this worker has no handler for " + held.name + "@" + version);
         }
-        return definition.execute(task, config.taskOptions(), details -> heartbeat(held, details), held.cancellation);
+        return definition.execute(
+                task,
+                config.taskOptions(),
+                details -> heartbeat(held, details),
+                held.cancellation,
+                completionTokens::request);
     }
 
     /** Runs on the handler's thread. Coalescing here keeps a tight loop from flooding the session thread. */
@@ -293,6 +301,9 @@ final class HeldTasks {
     private static Result substitute(Result result, Ack ack) {
         if (result.hasComplete()) {
             return SdkFailure.INVALID_OUTPUT.result(ack.getToken(), ack.getReason());
+        }
+        if (result.hasDefer()) {
+            return SdkFailure.NO_COMPLETION_TOKEN.result(ack.getToken(), ack.getReason());
         }
         FailRequest.Builder fail = result.getFail().toBuilder();
         fail.setDetails(Payloads.encode(JacksonCodec.DEFAULT, Map.of("error_code", fail.getErrorCode())));

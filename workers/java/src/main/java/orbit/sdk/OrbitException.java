@@ -25,6 +25,7 @@ public final class OrbitException extends RuntimeException {
         String code = trailers == null ? null : trailers.get(Endpoint.header("orbit-error-code"));
         String message = Objects.requireNonNullElse(status.getDescription(), "the call ended");
         message += code == null ? proxyNote(address) : "";
+        message += "METHOD_NOT_ALLOWED".equals(code) ? "; the node is too old for this call, so upgrade it" : "";
         var error = new OrbitException(code == null ? status.getCode().name() : code, message, status.getCause());
         error.fromNode = code != null;
         return error;

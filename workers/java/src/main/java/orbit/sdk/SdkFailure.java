@@ -10,6 +10,7 @@ enum SdkFailure {
     INVALID_OUTPUT(false, true),
     OUTPUT_TOO_LARGE(false, true),
     NO_HANDLER(true, false),
+    NO_COMPLETION_TOKEN(false, true),
     STOPPED(true, true);
 
     private final boolean retryable;

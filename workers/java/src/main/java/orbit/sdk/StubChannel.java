@@ -25,6 +25,9 @@ final class StubChannel extends Channel {
 
     @Override
     public <Q, R> ClientCall<Q, R> newCall(MethodDescriptor<Q, R> method, CallOptions options) {
+        if (method.getType() != MethodDescriptor.MethodType.UNARY) {
+            throw new UnsupportedOperationException("the stub cannot stream; use Execution.stream");
+        }
         var policy = new Failover.Policy(
                 () -> options, READ_ONLY.matcher(method.getFullMethodName()).find());
         return new ClientCall<>() {

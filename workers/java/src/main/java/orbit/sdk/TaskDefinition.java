@@ -8,6 +8,7 @@ import java.util.concurrent.Callable;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import orbit.worker.v1.Worker.CompleteRequest;
+import orbit.worker.v1.Worker.DeferRequest;
 import orbit.worker.v1.Worker.FailRequest;
 import orbit.worker.v1.Worker.Result;
 import orbit.worker.v1.Worker.Task;
@@ -20,11 +21,21 @@ record TaskDefinition<I>(Class<I> inputType, Handler<I, ?> handler) {
     }
 
     /** Runs one attempt on the calling thread. Every error becomes a failed result. */
-    Result execute(Task task, TaskOptions options, Consumer<ByteString> heartbeats, Cancellation cancellation) {
-        var ctx = new Context(task, options.codec(), heartbeats, cancellation);
+    Result execute(
+            Task task,
+            TaskOptions options,
+            Consumer<ByteString> heartbeats,
+            Cancellation cancellation,
+            CompletionTokens.Source tokens) {
+        var ctx = new Context(task, options.codec(), heartbeats, cancellation, tokens);
         Runnable restoreLogContext = Libraries.SLF4J ? LogContext.enter(ctx) : () -> {};
         try {
-            return complete(task.getToken(), intercept(ctx, options.interceptors(), cancellation), options.codec());
+            Object output = intercept(ctx, options.interceptors(), cancellation);
+            if (ctx.deferred()) {
+                var defer = DeferRequest.newBuilder().setToken(task.getToken());
+                return Result.newBuilder().setDefer(defer).build();
+            }
+            return complete(task.getToken(), output, options.codec());
         } catch (Throwable error) {
             Failure failure = Errors.declared(error);
             if (failure != null) {

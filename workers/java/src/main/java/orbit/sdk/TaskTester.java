@@ -25,6 +25,7 @@ public final class TaskTester {
     private final List<Interceptor> interceptors = new CopyOnWriteArrayList<>();
     private Codec codec = JacksonCodec.DEFAULT;
     private Object lastDetails;
+    private volatile boolean deferred;
 
     private TaskTester(TaskDefinition<?> definition) {
         this.definition = definition;
@@ -95,7 +96,15 @@ public final class TaskTester {
             delivery.setLastHeartbeatDetails(Payloads.encode(codec, lastDetails));
         }
         Result result = definition.execute(
-                delivery.build(), new TaskOptions(codec, interceptors, true), heartbeats::add, cancellation);
+                delivery.build(),
+                new TaskOptions(codec, interceptors, true),
+                heartbeats::add,
+                cancellation,
+                token -> "test");
+        deferred = result.hasDefer();
+        if (deferred) {
+            return null;
+        }
         if (result.hasComplete()) {
             return Payloads.decode(codec, result.getComplete().getOutput(), outputType);
         }
@@ -105,6 +114,11 @@ public final class TaskTester {
                 .unknown(fail.getUnknown())
                 .retryAfter(fail.hasRetryAfterMs() ? Duration.ofMillis(fail.getRetryAfterMs()) : null)
                 .details(Payloads.decode(codec, fail.getDetails(), Object.class));
+    }
+
+    /** True if the last run deferred the task, and so returned null. The completion token is "test". */
+    public boolean deferred() {
+        return deferred;
     }
 
     /** The details of each heartbeat so far, with null for a heartbeat that had none. */
