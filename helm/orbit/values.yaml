@@ -103,6 +103,22 @@ service:
 extraHostNames: []
 clusterDomain: cluster.local
 
+# Port 7404, which serves only webhooks and the callbacks of deferred tasks, and its own Service.
+webhooks:
+  enabled: false
+  # The URL at which senders reach that port. Defaults to https:// and the host of the Ingress.
+  publicUrl: ""
+  service:
+    type: ClusterIP
+    annotations: {}
+  ingress:
+    # Setting a host creates the Ingress.
+    host: ""
+    className: ""
+    # A Secret with the certificate for the host. Leave it empty if the controller has its own.
+    tlsSecret: ""
+    annotations: {}
+
 podDisruptionBudget:
   enabled: true
   # 0 or 1. A shard has three voters in a cluster of any size.
@@ -114,6 +130,8 @@ networkPolicy:
   clients: [{podSelector: {}}]
   # Sources that may use the health and metrics port. The default is every namespace.
   monitoring: [{namespaceSelector: {}}]
+  # Sources that may use the webhook port. Empty admits every address, also outside the cluster.
+  webhooks: []
 
 serviceAccount:
   create: true

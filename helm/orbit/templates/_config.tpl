@@ -15,6 +15,14 @@ http.listen: "[::]:7400"
 grpc.listen: "[::]:7401"
 peer.listen: "[::]:7402"
 health.listen: "[::]:7403"
+{{- if (.Values.webhooks).enabled }}
+webhooks.listen: "[::]:7404"
+{{- end }}
+{{- if (.Values.webhooks).publicUrl }}
+webhooks.public_url: {{ .Values.webhooks.publicUrl | quote }}
+{{- else if ((.Values.webhooks).ingress).host }}
+webhooks.public_url: https://{{ .Values.webhooks.ingress.host }}
+{{- end }}
 peer.advertise: $(POD_NAME).{{ include "orbit.peerDomain" . }}:7402
 http.names:
   {{- range include "orbit.dnsSuffixes" . | fromJsonArray }}

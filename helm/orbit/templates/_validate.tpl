@@ -17,6 +17,8 @@
   {{- fail "Set only one of tls.existingSecret and tls.certManager.issuerRef." }}
 {{- else if and (not $tls.enabled) (or $tls.existingSecret $issuer $tls.optional) }}
   {{- fail "The tls values have no effect unless you set tls.enabled=true." }}
+{{- else if and ((.Values.webhooks).ingress).host (not .Values.webhooks.enabled) }}
+  {{- fail "webhooks.ingress needs the webhook port, so set webhooks.enabled=true." }}
 {{- else if lt $memory 268435456 }}
   {{- fail "resources.limits.memory must be at least 256Mi, because it sizes the caches." }}
 {{- else if lt $memory (include "orbit.bytes" (.Values.resources.requests).memory | int64) }}

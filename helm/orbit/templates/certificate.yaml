@@ -17,6 +17,9 @@ spec:
     - "*.{{ include "orbit.peerDomain" . }}"
     {{- range include "orbit.dnsSuffixes" . | fromJsonArray }}
     - {{ include "orbit.name" $ }}{{ . }}
+    {{- if ($.Values.webhooks).enabled }}
+    - {{ include "orbit.name" $ }}-webhooks{{ . }}
+    {{- end }}
     {{- end }}
     {{- $addresses := list }}
     {{- range .Values.extraHostNames }}

@@ -23,4 +23,10 @@ spec:
         - podSelector:
             matchLabels: {{- include "orbit.releaseSelector" . | nindent 14 }}
         {{- with .Values.networkPolicy.monitoring }}{{ toYaml . | nindent 8 }}{{ end }}
+    {{- if (.Values.webhooks).enabled }}
+    - ports: [{port: 7404}]
+      {{- with .Values.networkPolicy.webhooks }}
+      from: {{- toYaml . | nindent 8 }}
+      {{- end }}
+    {{- end }}
 {{- end }}

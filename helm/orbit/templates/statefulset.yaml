@@ -64,6 +64,9 @@ spec:
             - {name: grpc, containerPort: 7401}
             - {name: peer, containerPort: 7402}
             - {name: health, containerPort: 7403}
+            {{- if (.Values.webhooks).enabled }}
+            - {name: webhooks, containerPort: 7404}
+            {{- end }}
           # Startup and liveness ignore peers: restarting a node that waits for them would not help.
           startupProbe:
             exec: {command: [orbit, probe, live]}
