@@ -134,10 +134,18 @@ impl<E: Environment> Definitions<E> {
         self.resolve_locally(name, version)
     }
 
-    fn resolve_locally(&self, name: &str, version: Option<&str>) -> Result<Arc<Definition>> {
+    pub(crate) fn resolve_locally(&self, name: &str, version: Option<&str>) -> Result<Arc<Definition>> {
         let latest = if version.is_none() { self.latest(name)? } else { None };
         let found = version.or(latest.as_deref()).map(|version| self.local(name, version)).transpose()?;
         found.flatten().ok_or_else(|| not_registered(name, version))
+    }
+
+    /// All versions of a workflow, newest first. Fails if there is none.
+    pub(crate) async fn versions(&self, workflow: &str) -> Result<Vec<String>> {
+        self.catch_up().await?;
+        let mut versions: Vec<_> = self.registered(Some(workflow))?.into_iter().map(|(_, version)| version).collect();
+        versions.sort_by_cached_key(|version| Reverse(version.parse::<Version>().ok()));
+        if versions.is_empty() { Err(not_registered(workflow, None)) } else { Ok(versions) }
     }
 
     /// A definition as it is stored.

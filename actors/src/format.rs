@@ -12,7 +12,9 @@
 //!                   compressed log entries of shards;
 //!                   migrations: annotations of runs, batches that migrate, withdrawn versions, and definitions with a
 //!                   version for the next run or a default `on_failure`;
-//!                   limits: tables 20, 21 and 38, and their messages; retry delays that workers request
+//!                   limits: tables 20, 21 and 38, and their messages; retry delays that workers request;
+//!                   callbacks: tables 22 to 24 and 39, the messages of topics, deferred tasks, and definitions with
+//!                   correlation keys or queries of running work
 //! ```
 //!
 //! The format is in the cluster record in the metadata group. A new cluster starts with the newest. An operator
@@ -61,13 +63,15 @@ pub(crate) const PAYLOAD_ROWS: u32 = 4;
 pub(crate) const MIGRATIONS: u32 = 4;
 /// The first format with concurrency and rate limits, and with retry delays that workers request.
 pub(crate) const LIMITS: u32 = 4;
+/// The first format with correlation keys, deferred tasks, webhooks and queries of running work.
+pub(crate) const CALLBACKS: u32 = 4;
 
 /// The rules versions that this binary supports. They are part of the format: supporting a format implies supporting
 /// all rules that its runs may use.
 const RULES_KNOWN: [u32; 1] = [RULES];
 
 /// Each table's id, and the format that introduced it.
-const TABLES: [(u8, u32); 28] = [
+const TABLES: [(u8, u32); 32] = [
     (1, 1),
     (2, 1),
     (3, 1),
@@ -89,6 +93,9 @@ const TABLES: [(u8, u32); 28] = [
     (19, BATCH_OPTIONS),
     (20, LIMITS),
     (21, LIMITS),
+    (22, CALLBACKS),
+    (23, CALLBACKS),
+    (24, CALLBACKS),
     (32, 1),
     (33, 1),
     (34, 1),
@@ -97,6 +104,7 @@ const TABLES: [(u8, u32); 28] = [
     (36, CLUSTERS),
     (37, BACKUPS),
     (38, LIMITS),
+    (39, CALLBACKS),
 ];
 
 /// The leading byte of the cluster record in format 1. Later formats use [`FENCED`], so that Orbit versions without
@@ -139,7 +147,10 @@ pub(crate) fn check_definition(document: &CompiledDocument, cluster: Option<&[u8
     let calendar = definition.calendar_function().map(|function| (function, SCHEDULES));
     let next_version = extras.next_version.as_ref().map(|_| ("a `version` in `continue_as_new`", MIGRATIONS));
     let on_failure = extras.has_default_on_failure.then_some(("a default `on_failure`", MIGRATIONS));
-    let newest = next_version.or(on_failure).or(calendar).or(used.map(|extension| (extension, EXPRESSION_EXTENSIONS)));
+    let key = workflow::internal::has_keyed_waits(definition).then_some("a `key` in `await`");
+    let callbacks = key.or(definition.progress_member()).map(|used| (used, CALLBACKS));
+    let newest = callbacks.or(next_version).or(on_failure).or(calendar);
+    let newest = newest.or(used.map(|extension| (extension, EXPRESSION_EXTENSIONS)));
     let Some((extension, needed)) = newest.filter(|(_, needed)| format < *needed) else {
         return Ok(());
     };

@@ -15,11 +15,13 @@
 //! - `budget`: node-wide limits on background work, large payloads and reads
 //! - `telemetry`: metrics and traces
 //! - `permits`: grants the permits of limits, and tracks those of one task or execution
+//! - `correlation`: matches keyed signals with waits
 //! - `dispatch`: task queues and worker sessions
 //! - `definitions`: deployed workflows
 //! - `peer`: calls to other nodes; `detach`: writes that outlive their caller
 //! - `explain`: says what a run waits for, or why it failed
 //! - `storage`: keys, rows, indexes and queries; [`history`]: the encoding of events
+//! - `webhook`: the settings and expressions of webhooks
 //! - `schedule`: the rules of schedules, as a pure state machine; `limit`: the settings and keys of limits
 //! - `settings`, [`mod@format`], `failure`, [`api`], [`health`], [`disk`], `id`, `random`, [`error`]: shared types
 
@@ -32,6 +34,7 @@ mod budget;
 mod cluster;
 mod consistency;
 mod context;
+mod correlation;
 mod definitions;
 mod deprecated;
 mod detach;
@@ -64,6 +67,7 @@ mod shard;
 mod storage;
 #[doc(hidden)]
 pub mod telemetry;
+mod webhook;
 
 #[doc(hidden)]
 pub use budget::parse_within_budget;

@@ -11,6 +11,11 @@ impl Default for RandomSource {
 }
 
 impl RandomSource {
+    /// A secret or a unique id.
+    pub(crate) fn sixteen_bytes(&self) -> bytes::Bytes {
+        [self.eight_bytes(), self.eight_bytes()].concat().into()
+    }
+
     /// The random part of a token.
     pub(crate) fn eight_bytes(&self) -> [u8; 8] {
         // Hash the 16 bytes instead of truncating them, because six bits of a version 4 UUID are fixed.

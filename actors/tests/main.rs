@@ -5,6 +5,7 @@ mod support;
 
 mod batches;
 mod budgets;
+mod callbacks;
 mod check;
 mod child_keys;
 mod children;
@@ -32,3 +33,5 @@ mod single_node;
 mod sizes;
 mod sleep;
 mod split_decisions;
+mod streams;
+mod webhooks;

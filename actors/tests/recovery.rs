@@ -239,3 +239,31 @@ async fn permits_are_rebuilt_whichever_group_has_lost_its_writes() {
     };
     futures::future::join_all((0..=usize::from(SHARDS)).map(&recover_without)).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn keyed_wait_gets_signals_whichever_writes_either_shard_has_lost() {
+    use crate::callbacks::{WORKFLOWS, signal, until_key_has, wait};
+    let scenario = async |node: &Node| {
+        wait(node, "a", "k", 3).await;
+        node.signal_by_key(&signal("k", 1)).await.unwrap();
+        until_key_has(node, "k", 1, &["delivered"]).await;
+        eventually("all deliveries", async || (node.messages_under_way().unwrap() == 0).then_some(())).await;
+    };
+    let recording = Recording::of(async |node| deploy(node, WORKFLOWS).await, scenario).await;
+    let recover_at = async |(group, last): (usize, u64)| {
+        let mut received = recording.after.clone();
+        received[group] = last;
+        let (_dir, node, _) = recording.recover(&received).await;
+        wait(&node, "a", "k", 3).await;
+        for payload in 2..=4 {
+            node.signal_by_key(&signal("k", payload)).await.unwrap();
+        }
+        assert_eq!(end(&node, "a").await, "COMPLETED", "group {group} up to {last}");
+        assert_consistent(node).await;
+    };
+    let written = |group: &usize| recording.before[*group]..recording.after[*group];
+    let groups: Vec<_> = (1..=usize::from(SHARDS)).filter(|group| written(group).count() > 2).collect();
+    assert!(groups.len() >= 2, "the key and the execution are on different shards");
+    let cuts = groups.iter().flat_map(|group| written(group).map(|last| (*group, last)));
+    futures::future::join_all(cuts.map(&recover_at)).await;
+}

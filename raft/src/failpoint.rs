@@ -59,9 +59,20 @@ pub mod named {
     pub const PERMIT_LEAKED: &str = "permit-leaked";
     /// A limit key with several waiters grants one permit too many.
     pub const PERMIT_OVER_ADMITTED: &str = "permit-over-admitted";
+    /// A keyed signal counts as delivered although its wait has declined it.
+    pub const KEYED_SIGNAL_LOST: &str = "keyed-signal-lost";
+    /// A keyed signal stays queued although a wait has consumed it.
+    pub const KEYED_SIGNAL_REPEATED: &str = "keyed-signal-repeated";
     /// All names.
-    pub const ALL: [&str; 5] =
-        [RECEIVER_IGNORES_EPOCH, SENDER_IGNORES_EPOCH, SCHEDULE_FIRING_LOST, PERMIT_LEAKED, PERMIT_OVER_ADMITTED];
+    pub const ALL: [&str; 7] = [
+        RECEIVER_IGNORES_EPOCH,
+        SENDER_IGNORES_EPOCH,
+        SCHEDULE_FIRING_LOST,
+        PERMIT_LEAKED,
+        PERMIT_OVER_ADMITTED,
+        KEYED_SIGNAL_LOST,
+        KEYED_SIGNAL_REPEATED,
+    ];
 
     /// Returns true if this build has failpoints and `ORBIT_PLANT` selects this one.
     #[must_use]

@@ -15,7 +15,7 @@ use orbit_wire::engine::Message;
 use tokio::sync::Notify;
 
 use crate::error::{Error, Result};
-use crate::execution::outbox::{MESSAGES_MAX, MessageBatch};
+use crate::execution::outbox::{MESSAGES_MAX, MessageBatch, is_deleted_later};
 use crate::failure::{of_storage, outcome_unknown};
 use crate::routing::Router;
 use crate::shard::Shard;
@@ -28,7 +28,7 @@ const BYTES_MAX: usize = 1 << 20;
 /// resent, and the receiver deduplicates them.
 const SEND_TIMEOUT: Duration = Duration::from_secs(15);
 const RETRY_DELAY: Duration = Duration::from_millis(200);
-/// Delay and maximum size of a commit that deletes delivered permit messages.
+/// Delay and maximum size of a commit that deletes a group of delivered messages.
 const DELETE_DELAY: Duration = Duration::from_millis(500);
 const DELETES_MAX: usize = 10_000;
 
@@ -149,7 +149,7 @@ impl<E: Environment> OutboxSender<E> {
     /// batch's slot and, after a success, its last key.
     async fn deliver(&self, outbox_batch: OutboxBatch, undeleted: &Undeleted) -> (u16, Option<Vec<u8>>) {
         let OutboxBatch { slot, to, keys, batch } = outbox_batch;
-        let deletes_later = batch.has_only_permit_messages();
+        let deletes_later = batch.messages.iter().all(|(_, message)| is_deleted_later(message));
         let share = self.router.budgets.background.acquire(batch.cost()).await;
         let sent = tokio::time::timeout(SEND_TIMEOUT, self.router.shard(&to).send_messages(&to, batch)).await;
         let sent = sent.unwrap_or_else(|_| Err(outcome_unknown(&to)));
@@ -197,8 +197,8 @@ impl<E: Environment> OutboxSender<E> {
     }
 }
 
-/// The outbox keys of delivered permit messages. They are deleted in groups, because a task waits for the next message
-/// in their slot. A new leader resends them, and the receiver drops them as duplicates.
+/// The outbox keys of delivered messages that await their deletion. A new leader resends them, and the receiver drops
+/// them as duplicates.
 #[derive(Default)]
 struct Undeleted {
     keys: Mutex<Vec<Vec<u8>>>,

@@ -156,6 +156,12 @@ async fn expire<E: Environment>(shard: &Arc<Shard<E>>, key: &Bytes, value: &Byte
             Ok(if is_same_signal { vec![table::delete(row)] } else { Vec::new() })
         }
         Subject::Batch { id } => Ok(vec![table::delete(table::batch(&id))]),
+        Subject::KeyedSignal { ref topic, ref id } => {
+            let next = shard.change_topic(topic.clone(), |topic| topic.expire(id, shard.context.retention_ms)).await?;
+            Ok(next.map(|due_ms| expiry::hint(due_ms, &subject, of_ms)).into_iter().collect())
+        }
+        Subject::Subscriptions { prefix } => shard.withdraw_subscriptions(&prefix).await.map(|()| Vec::new()),
+        Subject::Row { key } => Ok(vec![table::delete(key)]),
     }
 }
 

@@ -205,6 +205,7 @@ impl<E: Environment> Checker<E> {
             self.check_awaited(some, &mut walk.findings).await?;
         }
         self.check_parents(std::mem::take(&mut walk.parents), &mut walk.findings).await?;
+        walk.callbacks.check_links(self.router()?, &mut walk.findings).await?;
         walk.limits.match_links(self.router()?).await?;
         Ok(more)
     }

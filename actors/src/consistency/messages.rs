@@ -4,7 +4,7 @@
 //! execution. The batch is deleted once all of its messages are delivered, so the delivered messages in an outbox are
 //! always a prefix of one batch. The check counts a message as delivered if its number is at or below a watermark that
 //! was read **before** the outbox snapshot. Watermarks never decrease, so an undelivered message is never counted.
-//! Messages about permits are deleted later and in groups, so any number of them may linger.
+//! Messages about permits and topics are deleted later and in groups, so any number of them may linger.
 //!
 //! A watermark above the sender's last message number would make the receiver drop future messages. The check compares
 //! each watermark with the sender's applied index, which it reads **after** the watermark. The index must then be at
@@ -19,8 +19,8 @@ use orbit_wire::engine::message::Body;
 
 use super::{Findings, Rule, Scope};
 use crate::error::Result;
+use crate::execution::outbox::is_deleted_later;
 use crate::failure::of_storage;
-use crate::permits::is_permit_message;
 use crate::storage::table::{self, MessageNumber};
 use crate::storage::{backup, read};
 
@@ -100,7 +100,7 @@ impl MessageCheck {
                 self.requested.insert(request.ticket);
             }
             let is_delivered = self.watermarks.get(&slot).is_some_and(|mark| number <= *mark);
-            if is_delivered && is_permit_message(&message) {
+            if is_delivered && is_deleted_later(&message) {
                 self.lingering.extend((self.lingering.len() < LINGERING_MAX).then(|| key.to_vec()));
             } else if is_delivered {
                 let first = batch.take().filter(|(of, ..)| *of == slot);

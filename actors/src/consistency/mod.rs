@@ -6,7 +6,7 @@
 //! - `run`: checks one run's history and rows, and that the run is not stuck; `payloads`: its large payloads
 //! - `index`: missing and orphaned index rows
 //! - `messages`: outbox messages and inbox watermarks; `schedules`: schedules and their due index
-//! - `limits`: claims, holders and waiters
+//! - `limits`: claims, holders and waiters; `callbacks`: correlation keys and completion tokens
 //!
 //! A missing row means lost work. An extra row means wasted work at every start. Nothing here repairs data.
 
@@ -18,6 +18,7 @@ use crate::error::Result;
 use scan::Scan;
 
 mod batches;
+mod callbacks;
 mod checker;
 mod index;
 mod limits;
@@ -27,6 +28,7 @@ mod replica_hash;
 mod run;
 mod scan;
 mod schedules;
+mod webhooks;
 
 pub(crate) use checker::Checker;
 pub(crate) use replica_hash::Replicas;
@@ -75,15 +77,19 @@ pub(crate) enum Rule {
     Permit,
     /// The limits are readable, and no row refers to a later revision. Findings use the rule name `held`.
     Limit,
+    /// The rows of correlation keys and completion tokens agree. Findings use the rule name `awaited`.
+    Callback,
+    /// Webhooks are usable, and their deliveries expire. Findings use the rule name `list`.
+    Webhook,
 }
 
 impl Rule {
     fn name(self) -> &'static str {
         match self {
             Self::LostWrite => Self::History.name(),
-            Self::Orphan => Self::Awaited.name(),
+            Self::Orphan | Self::Callback => Self::Awaited.name(),
             Self::Schedule => Self::Timers.name(),
-            Self::Batch => Self::List.name(),
+            Self::Batch | Self::Webhook => Self::List.name(),
             Self::Permit | Self::Limit => Self::InFlight.name(),
             rule => CHECK_RULES[rule as usize],
         }
@@ -113,7 +119,11 @@ impl Rule {
                 "compare the replicas (rule `replicas`): if one differs, replace that node; otherwise delete the limit \
                  and set it again, which counts its work afresh, pause and resume a stuck execution, and report it"
             }
-            Self::Limit => "if the check passes on another node, replace this one; otherwise report it",
+            Self::Limit | Self::Webhook => "if the check passes on another node, replace this one; otherwise report it",
+            Self::Callback => {
+                "compare the replicas (rule `replicas`): if one differs, replace that node; otherwise cancel a stuck \
+                 execution, start it again, and report it"
+            }
             Self::LostWrite => {
                 "this node has lost acknowledged writes; if the check passes on another node, start this one with an \
                  empty data directory and remove its old id with `orbit leave --node N --lost`; otherwise keep the \

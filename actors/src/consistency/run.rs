@@ -8,7 +8,7 @@ use orbit_raft::Environment;
 use orbit_raft::state_store::key;
 use orbit_raft::state_store::read::Reader;
 use orbit_wire::engine::RunRecord;
-use workflow::decide::{self, RULES};
+use workflow::decide::{self, Facts, Limits, RULES};
 use workflow::definition::Definition;
 use workflow::event::Event;
 use workflow::internal::Envelope;
@@ -86,6 +86,11 @@ pub(super) fn check<E: Environment>(
         }
         let definition = definitions.by_hash(&record.definition_hash)?.filter(|_| rules == RULES);
         check_pending_cause(id, at, &state, definition.as_deref(), findings);
+        if let Some(definition) = &definition {
+            let (now_ms, limits) = (state.head.updated_at_ms, Limits::default());
+            let facts = Facts { definition, state: &state, execution_id: id, now_ms, limits };
+            super::callbacks::check_run(reader, &facts, findings)?;
+        }
         looked.awaited = awaited::of(reader, id, run, &state)?;
     }
     looked.state = Some((state, record));

@@ -9,6 +9,7 @@ use orbit_raft::disk::KeyRange;
 use orbit_raft::state_store::key::{Table, ordered};
 use orbit_raft::state_store::read::Reader;
 
+use super::callbacks::CallbackCheck;
 use super::index::{self, Indexes};
 use super::limits::{self, LimitCheck};
 use super::messages::MessageCheck;
@@ -33,10 +34,14 @@ enum Stage {
     Index(usize, Vec<u8>),
     /// The scan is reading the schedules, and continues at this key.
     Schedules(Vec<u8>),
+    /// The scan is reading the deliveries of webhooks, and continues at this key.
+    Deliveries(Vec<u8>),
     /// The scan is reading the batches, and continues at this key.
     Batches(Vec<u8>),
     /// The scan is reading the claims and permits, and continues at this key.
     Limits(Vec<u8>),
+    /// The scan is reading the topics and completion tokens, and continues at this key.
+    Callbacks(Vec<u8>),
     /// The scan reads the outbox and inbox next.
     Messages,
     Done,
@@ -54,6 +59,7 @@ pub(crate) struct Scan {
     /// The parent units of running children. The caller checks and clears them after each chunk.
     pub(crate) parents: Vec<WaitingUnit>,
     pub(crate) limits: LimitCheck,
+    pub(crate) callbacks: CallbackCheck,
     pub(crate) messages: MessageCheck,
     /// Number of executions scanned so far.
     pub(crate) executions: u64,
@@ -73,6 +79,7 @@ impl Scan {
             awaited: Vec::new(),
             parents: Vec::new(),
             limits: LimitCheck::default(),
+            callbacks: CallbackCheck::default(),
             messages: MessageCheck::default(),
             executions: 0,
             runs: 0,
@@ -105,9 +112,20 @@ impl Scan {
                 None => Stage::Schedules(crate::storage::schedule::all().from),
             },
             Stage::Schedules(from) => super::schedules::scan_chunk(reader, from, &mut self.findings)?
-                .map_or_else(|| Stage::Batches(table::batches().from), Stage::Schedules),
+                .map_or(Stage::Deliveries(Vec::new()), Stage::Schedules),
+            Stage::Deliveries(from) => {
+                if self.shard.0 == 0 && from.is_empty() {
+                    definitions.meta().read(|meta| super::webhooks::check_catalog(meta, &mut self.findings));
+                }
+                super::webhooks::scan_chunk(reader, from, &mut self.findings)?
+                    .map_or_else(|| Stage::Batches(table::batches().from), Stage::Deliveries)
+            }
             Stage::Batches(from) => super::batches::scan_chunk(reader, from, &mut self.findings)?
-                .map_or(Stage::Limits(Vec::new()), Stage::Batches),
+                .map_or(Stage::Callbacks(Vec::new()), Stage::Batches),
+            Stage::Callbacks(from) => self
+                .callbacks
+                .scan_chunk(reader, from, &mut self.findings)?
+                .map_or(Stage::Limits(Vec::new()), Stage::Callbacks),
             Stage::Limits(from) => {
                 self.limits.scan_chunk(reader, from, &mut self.findings)?.map_or(Stage::Messages, Stage::Limits)
             }

@@ -1,8 +1,8 @@
 //! State that a shard actor shares with its execution actors. None of it is replicated.
 //!
 //! - `timers`, `short_timers`, `heartbeat_timeouts`: the next deadlines
-//! - `waiters`: callers that wait for an execution to change or end
-//! - `pending_outbox`: outbox slots with unsent messages; `limits`: permit requests
+//! - `waiters`: callers that wait for an execution to change or end; `streams`: executions with a live stream
+//! - `pending_outbox`: outbox slots with unsent messages; `limits`: permit requests; `topic_locks`: keyed signals
 //! - `pause`: the pause of a restored cluster; `lost_tasks`: dispatches that paused executions have lost
 //! - `set_aside`: faulty or slow executions, which take no requests
 //! - `crash_journal`: decisions in progress, to find one that kills the process
@@ -35,7 +35,9 @@ use limits::LimitWork;
 use lost_tasks::LostTasks;
 use pending_outbox::PendingOutbox;
 use set_aside::SetAside;
+use streams::Streams;
 use timers::Timers;
+use topic_locks::TopicLocks;
 use waiters::Waiters;
 
 mod crash_journal;
@@ -47,13 +49,16 @@ mod pause;
 mod pending_outbox;
 mod set_aside;
 mod short_timers;
+mod streams;
 mod timers;
+mod topic_locks;
 mod waiters;
 
 pub(crate) use crash_journal::{CrashJournal, InputKinds};
 pub(crate) use limits::PermitRequests;
 pub(crate) use pause::ClusterPause;
 pub(crate) use set_aside::{Reason, SLOW_DECISION};
+pub(crate) use streams::{STREAM_LEASE, StreamListener};
 
 /// The worker sessions of other nodes.
 pub(crate) trait RemoteSessions: Send + Sync {
@@ -93,6 +98,7 @@ pub(crate) struct Context<E: Environment> {
     pub(crate) waiters: Waiters,
     /// Callers waiting for any change to an execution.
     pub(crate) changes: Waiters,
+    pub(crate) streams: Arc<Streams>,
     pub(crate) set_aside: SetAside,
     /// The node's crash journal, shared by all its shards.
     pub(crate) journal: Arc<CrashJournal>,
@@ -108,6 +114,7 @@ pub(crate) struct Context<E: Environment> {
     pub(crate) due_schedules: DueSchedules,
     pub(crate) lost_tasks: LostTasks,
     pub(crate) limits: LimitWork,
+    pub(crate) topics: TopicLocks,
     pub(crate) random: RandomSource,
     pub(crate) telemetry: Arc<Telemetry>,
     pub(crate) trace_progress: ExportProgress,
@@ -154,6 +161,7 @@ impl<E: Environment> Context<E> {
             heartbeats: HeartbeatTimeouts::default(),
             waiters: Waiters::default(),
             changes: Waiters::default(),
+            streams: Arc::default(),
             set_aside: SetAside::default(),
             journal: Arc::clone(&services.journal),
             pause: services.pause.clone(),
@@ -164,6 +172,7 @@ impl<E: Environment> Context<E> {
             due_schedules: DueSchedules::default(),
             lost_tasks: LostTasks::default(),
             limits: LimitWork::default(),
+            topics: TopicLocks::default(),
             random: settings.dice,
             telemetry: Arc::clone(&services.telemetry),
             trace_progress: ExportProgress::default(),

@@ -14,6 +14,7 @@ use crate::execution::request::{Signal, Start};
 use crate::execution::{Request, Response};
 use crate::failure::unexpected_response;
 use crate::id::{valid_id, valid_new_id};
+use crate::routing::query::Evaluation;
 use crate::routing::wait::WaitCondition;
 use crate::storage::read;
 
@@ -87,18 +88,18 @@ impl<E: Environment> Engine<E> {
         let key: Arc<str> = Arc::from(id);
         loop {
             let shard = self.shard(id)?;
-            let (value, seen) = shard.query(&key, query).await?;
+            let Evaluation { value, position, .. } = shard.query(&key, query).await?;
             if value != Value::Null || Instant::now() >= until {
                 return Ok(answer(id, query, value));
             }
             // This wait also returns at the timeout, and the loop then evaluates the query a last time.
-            shard.wait_for(&key, WaitCondition::Change(seen), until).await?;
+            shard.wait_for(&key, WaitCondition::Change(position), until).await?;
         }
     }
 }
 
 /// Builds the response. An oversized value is listed in `omitted` instead.
-fn answer(id: &str, query: &str, value: Value) -> QueryAnswer {
+pub(super) fn answer(id: &str, query: &str, value: Value) -> QueryAnswer {
     let fits = value.to_json().len() <= read::ANSWER_BYTES_MAX;
     QueryAnswer {
         execution_id: id.to_owned(),

@@ -2,6 +2,8 @@
 //!
 //! - `definitions`, `executions`, `inspection`, `commands`, `batches`, `workers`, `cluster`, `backups`: the operations
 //! - `versions`, `migration`, `migration_check`, `rerun`, `backtest`: the operations for shipping a fix
+//! - `webhooks`, `deliveries`: webhooks, and the requests to them
+//! - `stream`: the live stream of an execution
 //! - `status`, `telemetry`, `ownership`: health, trace ids and lookups for access control
 //! - `open`: start-up; shutdown is in this file
 //! - `peer_server`: passes requests from other nodes to the layers below
@@ -31,21 +33,27 @@ mod backups;
 pub(crate) mod batches;
 mod cluster;
 mod commands;
+mod deferred;
 mod definitions;
+mod deliveries;
 mod executions;
 mod inspection;
+mod keyed_signals;
 pub(crate) mod limits;
 mod migration;
 pub(crate) mod migration_check;
 pub(crate) mod open;
 mod ownership;
 mod peer_server;
+pub(crate) mod query_change;
 mod rerun;
 pub(crate) mod schedules;
 mod status;
+pub(crate) mod stream;
 mod telemetry;
 mod versions;
 mod warnings;
+mod webhooks;
 mod workers;
 
 pub use crate::cluster::upgrade::{FormatUpgrade, UpgradeMode};

@@ -82,6 +82,15 @@ impl<E: Environment> Engine<E> {
             question::What::AwaitLimits(revision) => {
                 running.router.definitions.limits_since(revision).await.map(|_| answer::What::Done(Done {}))
             }
+            question::What::WebhookRefusals(id) => {
+                Ok(answer::What::WebhookRefusals(running.router.webhooks.refusals(id)))
+            }
+            question::What::Streamed(list) => {
+                if let Some(shard) = shard_of_group(&running, &group(&running, list.group)?) {
+                    shard.context.streams.set_remote(from, list.execution_ids);
+                }
+                Ok(answer::What::Done(Done {}))
+            }
             question::What::Groups(_) => Ok(answer::What::Groups(running.cluster.groups_led())),
             question::What::Transfer(question) => {
                 let done = Box::pin(running.cluster.handle_transfer(&group(&running, question.group)?, question)).await;

@@ -91,17 +91,8 @@ impl<E: Environment> Engine<E> {
     #[doc(hidden)]
     pub async fn fail_with_delay(&self, request: Fail, retry_after_ms: u64) -> Result<ResultAnswer> {
         let router = self.router()?;
+        let mut error = task_error(&request)?;
         let Fail { token, worker_session_id, free_slots, unknown, .. } = request;
-        let mut error = TaskError {
-            code: request.error_code,
-            message: request.error_message,
-            retryable: request.retryable,
-            details: request.details,
-        };
-        if workflow::event::is_own_code(&error.code) {
-            let message = format!("{} is a reserved error code; use another one", error.code);
-            return Err(Error::new(Code::InvalidRequest, message));
-        }
         let token = parse(&token)?;
         let has_format = |token: &Token| router.shard(&token.execution_id).require_format(format::LIMITS).is_ok();
         if retry_after_ms > 0 && token.as_ref().is_some_and(has_format) {
@@ -204,8 +195,17 @@ fn in_session(request: Register, registered: &Registered) -> Register {
     Register { worker_session_id: Some(registered.worker_session_id.clone()), ..request }
 }
 
+/// Validates the error of a reported failure.
+pub(super) fn task_error(request: &Fail) -> Result<TaskError> {
+    let (code, message) = (request.error_code.clone(), request.error_message.clone());
+    if workflow::event::is_own_code(&code) {
+        return Err(Error::new(Code::InvalidRequest, format!("{code} is a reserved error code; use another one")));
+    }
+    Ok(TaskError { code, message, retryable: request.retryable, details: request.details.clone() })
+}
+
 /// Parses a task token. `None` if it is malformed.
-fn parse(token: &str) -> Result<Option<Token>> {
+pub(super) fn parse(token: &str) -> Result<Option<Token>> {
     if token.is_empty() {
         return Err(Error::new(Code::InvalidRequest, "`token` is empty; give the token of the task"));
     }

@@ -75,6 +75,7 @@ impl<E: Environment> ExecutionActorState<E> {
     /// Builds a part for writes that leave the run as it is. If they come from messages to an execution that does not
     /// exist, they apply only if it still does not.
     fn close_unchanged(&mut self, commit: &mut CommitBatch, mut writes: Vec<Write>) -> Result<()> {
+        self.close_subscriptions(commit, &[], &mut writes)?;
         let changes = self.close_claims(commit, Vec::new(), &mut writes)?;
         let loaded = self.loaded.as_ref();
         let (number, expected) =
@@ -144,6 +145,7 @@ impl<E: Environment> ExecutionActorState<E> {
         let differences = loaded.index.differences(&id, &mut before, state, &changes, everything);
         let workflow_permits = self.update_execution_claim(commit, &differences);
         let differences = self.close_claims(commit, differences, writes)?;
+        self.close_subscriptions(commit, &changes, writes)?;
         let Some(loaded) = self.loaded.as_mut() else { return Ok(()) };
         let state = loaded.run.state();
         for change in &differences {
@@ -158,7 +160,7 @@ impl<E: Environment> ExecutionActorState<E> {
                 start.key_seed = self.context.formats.storable_key_seed(start.key_seed);
                 start.ancestor_permits.clone_from(&workflow_permits);
             }
-            writes.push(table::put_message(&message.to, table::encode(&message)));
+            writes.push(table::put_message(&message));
             commit.effects.outbox_slots.push(table::slot(&message.to));
         }
         note_settled(commit, &loaded.run, &differences);
@@ -224,6 +226,7 @@ fn in_flight_row(events: &[Recorded], state: &Execution, seq: u64) -> HeldRow {
             token: token.clone(),
             worker_id: worker_id.clone(),
             worker_session: worker_session.clone(),
+            is_deferred: false,
         },
         // An earlier commit made this dispatch, so rebuild its row from the state. The state does not record the worker
         // session, which is therefore left empty.
@@ -232,7 +235,7 @@ fn in_flight_row(events: &[Recorded], state: &Execution, seq: u64) -> HeldRow {
             unit: dispatch.unit.to_string(),
             token: dispatch.token.clone(),
             worker_id: dispatch.worker_id.clone(),
-            worker_session: String::new(),
+            ..HeldRow::default()
         }),
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 
 use orbit_raft::Part;
-use orbit_wire::engine::SignalRecord;
+use orbit_wire::engine::{CompletionRecord, SignalReceipt, SignalRecord};
 use workflow::command::Token;
 use workflow::event::Recorded;
 use workflow::key::Key;
@@ -47,6 +47,12 @@ pub(crate) struct CommitBatch {
     /// Inbox watermarks that are not applied yet: the last message received from each shard.
     pub(crate) watermarks: HashMap<Vec<u8>, MessageNumber>,
     pub(crate) claims: ClaimBatch,
+    /// Replies to offers of keyed signals, which follow the changes of the subscriptions.
+    pub(crate) receipts: Vec<SignalReceipt>,
+    /// Rows of completion tokens that are not applied yet.
+    pub(crate) completions: HashMap<Vec<u8>, CompletionRecord>,
+    /// Dispatches that this batch defers.
+    pub(crate) deferred: Vec<Token>,
     /// The log entry parts that have been built so far.
     pub(crate) parts: Vec<Part>,
     pub(crate) responses: Vec<(Reply, Result<Response, Error>)>,

@@ -67,16 +67,20 @@ impl<E: Environment> ExecutionActorState<E> {
         match request {
             Request::Start(start) => self.start(&start, commit).map(Response::Started),
             Request::Complete { token, output, .. } => {
-                commit.reported.push(token.clone());
                 self.handle_result(commit, &token, Complete { token: &token, output }).map(Response::from)
             }
             Request::Fail { token, error, unknown, .. } => {
-                commit.reported.push(token.clone());
                 self.handle_result(commit, &token, Fail { token: &token, error, unknown }).map(Response::from)
             }
             Request::TaskHeartbeat { token, details } => {
                 self.heartbeat(commit, &token, details).map(Response::Heartbeat)
             }
+            Request::CreateCompletionToken(token) => {
+                self.create_completion_token(commit, &token).map(Response::CompletionToken)
+            }
+            Request::Defer(token) => self.defer(commit, &token).map(Response::from),
+            Request::Callback(callback) => self.receive_callback(commit, *callback).map(Response::from),
+            Request::SignalByKey(_) => Err(Error::new(Code::Internal, "a keyed signal was sent to an execution")),
             Request::Cancel { reason, force } => self.cancel(commit, Cancel { reason, force }).map(done),
             Request::Signal(signal) => self.signal(*signal, commit).map(Response::Signalled),
             Request::Pause => self.pause(commit).map(done),
@@ -133,6 +137,7 @@ impl<E: Environment> ExecutionActorState<E> {
 
     pub(super) fn record_events(&mut self, commit: &mut CommitBatch, events: Vec<Recorded>) {
         let scheduled = scheduled(&events);
+        self.count_subscriptions(commit, &events);
         commit.extend(events);
         let Some(loaded) = self.loaded.as_mut().filter(|loaded| !loaded.unfinished) else { return };
         if loaded.run.state().head.status == RunStatus::Continued {
@@ -146,12 +151,13 @@ impl<E: Environment> ExecutionActorState<E> {
     // ---- workers
 
     /// Handles a task result for the newest run or an older one.
-    fn handle_result<C: Command<Answer = ResultAnswer>>(
+    pub(super) fn handle_result<C: Command<Answer = ResultAnswer>>(
         &mut self,
         commit: &mut CommitBatch,
         token: &Token,
         command: C,
     ) -> Result<ResultAnswer> {
+        commit.reported.push(token.clone());
         self.worker_stopped(commit, token);
         if let Some(dispatch) = self.loaded.as_ref().and_then(|loaded| loaded.run.dispatch_of(token)) {
             self.count_rewrite(commit, &dispatch.unit);
@@ -290,6 +296,9 @@ impl<E: Environment> ExecutionActorState<E> {
     }
 
     fn requeue(&mut self, commit: &mut CommitBatch, token: &Token, reason: UncertainReason) {
+        if self.is_deferred(commit, token) {
+            return;
+        }
         self.worker_stopped(commit, token);
         let is_newest = self.loaded.as_ref().is_some_and(|loaded| loaded.number == token.run);
         // Any other refusal means that the attempt has already ended.
@@ -313,7 +322,7 @@ impl<E: Environment> ExecutionActorState<E> {
             (loaded.number == token.run && is_held).then_some(unit)
         };
         let unit = self.load().ok().flatten().and_then(in_flight);
-        if let Some(unit) = unit {
+        if let Some(unit) = unit.filter(|_| !self.is_deferred(commit, token)) {
             self.count_rewrite(commit, &unit);
             let _ = self.command(commit, Expire { unit: &unit, expiry: Expiry::Heartbeat });
         }

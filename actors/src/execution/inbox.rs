@@ -62,9 +62,8 @@ impl<E: Environment> ExecutionActorState<E> {
             Some(Body::StartScheduled(start)) => self.start_scheduled(&from, start, commit)?,
             Some(Body::CheckScheduled(check)) => self.check_scheduled(&from, &check, commit)?,
             Some(Body::PermitResponse(response)) => self.receive_permit(response, commit)?,
-            Some(Body::ScheduleReport(_) | Body::PermitRequest(_)) | None => {
-                return Err(of_storage("unsupported message type"));
-            }
+            Some(Body::SignalOffer(offer)) => self.receive_offer(offer, commit)?,
+            _ => return Err(of_storage("unsupported message type")),
         }
         if !failpoint::is_active(Failpoint::InboxMarkForgotten) {
             commit.watermarks.insert(key, number);
@@ -162,7 +161,7 @@ impl<E: Environment> ExecutionActorState<E> {
     }
 
     pub(super) fn add_to_outbox(&self, message: Message, commit: &mut CommitBatch) {
-        commit.extra_writes.push(table::put_message(&message.to, table::encode(&message)));
+        commit.extra_writes.push(table::put_message(&message));
         commit.effects.outbox_slots.push(table::slot(&message.to));
     }
 }

@@ -62,7 +62,7 @@ impl Input {
     pub(crate) fn kind(&self) -> InputKinds {
         1 << match self {
             Self::Request(Request::Start(_)) => 0,
-            Self::Request(Request::Complete { .. } | Request::Fail { .. }) => 1,
+            Self::Request(Request::Complete { .. } | Request::Fail { .. } | Request::Callback(_)) => 1,
             Self::Request(Request::Signal(_)) => 2,
             Self::Request(Request::Messages(_)) => 3,
             Self::Timer(_) | Self::HeartbeatTimeout(_) => 4,
@@ -74,7 +74,10 @@ impl Input {
 
     /// True for new work, which is rejected under overload.
     pub(crate) fn may_be_shed(&self) -> bool {
-        matches!(self, Self::Request(Request::Start(_) | Request::Rerun(_) | Request::Signal(_)))
+        matches!(
+            self,
+            Self::Request(Request::Start(_) | Request::Rerun(_) | Request::Signal(_) | Request::SignalByKey(_))
+        )
     }
 
     /// A copy of this input to retry after a failed commit. `None` if the input's source sends it again by itself.

@@ -33,8 +33,10 @@ mod claims;
 mod close;
 mod commit_batch;
 mod decide;
+mod deferred;
 mod effects;
 mod encode;
+mod flush;
 mod inbox;
 mod isolation;
 mod load;
@@ -49,6 +51,7 @@ pub(crate) mod request;
 mod scheduled;
 mod signal;
 mod start;
+mod subscriptions;
 
 pub(crate) use mailbox::{Envelope, Eviction, Input, Permit, ShardMsg};
 pub(crate) use queue::InputQueue;
@@ -450,7 +453,7 @@ impl<E: Environment> ExecutionActorState<E> {
     fn report_idle(&mut self, myself: &ActorRef<Msg>) {
         if self.has_unwritten_details() && self.flush == Flush::No {
             self.flush = Flush::Armed;
-            myself.send_after(FLUSH_DELAY, || Msg::Flush);
+            self.schedule_flush(myself);
         }
         let (bytes, evictable) = self.loaded.as_ref().map_or((0, true), |loaded| (loaded.bytes, loaded.is_evictable()));
         let eviction = match self.flush {

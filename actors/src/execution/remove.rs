@@ -20,7 +20,7 @@ use crate::error::{Code, Error, Result};
 use crate::failure::of_storage;
 use crate::storage::read::attribute_rows;
 use crate::storage::search_index::{self, ListPosition};
-use crate::storage::table;
+use crate::storage::{completions, table};
 
 /// Maximum rows of a range that are deleted one by one. A larger range uses a range delete. The threshold keeps log
 /// entries small without creating many range tombstones.
@@ -80,7 +80,11 @@ impl<E: Environment> ExecutionActorState<E> {
     }
 
     fn run_deletes(&self, run: u32) -> Result<Vec<Write>> {
-        let ranges = [key::events(self.id.as_bytes(), run), table::run_states_of(&self.id, run)];
+        let ranges = [
+            key::events(self.id.as_bytes(), run),
+            table::run_states_of(&self.id, run),
+            completions::of_run(&self.id, run),
+        ];
         let mut writes = self.context.group.read(|reader| range_deletes(reader, &ranges))?;
         writes.push(table::delete(table::run(&self.id, run)));
         Ok(writes)
@@ -89,7 +93,13 @@ impl<E: Environment> ExecutionActorState<E> {
     fn all_deletes(&mut self) -> Result<Vec<Write>> {
         self.load_attributes()?;
         let id = &self.id;
-        let ranges = [key::all_events(id.as_bytes()), table::run_states(id), table::runs(id), table::signals(id)];
+        let ranges = [
+            key::all_events(id.as_bytes()),
+            table::run_states(id),
+            table::runs(id),
+            table::signals(id),
+            completions::of_execution(id),
+        ];
         let mut writes = self.context.group.read(|reader| range_deletes(reader, &ranges))?;
         let Some(loaded) = &self.loaded else { return Ok(writes) };
         let place = ListPosition::new(loaded.run.state().head.first_created_at_ms, id);

@@ -11,7 +11,9 @@ use workflow::value::Payload;
 
 use super::outbox::MessageBatch;
 use crate::api;
+use crate::correlation::KeyedSignal;
 use crate::error::{Code, Error, Result};
+use crate::storage::completions::CompletionToken;
 
 /// The free slots that a worker reports with a task result, so that follow-up tasks can be dispatched in the same
 /// commit.
@@ -73,7 +75,20 @@ pub(crate) struct Rerun {
     pub(crate) kept: Vec<Event>,
 }
 
-/// A request to one execution, from this node or another.
+/// The result of a task, from the holder of its completion token.
+#[derive(Clone, Debug)]
+pub(crate) struct Callback {
+    pub(crate) token: CompletionToken,
+    pub(crate) outcome: TaskOutcome,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) enum TaskOutcome {
+    Success(Payload),
+    Failure { error: TaskError, unknown: bool },
+}
+
+/// A request to one execution or topic, from this node or another.
 #[derive(Clone, Debug)]
 pub(crate) enum Request {
     /// Starts the execution.
@@ -84,6 +99,14 @@ pub(crate) enum Request {
     Fail { token: Token, error: TaskError, unknown: bool, free: Option<FreeSlots> },
     /// A task is still running.
     TaskHeartbeat { token: Token, details: Option<Payload> },
+    /// Returns the completion token of a task.
+    CreateCompletionToken(Token),
+    /// A task was handed to an outside system.
+    Defer(Token),
+    /// An outside system has finished a task.
+    Callback(Box<Callback>),
+    /// Queues a signal in a topic.
+    SignalByKey(Box<KeyedSignal>),
     /// Cancels the execution.
     Cancel { reason: String, force: bool },
     /// Delivers a signal.
@@ -123,6 +146,12 @@ impl Request {
             }
             Self::Migrate(migrate) => migrate.redrive.as_ref().map_or(0, |redrive| optional(&redrive.output)),
             Self::Rerun(rerun) => rerun.start.request.input.len() + rerun.kept.iter().map(Event::weight).sum::<usize>(),
+            Self::SignalByKey(signal) => signal.payload.len(),
+            Self::Callback(callback) => match &callback.outcome {
+                TaskOutcome::Success(output) => output.len(),
+                TaskOutcome::Failure { error, .. } => optional(&error.details),
+            },
+            Self::CreateCompletionToken(_) | Self::Defer(_) => 0,
             Self::Complete { output, .. } => output.len(),
             Self::Fail { error: TaskError { details: payload, .. }, .. } | Self::Redrive { output: payload, .. } => {
                 optional(payload)
@@ -140,6 +169,8 @@ impl Request {
         match self {
             Self::Complete { .. } | Self::Fail { .. } | Self::TaskHeartbeat { .. } => true,
             Self::Cancel { .. } | Self::Pause | Self::Resume | Self::Messages(_) | Self::Requeue { .. } => true,
+            Self::CreateCompletionToken(_) | Self::Defer(_) | Self::Callback(_) => true,
+            Self::SignalByKey(signal) => signal.dedup_id.is_some(),
             Self::Signal(signal) => signal.dedup_id.is_some() && signal.start.is_none(),
             Self::Start(_) | Self::Rerun(_) | Self::Redrive { .. } | Self::Remove => false,
             // A repetition could undo another migration that came in between.
@@ -156,6 +187,8 @@ pub(crate) enum Response {
     Heartbeat(HeartbeatAnswer),
     /// The signal has been recorded in the history.
     Signalled(api::Signalled),
+    SignalledByKey(orbit_wire::api::SignalByKeyResponse),
+    CompletionToken(String),
     Migrated(Box<orbit_wire::api::MigrateExecutionResponse>),
     /// The response to a removal: true if anything was removed.
     Removed(bool),

@@ -10,11 +10,12 @@ use super::ExecutionActorState;
 use super::commit_batch::CommitBatch;
 use super::decide::not_found;
 use super::request::{Signal, Start};
-use super::start::{Origin, digest};
+use super::start::Origin;
 use crate::api::Signalled;
 use crate::error::{Code, Error, Result};
 use crate::failure::{of_refusal, of_storage};
 use crate::storage::expiry::{self, Subject};
+use crate::storage::payloads::digest;
 use crate::storage::table;
 
 impl<E: Environment> ExecutionActorState<E> {

@@ -3,11 +3,10 @@
 use orbit_raft::Environment;
 use orbit_wire::engine;
 use orbit_wire::engine::run_annotation::Fact;
-use sha2::{Digest, Sha256};
 use workflow::command::{self, CarriedSignal, Run};
 use workflow::definition::Definition;
 use workflow::event::{Event, Parent};
-use workflow::internal::{self, DelayedStart, INLINE_BYTES_MAX, PayloadRef};
+use workflow::internal::{self, DelayedStart};
 use workflow::value::Payload;
 
 use super::ExecutionActorState;
@@ -17,6 +16,7 @@ use super::request::{Rerun, Start};
 use crate::api::Started;
 use crate::error::{Code, Error, Result};
 use crate::failure::of_storage;
+use crate::storage::payloads::digest;
 use crate::storage::table;
 
 /// Start arguments that are not part of the request.
@@ -151,36 +151,5 @@ fn with_defaults(definition: &Definition, input: &Payload) -> Option<Payload> {
     match &definition.input {
         Some(contract) => contract.accept_input(input.clone()).ok(),
         None => Some(input.clone()),
-    }
-}
-
-/// Hashes the canonical JSON of an input, with sorted members and normalized numbers.
-pub(super) fn digest(input: &Payload) -> [u8; 32] {
-    if input.len() > INLINE_BYTES_MAX {
-        // Both steps are cached, and shared with storing the input and passing it on.
-        return PayloadRef::of(&input.canonical()).sha256;
-    }
-    Sha256::digest(input.value().to_json()).into()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn digest_of_a_large_input_is_the_hash_of_its_canonical_text() {
-        let text = "x".repeat(INLINE_BYTES_MAX);
-        let canonical = format!(r#"{{"a":1,"b":"{text}"}}"#);
-        for input in [&canonical, &format!(r#"{{"b": "{text}", "a": 1.0}}"#)] {
-            assert_eq!(digest(&Payload::parse(input).unwrap())[..], Sha256::digest(&canonical)[..]);
-        }
-    }
-
-    #[test]
-    fn digest_ignores_key_order_and_number_notation() {
-        let payload = |text: &str| Payload::parse(text).unwrap();
-        let one = digest(&payload(r#"{"a": 1, "b": [1.5, 9007199254740993]}"#));
-        assert_eq!(one, digest(&payload(r#"{"b":[15e-1,9007199254740993],"a":1.0}"#)));
-        assert_ne!(one, digest(&payload(r#"{"b":[1.5,9007199254740992],"a":1}"#)));
     }
 }

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use orbit_wire::api as pb;
 use workflow::definition::Kind;
 use workflow::event::{Queue, Seq};
+use workflow::internal::is_keyed_step;
 use workflow::key;
 use workflow::state::{Status, Unit, Work};
 
@@ -25,6 +26,7 @@ pub(super) enum Reason {
     Running,
     Queued,
     Delivery,
+    Deferred,
     Signal,
     Timer,
     Paused,
@@ -41,6 +43,7 @@ impl Reason {
             Self::Running => "running",
             Self::Queued => "queued",
             Self::Delivery => "delivery",
+            Self::Deferred => "deferred",
             Self::Signal => "signal",
             Self::Timer => "timer",
             Self::Paused => "paused",
@@ -65,6 +68,7 @@ impl Inspector<'_> {
         }
         Some(match (unit.status, &unit.work) {
             (Status::Suspended, _) => Reason::Suspended,
+            (Status::Dispatched, _) if matches!(self.run.is_deferred(unit), Ok(true)) => Reason::Deferred,
             (Status::Dispatched, _) => Reason::Running,
             (Status::RetryWait, _) => Reason::Retry,
             (Status::Waiting, _) => Reason::Timer,
@@ -117,6 +121,12 @@ impl Inspector<'_> {
                 let (worker, age) = (self.worker(unit)?.unwrap_or_default(), self.since(unit.at_ms));
                 let what = if unit.attempt > 1 { format!("attempt {}", unit.attempt) } else { "it".to_owned() };
                 let description = format!("running on the worker {worker}, which took {what} {age} ago");
+                reason.described(&description, until(unit.timeout_ms))
+            }
+            (Reason::Deferred, _) => {
+                let (worker, age) = (self.worker(unit)?.unwrap_or_default(), self.since(unit.at_ms));
+                let description =
+                    format!("waiting for a callback, because the worker {worker} took it {age} ago and deferred it");
                 reason.described(&description, until(unit.timeout_ms))
             }
             (Reason::Limit, _) => {
@@ -175,19 +185,28 @@ impl Inspector<'_> {
             let oldest = seqs.iter().take(UNMATCHED_MAX);
             unmatched.extend(oldest.map(|&seq| pb::BufferedSignal { signal: name.clone(), seq }));
         }
+        let correlation_key = self.run.correlation_key(key)?;
+        let is_satisfied = correlation_key.is_none() && is_keyed_step(&self.definition, key);
         // A paused run has not tested its new signals, so they may still match.
-        if self.run.head().paused && unmatched_count > 0 {
+        if self.run.head().paused && (unmatched_count > 0 || is_satisfied) {
             return Ok(pb::Wait { signals, ..self.paused() });
         }
         unmatched.sort_by_key(|signal| signal.seq);
         unmatched.truncate(UNMATCHED_MAX);
         let mut description = format!("waiting for the signal {}", text::shorten(&signals.join(" or ")));
+        description.extend(correlation_key.as_ref().map(|key| format!(" with the key {:?}", text::shorten(key))));
         description.extend(until_ms.map(|due_ms| format!(" and times out {}", self.when(due_ms))));
         if unmatched_count > 0 {
             let signals = text::counted(unmatched_count, "such signal");
             description.push_str(&format!("; {signals} arrived but did not match its condition"));
         }
-        Ok(pb::Wait { signals, unmatched, unmatched_count, ..Reason::Signal.described(&description, until_ms) })
+        Ok(pb::Wait {
+            signals,
+            unmatched,
+            unmatched_count,
+            key: correlation_key,
+            ..Reason::Signal.described(&description, until_ms)
+        })
     }
 
     fn buffered_signals(&self) -> Result<&BTreeMap<String, Vec<Seq>>> {

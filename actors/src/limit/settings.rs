@@ -12,7 +12,7 @@ use super::{KEY_BYTES_MAX, Limit};
 use crate::error::{Code, Error, Result};
 
 const NAME_MAX: usize = 100;
-const NAME_RULE: &str = "1 to 100 characters of A-Z a-z 0-9 - _ . beginning with a letter or digit";
+pub(crate) const NAME_RULE: &str = "1 to 100 characters of A-Z a-z 0-9 - _ . beginning with a letter or digit";
 const OVERRIDES_MAX: usize = 1_000;
 /// Maximum concurrency and burst.
 const COUNT_MAX: u32 = 1_000_000;
@@ -72,7 +72,7 @@ pub(crate) fn view(limit: &Limit) -> pb::Limit {
     }
 }
 
-fn is_name(text: &str) -> bool {
+pub(crate) fn is_name(text: &str) -> bool {
     text.len() <= NAME_MAX
         && text.starts_with(|first: char| first.is_ascii_alphanumeric())
         && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte))

@@ -220,8 +220,7 @@ impl<'a> OpenKey<'a> {
             writes.extend(stored_due_ms.map(|due_ms| delete(permits::due_key(due_ms, &self.key))));
             writes.extend(self.state.due_ms.map(|due_ms| put(permits::due_key(due_ms, &self.key), vec![1])));
         }
-        writes
-            .extend(self.responses.iter().map(|(message, _)| table::put_message(&message.to, table::encode(message))));
+        writes.extend(self.responses.iter().map(|(message, _)| table::put_message(message)));
     }
 
     fn insert(&mut self, role: Role, row: PermitRow) -> Result<()> {

@@ -103,7 +103,7 @@ impl<'a> Repairs<'a> {
     }
 
     fn resend(&mut self, message: &Message) {
-        let row = table::put_message(&message.to, table::encode(message));
+        let row = table::put_message(message);
         self.resends.entry(self.shard(&message.from)).or_default().push(row);
     }
 

@@ -6,13 +6,14 @@
 //! - `report`: what may be lost, and the executions affected;
 //! - `messages`: makes outboxes and inboxes agree;
 //! - `executions`: repairs the links between executions on different shards;
-//! - `permits`: rebuilds the holders and waiters of limits.
+//! - `permits`: rebuilds the holders and waiters of limits; `topics`: the waits of correlation keys.
 
 mod executions;
 mod messages;
 mod permits;
 mod report;
 mod schedules;
+mod topics;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -115,6 +116,7 @@ async fn repair(node: &RaftNode<Production>, copy: &StagedCopy) -> Result<Report
     let lost = messages::reconcile(&shards).await?;
     let affected = executions::reconcile(&meta.group, &shards, &lost).await?;
     schedules::reconcile(&shards).await?;
+    topics::reconcile(&shards).await?;
     permits::reconcile(&meta.group, &shards).await?;
 
     let describe = |(shard, replica): (u16, &Replica)| GroupReport {

@@ -17,7 +17,7 @@ pub(super) async fn reconcile(shards: &[Replica]) -> Result<()> {
             let Some((last, _)) = page.last() else { break };
             after.clone_from(last);
             let checks = page.iter().flat_map(|(id, record)| check_messages(id, record, Overlap::Skip));
-            commit(group, checks.map(|check| table::put_message(&check.to, table::encode(&check))).collect()).await?;
+            commit(group, checks.map(|check| table::put_message(&check)).collect()).await?;
         }
     }
     Ok(())

@@ -17,6 +17,7 @@ use crate::error::{Code, Error, Result};
 use crate::execution::outbox::MessageBatch;
 use crate::execution::{Envelope, Input, Request, Response};
 use crate::failure::not_leader;
+use crate::storage::topics;
 
 impl<E: Environment> ShardClient<E> {
     /// Handles a request that another node has forwarded. It is never forwarded again.
@@ -70,6 +71,8 @@ impl<E: Environment> ShardClient<E> {
         self.drop_blocked_checks(id, &mut batch);
         if batch.is_for_permit_owner() {
             self.local.request_permits(*batch).await?;
+        } else if let Some(topic) = topics::topic_at(id) {
+            self.local.receive_for_topic(topic, &batch).await?;
         } else if !batch.messages.is_empty() {
             if let Some(revision) = batch.limits_revision() {
                 self.router.definitions.limits_since(revision).await?;
@@ -140,6 +143,7 @@ fn may_be_from_memory(answer: &Result<Response>) -> bool {
         Ok(Response::Removed(removed)) => !removed,
         // Even the response to a duplicate signal cannot be stale: the signal is in every future leader's history.
         Ok(Response::Signalled(_) | Response::Heartbeat(_) | Response::Delivered { .. } | Response::Done) => false,
+        Ok(Response::SignalledByKey(_) | Response::CompletionToken(_)) => false,
     }
 }
 

@@ -1,9 +1,11 @@
 //! Sends reads and writes to shards. Apart from `cluster`, only this layer knows where replicas and leaders are.
 //!
 //! - `client`: [`ShardClient`], the interface to one shard; `reads`, `query`, `inspection` and `wait` add its reads
+//! - `stream`: serves live streams from the local replica
 //! - `forward`: finds the leader and retries; `leader`: handles a request there; `wire`: its protobuf form
 //! - `epoch`: backup epochs and cuts; `schedules`: reads and writes of schedules
-//! - `list`: lists and counts over all shards; `limits`: the holders and waiters of limits
+//! - `list`: lists and counts over all shards; `limits`: the holders and waiters of limits; `topics`: keyed signals
+//! - `webhooks`: the cached webhooks, and their deliveries
 //! - `results`: sends task results to the leader, together with the worker's free slots
 //! - `worker_directory`: shares worker sessions and demand between nodes
 //! - `registrations`: lets sessions outlive a restart; `queues`: backlog and workers per task
@@ -30,13 +32,16 @@ mod leader;
 mod limits;
 mod list;
 pub(crate) mod migration;
-mod query;
+pub(crate) mod query;
 mod queues;
 mod reads;
 mod registrations;
 mod results;
 mod schedules;
+mod stream;
+mod topics;
 pub(crate) mod wait;
+mod webhooks;
 pub(crate) mod wire;
 pub(crate) mod worker_directory;
 
@@ -50,6 +55,7 @@ pub(crate) struct Router<E: Environment> {
     pub(crate) budgets: Arc<Budgets>,
     pub(crate) workers: Arc<WorkerDirectory<E>>,
     pub(crate) pause: ClusterPause,
+    pub(crate) webhooks: webhooks::WebhookState,
     /// This node's replicas, indexed by shard id. Every node has a replica of every shard.
     replicas: Vec<Arc<Shard<E>>>,
 }
@@ -62,7 +68,8 @@ impl<E: Environment> Router<E> {
         replicas: Vec<Arc<Shard<E>>>,
     ) -> Arc<Self> {
         let Services { definitions, dispatcher, budgets, pause, .. } = services;
-        let router = Arc::new(Self { peers, definitions, dispatcher, budgets, workers, pause, replicas });
+        let webhooks = webhooks::WebhookState::default();
+        let router = Arc::new(Self { peers, definitions, dispatcher, budgets, workers, pause, webhooks, replicas });
         router.workers.attach(Arc::downgrade(&router));
         router
     }

@@ -24,9 +24,16 @@ use crate::storage::{read, table};
 /// Maximum evaluations of a query that races with commits.
 const ATTEMPTS_MAX: usize = 100;
 
+/// The value of an expression, and the state in which it was evaluated.
+pub(crate) struct Evaluation {
+    pub(crate) value: Value,
+    pub(crate) position: Position,
+    pub(crate) finished: bool,
+}
+
 impl<E: Environment> ShardClient<E> {
     /// Evaluates a query that the workflow declares.
-    pub(crate) async fn query(&self, id: &Arc<str>, query: &str) -> Result<(Value, Position)> {
+    pub(crate) async fn query(&self, id: &Arc<str>, query: &str) -> Result<Evaluation> {
         self.evaluate_selected(id, |definition| declared_query(definition, query)).await
     }
 
@@ -36,7 +43,7 @@ impl<E: Environment> ShardClient<E> {
             Error::new(Code::ExpressionError, format!("{} (at character {})", error.message, error.offset + 1))
         })?;
         let select = |definition: &Definition| check_steps(definition, &expression).map(|()| expression.clone());
-        Ok(self.evaluate_selected(id, select).await?.0)
+        Ok(self.evaluate_selected(id, select).await?.value)
     }
 
     /// Evaluates an expression on the state of a single commit. Rows are read lazily, so the evaluation is repeated if
@@ -45,13 +52,13 @@ impl<E: Environment> ShardClient<E> {
         &self,
         id: &Arc<str>,
         select: impl Fn(&Definition) -> Result<Expression>,
-    ) -> Result<(Value, Position)> {
+    ) -> Result<Evaluation> {
         let group = self.up_to_date().await?;
         let position = || group.read(|reader| reader.position(id.as_bytes())).map_err(of_storage);
         let attempt = || {
             let before = position()?;
-            let value = evaluate(&self.local, id, &select);
-            (position()? == before).then(|| value.map(|value| (value, before))).transpose()
+            let evaluation = evaluate(&self.local, id, before, &select);
+            (position()? == before).then_some(evaluation).transpose()
         };
         for _ in 0..ATTEMPTS_MAX {
             if let Some(result) = self.read_local(attempt).await? {
@@ -72,10 +79,12 @@ fn declared_query(definition: &Definition, query: &str) -> Result<Expression> {
 
 /// Refuses a step that is not in scope, which would otherwise look like one that has not started.
 fn check_steps(definition: &Definition, expression: &Expression) -> Result<()> {
-    let in_scope = || definition.root.steps.iter().map(|index| &definition.step(*index).id);
-    let unknown = expression.references().steps.keys().find(|id| in_scope().all(|known| known != *id));
+    let unknown = expression.references().steps.keys().find(|id| !definition.is_queryable(id));
     unknown.map_or(Ok(()), |id| {
-        let message = format!("the workflow has no top-level step {id:?}; it has: {}", declared(in_scope()));
+        let known: Vec<_> =
+            definition.steps.iter().map(|step| &step.id).filter(|id| definition.is_queryable(id)).collect();
+        let message =
+            format!("the workflow has no step {id:?} outside handlers; it has: {}", declared(known.into_iter()));
         Err(Error::new(Code::ExpressionError, message))
     })
 }
@@ -88,16 +97,19 @@ pub(super) fn definition_missing(workflow: &str, version: &str) -> Error {
 fn evaluate<E: Environment>(
     shard: &Shard<E>,
     id: &Arc<str>,
+    position: Position,
     select: &impl Fn(&Definition) -> Result<Expression>,
-) -> Result<Value> {
+) -> Result<Evaluation> {
     let (run, rows) = load_run(&shard.context.group, &shard.context.definitions, id)?;
     let expression = select(run.definition())?;
-    let value = block_in_place(|| BlockScope::root(run.facts(shard.context.group.now_ms())).query(&expression));
+    let facts = run.facts(shard.context.group.now_ms());
+    let value = block_in_place(|| BlockScope::root(facts).query(&expression));
     // Check for read errors, because the expression treats an unreadable row as a missing one.
     if let Some(failure) = rows.failure() {
         return Err(of_storage(failure));
     }
-    value.map_err(|error| Error::new(Code::ExpressionError, error.message))
+    let value = value.map_err(|error| Error::new(Code::ExpressionError, error.message))?;
+    Ok(Evaluation { value, position, finished: facts.state.is_over() })
 }
 
 /// The newest run and its row source, which records read failures.

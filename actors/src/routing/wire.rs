@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use orbit_wire::api::SignalByKeyRequest;
 use orbit_wire::{node as wire, worker};
 use workflow::command::{HeartbeatAnswer, Token};
 use workflow::definition::Definition;
@@ -10,10 +11,12 @@ use workflow::event::{Event, Recorded, RedriveAction, TaskError, UncertainReason
 use workflow::key::Key;
 use workflow::value::Payload;
 
+use crate::correlation::KeyedSignal;
 use crate::error::{Code, Error, Result};
 use crate::execution::outbox::MessageBatch;
-use crate::execution::request::{Migrate, Rerun, Signal, Start, StartTime};
+use crate::execution::request::{Callback, Migrate, Rerun, Signal, Start, StartTime, TaskOutcome};
 use crate::execution::{FreeSlots, Request, Response};
+use crate::storage::completions::CompletionToken;
 use crate::storage::table::MessageNumber;
 use crate::{api, history};
 
@@ -43,15 +46,13 @@ pub(crate) fn encode_request(id: &str, request: &Request) -> wire::Ask {
         Request::Complete { token, output, free } => {
             What::Complete(wire::Complete { token: token.to_string(), output: json(output), free: encode_slots(free) })
         }
-        Request::Fail { token, error, unknown, free } => What::Fail(wire::Fail {
-            token: token.to_string(),
-            error_code: error.code.clone(),
-            error_message: error.message.clone(),
-            retryable: error.retryable,
-            unknown: *unknown,
-            details: error.details.as_ref().map(json),
-            free: encode_slots(free),
-        }),
+        Request::Fail { token, error, unknown, free } => {
+            What::Fail(wire::Fail { free: encode_slots(free), ..encode_failure(token.to_string(), error, *unknown) })
+        }
+        Request::CreateCompletionToken(token) => What::CreateCompletionToken(token.to_string()),
+        Request::Defer(token) => What::Defer(token.to_string()),
+        Request::Callback(callback) => encode_callback(callback),
+        Request::SignalByKey(signal) => What::SignalByKey(encode_keyed_signal(signal)),
         Request::TaskHeartbeat { token, details } => {
             let details = details.as_ref().map(json);
             What::TaskHeartbeat(wire::TaskHeartbeat { token: token.to_string(), details })
@@ -99,15 +100,19 @@ pub(crate) fn decode_request(what: wire::ask::What, id: &str, definitions: &impl
         },
         What::Fail(fail) => Request::Fail {
             token: token(&fail.token)?,
-            error: TaskError {
-                code: fail.error_code,
-                message: fail.error_message,
-                retryable: fail.retryable,
-                details: fail.details.as_ref().map(payload).transpose()?,
-            },
+            error: decode_error(&fail)?,
             unknown: fail.unknown,
             free: decode_slots(fail.free),
         },
+        What::CreateCompletionToken(text) => Request::CreateCompletionToken(token(&text)?),
+        What::Defer(text) => Request::Defer(token(&text)?),
+        What::CompleteDeferred(complete) => {
+            callback(&complete.token, TaskOutcome::Success(payload(&complete.output)?))?
+        }
+        What::FailDeferred(fail) => {
+            callback(&fail.token, TaskOutcome::Failure { error: decode_error(&fail)?, unknown: fail.unknown })?
+        }
+        What::SignalByKey(signal) => Request::SignalByKey(Box::new(decode_keyed_signal(signal)?)),
         What::TaskHeartbeat(alive) => Request::TaskHeartbeat {
             token: token(&alive.token)?,
             details: alive.details.as_ref().map(payload).transpose()?,
@@ -139,6 +144,42 @@ pub(crate) fn decode_request(what: wire::ask::What, id: &str, definitions: &impl
 
 fn parse_enum<T: Copy>(all: &[T], text: impl Fn(T) -> &'static str, wanted: &str, what: &str) -> Result<T> {
     all.iter().copied().find(|one| text(*one) == wanted).ok_or_else(|| malformed(what))
+}
+
+fn encode_failure(token: String, error: &TaskError, unknown: bool) -> wire::Fail {
+    let TaskError { code: error_code, message: error_message, retryable, details } = error.clone();
+    wire::Fail { token, error_code, error_message, retryable, unknown, details: details.as_ref().map(json), free: None }
+}
+
+fn decode_error(fail: &wire::Fail) -> Result<TaskError> {
+    let (code, message) = (fail.error_code.clone(), fail.error_message.clone());
+    Ok(TaskError { code, message, retryable: fail.retryable, details: fail.details.as_ref().map(payload).transpose()? })
+}
+
+fn encode_callback(callback: &Callback) -> wire::ask::What {
+    use wire::ask::What;
+    let token = callback.token.encode();
+    match &callback.outcome {
+        TaskOutcome::Success(output) => {
+            What::CompleteDeferred(wire::Complete { token, output: json(output), free: None })
+        }
+        TaskOutcome::Failure { error, unknown } => What::FailDeferred(encode_failure(token, error, *unknown)),
+    }
+}
+
+fn callback(token: &str, outcome: TaskOutcome) -> Result<Request> {
+    Ok(Request::Callback(Box::new(Callback { token: CompletionToken::parse(token)?, outcome })))
+}
+
+fn encode_keyed_signal(signal: &KeyedSignal) -> SignalByKeyRequest {
+    let KeyedSignal { workflow, name, key, payload, dedup_id, ttl_ms } = signal.clone();
+    SignalByKeyRequest { workflow, signal: name, key, payload: json(&payload), dedup_id, ttl_ms: Some(ttl_ms) }
+}
+
+fn decode_keyed_signal(request: SignalByKeyRequest) -> Result<KeyedSignal> {
+    let SignalByKeyRequest { workflow, signal: name, key, payload: text, dedup_id, ttl_ms } = request;
+    let ttl_ms = ttl_ms.ok_or_else(|| malformed("a keyed signal"))?;
+    Ok(KeyedSignal { workflow, name, key, payload: payload(&text)?, dedup_id, ttl_ms })
 }
 
 fn encode_start(start: &Start) -> wire::Start {
@@ -269,6 +310,8 @@ pub(crate) fn encode_response(response: Response) -> wire::AskAnswer {
             seq: signalled.seq,
             created: signalled.created,
         }),
+        Response::SignalledByKey(response) => What::SignalledByKey(response),
+        Response::CompletionToken(token) => What::CompletionToken(token),
         Response::Migrated(response) => What::Migrated(*response),
         Response::Removed(removed) => What::Removed(removed),
         Response::Delivered { epoch } => What::DeliveredInEpoch(epoch),
@@ -301,6 +344,8 @@ pub(crate) fn decode_response(answer: wire::AskAnswer) -> Result<Response> {
             seq: signalled.seq,
             created: signalled.created,
         }),
+        What::SignalledByKey(response) => Response::SignalledByKey(response),
+        What::CompletionToken(token) => Response::CompletionToken(token),
         What::Migrated(response) => Response::Migrated(Box::new(response)),
         What::Removed(removed) => Response::Removed(removed),
         What::DeliveredInEpoch(epoch) => Response::Delivered { epoch },

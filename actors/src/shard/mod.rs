@@ -28,6 +28,7 @@ mod replica;
 mod residents;
 pub(crate) mod supervisor;
 mod timer_loop;
+mod topics;
 
 pub(crate) use replica::Shard;
 

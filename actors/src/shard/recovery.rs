@@ -67,6 +67,9 @@ fn restore_in_flight<E: Environment>(context: &Context<E>) -> Result<()> {
     let mut held = Vec::with_capacity(rows.len());
     for (_, value) in rows {
         let row: HeldRow = table::decode("hand-overs", &value).map_err(of_storage)?;
+        if row.is_deferred {
+            continue;
+        }
         let token: Token = row.token.parse().map_err(of_storage)?;
         if let Some(limit_ms) = row.heartbeat_timeout_ms {
             context.heartbeats.watch(&token, limit_ms, now_ms);

@@ -15,7 +15,7 @@ use crate::execution::outbox::MessageBatch;
 use crate::execution::{Envelope, Input, Permit, Request, Response, ShardMsg};
 use crate::failure::{self, not_leader, outcome_unknown, shutting_down};
 use crate::settings::Settings;
-use crate::storage::{schedule, table};
+use crate::storage::{schedule, table, topics};
 
 /// A shard as the node sees it.
 #[derive(Debug)]
@@ -64,6 +64,11 @@ impl<E: Environment> Shard<E> {
             return Err(not_leader());
         }
         let (budgets, bytes) = (&self.context.budgets, request.payload_bytes());
+        // Callbacks need no credential, so a wrong token must not load an execution or take a place in a queue.
+        if let Request::Callback(callback) = &request {
+            let read = || self.context.group.read(|reader| callback.token.attempt.record(reader));
+            callback.token.verify(budgets.reads.for_client(read).await?)?;
+        }
         if !matches!(request, Request::Messages(_)) {
             budgets.background.note_request();
         }
@@ -87,6 +92,10 @@ impl<E: Environment> Shard<E> {
         } else {
             permits.acquire_owned().await.map_err(|_| outcome_unknown(id))?
         };
+        if let Input::Request(Request::SignalByKey(signal)) = &input {
+            let topic = topics::topic_of(&signal.workflow, &signal.key);
+            return Box::pin(self.change_topic(topic, |topic| topic.send(signal))).await.map(Response::SignalledByKey);
+        }
         self.call(id, input, Some(Permit::new(permit, None))).await
     }
 
@@ -99,6 +108,12 @@ impl<E: Environment> Shard<E> {
             committed = committed => committed.unwrap_or_else(|_| Err(not_leader())),
             _ = leads.wait_for(|leads| !leads) => Err(not_leader()),
         }
+    }
+
+    /// Commits the messages for a topic that this shard owns.
+    pub(crate) async fn receive_for_topic(&self, topic: bytes::Bytes, batch: &MessageBatch) -> Result<()> {
+        self.until_writable(ReadOnlyPolicy::Hold).await?;
+        self.change_topic(topic, |topic| topic.receive(batch.source, &batch.messages)).await
     }
 
     /// Queues an input without admission checks and waits for the response.
@@ -150,6 +165,7 @@ impl<E: Environment> Shard<E> {
     async fn until_writable(&self, policy: ReadOnlyPolicy) -> Result<()> {
         let mut leads = self.leads.subscribe();
         tokio::select! {
+            biased;
             writable = read_only::until_writable(&self.context, policy) => writable,
             _ = leads.wait_for(|leads| !leads) => Err(not_leader()),
         }

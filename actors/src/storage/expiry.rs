@@ -4,11 +4,15 @@
 //!   due u64 │ 01 │ id 00 │ run u32                  a finished run              ExpiryRow
 //!   due u64 │ 02 │ id 00 │ name 00 dedup_id         a signal's dedup record     ExpiryRow
 //!   due u64 │ 03 │ id                               a finished batch            ExpiryRow
+//!   due u64 │ 04 │ topic │ signal id                a keyed signal              ExpiryRow
+//!   due u64 │ 05 │ key prefix                       a cancelled run's waits     ExpiryRow
+//!   due u64 │ 06 │ key                              any single row              ExpiryRow
 //! ```
 //!
 //! A hint becomes stale when an execution is redriven or its id is reused. To detect that, the hint's value holds the
 //! timestamp of the run, signal or batch that it refers to.
 
+use bytes::Bytes;
 use orbit_raft::Write;
 use orbit_raft::disk::KeyRange;
 use orbit_raft::state_store::key::ordered;
@@ -40,6 +44,12 @@ pub(crate) enum Subject {
         /// The batch's id.
         id: String,
     },
+    /// A keyed signal, and later its record.
+    KeyedSignal { topic: Bytes, id: Bytes },
+    /// The subscriptions that a forced cancel has left.
+    Subscriptions { prefix: Vec<u8> },
+    /// A row that is deleted whatever it holds.
+    Row { key: Vec<u8> },
 }
 
 impl Subject {
@@ -50,6 +60,9 @@ impl Subject {
                 [&[2], id.as_bytes(), &[0], name.as_bytes(), &[0], dedup_id.as_bytes()].concat()
             }
             Self::Batch { id } => [&[3], id.as_bytes()].concat(),
+            Self::KeyedSignal { topic, id } => [&[4], &topic[..], id].concat(),
+            Self::Subscriptions { prefix } => [&[5], &prefix[..]].concat(),
+            Self::Row { key } => [&[6], &key[..]].concat(),
         }
     }
 
@@ -67,6 +80,12 @@ impl Subject {
                 Self::Signal { id: id.to_owned(), name: name.to_owned(), dedup_id: utf8(rest)? }
             }
             3 => Self::Batch { id: utf8(rest)? },
+            4 => {
+                let (topic, id) = super::topics::signal_parts(rest)?;
+                Self::KeyedSignal { topic: Bytes::copy_from_slice(topic), id: Bytes::copy_from_slice(id) }
+            }
+            5 => Self::Subscriptions { prefix: rest.to_vec() },
+            6 => Self::Row { key: rest.to_vec() },
             _ => return None,
         })
     }
@@ -99,6 +118,9 @@ mod tests {
             Subject::Run { id: "order:7".to_owned(), run: 3 },
             Subject::Signal { id: "a".to_owned(), name: "add".to_owned(), dedup_id: "x y".to_owned() },
             Subject::Batch { id: "b".to_owned() },
+            Subject::KeyedSignal { topic: vec![0; 16].into(), id: vec![1; 16].into() },
+            Subject::Subscriptions { prefix: vec![0, 5] },
+            Subject::Row { key: vec![0, 6] },
         ];
         for wanted in subjects {
             let Some(orbit_wire::store::write::Op::Put(put)) = hint(7, &wanted, 1).op else { panic!() };

@@ -6,6 +6,8 @@
 //! - `search_index`, `expiry`: the indexes for lists and retention
 //! - `batch`: records of batch operations; `schedule`: schedules and their due index; `backup`: epochs and progress
 //! - `limits`: limits; `permits`: their holders and waiters; `claims`: the permits of each task and execution
+//! - `webhooks`: webhooks and their deliveries
+//! - `topics`: correlation keys; `completions`: the tokens of deferred tasks
 //! - `read`, `run_snapshot`, `awaited`: queries on one replica
 
 use bytes::Bytes;
@@ -19,6 +21,7 @@ pub(crate) mod awaited;
 pub(crate) mod backup;
 pub(crate) mod batch;
 pub(crate) mod claims;
+pub(crate) mod completions;
 pub(crate) mod expiry;
 pub(crate) mod index;
 pub(crate) mod limits;
@@ -31,15 +34,21 @@ pub(crate) mod schedule;
 pub(crate) mod search_index;
 pub(crate) mod table;
 pub(crate) mod task_order;
+pub(crate) mod topics;
 pub(crate) mod unit_step;
+pub(crate) mod webhooks;
 
 pub(crate) use task_order::{Order, Ready, UnitRef};
 
 /// Builds a log entry part whose writes apply only if the row `key` still equals `stored`.
 pub(crate) fn part_if(kind: PartKind, key: Vec<u8>, stored: Option<Bytes>, writes: Vec<Write>) -> Part {
+    Part { kind: kind.into(), preconditions: vec![row_is(key, stored)], writes, ..Part::default() }
+}
+
+/// The condition that the row `key` still equals `stored`.
+pub(crate) fn row_is(key: Vec<u8>, stored: Option<Bytes>) -> Precondition {
     let key = Bytes::from(key);
     let check = stored
         .map_or_else(|| Check::RowAbsent(key.clone()), |value| Check::RowEquals(RowEquals { key: key.clone(), value }));
-    let preconditions = vec![Precondition { check: Some(check) }];
-    Part { kind: kind.into(), preconditions, writes, ..Part::default() }
+    Precondition { check: Some(check) }
 }

@@ -12,8 +12,9 @@ use std::collections::BTreeMap;
 use orbit_raft::Write;
 use orbit_raft::disk::KeyRange;
 use orbit_raft::state_store::read::Reader;
+use sha2::{Digest, Sha256};
 use workflow::event::{Recorded, Seq};
-use workflow::internal::{Envelope, HasPayloads, PayloadRef, WeakPayload};
+use workflow::internal::{Envelope, HasPayloads, INLINE_BYTES_MAX, PayloadRef, WeakPayload};
 use workflow::state::RowError;
 use workflow::value::Payload;
 
@@ -93,4 +94,35 @@ impl PayloadCache {
 /// The size of an event or a row with its payloads. Damage is reported when the row is decoded.
 pub(crate) fn logical_bytes(row: &[u8]) -> usize {
     Envelope::open(row).map_or(row.len(), |envelope| envelope.logical_bytes())
+}
+
+/// Hashes the canonical JSON of an input, with sorted members and normalized numbers.
+pub(crate) fn digest(input: &Payload) -> [u8; 32] {
+    if input.len() > INLINE_BYTES_MAX {
+        // Both steps are cached, and shared with storing the input and passing it on.
+        return PayloadRef::of(&input.canonical()).sha256;
+    }
+    Sha256::digest(input.value().to_json()).into()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn digest_of_a_large_input_is_the_hash_of_its_canonical_text() {
+        let text = "x".repeat(INLINE_BYTES_MAX);
+        let canonical = format!(r#"{{"a":1,"b":"{text}"}}"#);
+        for input in [&canonical, &format!(r#"{{"b": "{text}", "a": 1.0}}"#)] {
+            assert_eq!(digest(&Payload::parse(input).unwrap())[..], Sha256::digest(&canonical)[..]);
+        }
+    }
+
+    #[test]
+    fn digest_ignores_key_order_and_number_notation() {
+        let payload = |text: &str| Payload::parse(text).unwrap();
+        let one = digest(&payload(r#"{"a": 1, "b": [1.5, 9007199254740993]}"#));
+        assert_eq!(one, digest(&payload(r#"{"b":[15e-1,9007199254740993],"a":1.0}"#)));
+        assert_ne!(one, digest(&payload(r#"{"b":[1.5,9007199254740992],"a":1}"#)));
+    }
 }

@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use orbit_raft::disk::KeyRange;
 use orbit_raft::state_store::read::Reader;
-use orbit_wire::engine::Claim;
+use orbit_wire::engine::{Claim, Subscription};
 use workflow::event::Seq;
 use workflow::internal::RowDetail;
 use workflow::key::{self, Key};
@@ -19,7 +19,7 @@ use workflow::value::Payload;
 use super::payloads::PayloadCache;
 use super::read::state::RunView;
 use super::rows::RowSubset;
-use super::{read, table};
+use super::{completions, read, table, topics};
 use crate::api::Summary;
 use crate::error::Result;
 use crate::failure::of_storage;
@@ -70,6 +70,16 @@ impl<'a> RunSnapshot<'a> {
     /// The claim of a task, or for the root that of the execution, if it waits for a permit.
     pub(crate) fn waiting_claim(&self, key: &str) -> Result<Option<Claim>> {
         read::limits::waiting_claim(self.reader, self.id, if key == key::ROOT { 0 } else { self.view.run }, key)
+    }
+
+    /// The key of an open keyed wait.
+    pub(crate) fn correlation_key(&self, unit: &str) -> Result<Option<String>> {
+        let key = topics::subscription_key(self.id, self.head(), unit);
+        Ok(table::get::<Subscription>(self.reader, "topics", &key)?.and_then(|wait| wait.key))
+    }
+
+    pub(crate) fn is_deferred(&self, unit: &Unit) -> Result<bool> {
+        unit.token.map_or(Ok(false), |seq| completions::is_deferred(self.reader, self.id, self.view.run, seq))
     }
 
     pub(crate) fn compensation(&self) -> workflow::event::Compensation {

@@ -124,7 +124,7 @@ impl StoredSchedule {
             writes.extend(self.due_ms.map(|due_ms| delete(due_key(due_ms, id))));
             writes.extend(due_ms.map(|due_ms| put(due_key(due_ms, id), vec![1])));
         }
-        writes.extend(messages.iter().map(|message| table::put_message(&message.to, table::encode(message))));
+        writes.extend(messages.iter().map(table::put_message));
         Some(super::part_if(PartKind::Schedule, key(RECORD, id), self.record.clone(), writes))
     }
 

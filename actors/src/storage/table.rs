@@ -35,7 +35,6 @@ mod row;
 
 use std::sync::Arc;
 
-use bytes::Bytes;
 use orbit_raft::Write;
 use orbit_raft::disk::KeyRange;
 use orbit_raft::state_store::key::{Table, hashed, ordered, slot_of};
@@ -85,8 +84,8 @@ pub(crate) fn slot(id: &str) -> u16 {
 }
 
 /// The write that adds a message to the outbox. The message's number comes from the log.
-pub(crate) fn put_message(to: &str, value: Bytes) -> Write {
-    let key = ordered(OUTBOX, &slot_of(to.as_bytes()).to_be_bytes());
+pub(crate) fn put_message(message: &orbit_wire::engine::Message) -> Write {
+    let (key, value) = (ordered(OUTBOX, &slot(&message.to).to_be_bytes()), encode(message));
     Write { op: Some(write::Op::Put(Put { key: key.into(), value, numbered: true })) }
 }
 

@@ -13,6 +13,7 @@ use workflow::state::{Execution, Work};
 
 use super::limits::LimitMetrics;
 use super::schedules::ScheduleMetrics;
+use super::signals::SignalMetrics;
 use super::step_name;
 use crate::id::ShardId;
 
@@ -34,6 +35,7 @@ pub(crate) struct Metrics {
     leader_changes: Counter<u64>,
     pub(crate) schedules: ScheduleMetrics,
     pub(crate) limits: LimitMetrics,
+    pub(crate) signals: SignalMetrics,
     codes: Mutex<HashSet<String>>,
 }
 
@@ -138,6 +140,7 @@ impl Metrics {
             leader_changes: counter("orbit.leader.changes", "Times this node became the leader of a shard."),
             schedules: ScheduleMetrics::new(meter),
             limits: LimitMetrics::new(meter),
+            signals: SignalMetrics::new(meter),
             codes: Mutex::default(),
         }
     }

@@ -13,6 +13,7 @@ pub(crate) mod backlog;
 mod limits;
 pub(crate) mod metrics;
 mod schedules;
+mod signals;
 pub(crate) mod trace;
 
 pub use trace::ids::parse_traceparent;

@@ -146,7 +146,7 @@ impl ClaimBatch {
             edit.stored.clone_from(&edit.claim);
         }
         let messages = self.requests.messages.drain(..);
-        writes.extend(messages.map(|message| table::put_message(&message.to, table::encode(&message))));
+        writes.extend(messages.map(|message| table::put_message(&message)));
         self.error.clone().map_or(Ok(()), Err)
     }
 }

@@ -108,7 +108,7 @@ impl<E: Environment> ExecutionActorState<E> {
     fn still_running(&self, commit: &CommitBatch, run: &Run, seq: u64) -> Option<Token> {
         let token: Token = run.state().hand_overs.get(&seq)?.token.parse().ok()?;
         let is_lost = self.context.lost_tasks.contains(&self.id, token.run, seq);
-        (!is_lost && !commit.claims.stopped.contains(&token)).then_some(token)
+        (!is_lost && !commit.claims.stopped.contains(&token) && !self.is_deferred(commit, &token)).then_some(token)
     }
 
     pub(super) fn await_stop(&self, commit: &mut CommitBatch, token: &Token, claim: Claim) {

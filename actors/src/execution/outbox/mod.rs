@@ -16,13 +16,18 @@ use orbit_wire::engine::message::Body;
 use orbit_wire::engine::{Message, StartChild};
 
 use crate::id::ShardId;
-use crate::permits;
 use crate::storage::table::MessageNumber;
+use crate::{correlation, permits};
 
 pub(crate) use outgoing::{NO_SUCH_EXECUTION, answer, outgoing, request, result, stop_request};
 
 /// Maximum messages per batch.
 pub(crate) const MESSAGES_MAX: usize = 64;
+
+/// True for messages that are deleted in groups after their delivery, because work waits for the next in their slot.
+pub(crate) fn is_deleted_later(message: &Message) -> bool {
+    permits::is_permit_message(message) || correlation::is_topic_message(message)
+}
 
 /// Messages for one execution, in order.
 #[derive(Clone, Debug)]

@@ -77,7 +77,7 @@ pub(crate) fn whole_history(reader: &Reader<'_>, id: &str) -> Result<Option<Vec<
     (bytes <= WHOLE_BYTES_MAX).then(|| decode_events(reader, (id, position.run), &rows)).transpose()
 }
 
-fn decode_events(reader: &Reader<'_>, run: (&str, u32), rows: &[(u64, Vec<u8>)]) -> Result<Vec<Recorded>> {
+pub(super) fn decode_events(reader: &Reader<'_>, run: (&str, u32), rows: &[(u64, Vec<u8>)]) -> Result<Vec<Recorded>> {
     let mut payloads = PayloadCache::default();
     let events = rows.iter().map(|(seq, value)| {
         let mut recorded = event_outline(*seq, value)?;
@@ -87,7 +87,7 @@ fn decode_events(reader: &Reader<'_>, run: (&str, u32), rows: &[(u64, Vec<u8>)])
     events.collect()
 }
 
-fn seq_of(key: &[u8]) -> u64 {
+pub(super) fn seq_of(key: &[u8]) -> u64 {
     key.last_chunk::<8>().map_or(0, |bytes| u64::from_be_bytes(*bytes))
 }
 
@@ -145,7 +145,7 @@ fn concerns(event: &Event, unit: &str) -> bool {
     }
 }
 
-fn clear_payloads(event: &mut Event) {
+pub(super) fn clear_payloads(event: &mut Event) {
     match event {
         Event::WorkflowCreated(event) => event.input = Payload::null(),
         Event::WorkflowContinuedAsNew(event) => event.input = Payload::null(),
@@ -177,7 +177,7 @@ fn clear_payloads(event: &mut Event) {
 }
 
 /// Removes the nonce from tokens, so that readers of a history cannot complete its tasks.
-fn without_secrets(mut recorded: Recorded) -> Recorded {
+pub(super) fn without_secrets(mut recorded: Recorded) -> Recorded {
     let token = match &mut recorded.event {
         Event::StepDispatched(event) => &mut event.token,
         Event::StaleResultIgnored(event) => &mut event.token,

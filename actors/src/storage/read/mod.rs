@@ -11,6 +11,7 @@ mod ranges;
 mod search;
 pub(crate) mod size;
 pub(crate) mod state;
+pub(crate) mod updates;
 
 pub(crate) use history::history;
 pub(crate) use inbox::{decode_inbox_number, inbox_numbers};

@@ -1,0 +1,127 @@
+//! Sends and lists signals by correlation key.
+
+use std::ops::RangeInclusive;
+
+use orbit_raft::Environment;
+use orbit_wire::api as pb;
+use workflow::command::Refusal;
+use workflow::definition::Definition;
+use workflow::internal::{CORRELATION_KEY_BYTES_MAX, is_keyed_signal};
+use workflow::value::Payload;
+
+use super::Engine;
+use super::commands::valid_name;
+use crate::budget::parse_within_budget;
+use crate::correlation::{KeyedSignal, view};
+use crate::definitions::Definitions;
+use crate::error::{Code, Error, Result};
+use crate::execution::{Request, Response};
+use crate::failure::{of_refusal, unexpected_response};
+use crate::format;
+use crate::storage::topics;
+
+const DAY_MS: u64 = 86_400_000;
+const DEFAULT_TTL_MS: u64 = 7 * DAY_MS;
+const TTL_MS: RangeInclusive<u64> = 1_000..=90 * DAY_MS;
+const DEFAULT_LIMIT: u32 = 100;
+const LIMIT_MAX: u32 = 1_000;
+
+impl<E: Environment> Engine<E> {
+    /// Commits a signal for the wait that has its key, or will have it.
+    #[doc(hidden)]
+    pub async fn signal_by_key(&self, request: &pb::SignalByKeyRequest) -> Result<pb::SignalByKeyResponse> {
+        let (router, signal) =
+            (self.router()?, parse_within_budget(request.payload.len(), || validate(request)).await?);
+        let address = topics::address(&topics::topic_of(&signal.workflow, &signal.key));
+        let shard = router.shard(&address);
+        shard.require_format(format::CALLBACKS)?;
+        check_versions(&router.definitions, &signal).await?;
+        match shard.request(&address, Request::SignalByKey(Box::new(signal))).await {
+            Ok(Response::SignalledByKey(response)) => Ok(response),
+            Ok(_) => Err(unexpected_response()),
+            Err(error) if error.code == Code::OutcomeUnknown => {
+                Err(Error::new(error.code, "the outcome of the request is unknown; retry it if it has a dedup_id"))
+            }
+            Err(error) => Err(error),
+        }
+    }
+
+    /// The undelivered signals of a workflow, or all signals and waits of one key.
+    #[doc(hidden)]
+    pub async fn keyed_signals(&self, request: &pb::ListKeyedSignalsRequest) -> Result<pb::ListKeyedSignalsResponse> {
+        let (router, workflow) = (self.router()?, &request.workflow);
+        let limit = Some(request.limit.unwrap_or(DEFAULT_LIMIT)).filter(|limit| (1..=LIMIT_MAX).contains(limit));
+        let limit = limit.ok_or_else(|| invalid(format!("limit must be from 1 to {LIMIT_MAX}")))? as usize;
+        router.definitions.versions(workflow).await?;
+        let mut list = pb::ListKeyedSignalsResponse::default();
+        if let Some(key) = &request.key {
+            check_key(key)?;
+            let topic = topics::topic_of(workflow, key);
+            list = router.shard(&topics::address(&topic)).topic(&topic).await?;
+            view::truncate(&mut list, limit);
+            return Ok(list);
+        }
+        for shard in 0..router.shard_count() {
+            list.signals.extend(router.shard_at(shard).undelivered_signals(workflow, limit + 1).await?);
+            view::truncate(&mut list, limit);
+        }
+        Ok(list)
+    }
+}
+
+fn validate(request: &pb::SignalByKeyRequest) -> Result<KeyedSignal> {
+    let pb::SignalByKeyRequest { workflow, signal: name, key, payload, dedup_id, ttl_ms } = request.clone();
+    valid_name("the name of a signal", &name)?;
+    dedup_id.iter().try_for_each(|id| valid_name("dedup_id", id))?;
+    check_key(&key)?;
+    let ttl_ms = ttl_ms.unwrap_or(DEFAULT_TTL_MS);
+    if !TTL_MS.contains(&ttl_ms) {
+        return Err(invalid("ttl_ms must be from 1 second to 90 days"));
+    }
+    let text = std::str::from_utf8(&payload).map_err(|_| invalid("the payload is not UTF-8"))?;
+    let payload = Payload::parse(if text.is_empty() { "{}" } else { text });
+    let payload = payload.map_err(|error| invalid(format!("the payload is not valid JSON: {error}")))?;
+    Ok(KeyedSignal { workflow, name, key, payload, dedup_id, ttl_ms })
+}
+
+/// Checks that some version of the workflow awaits the signal by key, and accepts its payload.
+async fn check_versions<E: Environment>(definitions: &Definitions<E>, signal: &KeyedSignal) -> Result<()> {
+    let KeyedSignal { workflow, name, payload, .. } = signal;
+    let latest = definitions.resolve_locally(workflow, None);
+    let is_valid = || latest.and_then(|latest| check(&latest, name, payload)).is_ok();
+    if parse_within_budget(payload.len(), is_valid).await {
+        return Ok(());
+    }
+    let mut error: Option<Error> = None;
+    for version in definitions.versions(workflow).await? {
+        let checked =
+            || definitions.resolve_locally(workflow, Some(&version)).and_then(|one| check(&one, name, payload));
+        let Err(refusal) = parse_within_budget(payload.len(), checked).await else { return Ok(()) };
+        // Report the newest schema that the payload breaks.
+        error.take_if(|newer| newer.code == Code::UnknownSignal && refusal.code != Code::UnknownSignal);
+        error.get_or_insert(refusal);
+        tokio::task::yield_now().await;
+    }
+    error.map_or(Ok(()), Err)
+}
+
+fn check(definition: &Definition, name: &str, payload: &Payload) -> Result<()> {
+    let contract =
+        definition.signals.get(name).ok_or_else(|| of_refusal(&Refusal::unknown_signal(definition, name)))?;
+    if !is_keyed_signal(definition, name) {
+        let message = format!("no `await` of the signal {name} has a `key`; send it to an execution id instead");
+        return Err(Error::new(Code::UnknownSignal, message));
+    }
+    contract.accept(payload.clone()).map(drop).map_err(|faults| of_refusal(&Refusal::InvalidSignal(faults)))
+}
+
+fn check_key(key: &str) -> Result<()> {
+    match key.len() {
+        1..=CORRELATION_KEY_BYTES_MAX => Ok(()),
+        bytes => Err(invalid(format!("key must have 1 to {CORRELATION_KEY_BYTES_MAX} bytes, not {bytes}"))),
+    }
+}
+
+fn invalid(message: impl Into<String>) -> Error {
+    Error::new(Code::InvalidRequest, message)
+}

@@ -1,0 +1,52 @@
+//! Waits for the value of a query to change.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use orbit_raft::Environment;
+use serde::Serialize;
+use sha2::{Digest, Sha256};
+use tokio::time::Instant;
+
+use super::Engine;
+use super::commands::answer;
+use crate::api::QueryAnswer;
+use crate::error::Result;
+use crate::routing::query::Evaluation;
+use crate::routing::wait::WaitCondition;
+
+/// Minimum time between two evaluations for one request. A busy execution commits far more often.
+const INTERVAL_MIN: Duration = Duration::from_millis(25);
+
+/// The result of a query that waited for a change.
+#[derive(Debug, Serialize)]
+pub struct QueryChange {
+    /// The current value.
+    #[serde(flatten)]
+    pub answer: QueryAnswer,
+    /// Identifies the value, also if it is omitted.
+    pub digest: String,
+    /// True if the execution has finished.
+    pub finished: bool,
+}
+
+impl<E: Environment> Engine<E> {
+    /// Evaluates a query until its digest differs from `from`, the execution has finished or `timeout` has passed.
+    #[doc(hidden)]
+    pub async fn query_change(&self, id: &str, query: &str, from: &str, timeout: Duration) -> Result<QueryChange> {
+        let until = Instant::now() + timeout;
+        let key: Arc<str> = Arc::from(id);
+        loop {
+            let shard = self.shard(id)?;
+            let Evaluation { value, position, finished } = shard.query(&key, query).await?;
+            let (digest, now) = (hex::encode(&Sha256::digest(value.to_json())[..16]), Instant::now());
+            if digest != from || finished || now >= until {
+                return Ok(QueryChange { answer: answer(id, query, value), digest, finished });
+            }
+            // A waiting request must not hold a large value.
+            drop(value);
+            shard.wait_for(&key, WaitCondition::Change(position), until).await?;
+            tokio::time::sleep_until(until.min(now + INTERVAL_MIN)).await;
+        }
+    }
+}

@@ -1,0 +1,113 @@
+//! Changes and reads webhooks. The results include the secrets, which the gateway needs and never returns.
+
+use std::cmp::Reverse;
+use std::sync::Arc;
+
+use futures::future::join;
+use orbit_raft::Environment;
+use orbit_wire::api::{WebhookDelivery, WebhookSettings};
+use orbit_wire::engine::WebhookRecord;
+
+use super::Engine;
+use super::definitions::check_writable;
+use crate::cluster::members;
+use crate::error::{Code, Error, Result};
+use crate::failure::{of_storage, shutting_down};
+use crate::format;
+use crate::routing::Router;
+use crate::storage::{table, webhooks};
+use crate::webhook::{Catalog, Webhook, settings};
+
+/// Maximum number of webhooks in a cluster. Every node keeps them in memory, and one response lists them.
+const WEBHOOKS_MAX: usize = 200;
+/// Maximum attempts of a conditional write.
+const ATTEMPTS_MAX: usize = 100;
+
+#[doc(hidden)]
+impl<E: Environment> Engine<E> {
+    /// Validates and normalizes all settings except those of the signature.
+    pub async fn check_webhook_settings(&self, given: WebhookSettings) -> Result<WebhookSettings> {
+        let valid = E::spawn_blocking(move || settings::normalize(given)).await.ok_or_else(shutting_down)??;
+        let definition = self.router()?.definitions.resolve(&valid.workflow, valid.version.as_deref()).await?;
+        settings::check_signal(&valid, &definition).map(|()| valid)
+    }
+
+    /// Atomically replaces a webhook by the result of `change`, which also gets the time. `None` stands for a webhook
+    /// that does not exist. The engine sets the id, the revision and the times.
+    pub async fn change_webhook<X: From<Error>>(
+        &self,
+        name: &str,
+        change: impl Fn(Option<&Webhook>, u64) -> Result<Option<WebhookRecord>, X>,
+    ) -> Result<Option<WebhookRecord>, X> {
+        settings::check_name(name)?;
+        let router = self.router()?;
+        for _ in 0..ATTEMPTS_MAX {
+            let catalog = router.current_webhooks().await?;
+            let (old, now_ms) = (catalog.webhooks.get(name).map(Arc::as_ref), router.now_ms());
+            let new = change(old, now_ms)?;
+            if new.as_ref() == old.map(|old| &old.record) {
+                return Ok(new);
+            }
+            let revision = catalog.revision + 1;
+            let (id, created_at_ms) = old.map_or((revision, now_ms), |old| (old.record.id, old.record.created_at_ms));
+            let new = new.map(|new| WebhookRecord { id, revision, created_at_ms, updated_at_ms: now_ms, ..new });
+            if commit(&router, &catalog, name, new.as_ref()).await? {
+                return Ok(new);
+            }
+        }
+        Err(Error::new(Code::Overloaded, "the webhooks are changing too often; retry later").into())
+    }
+
+    /// All webhooks, ordered by name.
+    pub async fn webhooks(&self) -> Result<Vec<Arc<Webhook>>> {
+        Ok(self.router()?.current_webhooks().await?.webhooks.values().cloned().collect())
+    }
+
+    pub async fn webhook(&self, name: &str) -> Result<Option<Arc<Webhook>>> {
+        settings::check_name(name)?;
+        Ok(self.router()?.current_webhooks().await?.webhooks.get(name).cloned())
+    }
+
+    /// The stored deliveries and the refusals of all nodes, newest first.
+    pub async fn webhook_deliveries(&self, webhook: &Webhook, limit: usize) -> Result<Vec<WebhookDelivery>> {
+        let router = self.router()?;
+        let nodes = members::present(&members::nodes(router.definitions.meta())?).into_keys().collect();
+        let (stored, refused) =
+            join(router.stored_deliveries(webhook, limit), router.refused_deliveries(webhook.record.id, nodes)).await;
+        let mut deliveries = [stored?, refused].concat();
+        deliveries.sort_by_key(|delivery| Reverse(delivery.received_at_ms));
+        deliveries.truncate(limit);
+        Ok(deliveries)
+    }
+
+    /// The time by which the grace period of a secret is judged.
+    pub fn webhook_time_ms(&self) -> Result<u64> {
+        Ok(self.router()?.now_ms())
+    }
+}
+
+/// Writes or deletes a webhook. Returns false if `catalog` is no longer current.
+async fn commit<E: Environment>(
+    router: &Router<E>,
+    catalog: &Catalog,
+    name: &str,
+    record: Option<&WebhookRecord>,
+) -> Result<bool> {
+    let meta = router.definitions.meta();
+    let cluster = meta.read(|reader| reader.get(&table::cluster())).map_err(of_storage)?;
+    format::require(format::CALLBACKS, cluster.as_deref())?;
+    // Full disks refuse only new webhooks, so that a secret can always be revoked.
+    if !catalog.webhooks.contains_key(name) {
+        check_writable(router)?;
+        if catalog.webhooks.len() >= WEBHOOKS_MAX {
+            let message = format!("a cluster can have {WEBHOOKS_MAX} webhooks; delete one");
+            return Err(Error::new(Code::InvalidRequest, message));
+        }
+    }
+    match router.peers.propose(meta, "", vec![webhooks::change_part(catalog.revision, name, record)]).await {
+        Err(Error { code: Code::OutcomeUnknown, .. }) => {
+            Err(Error::new(Code::OutcomeUnknown, format!("webhook {name} may have been changed; read it")))
+        }
+        applied => Ok(applied? == [true]),
+    }
+}

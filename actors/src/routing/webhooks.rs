@@ -1,0 +1,132 @@
+//! This node's view of the webhooks, and the reads and writes of their deliveries.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use futures::future::{join_all, try_join_all};
+use orbit_raft::{Environment, NodeId, Part};
+use orbit_wire::api::{ListWebhookDeliveriesResponse, WebhookDelivery};
+use orbit_wire::node::{answer, question};
+use tokio::time::timeout;
+
+use super::{Router, ShardClient};
+use crate::error::Result;
+use crate::failure::read_only;
+use crate::storage::webhooks;
+use crate::webhook::refresh::SharedRefresh;
+use crate::webhook::{Catalog, Webhook};
+
+/// Refusals per webhook that a node keeps, and that a list shows.
+const REFUSALS_MAX: usize = 20;
+/// Maximum wait for the refusals of another node.
+const PEER_TIMEOUT: Duration = Duration::from_secs(1);
+
+#[derive(Default)]
+pub(crate) struct WebhookState {
+    cache: Mutex<Cache>,
+    refresh: SharedRefresh,
+    sequence: AtomicU64,
+}
+
+#[derive(Default)]
+struct Cache {
+    catalog: Arc<Catalog>,
+    /// The requests that were not stored, by webhook id, newest first.
+    refusals: BTreeMap<u64, VecDeque<WebhookDelivery>>,
+}
+
+impl WebhookState {
+    fn cache(&self) -> MutexGuard<'_, Cache> {
+        self.cache.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn add_refusal(&self, webhook: &Webhook, refusal: WebhookDelivery) {
+        let mut cache = self.cache();
+        let refusals = cache.refusals.entry(webhook.record.id).or_default();
+        refusals.push_front(refusal);
+        refusals.truncate(REFUSALS_MAX);
+    }
+
+    pub(crate) fn refusals(&self, id: u64) -> ListWebhookDeliveriesResponse {
+        ListWebhookDeliveriesResponse { deliveries: self.cache().refusals.get(&id).cloned().unwrap_or_default().into() }
+    }
+}
+
+impl<E: Environment> Router<E> {
+    /// The webhooks in the local replica. It reads one row unless they have changed.
+    pub(crate) fn local_webhooks(&self) -> Result<Arc<Catalog>> {
+        self.definitions.meta().read(|reader| {
+            let revision = webhooks::revision(reader)?;
+            let mut cache = self.webhooks.cache();
+            if cache.catalog.revision < revision {
+                let catalog = webhooks::catalog(reader)?;
+                cache.refusals.retain(|id, _| catalog.webhooks.values().any(|webhook| webhook.record.id == *id));
+                cache.catalog = Arc::new(catalog);
+            }
+            Ok(Arc::clone(&cache.catalog))
+        })
+    }
+
+    /// Reads the webhooks linearizably.
+    pub(crate) async fn current_webhooks(&self) -> Result<Arc<Catalog>> {
+        self.definitions.catch_up().await?;
+        self.local_webhooks()
+    }
+
+    /// Like [`Self::current_webhooks`], but all callers together cause a bounded rate of quorum reads.
+    pub(crate) async fn current_webhooks_throttled(&self) -> Result<Arc<Catalog>> {
+        self.webhooks.refresh.run(self.definitions.catch_up()).await?;
+        self.local_webhooks()
+    }
+
+    pub(crate) fn new_delivery_key(&self, webhook: &Webhook, received_at_ms: u64) -> Vec<u8> {
+        let sequence = self.webhooks.sequence.fetch_add(1, Ordering::Relaxed);
+        webhooks::log_key(webhook, received_at_ms, sequence, self.peers.me)
+    }
+
+    /// The newest deliveries on all shards.
+    pub(crate) async fn stored_deliveries(
+        self: &Arc<Self>,
+        webhook: &Webhook,
+        limit: usize,
+    ) -> Result<Vec<WebhookDelivery>> {
+        let reads = (0..self.shard_count()).map(|number| async move {
+            self.shard_at(number).read_current_rows(|reader| webhooks::log(reader, webhook, limit)).await
+        });
+        let mut rows = try_join_all(reads).await?.concat();
+        rows.sort_unstable();
+        rows.iter().take(limit).map(|(_, row)| webhooks::decode_delivery(row)).collect()
+    }
+
+    /// The newest refusals on this node and those of `nodes` that respond.
+    pub(crate) async fn refused_deliveries(&self, id: u64, nodes: Vec<NodeId>) -> Vec<WebhookDelivery> {
+        let (peers, mut calls) = (&self.peers, Vec::new());
+        for node in nodes {
+            if node != peers.me && !peers.health.is_silent(node) {
+                calls.push(timeout(PEER_TIMEOUT, peers.call(node, question::What::WebhookRefusals(id))));
+            }
+        }
+        let mut refusals = self.webhooks.refusals(id).deliveries;
+        for response in join_all(calls).await {
+            if let Ok(Ok(answer::What::WebhookRefusals(list))) = response {
+                refusals.extend(list.deliveries);
+            }
+        }
+        refusals.sort_by_key(|refusal| Reverse(refusal.received_at_ms));
+        refusals.truncate(REFUSALS_MAX);
+        refusals
+    }
+}
+
+impl<E: Environment> ShardClient<E> {
+    /// Commits the record of a delivery. Returns false if its receipt exists.
+    pub(crate) async fn write_delivery(&self, part: Part) -> Result<bool> {
+        if self.is_read_only() {
+            return Err(read_only());
+        }
+        Ok(self.router.peers.propose(self.group(), "", vec![part]).await? == [true])
+    }
+}

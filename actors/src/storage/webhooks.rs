@@ -1,0 +1,108 @@
+//! Webhooks in the metadata group, and their deliveries on the shards.
+//!
+//! ```text
+//!   table 39   'r'                                                       WebhookRevision
+//!              'w' │ name                                                WebhookRecord
+//!   table 24   'd' │ webhook identity │ !time │ !sequence │ node id      WebhookDeliveryRecord: the delivery log
+//!              'r' │ effect id                                           WebhookDeliveryRecord: a receipt
+//! ```
+//!
+//! A receipt says that a delivery has had its effect. Rows of table 24 are written once, each with an expiry hint.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use orbit_raft::disk::KeyRange;
+use orbit_raft::internal::PartKind;
+use orbit_raft::state_store::key::{Table, ordered};
+use orbit_raft::state_store::read::Reader;
+use orbit_raft::{NodeId, Part, Write};
+use orbit_wire::api::WebhookDelivery;
+use orbit_wire::engine::{WebhookDeliveryRecord, WebhookRecord, WebhookRevision};
+
+use super::expiry::{self, Subject};
+use super::table::{self, put, table};
+use crate::error::Result;
+use crate::failure::of_storage;
+use crate::webhook::{Catalog, Webhook};
+
+const WEBHOOKS: Table = table(39);
+const DELIVERIES: Table = table(24);
+/// Lifetimes of the rows. They are part of the format, because the consistency check derives the hints from them.
+const LOG_RETENTION_MS: u64 = 7 * 86_400_000;
+const RECEIPT_RETENTION_MS: u64 = 30 * 86_400_000;
+
+fn webhook_key(name: &str) -> Vec<u8> {
+    ordered(WEBHOOKS, &[b"w", name.as_bytes()].concat())
+}
+
+fn revision_key() -> Vec<u8> {
+    ordered(WEBHOOKS, b"r")
+}
+
+/// The revision of the webhooks. It is 0 until the first one is created.
+pub(crate) fn revision(reader: &Reader<'_>) -> Result<u64> {
+    Ok(table::get::<WebhookRevision>(reader, "webhooks", &revision_key())?.unwrap_or_default().revision)
+}
+
+pub(crate) fn catalog(reader: &Reader<'_>) -> Result<Catalog> {
+    let (prefix, mut webhooks) = (webhook_key(""), BTreeMap::new());
+    for (key, row) in reader.range(&KeyRange::prefix(&prefix), usize::MAX).map_err(of_storage)? {
+        let name = String::from_utf8_lossy(&key[prefix.len()..]).into_owned();
+        let record = table::decode("webhooks", &row).map_err(of_storage)?;
+        webhooks.insert(name.clone(), Arc::new(Webhook::new(name, record)));
+    }
+    Ok(Catalog { revision: revision(reader)?, webhooks })
+}
+
+/// The part that writes or deletes a webhook and increments the revision, if that still equals `revision`.
+pub(crate) fn change_part(revision: u64, name: &str, record: Option<&WebhookRecord>) -> Part {
+    let row = |revision| table::encode(&WebhookRevision { revision });
+    let writes = vec![table::put_or_delete(webhook_key(name), record), put(revision_key(), row(revision + 1))];
+    super::part_if(PartKind::Webhook, revision_key(), (revision > 0).then(|| row(revision)), writes)
+}
+
+pub(crate) fn all_deliveries() -> KeyRange {
+    KeyRange::prefix(&ordered(DELIVERIES, &[]))
+}
+
+pub(crate) fn receipt_key(effect_id: &str) -> Vec<u8> {
+    ordered(DELIVERIES, &[b"r", effect_id.as_bytes()].concat())
+}
+
+fn log_prefix(webhook: &Webhook) -> Vec<u8> {
+    [ordered(DELIVERIES, b"d"), webhook.identity()].concat()
+}
+
+/// The key of a log row. `sequence` orders the deliveries that one node receives in a millisecond.
+pub(crate) fn log_key(webhook: &Webhook, received_at_ms: u64, sequence: u64, node: NodeId) -> Vec<u8> {
+    [log_prefix(webhook), [!received_at_ms, !sequence, node.0].map(u64::to_be_bytes).concat()].concat()
+}
+
+/// The newest log rows of a webhook.
+pub(crate) fn log(reader: &Reader<'_>, webhook: &Webhook, limit: usize) -> Result<Vec<(Bytes, Bytes)>> {
+    reader.range(&KeyRange::prefix(&log_prefix(webhook)), limit).map_err(of_storage)
+}
+
+pub(crate) fn receipt(reader: &Reader<'_>, effect_id: &str) -> Result<Option<WebhookDelivery>> {
+    reader.get(&receipt_key(effect_id)).map_err(of_storage)?.map(|row| decode_delivery(&row)).transpose()
+}
+
+pub(crate) fn decode_delivery(row: &[u8]) -> Result<WebhookDelivery> {
+    let record: WebhookDeliveryRecord = table::decode("webhook deliveries", row).map_err(of_storage)?;
+    record.delivery.ok_or_else(|| of_storage("a webhook delivery is empty"))
+}
+
+pub(crate) fn expiry_hint(key: &[u8], received_at_ms: u64) -> Write {
+    let retention_ms = if key.starts_with(&receipt_key("")) { RECEIPT_RETENTION_MS } else { LOG_RETENTION_MS };
+    expiry::hint(received_at_ms.saturating_add(retention_ms), &Subject::Row { key: key.to_vec() }, received_at_ms)
+}
+
+/// The part that writes a log row, and optionally a receipt. It is skipped if that receipt exists.
+pub(crate) fn delivery_part(delivery: &WebhookDelivery, log_key: &[u8], receipt_key: Option<&[u8]>) -> Part {
+    let row = table::encode(&WebhookDeliveryRecord { delivery: Some(delivery.clone()) });
+    let with_hint = |key: &[u8]| [put(key.to_vec(), row.clone()), expiry_hint(key, delivery.received_at_ms)];
+    let writes = receipt_key.into_iter().chain([log_key]).flat_map(with_hint).collect();
+    super::part_if(PartKind::Webhook, receipt_key.unwrap_or(log_key).to_vec(), None, writes)
+}

@@ -1,0 +1,129 @@
+//! The expressions that turn an authenticated request into a start or a signal.
+
+use orbit_wire::api::WebhookSettings;
+use workflow::expression::{EvalError, Expression};
+use workflow::internal::{CORRELATION_KEY_BYTES_MAX, PayloadScope};
+use workflow::value::{Payload, Value};
+
+use crate::error::{Code, Error, Result};
+
+/// An authenticated request to a webhook.
+#[derive(Clone, Debug)]
+pub struct WebhookRequest {
+    /// The body, as JSON.
+    pub body: Payload,
+    /// The headers that expressions may read, as a JSON object.
+    pub headers: Payload,
+    /// The delivery id of the signature scheme.
+    pub default_id: String,
+    /// True if the sender only tests the URL.
+    pub is_ping: bool,
+    /// Size limit of the input or the signal payload.
+    pub payload_bytes_max: usize,
+}
+
+/// A request that has passed the filter.
+#[derive(Debug)]
+pub(crate) struct Delivery {
+    pub(crate) id: String,
+    /// An error here is ignored if the delivery is a duplicate.
+    pub(crate) effect: Result<Effect>,
+}
+
+/// The arguments of the start or the signal.
+#[derive(Debug)]
+pub(crate) struct Effect {
+    pub(crate) execution_id: Option<String>,
+    pub(crate) key: Option<String>,
+    pub(crate) payload: Payload,
+}
+
+#[derive(Debug)]
+pub(crate) struct Mapping {
+    filter: Option<Field>,
+    dedup_id: Option<Field>,
+    execution_id: Option<Field>,
+    key: Option<Field>,
+    payload: Option<Field>,
+}
+
+impl Mapping {
+    pub(crate) fn compile(settings: &WebhookSettings) -> Result<Self> {
+        let field = |name, text: &Option<String>| text.as_deref().map(|text| Field::compile(name, text)).transpose();
+        Ok(Self {
+            filter: field("filter", &settings.filter)?,
+            dedup_id: field("dedup_id", &settings.dedup_id)?,
+            execution_id: field("execution_id", &settings.execution_id)?,
+            key: field("key", &settings.key)?,
+            payload: field("payload", &settings.payload)?,
+        })
+    }
+
+    /// Returns `None` if the request is filtered out.
+    pub(crate) fn apply(&self, request: &WebhookRequest) -> Result<Option<Delivery>> {
+        let scope = PayloadScope::new(&[("body", &request.body), ("headers", &request.headers)]);
+        let passes = |filter: &Field| scope.condition(&filter.expression).map_err(|error| filter.error(&error));
+        if request.is_ping || !self.filter.as_ref().map_or(Ok(true), passes)? {
+            return Ok(None);
+        }
+        let id = self.dedup_id.as_ref().map_or_else(|| Ok(request.default_id.clone()), |field| field.text(&scope))?;
+        Ok(Some(Delivery { id, effect: self.effect(request, &scope) }))
+    }
+
+    fn effect(&self, request: &WebhookRequest, scope: &PayloadScope) -> Result<Effect> {
+        let payload = match &self.payload {
+            Some(field) => field.value(scope)?,
+            // Copy the text, so that the execution does not keep the parsed body in memory.
+            None => Payload::stored(request.body.as_str()),
+        };
+        let (bytes, bytes_max) = (payload.len(), request.payload_bytes_max);
+        if bytes > bytes_max {
+            let message = format!("the payload has {bytes} bytes; select at most {bytes_max} with `payload`");
+            return Err(Error::new(Code::PayloadTooLarge, message));
+        }
+        let text = |field: &Option<Field>| field.as_ref().map(|field| field.text(scope)).transpose();
+        Ok(Effect { execution_id: text(&self.execution_id)?, key: text(&self.key)?, payload })
+    }
+}
+
+/// The expression of one setting.
+#[derive(Debug)]
+struct Field {
+    name: &'static str,
+    expression: Expression,
+}
+
+impl Field {
+    fn compile(name: &'static str, text: &str) -> Result<Self> {
+        let invalid = |problem: String| Error::new(Code::InvalidRequest, format!("`{name}` {problem}"));
+        let expression = Expression::compile(text)
+            .map_err(|error| invalid(format!("is not valid CEL at character {}: {error}", error.offset + 1)))?;
+        let is_unknown = |variable: &&String| !["body", "headers"].contains(&variable.as_str());
+        if let Some(variable) = expression.references().variables.keys().find(is_unknown) {
+            return Err(invalid(format!("reads `{variable:.100}`; use `body` or `headers`, as in body.id")));
+        }
+        Ok(Self { name, expression })
+    }
+
+    fn value(&self, scope: &PayloadScope) -> Result<Payload> {
+        scope.evaluate(&self.expression).map_err(|error| self.error(&error))
+    }
+
+    /// The value as an id or key.
+    fn text(&self, scope: &PayloadScope) -> Result<String> {
+        let json = self.value(scope)?;
+        let is_integer = json.as_str().bytes().all(|byte| byte.is_ascii_digit() || byte == b'-');
+        let found = match json.value() {
+            _ if is_integer => return Ok(json.as_str().to_owned()),
+            Value::String(text) if (1..=CORRELATION_KEY_BYTES_MAX).contains(&text.len()) => return Ok(text.to_string()),
+            Value::String(text) => format!("{} bytes", text.len()),
+            other => other.kind().to_owned(),
+        };
+        let message = format!("expected an integer or a text of 1 to {CORRELATION_KEY_BYTES_MAX} bytes, found {found}");
+        Err(self.error(&EvalError::new(message)))
+    }
+
+    fn error(&self, error: &EvalError) -> Error {
+        Error::new(Code::ExpressionError, format!("the webhook's `{}` failed: {error}", self.name))
+    }
+}

@@ -1,0 +1,64 @@
+//! Validates the name of a webhook, and the settings of its start or signal.
+
+use std::ops::RangeInclusive;
+
+use orbit_wire::api::WebhookSettings;
+use prost::Message;
+use workflow::command::Refusal;
+use workflow::definition::Definition;
+use workflow::internal::is_keyed_signal;
+
+use super::mapping::Mapping;
+use crate::error::Result;
+use crate::failure::of_refusal;
+use crate::limit::settings::{NAME_RULE, is_name, refused};
+
+const SETTINGS_BYTES_MAX: usize = 16 << 10;
+const TTL_MS: RangeInclusive<u64> = 1_000..=90 * 86_400_000;
+
+pub(crate) fn check_name(name: &str) -> Result<()> {
+    if is_name(name) { Ok(()) } else { refused(format!("a webhook name must have {NAME_RULE}")) }
+}
+
+/// Validates settings. Removes empty strings, and the `${…}` that a document would have around an expression.
+pub(crate) fn normalize(mut settings: WebhookSettings) -> Result<WebhookSettings> {
+    if settings.encoded_len() > SETTINGS_BYTES_MAX {
+        return refused(format!("the settings exceed {SETTINGS_BYTES_MAX} bytes; move some logic into the workflow"));
+    }
+    let WebhookSettings { version, signal, execution_id, key, payload, filter, dedup_id, .. } = &mut settings;
+    for name in [version, signal] {
+        name.take_if(|name| name.is_empty());
+    }
+    for expression in [execution_id, key, payload, filter, dedup_id] {
+        let text = expression.as_deref().unwrap_or_default().trim();
+        let bare = text.strip_prefix("${").and_then(|rest| rest.strip_suffix('}')).unwrap_or(text).trim();
+        *expression = (!bare.is_empty()).then(|| bare.to_owned());
+    }
+    check_combination(&settings)?;
+    Mapping::compile(&settings)?;
+    Ok(settings)
+}
+
+fn check_combination(settings: &WebhookSettings) -> Result<()> {
+    match (&settings.signal, &settings.key, &settings.execution_id) {
+        (None, Some(_), _) => refused("`key` needs `signal`"),
+        (Some(_), None, None) | (Some(_), Some(_), Some(_)) => refused("`signal` needs either `key` or `execution_id`"),
+        (Some(_), ..) if settings.version.is_some() => refused("`version` cannot be combined with `signal`"),
+        (_, None, _) if settings.ttl_ms.is_some() => refused("`ttl_ms` needs `key`"),
+        _ if settings.ttl_ms.is_some_and(|ms| !TTL_MS.contains(&ms)) => refused("`ttl_ms` must be 1 second to 90 days"),
+        _ => Ok(()),
+    }
+}
+
+/// Checks that the workflow can receive the signal in the way that the webhook sends it.
+pub(crate) fn check_signal(settings: &WebhookSettings, definition: &Definition) -> Result<()> {
+    let Some(signal) = &settings.signal else { return Ok(()) };
+    if !definition.signals.contains_key(signal) {
+        return Err(of_refusal(&Refusal::unknown_signal(definition, signal)));
+    }
+    match (is_keyed_signal(definition, signal), &settings.key) {
+        (true, None) => refused(format!("the workflow awaits {signal} by key; set `key` instead of `execution_id`")),
+        (false, Some(_)) => refused(format!("no `await` of {signal} has a key; set `execution_id` instead of `key`")),
+        _ => Ok(()),
+    }
+}
