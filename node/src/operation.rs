@@ -24,8 +24,17 @@ pub(crate) struct Spec {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Permission {
     Public,
+    /// Anyone, but the handler needs a completion token from the request. The path may contain it, so it is secret.
+    CompletionToken,
     Authenticated,
     Needs(Right),
+}
+
+impl Permission {
+    /// True if the request's credential is neither needed nor checked.
+    pub(crate) fn is_anonymous(self) -> bool {
+        matches!(self, Self::Public | Self::CompletionToken)
+    }
 }
 
 impl Spec {

@@ -36,6 +36,8 @@ pub(crate) struct Access {
     control: Arc<AccessControl>,
     connection: Option<Arc<Connection>>,
     login: Option<Login>,
+    /// True if a completion token takes the place of a login.
+    is_callback: bool,
     /// The caller's W3C trace context.
     pub(crate) traceparent: Option<String>,
     /// True once the request's audit record is written, or if it needs none.
@@ -57,7 +59,7 @@ impl AccessControl {
         handler: Handler,
     ) -> Result<Response> {
         let connection = request.extensions().get::<Arc<Connection>>().cloned();
-        let login = match self.authenticator.as_ref().filter(|_| spec.permission != Permission::Public) {
+        let login = match self.authenticator.as_ref().filter(|_| !spec.permission.is_anonymous()) {
             Some(authenticator) => {
                 let unknown =
                     || Error::new(Code::Internal, "the request did not come from one of the node's listeners");
@@ -69,7 +71,10 @@ impl AccessControl {
             None => None,
         };
         let (control, traceparent) = (Arc::clone(self), traceparent(request.headers()));
-        let access = Arc::new(Access { control, connection, login, traceparent, audited: false.into() });
+        // A refused callback gets no audit record: anyone could fill the log, and the path contains the token.
+        let is_callback = spec.permission == Permission::CompletionToken;
+        let access =
+            Arc::new(Access { control, connection, login, is_callback, traceparent, audited: is_callback.into() });
         let allowed = if let Permission::Needs(right) = spec.permission { access.require(right) } else { Ok(()) };
         if spec.audit.is_none() {
             if let Err(error) = allowed {
@@ -151,7 +156,7 @@ impl Access {
     }
 
     fn name(&self) -> &str {
-        self.caller().unwrap_or("open")
+        self.caller().unwrap_or(if self.is_callback { "callback" } else { "open" })
     }
 
     fn role(&self) -> &Role {

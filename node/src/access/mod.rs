@@ -6,6 +6,7 @@
 //!
 //! - [`host_check`]: refuses requests that a browser sends on behalf of another site's page
 //! - `control`: authentication, the operation's permission and revocation
+//! - [`body`]: reads a body within limits; [`anonymous`]: bounds the requests that have no credential
 //! - [`audit`]: the audit log
 
 use std::sync::Arc;
@@ -13,10 +14,13 @@ use std::time::Duration;
 
 use axum::extract::Request;
 use axum::response::Response;
+use futures::FutureExt;
 use futures::future::BoxFuture;
 use tokio::sync::watch;
 
+pub(crate) mod anonymous;
 pub(crate) mod audit;
+pub(crate) mod body;
 mod control;
 pub(crate) mod host_check;
 
@@ -54,11 +58,27 @@ impl Gateway {
         // Skip the host name check for public routes: a load balancer's health check may have any `Host`, or none.
         let names = self.names.as_ref().filter(|_| spec.permission != Permission::Public);
         host_check::check(names, request.uri(), request.headers())?;
+        let serve = async {
+            let (request, handler) = match spec.permission {
+                Permission::CompletionToken => Box::pin(self.read_callback(request, handler)).await?,
+                _ => (request, handler),
+            };
+            self.control.serve(spec, request, handler).await
+        };
         tokio::select! {
             biased;
-            response = self.control.serve(spec, request, handler) => response,
+            response = serve => response,
             error = self.shutdown_error(spec) => Err(error),
         }
+    }
+
+    /// Buffers the body of a callback. The returned handler holds its permit, because it can outlive the connection.
+    async fn read_callback(&self, request: Request, handler: Handler) -> Result<(Request, Handler)> {
+        static CALLBACKS: anonymous::Budget = anonymous::Budget::new();
+        let (head, body) = request.into_parts();
+        let (body, permit) = CALLBACKS.read(&head.headers, body, self.request_bytes_max).await?;
+        let handler: Handler = Box::new(|access, request| handler(access, request).inspect(|_| drop(permit)).boxed());
+        Ok((Request::from_parts(head, body.into()), handler))
     }
 
     /// Waits until [`REQUEST_GRACE`] after the node begins to close, and returns the error for unfinished requests. A

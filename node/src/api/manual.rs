@@ -33,6 +33,7 @@ fn check_table(name: &str, heading: &str, rows: impl Iterator<Item = String>) {
 fn permission_row(spec: &Spec) -> String {
     let callers = match spec.permission {
         Permission::Public => "anyone".to_owned(),
+        Permission::CompletionToken => "anyone with the completion token".to_owned(),
         Permission::Authenticated => "any caller".to_owned(),
         Permission::Needs(Right::Work) => "workers".to_owned(),
         Permission::Needs(right) => {

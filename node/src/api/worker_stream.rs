@@ -32,7 +32,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Status, Streaming};
 
 use super::Service;
-use super::resources::{tasks, workers};
+use super::resources::{deferrals, tasks, workers};
 use crate::error::{Code, Error};
 use crate::grpc::{self, Replies, from_transport, payload, status};
 
@@ -95,8 +95,8 @@ pub(super) async fn open<E: Environment>(
 
 /// A part of a message that is handled asynchronously.
 enum Work {
-    /// A task result. A failure also carries the task's heartbeat if one is still in flight, so that the heartbeat's
-    /// details are recorded before the failure.
+    /// A task result. A failure or deferral also carries the task's heartbeat if one is still in flight, so that the
+    /// heartbeat's details are recorded first.
     Result(WorkerResult, Option<Arc<TaskHeartbeatRequest>>),
     Heartbeat(Vec<String>),
     TaskHeartbeat(Arc<TaskHeartbeatRequest>),
@@ -218,6 +218,7 @@ impl<E: Environment> WorkerStream<E> {
         for result in message.results {
             let details = match &result.result {
                 Some(Outcome::Fail(fail)) => self.details.get(&fail.token).and_then(Weak::upgrade),
+                Some(Outcome::Defer(defer)) => self.details.get(&defer.token).and_then(Weak::upgrade),
                 _ => None,
             };
             self.queued.push_back(Work::Result(result, details));
@@ -338,7 +339,8 @@ async fn result_of<E: Environment>(service: &Service<E>, result: WorkerResult) -
             };
             (token, answer)
         }
-        None => (String::new(), Err(Error::new(Code::InvalidRequest, "a result must be a completion or a failure"))),
+        Some(Outcome::Defer(defer)) => (defer.token.clone(), deferrals::defer(service, &defer.token).await),
+        None => (String::new(), Err(Error::invalid("a result must be a completion, a failure or a deferral"))),
     };
     match answer {
         Ok(answer) => Ack { token, accepted: answer.accepted, reason: answer.reason, error_code: None },

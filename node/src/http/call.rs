@@ -1,60 +1,27 @@
 //! A request whose body has been read, within the size and time limits.
 
 use std::borrow::Cow;
-use std::time::Duration;
 
-use axum::body::Body;
 use axum::extract::Request;
 use axum::http::request::Parts;
-use axum::http::{HeaderMap, Uri, header};
+use axum::http::{HeaderMap, header};
 use bytes::Bytes;
-use http_body_util::{BodyExt, LengthLimitError, Limited};
 use orbit_actors::parse_within_budget;
 use serde::de::DeserializeOwned;
-use tokio::sync::{Semaphore, SemaphorePermit};
+use tokio::sync::Semaphore;
 use workflow::document::Format;
 use workflow::value::Payload;
 
 use super::json::Input;
 use super::{json, query};
+use crate::access::body::{BodyReservation, read_body};
 use crate::encoding;
 use crate::error::{Code, Error, Result};
 
-/// Timeout for the arrival of a body.
-const BODY_TIME_MAX: Duration = Duration::from_secs(30);
-/// An oversized body is read and discarded until it reaches this multiple of the size limit. Reading on is necessary
-/// because a client that is disconnected while sending may never see the error response.
-const DROPPED_MAX: usize = 4;
-
 /// Memory budget of all request bodies in flight, in KiB. Requests beyond it are refused.
 const BODIES_KIB_MAX: usize = 256 << 10;
-/// Number of KiB at the start of each body that are exempt from the memory budget, so that large requests cannot block
-/// small ones.
-const BODY_KIB_FREE: usize = 16;
 
 static BODY_BUDGET: Semaphore = Semaphore::const_new(BODIES_KIB_MAX);
-
-/// One body's share of the memory budget, released on drop.
-#[derive(Default)]
-struct BodyReservation(Option<SemaphorePermit<'static>>);
-
-impl BodyReservation {
-    /// Grows the reservation to cover a body of this length.
-    fn grown(mut self, length: usize) -> Result<Self> {
-        let needs = length.div_ceil(1 << 10).saturating_sub(BODY_KIB_FREE);
-        let more = needs.saturating_sub(self.0.as_ref().map_or(0, SemaphorePermit::num_permits));
-        if more == 0 {
-            return Ok(self);
-        }
-        let full = |_| Error::new(Code::Overloaded, "too many concurrent large requests; retry the request");
-        let taken = BODY_BUDGET.try_acquire_many(u32::try_from(more).unwrap_or(u32::MAX)).map_err(full)?;
-        match &mut self.0 {
-            Some(reservation) => reservation.merge(taken),
-            None => self.0 = Some(taken),
-        }
-        Ok(self)
-    }
-}
 
 /// The request body that a route accepts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -73,7 +40,7 @@ pub(super) type PathParameters = Vec<(String, String)>;
 
 /// A request whose body has been read.
 pub(crate) struct Call {
-    uri: Uri,
+    head: Box<Parts>,
     path: PathParameters,
     kind: BodyKind,
     body: Bytes,
@@ -84,17 +51,21 @@ pub(crate) struct Call {
 
 impl Call {
     pub(super) async fn read(kind: BodyKind, path: PathParameters, request: Request, bytes_max: usize) -> Result<Self> {
-        let (Parts { uri, headers, .. }, body) = request.into_parts();
+        let (head, body) = request.into_parts();
         let reservation = BodyReservation::default();
-        let mut call = Self { uri, path, kind, body: Bytes::new(), reservation, format: Format::Json };
+        let mut call = Self { head: Box::new(head), path, kind, body: Bytes::new(), reservation, format: Format::Json };
         if kind != BodyKind::None {
-            (call.body, call.reservation) = read_body(&headers, body, bytes_max).await?;
+            (call.body, call.reservation) = read_body(&call.head.headers, body, bytes_max, &BODY_BUDGET).await?;
             // Skip the media type check for an absent body, which is read as `{}`.
             if !call.body.is_empty() && kind != BodyKind::AnyMediaType {
-                call.format = format(&headers, kind)?;
+                call.format = format(&call.head.headers, kind)?;
             }
         }
         Ok(call)
+    }
+
+    pub(crate) fn head(&self) -> &Parts {
+        &self.head
     }
 
     /// A path parameter.
@@ -113,7 +84,17 @@ impl Call {
     /// Parses the query string. A handler that takes no parameters parses it as [`Empty`](super::Empty), which refuses
     /// any parameter.
     pub(crate) fn query<T: DeserializeOwned>(&self) -> Result<T> {
-        query::read(&self.uri)
+        query::read(&self.head.uri)
+    }
+
+    /// Refuses a query string that [`Self::query`] would decode with replacement characters.
+    pub(super) fn check_query_encoding(&self) -> Result<()> {
+        let decoded = percent_encoding::percent_decode_str(self.head.uri.query().unwrap_or_default()).decode_utf8();
+        decoded.map(drop).map_err(|_| Error::invalid("the percent-decoded query is not UTF-8"))
+    }
+
+    pub(super) fn has_body(&self) -> bool {
+        !self.body.is_empty()
     }
 
     /// The body as a JSON object.
@@ -155,45 +136,6 @@ fn text(body: &[u8]) -> Result<Cow<'_, str>> {
     encoding::decode(body).map_err(invalid)
 }
 
-async fn read_body(headers: &HeaderMap, body: Body, bytes_max: usize) -> Result<(Bytes, BodyReservation)> {
-    if headers.get(header::CONTENT_ENCODING).is_some_and(|encoding| encoding != "identity") {
-        return Err(Error::new(Code::UnsupportedMediaType, "the body is compressed; send it uncompressed"));
-    }
-    let too_large = || {
-        Error::new(Code::PayloadTooLarge, format!("the request exceeds {bytes_max} bytes; store large data elsewhere"))
-    };
-    let announced = headers.get(header::CONTENT_LENGTH).and_then(|length| length.to_str().ok()?.parse::<usize>().ok());
-    if announced.is_some_and(|length| length > bytes_max * DROPPED_MAX) {
-        return Err(too_large());
-    }
-    let read = async {
-        let mut body = Limited::new(body, bytes_max * DROPPED_MAX);
-        let (mut taken, mut length, mut reservation) = (Vec::new(), 0_usize, Ok(BodyReservation::default()));
-        while let Some(frame) = body.frame().await {
-            let frame = frame.map_err(|error| {
-                if error.is::<LengthLimitError>() {
-                    return too_large();
-                }
-                Error::new(Code::InvalidRequest, "the body is incomplete; send it again")
-            })?;
-            if let Ok(data) = frame.into_data() {
-                length += data.len();
-                reservation = reservation.and_then(|reservation| reservation.grown(length.min(bytes_max)));
-                // Once a limit is exceeded, keep reading but discard the data; see `DROPPED_MAX`.
-                if length <= bytes_max && reservation.is_ok() {
-                    taken.extend_from_slice(&data);
-                } else {
-                    taken = Vec::new();
-                }
-            }
-        }
-        if length > bytes_max { Err(too_large()) } else { Ok((Bytes::from(taken), reservation?)) }
-    };
-    // Report a timeout as `OVERLOADED`, because the request is valid and clients retry on this code.
-    let late = |_| Error::new(Code::Overloaded, "timed out reading the body; retry the request");
-    tokio::time::timeout(BODY_TIME_MAX, read).await.map_err(late)?
-}
-
 fn format(headers: &HeaderMap, kind: BodyKind) -> Result<Format> {
     let written = headers.get(header::CONTENT_TYPE).and_then(|value| value.to_str().ok()).unwrap_or_default();
     let mut parts = written.split(';').map(|part| part.trim().to_ascii_lowercase());
@@ -218,12 +160,14 @@ fn format(headers: &HeaderMap, kind: BodyKind) -> Result<Format> {
 
 #[cfg(test)]
 mod tests {
+    use axum::body::Body;
+
     use super::*;
 
     #[tokio::test(start_paused = true)]
     async fn a_slow_body_gets_a_retryable_error() {
         let body = Body::from_stream(futures::stream::pending::<std::io::Result<Bytes>>());
-        let error = read_body(&HeaderMap::new(), body, 1_024).await.map(drop).unwrap_err();
+        let error = read_body(&HeaderMap::new(), body, 1_024, &BODY_BUDGET).await.map(drop).unwrap_err();
         let response = super::super::response::error_response(&error);
         assert_eq!((response.status().as_u16(), response.headers().contains_key(header::RETRY_AFTER)), (429, true));
     }

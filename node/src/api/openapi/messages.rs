@@ -57,6 +57,10 @@ impl Schemas {
         if shape.creates {
             operation["responses"]["201"] = json!({"description": "Created", "content": content});
         }
+        // An operation that lists its statuses has only those.
+        if let Some(responses) = operation["responses"].as_object_mut().filter(|_| !shape.responses.is_empty()) {
+            responses.retain(|status, _| shape.responses.iter().any(|(listed, _)| listed.to_string() == *status));
+        }
         let (mut parameters, mut fields) = (Vec::new(), transcode::request_fields(request));
         for name in spec.path_parameters() {
             let missing = || Error::new(Code::Internal, format!("{} has no field for {{{name}}}", request.name()));
@@ -64,7 +68,15 @@ impl Schemas {
             parameters.push(self.parameter(name, "path", &field)?);
             fields.retain(|other| *other != field);
         }
-        if shape.body_kind.is_some() {
+        if let Some(body) = transcode::body_field(request) {
+            operation["requestBody"] =
+                json!({"required": false, "description": comment(&body), "content": json_content("Json")});
+            for field in &fields {
+                let mut parameter = self.parameter(field.name(), "query", field)?;
+                parameter["required"] = (!field.supports_presence()).into();
+                parameters.push(parameter);
+            }
+        } else if shape.body_kind.is_some() {
             let required = spec.method() == "PUT" || fields.iter().any(is_required);
             let content = json_content(&self.define(request, fields, Side::Request)?);
             operation["requestBody"] = json!({"required": required, "content": content});

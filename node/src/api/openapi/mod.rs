@@ -83,12 +83,13 @@ fn describe(spec: &Spec, shape: &Shape, operation: &mut Value) {
         let codes: Vec<_> = spec.errors.iter().map(|code| format!("`{code}`")).collect();
         operation["description"] = format!("Specific error codes: {}.", codes.join(", ")).into();
     }
-    if spec.permission == Permission::Public {
+    if spec.permission.is_anonymous() {
         operation["security"] = json!([]);
     }
     let is_possible = |status: u16| match status {
         400 | 403 => true,
-        401 | 429 => spec.permission != Permission::Public,
+        401 => !spec.permission.is_anonymous(),
+        429 => spec.permission != Permission::Public,
         413 | 415 => shape.body_kind.is_some(),
         _ => spec.errors.iter().any(|code| code.http() == status),
     };
@@ -144,6 +145,7 @@ fn response(description: &str, content: Content) -> Value {
         Content::Json(schema) => json_content(schema),
         Content::Text => json!({"text/plain": text}),
         Content::JsonOrText(schema) => json!({"application/json": {"schema": reference(schema)}, "text/plain": text}),
+        Content::Events(meaning) => return json!({"description": meaning, "content": {"text/event-stream": text}}),
         Content::None(meaning) => return json!({"description": meaning}),
     };
     json!({"description": description, "content": content})

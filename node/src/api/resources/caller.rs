@@ -27,7 +27,7 @@ async fn get<E: Environment>(service: Service<E>, _: pb::GetCallerRequest) -> Re
     let rights = CLIENT_RIGHTS.iter().chain(&[("work", Right::Work), ("administer", Right::Administer)]);
     let may_call = |spec: &&Spec| match spec.permission {
         Permission::Needs(right) => access.allows(right),
-        Permission::Public | Permission::Authenticated => true,
+        Permission::Public | Permission::CompletionToken | Permission::Authenticated => true,
     };
     Ok(pb::Caller {
         name: access.caller().map(str::to_owned),

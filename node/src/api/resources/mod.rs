@@ -12,12 +12,15 @@ mod backtests;
 mod backups;
 pub(crate) mod batches;
 pub(crate) mod bootstrap;
+pub(crate) mod callbacks;
 mod caller;
 pub(crate) mod check;
 pub(crate) mod cluster;
 pub(crate) mod commands;
+pub(crate) mod deferrals;
 pub(crate) mod executions;
 mod inspection;
+mod keyed_signals;
 mod limits;
 mod migrations;
 pub(crate) mod node;
@@ -29,8 +32,10 @@ mod restore;
 pub(crate) mod runs;
 mod schedules;
 pub(crate) mod signals;
+mod streams;
 pub(crate) mod tasks;
 mod versions;
+mod webhooks;
 pub(crate) mod workers;
 pub(crate) mod workflows;
 
@@ -62,5 +67,10 @@ pub(crate) fn all<E: Environment>() -> Registry<Service<E>> {
     previews::register(&mut registry);
     backtests::register(&mut registry);
     limits::register(&mut registry);
+    streams::register(&mut registry);
+    keyed_signals::register(&mut registry);
+    deferrals::register(&mut registry);
+    callbacks::register(&mut registry);
+    webhooks::register(&mut registry);
     registry
 }

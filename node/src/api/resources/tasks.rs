@@ -234,7 +234,7 @@ pub(crate) fn decode_fail(request: pb::FailRequest) -> Result<Fail> {
     })
 }
 
-fn result_message(ResultAnswer { accepted, reason, tasks }: ResultAnswer) -> pb::ResultResponse {
+pub(super) fn result_message(ResultAnswer { accepted, reason, tasks }: ResultAnswer) -> pb::ResultResponse {
     pb::ResultResponse { accepted, reason, tasks: tasks.iter().flatten().map(encode_task).collect() }
 }
 

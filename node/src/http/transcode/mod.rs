@@ -8,6 +8,7 @@
 //!   the parameter's name (`execution_id` for `{id}`). The other fields come from the body, or from the query string if
 //!   the route has no body.
 //! - The fields of a message in [`FLATTENED`] are at the top level of the body.
+//! - A payload in [`BODIES`] is the whole body. The other fields then come from the query string.
 //! - Unknown and duplicate fields are refused. `null` is the same as an absent field, except in a payload.
 //! - A field whose comment says `Required.` must be present. gRPC cannot check that, so handlers still validate.
 //! - A `bytes` field is a payload: any JSON, passed on byte for byte.
@@ -39,10 +40,19 @@ const DEPTH_MAX: usize = 16;
 /// Request fields whose own fields take their place in the body.
 const FLATTENED: [&str; 1] = ["orbit.api.v1.SetLimitRequest.settings"];
 
-/// The fields of a request in its HTTP form.
+/// Payloads that are the whole body of their request.
+const BODIES: [&str; 2] = ["orbit.api.v1.SignalByKeyRequest.payload", "orbit.api.v1.CompleteDeferredRequest.output"];
+
+/// The field that is the whole body, if there is one.
+pub(crate) fn body_field(message: &MessageDescriptor) -> Option<FieldDescriptor> {
+    message.fields().find(|field| BODIES.contains(&field.full_name()))
+}
+
+/// The fields of a request in its HTTP form, except for its [`body_field`].
 pub(crate) fn request_fields(message: &MessageDescriptor) -> Vec<FieldDescriptor> {
     let expand = |field: FieldDescriptor| match field.kind() {
         Kind::Message(inner) if FLATTENED.contains(&field.full_name()) => inner.fields().collect(),
+        Kind::Bytes if BODIES.contains(&field.full_name()) => Vec::new(),
         _ => vec![field],
     };
     message.fields().flat_map(expand).collect()
@@ -64,7 +74,13 @@ pub(crate) async fn request(call: &Call, descriptor: MessageDescriptor) -> Resul
             fields.retain(|other| *other != field);
         }
     }
-    if call.body_kind() == BodyKind::None {
+    if let Some(field) = body_field(&descriptor) {
+        call.check_query_encoding()?;
+        read_query(&mut message, &fields, call.query()?)?;
+        if call.has_body() {
+            message.set_field(&field, Value::Bytes(call.payload().await?.as_str().to_owned().into()));
+        }
+    } else if call.body_kind() == BodyKind::None {
         read_query(&mut message, &fields, call.query()?)?;
     } else {
         let Empty {} = call.query()?;
