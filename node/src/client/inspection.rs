@@ -32,8 +32,13 @@ pub(crate) struct RunNotes {
 impl RunNotes {
     /// The permits that the execution and its units wait for, with repetitions.
     pub(crate) fn limit_waits(&self) -> impl Iterator<Item = &LimitWait> {
+        self.limit.iter().chain(self.waits().filter_map(|wait| wait.limit.as_ref()))
+    }
+
+    /// The waits of the units, with repetitions.
+    pub(crate) fn waits(&self) -> impl Iterator<Item = &Wait> {
         let units = self.units.iter().chain(self.steps.iter().filter_map(|step| step.unit.as_ref()));
-        self.limit.iter().chain(units.filter_map(UnitSummary::limit_wait))
+        units.filter_map(|unit| unit.wait.as_ref())
     }
 }
 
@@ -81,8 +86,12 @@ impl UnitSummary {
     }
 }
 
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
 pub(crate) struct Wait {
+    pub(crate) reason: String,
+    pub(crate) signals: Vec<String>,
+    pub(crate) key: Option<String>,
     pub(crate) message: String,
     pub(crate) limit: Option<LimitWait>,
 }

@@ -25,9 +25,12 @@ mod call;
 mod credentials;
 mod error;
 pub(crate) mod inspection;
+pub(crate) mod keyed_signals;
 pub(crate) mod limits;
 pub(crate) mod migration;
 pub(crate) mod responses;
+mod stream;
+pub(crate) mod webhooks;
 
 pub(crate) use backoff::Backoff;
 pub(crate) use call::{Call, Idempotency};
@@ -126,8 +129,13 @@ impl Client {
     /// The URL of the node's web UI, if the node serves one.
     pub(crate) async fn ui_url(&self) -> Option<String> {
         self.request(&Call::get(["ui", "config.json"]).within(Duration::from_secs(2))).await.ok()?;
+        Some(self.url("/ui/"))
+    }
+
+    /// The URL of a path on the current node, without any user name and password.
+    pub(crate) fn url(&self, path: &str) -> String {
         let base = self.base();
-        Some(format!("{}{}/ui/", base.origin().ascii_serialization(), base.path().trim_end_matches('/')))
+        format!("{}{}{path}", base.origin().ascii_serialization(), base.path().trim_end_matches('/'))
     }
 
     /// Sends a request, with retries where they are safe.
@@ -178,18 +186,24 @@ impl Client {
         result
     }
 
-    async fn request(&self, call: &Call) -> Result<Response, Error> {
+    /// Builds a request without a timeout.
+    fn prepare(&self, call: &Call) -> Result<reqwest::RequestBuilder, Error> {
         let mut url = self.base().clone();
         if let Ok(mut segments) = url.path_segments_mut() {
             segments.pop_if_empty().extend(&call.path);
         }
-        let mut request = self.http.get().request(call.method.clone(), url).timeout(call.timeout).query(&call.query);
+        let mut request = self.http.get().request(call.method.clone(), url).query(&call.query);
         if let Some(token) = self.credentials.token().map_err(Error::Credentials)? {
             request = request.bearer_auth(token);
         }
         if let Some((media_type, body)) = &call.body {
             request = request.header("content-type", *media_type).body(body.clone());
         }
+        Ok(request)
+    }
+
+    async fn request(&self, call: &Call) -> Result<Response, Error> {
+        let request = self.prepare(call)?.timeout(call.timeout);
         let mut response = request.send().await.map_err(|error| self.transport_error(&error, call))?;
         let (status, headers) = (response.status(), response.headers().clone());
         let mut body = Vec::new();

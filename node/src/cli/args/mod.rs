@@ -3,6 +3,7 @@
 pub(crate) mod filter;
 pub(crate) mod help;
 pub(crate) mod remote;
+pub(crate) mod secret;
 pub(crate) mod source;
 pub(crate) mod suggestion;
 pub(crate) mod syntax;

@@ -52,6 +52,13 @@ pub(crate) enum Error {
 }
 
 impl Error {
+    pub(super) fn of_io(path: &Path, error: io::Error) -> Self {
+        match error.kind() {
+            io::ErrorKind::NotFound => Self::Missing(path.to_owned()),
+            _ => Self::Unreadable { path: path.to_owned(), error },
+        }
+    }
+
     /// True if the argument is wrong, as opposed to the file being unreadable.
     pub(crate) fn is_usage(&self) -> bool {
         !matches!(self, Self::Unreadable { .. })
@@ -64,10 +71,7 @@ pub(crate) fn read(path: &Path) -> Result<Result<String, Fault>, Error> {
     if path.is_dir() {
         return Err(Error::Directory(path.to_owned()));
     }
-    let bytes = std::fs::read(path).map_err(|error| match error.kind() {
-        io::ErrorKind::NotFound => Error::Missing(path.to_owned()),
-        _ => Error::Unreadable { path: path.to_owned(), error },
-    })?;
+    let bytes = std::fs::read(path).map_err(|error| Error::of_io(path, error))?;
     Ok(decode(&bytes))
 }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use workflow::document::{Format, yaml_payload};
 use workflow::expression::text::parse_duration_ms;
-use workflow::internal::parse_rfc3339_ms;
+use workflow::internal::{CORRELATION_KEY_BYTES_MAX, parse_rfc3339_ms};
 use workflow::value::Payload;
 
 use super::source;
@@ -48,6 +48,14 @@ pub(crate) fn duration(text: &str) -> Result<Duration, String> {
     }
 }
 
+/// A correlation key. It is validated here because it becomes part of a URL, whose length is limited.
+pub(crate) fn correlation_key(text: &str) -> Result<String, String> {
+    if (1..=CORRELATION_KEY_BYTES_MAX).contains(&text.len()) {
+        return Ok(text.to_owned());
+    }
+    Err(format!("a key must have 1 to {CORRELATION_KEY_BYTES_MAX} bytes"))
+}
+
 /// An execution id. It is validated here because it becomes part of a URL path.
 pub(crate) fn execution_id(text: &str) -> Result<String, String> {
     let allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.:".contains(&byte);
@@ -68,9 +76,18 @@ pub(crate) fn schedule_id(text: &str) -> Result<String, String> {
 
 /// A limit name. It is validated here because it becomes part of a URL path.
 pub(crate) fn limit_name(text: &str) -> Result<String, String> {
-    let rule = "a limit name must have 1 to 100 characters of A-Z a-z 0-9 - _ . and begin with a letter or digit";
+    resource_name("limit", text)
+}
+
+/// A webhook name, which has the same form.
+pub(crate) fn webhook_name(text: &str) -> Result<String, String> {
+    resource_name("webhook", text)
+}
+
+fn resource_name(kind: &str, text: &str) -> Result<String, String> {
+    let rule = "must have 1 to 100 characters of A-Z a-z 0-9 - _ . and begin with a letter or digit";
     let is_valid = text.len() <= 100 && text.starts_with(char::is_alphanumeric) && !text.contains(':');
-    execution_id(text).ok().filter(|_| is_valid).ok_or_else(|| rule.to_owned())
+    execution_id(text).ok().filter(|_| is_valid).ok_or_else(|| format!("a {kind} name {rule}"))
 }
 
 /// Validates a name that will be used as a URL path segment.

@@ -12,7 +12,9 @@ mod execution;
 mod limit;
 mod node;
 mod schedule;
+mod task;
 pub(super) mod tool;
+mod webhook;
 mod worker;
 mod workflow;
 
@@ -66,6 +68,7 @@ commands! {
     "Start and inspect executions" {
         Start(execution::start::Start),
         Schedule(schedule::Schedule),
+        Webhook(webhook::Webhook),
         #[command(alias = "ls")]
         List(execution::list::List),
         Problems(execution::problems::Problems),
@@ -85,6 +88,8 @@ commands! {
         Migrate(execution::migrate::Migrate),
         Rerun(execution::rerun::Rerun),
         Signal(execution::signal::Signal),
+        Signals(execution::signals::Signals),
+        Task(task::Task),
         Pause(execution::pause::Pause),
         Resume(execution::resume::Resume),
         Delete(execution::delete::Delete),

@@ -21,6 +21,7 @@ pub(crate) mod rerun;
 pub(crate) mod resume;
 pub(crate) mod show;
 pub(crate) mod signal;
+pub(crate) mod signals;
 pub(crate) mod start;
 mod targets;
 pub(crate) mod units;

@@ -1,5 +1,7 @@
 //! `orbit signal ID NAME [PAYLOAD]`: sends a signal, and optionally starts the execution.
 
+use std::time::Duration;
+
 use serde::Serialize;
 use workflow::value::Payload;
 
@@ -8,19 +10,29 @@ use super::{preview, start};
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::values;
-use crate::cli::output::{Output, wording};
+use crate::cli::output::{Output, time, wording};
+use crate::client::keyed_signals::SignalReceipt;
 use crate::client::responses::Signalled;
 use crate::client::{Call, Client, Idempotency};
 
-/// Send a signal to an execution.
+/// Send a signal to an execution, or by correlation key.
 #[derive(Debug, clap::Args)]
 #[command(override_usage = "orbit signal [OPTIONS] <ID> <NAME> [JSON]\n       \
+                            orbit signal [OPTIONS] --key <KEY> <WORKFLOW> <NAME> [JSON]\n       \
                             orbit signal [OPTIONS] --filter <KEY=VALUE,…> <NAME> [JSON]")]
 pub(crate) struct Signal {
-    /// Execution id (omit with --filter), signal name and payload. The payload is JSON, @FILE, or @- for stdin; it
-    /// defaults to {}.
+    /// Execution id (the workflow with --key; omit with --filter), signal name and payload. The payload is JSON, @FILE,
+    /// or @- for stdin; it defaults to {}.
     #[arg(value_name = "ID NAME JSON", required = true, num_args = 1..=3)]
     words: Vec<String>,
+    /// Correlation key: the signal goes to the wait of the workflow that has this key, now or later.
+    #[arg(long, allow_hyphen_values = true, value_parser = values::correlation_key)]
+    #[arg(conflicts_with_all = ["BulkOptions", "start_workflow", "start_version", "start_input", "dry_run"])]
+    key: Option<String>,
+    /// Time for which a keyed signal is kept if nothing waits for it; defaults to 7d.
+    #[arg(long, value_name = "DURATION", value_parser = values::duration, requires = "key")]
+    #[arg(conflicts_with_all = ["filter", "start_workflow", "dry_run"])]
+    ttl: Option<Duration>,
     /// Deduplication id: signals sent with the same id are delivered once.
     #[arg(long, value_name = "ID", conflicts_with = "filter")]
     dedup_id: Option<String>,
@@ -85,6 +97,9 @@ impl RemoteCommand for Signal {
                 );
             }
         };
+        if self.key.is_some() {
+            return self.remote.show(&response, output, |output, receipt| self.print_receipt(output, receipt));
+        }
         self.remote.show(&response, output, |output, signalled: Signalled| {
             let Signalled { execution_id, run, signal, seq, created, .. } = signalled;
             let event = if run > 1 { format!("{seq} of run {run}") } else { seq.to_string() };
@@ -95,6 +110,19 @@ impl RemoteCommand for Signal {
 }
 
 impl Signal {
+    fn print_receipt(&self, output: &mut Output, receipt: SignalReceipt) {
+        let SignalReceipt { duplicate, state, execution_id, expires_at_ms } = receipt;
+        let state = match (state.as_str(), execution_id) {
+            ("kept", _) => format!("kept for the next wait with this key, until {}", time::seconds(expires_at_ms)),
+            ("rejected", Some(id)) => format!("rejected by {id}"),
+            (_, Some(id)) => format!("{state} to {id}"),
+            (_, None) => state,
+        };
+        // With a generated id, a duplicate is only this command's own retry.
+        let outcome = if duplicate && self.dedup_id.is_some() { "already sent" } else { "accepted" };
+        output.line(format_args!("signal {outcome}: {state}"));
+    }
+
     /// Parses the arguments `NAME [JSON]`.
     fn parse_arguments<'a>(&self, words: &'a [String]) -> Result<(&'a str, Option<Payload>), Error> {
         let (name, payload) = match words {
@@ -107,7 +135,11 @@ impl Signal {
     }
 
     fn usage_error(&self) -> Error {
-        let usage = if self.bulk.is_given() { "NAME [JSON] with --filter" } else { "ID NAME [JSON]" };
+        let usage = match self.key {
+            Some(_) => "WORKFLOW NAME [JSON] with --key",
+            None if self.bulk.is_given() => "NAME [JSON] with --filter",
+            None => "ID NAME [JSON]",
+        };
         Error::Usage(format!("expected {usage}"))
     }
 
@@ -116,18 +148,24 @@ impl Signal {
         Ok(BulkAction { action: "signal", signal: Some(name), payload, ..BulkAction::default() })
     }
 
-    /// The execution id and the arguments after it.
+    /// The execution id, or the workflow of a keyed signal, and the arguments after it.
     fn split_id(&self) -> Result<(String, &[String]), Error> {
         let [id, rest @ ..] = self.words.as_slice() else { return Err(self.usage_error()) };
         self.bulk.single_id(Some(id), "signal")?;
-        Ok((values::execution_id(id).map_err(Error::Usage)?, rest))
+        let parse = if self.key.is_some() { values::name } else { values::execution_id };
+        Ok((parse(id).map_err(Error::Usage)?, rest))
     }
 
     fn call(&self, dedup_id: &str) -> Result<Call, Error> {
         let (id, rest) = self.split_id()?;
         let (name, payload) = self.parse_arguments(rest)?;
         let Some(workflow) = &self.start_workflow else {
-            let call = Call::post(["v1", "executions", &id, "signals", name], Idempotency::Idempotent);
+            let call = match &self.key {
+                Some(key) => Call::post(["v1", "signals", &id, name], Idempotency::Idempotent)
+                    .query("key", Some(key))
+                    .query("ttl_ms", self.ttl.map(|ttl| ttl.as_millis())),
+                None => Call::post(["v1", "executions", &id, "signals", name], Idempotency::Idempotent),
+            };
             let call = call.query("dedup_id", Some(dedup_id));
             return Ok(match payload {
                 Some(payload) => call.json(&payload),

@@ -2,7 +2,7 @@
 
 use workflow::case;
 
-use super::{print_attention, print_facts, print_title};
+use super::{hints, print_attention, print_facts, print_title};
 use crate::cli::commands::execution::units;
 use crate::cli::output::{Output, permit, table};
 use crate::client::inspection::{Explanation, RunNotes, StepSummary};
@@ -36,6 +36,7 @@ pub(super) fn print(
     if let Some(link) = link {
         output.line(format_args!("web UI    {link}"));
     }
+    hints::print(output, &state.workflow, notes);
     permit::print_waits(output, notes.limit_waits());
     output.line("");
     let rows = steps.iter().map(|step| row(step, state.finished_at_ms.unwrap_or(as_of_ms))).collect();

@@ -17,6 +17,7 @@ use crate::client::responses::{ErrorSummary, State, Unit, UnitPage};
 use crate::client::{self, Call, Client};
 
 mod explanation;
+mod hints;
 
 /// Show the state of an execution and its steps, and what it is waiting for.
 #[derive(Debug, clap::Args)]
@@ -168,6 +169,7 @@ fn print(output: &mut Output, notes: &RunNotes, state: State) {
             .line(format_args!("waits for {}", state.waiting_for.iter().map(describe).collect::<Vec<_>>().join(", ")));
     }
     print_attention(output, &state);
+    hints::print(output, &state.workflow, notes);
     permit::print_waits(output, notes.limit_waits());
     output.line("");
     print_units(output, state);

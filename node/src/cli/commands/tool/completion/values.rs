@@ -15,6 +15,7 @@ use crate::cli::args::values::execution_id;
 use crate::cli::commands::execution::list::STATUSES;
 use crate::client::limits::Limits;
 use crate::client::responses::{ExecutionPage, Schedule, SchedulePage, Summary, WorkflowSummary, Workflows};
+use crate::client::webhooks::Webhooks;
 use crate::client::{self, Call, Client};
 
 /// Time limit for all requests of one completion.
@@ -32,6 +33,7 @@ enum Source {
     Versions,
     Schedules,
     Limits,
+    Webhooks,
     /// Executions with one of these statuses. `None` matches all.
     Executions(&'static [Option<&'static str>]),
 }
@@ -55,6 +57,10 @@ fn with_completer(command: &str, argument: Arg, line: &[OsString]) -> Arg {
         (_, _, "VERSION") | ("diff", "from" | "to", _) => Source::Versions,
         (_, "schedule", _) => Source::Schedules,
         (_, "name", "LIMIT") => Source::Limits,
+        (_, "name", "WEBHOOK") if command != "create" => Source::Webhooks,
+        ("signal", "words", _) if line.iter().any(|word| word.as_encoded_bytes().starts_with(b"--key")) => {
+            Source::Workflows
+        }
         ("cancel" | "migrate", "id", _) | ("signal", "words", _) => {
             Source::Executions(&[Some("running"), Some("paused")])
         }
@@ -66,7 +72,7 @@ fn with_completer(command: &str, argument: Arg, line: &[OsString]) -> Arg {
             Source::Executions(&[Some("running"), Some("failed"), None])
         }
         (_, "status", _) => return argument.add(ArgValueCandidates::new(statuses)),
-        (_, _, "JSON") => return argument.add(ArgValueCompleter::new(payload_files)),
+        (_, _, "JSON" | "COMPLETION_TOKEN") => return argument.add(ArgValueCompleter::new(payload_files)),
         // Complete paths for commands to run, and for configuration values, many of which are paths.
         (_, _, "VALUE" | "CMD" | "COMMAND") => return argument.value_hint(ValueHint::AnyPath),
         _ => return argument,
@@ -143,6 +149,10 @@ impl Source {
         if matches!(self, Self::Limits) {
             let Limits { limits } = client.send(&Call::get(["v1", "limits"])).await?.read()?;
             return Ok(limits.into_iter().map(|one| (one.name, one.settings.task.or(one.settings.workflow))).collect());
+        }
+        if matches!(self, Self::Webhooks) {
+            let Webhooks { webhooks } = client.send(&Call::get(["v1", "webhooks"])).await?.read()?;
+            return Ok(webhooks.iter().map(|one| (one.name.clone(), one.setting("workflow"))).collect());
         }
         let Self::Executions(statuses) = self else {
             let Workflows { workflows } = client.send(&Call::get(["v1", "workflows"])).await?.read()?;

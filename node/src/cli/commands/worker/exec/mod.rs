@@ -91,6 +91,10 @@ pub(crate) struct Exec {
     /// Exit codes that fail the task without a retry.
     #[arg(long, value_delimiter = ',', value_name = "CODE")]
     fatal: Vec<i32>,
+    /// Hand tasks to an outside system: the command gets ORBIT_COMPLETION_TOKEN, and its stdout is ignored. After exit
+    /// code 0, the task stays open until that token is used, as by `orbit task complete`.
+    #[arg(long)]
+    defer: bool,
     /// Time allowed for running commands to finish after Ctrl-C.
     #[arg(long, default_value = "30s", value_parser = values::duration, value_name = "DURATION")]
     drain: Duration,

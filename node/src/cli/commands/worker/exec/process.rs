@@ -39,12 +39,18 @@ pub(super) struct Process<'a> {
     pub(super) grace: Duration,
     pub(super) task: &'a Task,
     pub(super) stop: &'a CancellationToken,
+    /// Set if the command hands the task to an outside system.
+    pub(super) completion_token: Option<&'a str>,
 }
 
 /// The result of running the command.
 #[derive(Debug)]
 pub(super) enum Outcome {
     Done(Payload),
+    /// The command has handed the task over.
+    Deferred,
+    /// The command did not run, because the node no longer knows this dispatch.
+    Stale(String),
     Failed {
         code: String,
         message: String,
@@ -64,13 +70,7 @@ impl Process<'_> {
         }
         match self.spawn() {
             Ok(child) => self.supervise(child).await,
-            Err(error) => Outcome::Failed {
-                code: "COMMAND_NOT_STARTED".to_owned(),
-                message: format!("{}: {error}", self.command[0].display()),
-                retryable: true,
-                unknown: false,
-                retry_after_ms: None,
-            },
+            Err(error) => not_started(format!("{}: {error}", self.command[0].display())),
         }
     }
 
@@ -83,13 +83,14 @@ impl Process<'_> {
             .env("ORBIT_IDEMPOTENCY_KEY", &self.task.idempotency_key)
             .env("ORBIT_REDELIVERY", self.task.redelivery.to_string())
             .envs(self.task.traceparent.iter().map(|context| ("TRACEPARENT", context)))
+            .envs(self.completion_token.map(|token| ("ORBIT_COMPLETION_TOKEN", token)))
             // Remove the worker's credentials from the command's environment.
             .env_remove("ORBIT_TOKEN")
             .env_remove("ORBIT_TOKEN_FILE")
             .env_remove("ORBIT_CLIENT_CERT")
             .env_remove("ORBIT_CLIENT_KEY")
             .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
+            .stdout(if self.completion_token.is_some() { Stdio::null() } else { Stdio::piped() })
             .stderr(Stdio::piped())
             .process_group(0)
             .kill_on_drop(true)
@@ -141,6 +142,7 @@ impl Process<'_> {
         let (read, stderr_tail) = (take(&output), text_of(take(&message)));
         match status {
             _ if killed || read.len() > OUTPUT_BYTES_MAX => too_large(),
+            Ok(status) if status.success() && self.completion_token.is_some() => Outcome::Deferred,
             Ok(status) if status.success() => accept(&read),
             _ if stopped => Outcome::Stopped,
             Ok(status) => self.failed(status, stderr_tail),
@@ -151,6 +153,8 @@ impl Process<'_> {
     /// Builds the task failure for an exit status. As in shells, a command killed by a signal gets the code 128 plus
     /// the signal number.
     fn failed(&self, status: ExitStatus, stderr_tail: String) -> Outcome {
+        // The message goes into the history, and a failing command often prints the URL that it was sending.
+        let stderr_tail = self.completion_token.iter().fold(stderr_tail, |text, token| text.replace(token, "[token]"));
         let signal = status.signal();
         let exit = status.code().unwrap_or_else(|| 128 + signal.unwrap_or_default());
         let message = match (signal, stderr_tail.trim_end()) {
@@ -198,6 +202,11 @@ fn accept(read: &[u8]) -> Outcome {
         // Use the node's own parser, so that the node accepts whatever is accepted here.
         text => Payload::parse(text).map_or_else(|error| refused(format!("{error}: {text:.200}")), Outcome::Done),
     }
+}
+
+pub(super) fn not_started(message: String) -> Outcome {
+    let code = "COMMAND_NOT_STARTED".to_owned();
+    Outcome::Failed { code, message, retryable: true, unknown: false, retry_after_ms: None }
 }
 
 fn too_large() -> Outcome {

@@ -8,13 +8,14 @@ use std::fmt::Display;
 use std::sync::Arc;
 use std::time::Duration;
 
-use serde::Serialize;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 use workflow::value::Payload;
 
-use super::process::{Outcome, Process};
+use super::process::{Outcome, Process, not_started};
 use super::session::Session;
 use super::{Exec, InFlightTasks, Logger};
 use crate::cli::output::wording;
@@ -38,6 +39,7 @@ struct Inner {
     command: Vec<OsString>,
     fatal: Vec<i32>,
     grace: Duration,
+    defers: bool,
 }
 
 #[derive(Serialize)]
@@ -71,6 +73,11 @@ fn stopped(token: &str) -> Fail<'_> {
     Fail { token, error_code, error_message, retryable: false, unknown: true, retry_after_ms: None }
 }
 
+/// A request whose body has only the task's token.
+fn token_call(action: &str, task: &Task) -> Call {
+    Call::post(["v1", "tasks", action], Idempotency::Idempotent).json(&serde_json::json!({"token": task.token}))
+}
+
 /// The reason why a reported result was not accepted, or `None` if it was accepted.
 fn rejection(reported: Result<ResultResponse, client::Error>) -> Option<String> {
     match reported {
@@ -98,6 +105,7 @@ impl TaskRunner {
             command: exec.command.clone(),
             fatal: exec.fatal.clone(),
             grace: exec.grace,
+            defers: exec.defer,
         }))
     }
 
@@ -166,14 +174,16 @@ impl TaskRunner {
 
     /// Runs the command for a task and reports its result.
     async fn run_task(self, task: Task, stop: CancellationToken, slot: Option<OwnedSemaphorePermit>) {
-        let process =
-            Process { command: &self.0.command, fatal: &self.0.fatal, grace: self.0.grace, task: &task, stop: &stop };
         let outcome = tokio::select! {
-            outcome = process.run() => outcome,
+            outcome = self.run_command(&task, &stop) => outcome,
             never = self.send_task_heartbeats(&task, &stop) => match never {},
         };
         let (what, result) = match outcome {
             Outcome::Done(output) => self.complete(&task, &output).await,
+            Outcome::Deferred => {
+                ("was deferred".to_owned(), rejection(self.report(&task, &token_call("defer", &task)).await))
+            }
+            Outcome::Stale(reason) => (format!("was not started: {reason}"), None),
             Outcome::Failed { code, message, retryable, unknown, retry_after_ms } => {
                 let (token, error_code, error_message) = (&task.token, &code, &message);
                 self.fail(&task, &Fail { token, error_code, error_message, retryable, unknown, retry_after_ms }).await
@@ -189,6 +199,26 @@ impl TaskRunner {
         drop(slot);
         let suffix = result.map(wording::result_ignored).unwrap_or_default();
         self.log_task(&task, format_args!("{what}{suffix}"));
+    }
+
+    /// Runs the command. For a task that will be deferred, first gets its completion token.
+    async fn run_command(&self, task: &Task, stop: &CancellationToken) -> Outcome {
+        #[derive(Deserialize)]
+        struct Created {
+            completion_token: String,
+        }
+        let Inner { command, fatal, grace, defers, .. } = &*self.0;
+        let process = Process { command, fatal, grace: *grace, task, stop, completion_token: None };
+        if !defers {
+            return process.run().await;
+        }
+        match stop.run_until_cancelled(self.report::<Created>(task, &token_call("completion-token", task))).await {
+            Some(Ok(created)) => Process { completion_token: Some(&created.completion_token), ..process }.run().await,
+            // Report nothing, because a failure could end the attempt that another worker now runs.
+            Some(Err(error)) if error.code() == Some("NOT_FOUND") => Outcome::Stale(error.to_string()),
+            Some(Err(error)) => not_started(format!("cannot get a completion token: {error}")),
+            None => Outcome::Stopped,
+        }
     }
 
     fn log_task(&self, Task { execution_id, step_id, task_name, attempt, .. }: &Task, text: impl Display) {
@@ -220,8 +250,8 @@ impl TaskRunner {
         (format!("failed with {}", request.error_code), rejection(self.report(task, &call).await))
     }
 
-    /// Sends a result until a node answers or refuses it.
-    async fn report(&self, task: &Task, call: &Call) -> Result<ResultResponse, client::Error> {
+    /// Sends a request about a task until a node answers or refuses it.
+    async fn report<T: DeserializeOwned>(&self, task: &Task, call: &Call) -> Result<T, client::Error> {
         let (mut backoff, mut logged) = (Backoff::without_deadline(), String::new());
         loop {
             match self.0.client.once(call).await {
@@ -245,15 +275,9 @@ impl TaskRunner {
 
     /// Sends heartbeats while the command runs, if the task has a heartbeat timeout.
     async fn send_task_heartbeats(&self, task: &Task, stop: &CancellationToken) -> std::convert::Infallible {
-        #[derive(Serialize)]
-        struct TaskHeartbeat<'a> {
-            token: &'a str,
-        }
         let Some(timeout_ms) = task.heartbeat_timeout_ms else { return std::future::pending().await };
         let pause = Duration::from_millis((timeout_ms / 3).max(10));
-        let call = Call::post(["v1", "tasks", "heartbeat"], Idempotency::Idempotent)
-            .json(&TaskHeartbeat { token: &task.token });
-        let call = call.within(pause.max(Duration::from_secs(1)));
+        let call = token_call("heartbeat", task).within(pause.max(Duration::from_secs(1)));
         loop {
             sleep(pause).await;
             if let Ok(response) = self.0.client.once(&call).await

@@ -1,0 +1,47 @@
+//! The commands that end a keyed wait or a deferred task, ready to paste into a shell.
+
+use std::collections::BTreeSet;
+
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+
+use crate::cli::output::Output;
+use crate::client::inspection::RunNotes;
+use crate::escape::escape;
+
+/// Maximum signal commands.
+const COMMANDS_MAX: usize = 5;
+
+pub(super) fn print(output: &mut Output, workflow: &str, notes: &RunNotes) {
+    let keyed = notes.waits().filter_map(|wait| Some((wait.key.as_ref()?, &wait.signals)));
+    let signals = keyed.flat_map(|(key, names)| names.iter().map(move |name| (key, name)));
+    let mut seen = BTreeSet::new();
+    let signals = signals.filter(|signal| seen.insert(*signal)).take(COMMANDS_MAX);
+    output.field("to signal", signals.map(|(key, name)| signal_command(workflow, name, key)));
+    if notes.waits().any(|wait| wait.reason == "deferred") {
+        let commands = ["orbit task complete COMPLETION_TOKEN [JSON]", "orbit task fail COMPLETION_TOKEN --code CODE"];
+        output.field("deferred", commands.map(str::to_owned));
+    }
+}
+
+fn signal_command(workflow: &str, name: &str, key: &str) -> String {
+    if key.contains('\0') {
+        // No argument of a process can contain this character.
+        return format!("POST /v1/signals/{workflow}/{name}?key={}", utf8_percent_encode(key, NON_ALPHANUMERIC));
+    }
+    let separator = if key.starts_with('-') { '=' } else { ' ' };
+    format!("orbit signal {} {} --key{separator}{}", quote(workflow), quote(name), quote(key))
+}
+
+/// Quotes a word for a POSIX shell. The result has no character that printing would escape.
+fn quote(word: &str) -> String {
+    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.:/@+".contains(&byte);
+    if word.bytes().all(is_plain) {
+        word.to_owned()
+    } else if escape(word) == word && !word.contains('\\') {
+        format!("'{}'", word.replace('\'', r"'\''"))
+    } else {
+        // A backslash also takes this form, because in fish it could end the single quotes.
+        let encode = |byte| if is_plain(byte) { char::from(byte).to_string() } else { format!("\\{byte:03o}") };
+        format!("$'{}'", word.bytes().map(encode).collect::<String>())
+    }
+}

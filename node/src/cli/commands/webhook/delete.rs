@@ -1,0 +1,31 @@
+//! `orbit webhook delete NAME`.
+
+use serde::de::IgnoredAny;
+
+use super::send_change;
+use crate::cli::Error;
+use crate::cli::args::remote::{Remote, RemoteCommand};
+use crate::cli::args::values;
+use crate::cli::output::Output;
+use crate::client::{Call, Client};
+
+/// Delete a webhook and its secret.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Delete {
+    /// Webhook name.
+    #[arg(value_name = "WEBHOOK", value_parser = values::webhook_name)]
+    name: String,
+    #[command(flatten)]
+    remote: Remote,
+}
+
+impl RemoteCommand for Delete {
+    fn remote(&self) -> &Remote {
+        &self.remote
+    }
+
+    async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
+        let response = send_change(client, &self.name, &Call::delete(["v1", "webhooks", &self.name])).await?;
+        self.remote.show(&response, output, |output, IgnoredAny| output.line(format_args!("{} deleted", self.name)))
+    }
+}

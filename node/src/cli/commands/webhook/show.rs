@@ -1,0 +1,29 @@
+//! `orbit webhook show NAME`.
+
+use super::summary;
+use crate::cli::Error;
+use crate::cli::args::remote::{Remote, RemoteCommand};
+use crate::cli::args::values;
+use crate::cli::output::Output;
+use crate::client::{Call, Client};
+
+/// Show the URL and the settings of a webhook.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Show {
+    /// Webhook name.
+    #[arg(value_name = "WEBHOOK", value_parser = values::webhook_name)]
+    name: String,
+    #[command(flatten)]
+    remote: Remote,
+}
+
+impl RemoteCommand for Show {
+    fn remote(&self) -> &Remote {
+        &self.remote
+    }
+
+    async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
+        let response = client.send(&Call::get(["v1", "webhooks", &self.name])).await?;
+        self.remote.show(&response, output, |output, webhook| summary::print(output, client, &webhook, ""))
+    }
+}
