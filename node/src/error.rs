@@ -70,6 +70,8 @@ codes! {
     ScheduleNotFound "SCHEDULE_NOT_FOUND" 404 NotFound;
     /// The limit does not exist.
     LimitNotFound "LIMIT_NOT_FOUND" 404 NotFound;
+    /// The webhook does not exist.
+    WebhookNotFound "WEBHOOK_NOT_FOUND" 404 NotFound;
     /// The worker session does not exist. Register again and list all held tokens.
     UnknownSession "UNKNOWN_SESSION" 404 NotFound;
     /// The workflow does not declare this signal. The message lists the declared ones.
@@ -92,6 +94,8 @@ codes! {
     ScheduleConflict "SCHEDULE_CONFLICT" 409 FailedPrecondition;
     /// The limit does not have the given revision.
     LimitConflict "LIMIT_CONFLICT" 409 FailedPrecondition;
+    /// A webhook with this name exists, or the given revision is stale.
+    WebhookConflict "WEBHOOK_CONFLICT" 409 FailedPrecondition;
     /// The requested redrive is not possible. The message says why.
     NotRedrivable "NOT_REDRIVABLE" 409 FailedPrecondition;
     /// The execution cannot move to this version. The message names the step and the reason.

@@ -21,6 +21,15 @@ pub fn routers<E: Environment>(
     lifecycle: watch::Receiver<Lifecycle>,
 ) -> (Router, Router) {
     let (drain, counters, grpc_health) = (watch::Sender::new(false), Arc::default(), HealthPublisher::new());
-    let service = Service::of(Node { engine, limits, name: name.to_owned(), lifecycle, drain, counters, grpc_health });
+    let service = Service::of(Node {
+        engine,
+        limits,
+        name: name.to_owned(),
+        lifecycle,
+        drain,
+        counters,
+        grpc_health,
+        webhook_base_url: None,
+    });
     service.routers(Names::new(vec![name.to_owned()]), Arc::default())
 }

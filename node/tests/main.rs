@@ -3,6 +3,7 @@
 
 mod fake;
 mod process;
+mod query_changes;
 mod site;
 mod support;
 
@@ -13,6 +14,7 @@ mod bad_worker;
 mod cli;
 mod cli_admin;
 mod cli_authoring;
+mod cli_callbacks;
 mod cli_client;
 mod cli_commands;
 mod cli_completion;
@@ -28,6 +30,7 @@ mod cli_replay;
 mod cli_schedule;
 mod cli_schema;
 mod cli_versions;
+mod cli_webhook;
 mod cli_wording;
 mod cli_worker;
 mod commands;
@@ -58,6 +61,8 @@ mod recover;
 mod retry_after;
 mod search_and_batches;
 mod shutdown;
+mod streams;
 mod surface;
 mod telemetry;
 mod ui;
+mod webhooks;

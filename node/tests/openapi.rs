@@ -16,6 +16,9 @@ use crate::process::{NodeProcess, eventually};
 use crate::support::routes::{BodyKind, resolve, routes};
 use crate::support::{Answer, Ask, Node};
 
+mod callbacks;
+mod webhooks;
+
 const DOCUMENT: &str = "name: order
 version: 1.0.0
 description: Charges
@@ -123,6 +126,8 @@ async fn responses_match_their_documented_schemas() {
     schedules(&mut fixture).await;
     migrations(&mut fixture).await;
     limits(&mut fixture).await;
+    webhooks::call_all(&mut fixture).await;
+    callbacks::call_all(&mut fixture).await;
     nodes(&mut fixture).await;
     process(&mut fixture).await;
     backups(&mut fixture).await;
@@ -333,6 +338,9 @@ async fn executions(fixture: &mut Fixture) {
         }
     }
     fixture.get("/v1/executions/{id}/history", "/v1/executions/o-1/history?from=2&limit=2").await;
+    fixture.get("/v1/executions/{id}/stream", "/v1/executions/o-1/stream").await;
+    let ended = fixture.node.ask(Ask::new("GET", "/v1/executions/o-1/stream").header("last-event-id", "1:1:end")).await;
+    fixture.seen.insert(("GET /v1/executions/{id}/stream".to_owned(), ended.status.to_string()));
     let path = "/v1/executions/{id}/cancel";
     fixture.ask("POST", path, "/v1/executions/a-1/cancel", Some(json!({"reason": "enough", "force": true}))).await;
     fixture.ask("POST", path, "/v1/executions/o-1/cancel", None).await;

@@ -18,7 +18,7 @@ use crate::util::unix_time;
 
 /// The audit actions that are always written to the node's log, because they are irreversible or affect many
 /// executions.
-const ALWAYS_LOGGED: [&str; 15] = [
+const ALWAYS_LOGGED: [&str; 19] = [
     "force-cancel",
     "delete",
     "batch-start",
@@ -27,6 +27,10 @@ const ALWAYS_LOGGED: [&str; 15] = [
     "reinstate",
     "limit-set",
     "limit-delete",
+    "webhook-create",
+    "webhook-update",
+    "webhook-rotate",
+    "webhook-delete",
     "leave",
     "transfer",
     "raise",
@@ -53,6 +57,7 @@ pub(crate) struct Change {
     pub(crate) signal: Option<String>,
     pub(crate) batch_id: Option<String>,
     pub(crate) schedule_id: Option<String>,
+    pub(crate) webhook: Option<String>,
     /// The name of a limit. The next three fields are its requested settings.
     pub(crate) limit: Option<String>,
     pub(crate) task: Option<String>,
@@ -161,6 +166,7 @@ fn log(origin: &Origin<'_>, change: &Change, outcome: &str) {
         signal = change.signal.as_deref().map(cut),
         batch_id = change.batch_id.as_deref().map(cut),
         schedule_id = change.schedule_id.as_deref().map(cut),
+        webhook = change.webhook.as_deref().map(cut),
         limit = change.limit.as_deref().map(cut),
         task = change.task.as_deref().map(cut),
         concurrency = change.concurrency,

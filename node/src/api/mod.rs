@@ -11,13 +11,16 @@
 //! - `openapi`: describes them
 //! - [`service`]: the node as a handler sees it; `scope`: limits a caller to its workflows or tasks
 //! - `validate`, `filter`, `state`, `task_failure`: requests and responses that several operations share
-//! - `worker_stream`: the `Work` stream
+//! - [`hooks`]: receives the deliveries to webhooks
+//! - `worker_stream`: the `Work` stream; `relay`: passes a live stream to its response
 
 mod filter;
+pub(crate) mod hooks;
 #[cfg(test)]
 mod manual;
 mod openapi;
 mod registry;
+mod relay;
 pub(crate) mod resources;
 mod scope;
 pub(crate) mod service;

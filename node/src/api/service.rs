@@ -9,7 +9,7 @@ use orbit_raft::Environment;
 use tokio::sync::watch;
 use workflow::value::Payload;
 
-use super::{resources, validate};
+use super::{Registry, resources, validate};
 use crate::access::host_check::Names;
 use crate::access::{Access, AccessControl, Gateway};
 use crate::error::{Code, Error, Result};
@@ -38,6 +38,8 @@ pub(crate) struct Node<E: Environment> {
     pub(crate) drain: watch::Sender<bool>,
     pub(crate) counters: Arc<Counters>,
     pub(crate) grpc_health: HealthPublisher,
+    /// The text before `/hooks/` in the URL of a webhook, if it is known.
+    pub(crate) webhook_base_url: Option<String>,
 }
 
 /// A handle that acts on a node on behalf of one caller. Clones are cheap.
@@ -65,16 +67,32 @@ impl<E: Environment> Service<E> {
 
     /// The HTTP and gRPC routers of all operations.
     pub(crate) fn routers(&self, names: Names, control: Arc<AccessControl>) -> (Router, Router) {
+        self.routers_of(resources::all(), Some(names), control)
+    }
+
+    /// The HTTP router of the callbacks of deferred tasks. It accepts any host name.
+    pub(super) fn callback_router(&self, control: Arc<AccessControl>) -> Router {
+        let mut registry = Registry::new();
+        resources::callbacks::register(&mut registry);
+        self.routers_of(registry, None, control).0
+    }
+
+    fn routers_of(
+        &self,
+        registry: Registry<Self>,
+        names: Option<Names>,
+        control: Arc<AccessControl>,
+    ) -> (Router, Router) {
         let node = Arc::clone(&self.node);
         let gateway = Gateway {
-            names: Some(names),
+            names,
             control,
             counters: Arc::clone(&node.counters),
             lifecycle: node.lifecycle.clone(),
             request_bytes_max: node.limits.request_bytes_max,
             fallback: None,
         };
-        resources::all().into_routers(gateway, move |access| Self { node: Arc::clone(&node), access })
+        registry.into_routers(gateway, move |access| Self { node: Arc::clone(&node), access })
     }
 
     pub(crate) fn node(&self) -> &Node<E> {

@@ -22,6 +22,7 @@ pub(crate) enum Right {
     Schedule,
     Migrate,
     Limit,
+    Webhook,
     /// The right to act as a worker. Clients cannot be granted it.
     Work,
     /// The right to administer the cluster. Only admins have it.
@@ -45,6 +46,7 @@ pub(crate) const CLIENT_RIGHTS: &[(&str, Right)] = &[
     ("schedule", Right::Schedule),
     ("migrate", Right::Migrate),
     ("limit", Right::Limit),
+    ("webhook", Right::Webhook),
 ];
 
 #[derive(Debug, PartialEq, Eq)]

@@ -300,7 +300,7 @@ fn log_level(text: &str) -> Result<String, String> {
     }
 }
 
-fn address(text: &str) -> Result<SocketAddr, String> {
+pub(super) fn address(text: &str) -> Result<SocketAddr, String> {
     text.parse().map_err(|_| format!("{text:?} is not a valid address; use address:port, such as 127.0.0.1:7400"))
 }
 

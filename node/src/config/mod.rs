@@ -1,6 +1,7 @@
 //! Settings. A flag overrides the environment, which overrides the file, which overrides the default.
 //!
 //! - `key`, `security`, `otlp`, `backup`, `ui`: the configuration keys, which define flags, variables and file entries
+//! - `webhooks`: the keys of the webhook listener
 //! - `file`, `flags`: read the configuration file and the command-line flags
 //! - `embedded`: [`Config`], the subset for a node inside another program
 
@@ -10,6 +11,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 mod backup;
+mod cors;
 mod embedded;
 mod file;
 mod flags;
@@ -17,6 +19,7 @@ mod key;
 mod otlp;
 mod security;
 mod ui;
+mod webhooks;
 
 pub(crate) use backup::{BackupFiles, BackupOptions, Bucket, Location};
 pub use embedded::{Config, KEYS, find};
@@ -50,11 +53,14 @@ pub(crate) struct NodeConfig {
     pub(crate) log_level: String,
     pub(crate) http_listen: SocketAddr,
     pub(crate) http_names: Vec<String>,
+    pub(crate) cors_origins: Vec<String>,
     pub(crate) grpc_listen: SocketAddr,
     pub(crate) peer_listen: SocketAddr,
     /// The address at which peers reach this node. Defaults to the listen address.
     pub(crate) peer_advertise: Option<String>,
     pub(crate) health_listen: SocketAddr,
+    pub(crate) webhooks_listen: Option<SocketAddr>,
+    pub(crate) webhooks_public_url: Option<String>,
     pub(crate) node_name: String,
     pub(crate) cluster_name: String,
     pub(crate) seeds: Vec<String>,
@@ -138,10 +144,13 @@ impl Default for NodeConfig {
             log_level: String::new(),
             http_listen: unset,
             http_names: Vec::new(),
+            cors_origins: Vec::new(),
             grpc_listen: unset,
             peer_listen: unset,
             peer_advertise: None,
             health_listen: unset,
+            webhooks_listen: None,
+            webhooks_public_url: None,
             node_name: String::new(),
             cluster_name: String::new(),
             seeds: Vec::new(),
@@ -224,9 +233,17 @@ impl NodeConfig {
 }
 
 fn keys() -> impl Iterator<Item = &'static Key<NodeConfig>> {
-    [key::GENERAL_KEYS, security::SECURITY_KEYS, otlp::OTLP_KEYS, backup::BACKUP_KEYS, ui::UI_KEYS]
-        .into_iter()
-        .flatten()
+    [
+        key::GENERAL_KEYS,
+        security::SECURITY_KEYS,
+        otlp::OTLP_KEYS,
+        backup::BACKUP_KEYS,
+        ui::UI_KEYS,
+        webhooks::WEBHOOK_KEYS,
+        cors::CORS_KEYS,
+    ]
+    .into_iter()
+    .flatten()
 }
 
 fn names() -> impl Iterator<Item = &'static str> {

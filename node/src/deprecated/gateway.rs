@@ -92,6 +92,7 @@ pub mod grpc {
             drain: node.drain.clone(),
             counters: Arc::clone(&node.counters),
             grpc_health: publisher.clone(),
+            webhook_base_url: node.webhook_base_url.clone(),
         });
         Ok((service.routers(names, Arc::default()).1, publisher))
     }

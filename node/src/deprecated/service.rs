@@ -55,7 +55,16 @@ impl<E: Environment> Service<E> {
     #[must_use]
     pub fn new(Parts { engine, limits, node, standing, drain, counters }: Parts<E>) -> Self {
         let grpc_health = HealthPublisher::new();
-        Self::of(Node { engine, limits, name: node, lifecycle: standing, drain, counters, grpc_health })
+        Self::of(Node {
+            engine,
+            limits,
+            name: node,
+            lifecycle: standing,
+            drain,
+            counters,
+            grpc_health,
+            webhook_base_url: None,
+        })
     }
 
     forward! {

@@ -37,6 +37,17 @@ pub(super) struct Listeners {
     pub(super) peer: TcpListener,
     pub(super) health: TcpListener,
     pub(super) addresses: Addresses,
+    pub(super) webhooks: Option<TcpListener>,
+    pub(super) webhooks_address: Option<SocketAddr>,
+}
+
+/// The content of the address file. [`Addresses`] is released, so it cannot grow.
+#[derive(Serialize)]
+struct AddressFile {
+    #[serde(flatten)]
+    addresses: Addresses,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    webhooks: Option<SocketAddr>,
 }
 
 const FILE: &str = "addresses.json";
@@ -53,6 +64,7 @@ pub(super) fn advertise_grpc_port(router: Router, port: u16) -> Router {
 }
 
 /// Refuses a non-loopback listen address, unless that listener requires a credential or its `Exposure` is `Anywhere`.
+/// The webhook listener always requires one: a signature or a completion token.
 pub(super) fn check(
     config: &NodeConfig,
     security: &Security,
@@ -115,12 +127,18 @@ impl Listeners {
             peer: peer.local_addr().map_err(failed)?,
             health: health.local_addr().map_err(failed)?,
         };
-        Ok(Self { http, grpc, peer, health, addresses })
+        let webhooks = match config.webhooks_listen {
+            Some(address) => Some(bind("webhooks", address).await?),
+            None => None,
+        };
+        let webhooks_address = webhooks.as_ref().map(TcpListener::local_addr).transpose().map_err(failed)?;
+        Ok(Self { http, grpc, peer, health, addresses, webhooks, webhooks_address })
     }
 
     pub(super) fn write_addresses(&self, config: &NodeConfig) -> Result<(), Error> {
         let path = config.data_dir.join(FILE);
-        write(&path, &self.addresses).map_err(|source| Error::File { path, source })
+        let content = AddressFile { addresses: self.addresses, webhooks: self.webhooks_address };
+        write(&path, &content).map_err(|source| Error::File { path, source })
     }
 }
 
@@ -146,7 +164,7 @@ async fn bind_dual_stack(address: SocketAddr) -> io::Result<TcpListener> {
 }
 
 /// Writes the file atomically.
-fn write(file: &Path, addresses: &Addresses) -> io::Result<()> {
+fn write(file: &Path, addresses: &AddressFile) -> io::Result<()> {
     let new = file.with_extension("json.new");
     std::fs::write(&new, serde_json::to_vec_pretty(addresses)?)?;
     std::fs::rename(&new, file)

@@ -3,8 +3,6 @@
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-/// Number of listeners. They share the file descriptors that are not reserved.
-const LISTENERS: u64 = 4;
 /// Files reserved for the two databases (up to 512 each), snapshots and peer connections.
 const RESERVED: u64 = 2_048;
 /// A warning is logged if the open file limit reduces the connections per listener below this number.
@@ -20,10 +18,11 @@ pub(super) fn raise_limit() {
     }
 }
 
-/// Lowers the connection limit of a listener, if necessary, to leave enough files for the store.
-pub(super) fn connections(wanted: usize) -> usize {
+/// Lowers the connection limit of a listener, if necessary, to leave enough files for the store. The listeners
+/// share the files that are not reserved.
+pub(super) fn connections(wanted: usize, listeners: u64) -> usize {
     let Some(files) = getrlimit(Resource::Nofile).current else { return wanted };
-    let connections = connections_max(files).min(wanted);
+    let connections = connections_max(files, listeners).min(wanted);
     let message = "the open file limit allows fewer connections per listener than limits.connections";
     if connections < wanted.min(CONNECTIONS_LOW) {
         tracing::warn!(files, connections, "{message}; raise it with `ulimit -n` or LimitNOFILE");
@@ -33,9 +32,9 @@ pub(super) fn connections(wanted: usize) -> usize {
     connections
 }
 
-fn connections_max(files: u64) -> usize {
+fn connections_max(files: u64, listeners: u64) -> usize {
     let left = files.saturating_sub(RESERVED).max(files / 4);
-    usize::try_from(left / LISTENERS).unwrap_or(usize::MAX).max(1)
+    usize::try_from(left / listeners).unwrap_or(usize::MAX).max(1)
 }
 
 #[cfg(test)]
@@ -44,6 +43,6 @@ mod tests {
 
     #[test]
     fn a_low_open_file_limit_reserves_most_files_for_the_store() {
-        assert_eq!([64, 1_024, 4_096, 1 << 20].map(connections_max), [4, 64, 512, 261_632]);
+        assert_eq!([64, 1_024, 4_096, 1 << 20].map(|files| connections_max(files, 4)), [4, 64, 512, 261_632]);
     }
 }

@@ -1,6 +1,7 @@
 //! The listeners of a node. Their routers can be replaced while they run.
 
 use std::convert::Infallible;
+use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock, PoisonError, RwLock};
 use std::task::{Context, Poll};
 
@@ -8,7 +9,7 @@ use axum::Router;
 use axum::body::Body;
 use axum::http::{Request, Response};
 use futures::FutureExt;
-use futures::future::BoxFuture;
+use futures::future::{BoxFuture, join_all};
 use orbit_raft::Production;
 use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
@@ -23,7 +24,11 @@ use super::serve::{ListenerKind, serve};
 use crate::config::NodeConfig;
 use crate::connection::handshake::Handshake;
 use crate::error::{Code, Error};
+use crate::http::cors;
 use crate::http::response::error_response;
+
+/// Connection limit of the webhook listener, unless that of all listeners is lower.
+const WEBHOOK_CONNECTIONS_MAX: usize = 1_024;
 
 /// A listener's accept loop.
 pub(super) struct RunningListener {
@@ -100,13 +105,16 @@ pub(super) struct RunningListeners {
     pub(super) peer: RunningListener,
     pub(super) peer_switch: RouterSwitch,
     pub(super) health: RunningListener,
+    pub(super) webhooks: Option<RunningListener>,
+    pub(super) webhooks_switch: RouterSwitch,
+    pub(super) webhooks_address: Option<SocketAddr>,
 }
 
 impl RunningListeners {
     pub(super) fn start(listeners: Listeners, config: &NodeConfig, security: &Security) -> Self {
-        let Listeners { http, grpc, peer, health, addresses } = listeners;
+        let Listeners { http, grpc, peer, health, addresses, webhooks, webhooks_address } = listeners;
         let (service_cell, caught_up) = (Arc::new(OnceLock::new()), CaughtUp::default());
-        let limit = files::connections(config.connections_max);
+        let limit = files::connections(config.connections_max, 4 + u64::from(webhooks.is_some()));
         let probes = Arc::new(Handshake { is_guarded: security.api.is_guarded, ..Handshake::default() });
         let health = RunningListener::start(
             health,
@@ -116,16 +124,43 @@ impl RunningListeners {
             limit,
         );
         let (http_switch, router) = RouterSwitch::new(error_response);
-        let http = RunningListener::start(http, router, ListenerKind::Http, &security.api, limit);
+        let http = RunningListener::start(http, cors::allow(router, config), ListenerKind::Http, &security.api, limit);
         let (grpc_switch, router) = RouterSwitch::new(crate::grpc::error::response);
         let grpc = RunningListener::start(grpc, router, ListenerKind::Grpc, &security.api, limit);
         let (peer_switch, router) = RouterSwitch::new(crate::grpc::error::response);
         let peer = RunningListener::start(peer, router, ListenerKind::Peer, &security.peer, limit);
-        Self { addresses, service_cell, caught_up, http, http_switch, grpc, grpc_switch, peer, peer_switch, health }
+        let (webhooks_switch, router) = RouterSwitch::new(error_response);
+        let webhooks = webhooks.map(|listener| {
+            let (tls, refuses_plain) = (security.api.tls.clone(), security.api.refuses_plain);
+            let handshake = Arc::new(Handshake { tls, refuses_plain, is_guarded: true, ..Handshake::default() });
+            let limit = limit.min(WEBHOOK_CONNECTIONS_MAX);
+            RunningListener::start(listener, cors::allow(router, config), ListenerKind::Webhooks, &handshake, limit)
+        });
+        Self {
+            addresses,
+            service_cell,
+            caught_up,
+            http,
+            http_switch,
+            grpc,
+            grpc_switch,
+            peer,
+            peer_switch,
+            health,
+            webhooks,
+            webhooks_switch,
+            webhooks_address,
+        }
     }
 
     pub(super) async fn stop(self) {
-        let Self { http, grpc, peer, health, .. } = self;
-        tokio::join!(http.stop(), grpc.stop(), peer.stop(), health.stop());
+        let Self { http, grpc, peer, health, webhooks, .. } = self;
+        tokio::join!(
+            http.stop(),
+            grpc.stop(),
+            peer.stop(),
+            health.stop(),
+            join_all(webhooks.map(RunningListener::stop))
+        );
     }
 }

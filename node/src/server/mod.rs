@@ -39,7 +39,7 @@ mod start;
 
 pub use addresses::Addresses;
 pub use error::Error;
-use listeners::RunningListeners;
+use listeners::{RunningListener, RunningListeners};
 use start::Startup;
 
 use crate::api::Service;
@@ -196,8 +196,9 @@ impl Server {
         engine.give_leaderships_away(TRANSFER_TIME_MAX).await;
         engine.drain();
         lifecycle.send_replace(Lifecycle::Closing);
-        let RunningListeners { http, grpc, peer, health, .. } = listeners;
-        tokio::join!(http.stop(), grpc.stop(), built_in.stop());
+        let RunningListeners { http, grpc, peer, health, webhooks, .. } = listeners;
+        let webhooks = futures::future::join_all(webhooks.map(RunningListener::stop));
+        tokio::join!(http.stop(), grpc.stop(), webhooks, built_in.stop());
         let ended = tokio::time::timeout(FINISH_TIME_MAX, engine.shutdown()).await;
         tokio::join!(peer.stop(), health.stop());
         drop(service);

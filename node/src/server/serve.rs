@@ -19,6 +19,7 @@ use tower::Layer;
 use crate::access::REQUEST_GRACE;
 use crate::connection::Connection;
 use crate::connection::handshake::{Handshake, Stream};
+use crate::connection::streams::StreamLimit;
 
 /// Time for a new connection to finish its handshake and begin its first request.
 const BEGIN_TIME_MAX: Duration = Duration::from_secs(15);
@@ -34,6 +35,10 @@ const STREAMS_MAX: u32 = 1_024;
 /// HTTP/2 receive window of a stream, in bytes. That of a connection is twice as large.
 const WINDOW: u32 = 1 << 20;
 const PEER_WINDOW: u32 = 8 << 20;
+/// The lower limits of the webhook listener.
+const WEBHOOK_BEGIN_TIME_MAX: Duration = Duration::from_secs(5);
+const WEBHOOK_STREAMS_MAX: u32 = 32;
+const WEBHOOK_WINDOW: u32 = 64 << 10;
 /// Time for a connection to finish its requests at shutdown.
 const DRAIN_TIME_MAX: Duration = REQUEST_GRACE.saturating_add(Duration::from_secs(1));
 /// Pause after a failed `accept`, for example if no file descriptor is free.
@@ -44,6 +49,8 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 pub(super) enum ListenerKind {
     /// HTTP/1.1 and HTTP/2.
     Http,
+    /// The same with lower limits, for anonymous senders.
+    Webhooks,
     /// gRPC.
     Grpc,
     /// gRPC between nodes.
@@ -56,16 +63,20 @@ fn builder(kind: ListenerKind, handshake: &Handshake) -> Builder<TokioExecutor> 
     if handshake.is_guarded {
         builder.http1().max_buf_size(HEAD_BYTES_MAX);
     }
-    let window = if kind == ListenerKind::Peer { PEER_WINDOW } else { WINDOW };
+    let (window, streams_max) = match kind {
+        ListenerKind::Http | ListenerKind::Grpc => (WINDOW, STREAMS_MAX),
+        ListenerKind::Webhooks => (WEBHOOK_WINDOW, WEBHOOK_STREAMS_MAX),
+        ListenerKind::Peer => (PEER_WINDOW, STREAMS_MAX),
+    };
     builder
         .http2()
         .timer(TokioTimer::new())
         .keep_alive_interval(KEEP_ALIVE)
         .keep_alive_timeout(KEEP_ALIVE)
-        .max_concurrent_streams(STREAMS_MAX)
+        .max_concurrent_streams(streams_max)
         .initial_stream_window_size(window)
         .initial_connection_window_size(window * 2);
-    if kind == ListenerKind::Http { builder } else { builder.http2_only() }
+    if matches!(kind, ListenerKind::Http | ListenerKind::Webhooks) { builder } else { builder.http2_only() }
 }
 
 /// The first bytes of an HTTP/2 connection.
@@ -103,8 +114,10 @@ pub(super) async fn serve(
     stop: CancellationToken,
 ) {
     let builder = builder(kind, &handshake);
+    let begin_time_max = if kind == ListenerKind::Webhooks { WEBHOOK_BEGIN_TIME_MAX } else { BEGIN_TIME_MAX };
     let mut recent = VecDeque::new();
     let permits = Arc::new(Semaphore::new(connections_max));
+    let streams = StreamLimit::of_listener(connections_max);
     let mut connections = JoinSet::new();
     loop {
         let accepted = async {
@@ -118,7 +131,9 @@ pub(super) async fn serve(
             accepted = accepted => accepted,
         };
         let (stream, connection, permit) = match accepted {
-            Some((Ok((stream, remote)), permit)) => (stream, Arc::new(Connection::new(remote)), permit),
+            Some((Ok((stream, remote)), permit)) => {
+                (stream, Arc::new(Connection::new(remote).with_stream_limit(&streams)), permit)
+            }
             Some((Err(error), _)) => {
                 tracing::warn!(%error, "failed to accept a connection");
                 tokio::time::sleep(ACCEPT_PAUSE).await;
@@ -137,7 +152,7 @@ pub(super) async fn serve(
             let _permit = permit;
             let begun = async { begin(handshake.accept(stream, &connection).await?).await.ok() };
             // Apply a timeout, because a silent client would otherwise hold its permit forever.
-            let begun = stop.run_until_cancelled(tokio::time::timeout(BEGIN_TIME_MAX, begun)).await;
+            let begun = stop.run_until_cancelled(tokio::time::timeout(begin_time_max, begun)).await;
             let Some(Ok(Some(stream))) = begun else { return };
             tokio::select! {
                 () = serve_connection(&builder, stream, router, &connection, kind, &stop) => {}

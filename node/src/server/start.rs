@@ -21,6 +21,7 @@ use super::listeners::RunningListeners;
 use super::security::Security;
 use super::{Error, Exposure, Server, disk};
 use crate::access::host_check::Names;
+use crate::api::hooks;
 use crate::api::service::{Limits, Node, Service};
 use crate::builtin::{self, Worker};
 use crate::config::NodeConfig;
@@ -145,9 +146,11 @@ impl<'a> Startup<'a> {
             drain: watch::Sender::new(false),
             counters: self.telemetry.counters,
             grpc_health: HealthPublisher::new(),
+            webhook_base_url: config.webhook_base_url(listeners.webhooks_address),
         });
+        listeners.webhooks_switch.set(hooks::listener_router(&service, self.security.access.clone()));
         let (http, grpc) = service.routers(Names::new(config.http_names.clone()), self.security.access);
-        let http = ui::mount(http, config);
+        let http = hooks::mount(ui::mount(http, config), &service);
         listeners.http_switch.set(addresses::advertise_grpc_port(http, listeners.addresses.grpc.port()));
         listeners.grpc_switch.set(grpc);
         let publish = publish_readiness(engine.ready(), service.node().grpc_health.clone());

@@ -37,6 +37,7 @@ pub struct Counters {
     http_requests: Counter<u64>,
     grpc_requests: Counter<u64>,
     rejections: Counter<u64>,
+    webhook_deliveries: Counter<u64>,
     in_flight: UpDownCounter<i64>,
     health: Arc<HealthSource>,
 }
@@ -111,6 +112,7 @@ impl Counters {
             http_requests: counter("orbit.http.requests", "Requests over HTTP by route and status."),
             grpc_requests: counter("orbit.grpc.requests", "Requests over gRPC by method and status."),
             rejections,
+            webhook_deliveries: counter("orbit.webhook.deliveries", "Requests to webhooks by outcome."),
             instruments: Instruments::new(meter, sample_ratio.unwrap_or(0.0)),
             in_flight,
             health,
@@ -139,6 +141,12 @@ impl Counters {
             Protocol::Http => self.http_requests.add(1, &[route, KeyValue::new("status", status)]),
             Protocol::Grpc => self.grpc_requests.add(1, &[KeyValue::new("code", status), route]),
         }
+    }
+
+    /// Counts a request to a webhook. `webhook` must never be a name that only the caller has chosen.
+    pub(crate) fn webhook_delivery(&self, webhook: &str, outcome: &str) {
+        let labels = [KeyValue::new("outcome", outcome.to_owned()), KeyValue::new("webhook", webhook.to_owned())];
+        self.webhook_deliveries.add(1, &labels);
     }
 
     pub(crate) fn rejection(&self, code: &str) {

@@ -1,10 +1,15 @@
 //! Permissions, scopes, revocation and the audit log. `cluster-tests/security` covers TLS and OIDC.
 
+mod callbacks;
 mod clients;
+mod cors;
+mod keyed_signals;
 mod lifecycle;
 mod limits;
 mod migration;
+mod streams;
 mod table;
+mod webhooks;
 mod workers;
 
 use serde_json::{Value, json};

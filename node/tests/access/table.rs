@@ -8,15 +8,15 @@ use crate::support::routes::routes;
 use crate::support::{frame, raw_call};
 
 /// The actions to test. For each one, the test creates a client of the same name that may perform only that action.
-const ACTIONS: [&str; 16] = [
+const ACTIONS: [&str; 17] = [
     "start", "read", "list", "signal", "query", "cancel", "pause", "redrive", "delete", "deploy", "inspect", "backup",
-    "schedule", "migrate", "limit", "*",
+    "schedule", "migrate", "limit", "webhook", "*",
 ];
 
 fn expected_refusal(caller: &str, allowed: &str) -> Option<&'static str> {
     let action = allowed.strip_prefix("clients with ");
     match (caller, allowed) {
-        (_, "anyone") => None,
+        (_, "anyone" | "anyone with the completion token") => None,
         ("" | "unknown", _) => Some("UNAUTHENTICATED"),
         ("admin" | "named-admin", _) | (_, "any caller") | ("worker" | "identity", "workers") => None,
         _ if action

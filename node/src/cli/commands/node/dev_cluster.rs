@@ -161,7 +161,8 @@ impl Node {
             ("peer", config.peer_listen),
             ("health", config.health_listen),
         ];
-        let listeners = ports.into_iter().map(|(key, address)| Ok((key, at(address, number)?)));
+        let ports = ports.into_iter().chain(config.webhooks_listen.map(|address| ("webhooks", address)));
+        let listeners = ports.map(|(key, address)| Ok((key, at(address, number)?)));
         let listeners = listeners.collect::<Result<Vec<_>, Error>>()?;
         let mut arguments = vec!["server".to_owned(), "--until-stdin-ends".to_owned()];
         arguments.extend(file.map(|file| format!("--config={}", file.display())));

@@ -1,0 +1,71 @@
+//! The body and the headers of an authenticated request, as expressions see them.
+
+use std::borrow::Cow;
+
+use axum::http::{HeaderMap, HeaderName, header};
+use orbit_actors::error::{Code, Error, Result};
+use orbit_actors::internal::WebhookRequest;
+use ring::digest::{SHA256, digest};
+use workflow::value::{Payload, Value};
+
+use super::signature::{Kind, Scheme, standard_header};
+use crate::encoding;
+use crate::http::json::Input;
+
+/// A header is hidden if its name contains one of these, so that no credential reaches a history.
+const HIDDEN: [&str; 8] = ["signature", "hmac", "authorization", "cookie", "token", "secret", "api-key", "apikey"];
+/// A sender's longer id is replaced by its hash.
+const ID_BYTES_MAX: usize = 200;
+
+pub(super) fn parse(
+    scheme: &Scheme,
+    headers: &HeaderMap,
+    bytes: &[u8],
+    payload_bytes_max: usize,
+) -> Result<WebhookRequest> {
+    let body = json_body(scheme.kind, headers, bytes)?;
+    let member = |name: &str| body.shared_value().get(name).cloned();
+    // Use only signed data. GitHub's delivery and event headers are not signed, so a replay could change them.
+    let own_id = match scheme.kind {
+        Kind::Standard => standard_header(headers, "id").ok().map(str::to_owned),
+        Kind::Stripe => member("id").and_then(|id| id.as_str().map(str::to_owned)),
+        Kind::GitHub | Kind::Hmac => None,
+    };
+    let default_id = match own_id.filter(|id| !id.is_empty()) {
+        Some(id) if id.len() <= ID_BYTES_MAX => id,
+        id => hex::encode(digest(&SHA256, id.as_ref().map_or(bytes, String::as_bytes))),
+    };
+    let is_ping = scheme.kind == Kind::GitHub
+        && (headers.get("x-github-event").is_some_and(|event| event == "ping")
+            || member("zen").and(member("hook_id")).is_some());
+    Ok(WebhookRequest { body, headers: visible_headers(scheme, headers), default_id, is_ping, payload_bytes_max })
+}
+
+/// Reads JSON whatever the `content-type` says, because that header is not signed.
+fn json_body(kind: Kind, headers: &HeaderMap, bytes: &[u8]) -> Result<Payload> {
+    let not_json = |cause: String| Error::new(Code::InvalidRequest, format!("the body is not JSON: {cause:.200}"));
+    let text = match bytes {
+        [] => Cow::Borrowed("{}"),
+        _ if kind == Kind::GitHub && bytes.starts_with(b"payload=") => {
+            url::form_urlencoded::parse(bytes).next().unwrap_or_default().1
+        }
+        _ => encoding::decode(bytes).map_err(|error| not_json(error.to_string()))?,
+    };
+    serde_json::from_str(&text).map(|Input(payload)| payload).map_err(|error| {
+        let media_type = headers.get(header::CONTENT_TYPE).and_then(|value| value.to_str().ok()).unwrap_or_default();
+        if media_type.to_ascii_lowercase().contains("form-") && !text.trim_start().starts_with(['{', '[']) {
+            return Error::new(Code::UnsupportedMediaType, "the body is a form; configure the sender to send JSON");
+        }
+        not_json(error.to_string())
+    })
+}
+
+fn visible_headers(scheme: &Scheme, headers: &HeaderMap) -> Payload {
+    let is_visible =
+        |name: &&HeaderName| name.as_str() != scheme.header && !HIDDEN.iter().any(|word| name.as_str().contains(word));
+    let entries = headers.keys().filter(is_visible).map(|name| {
+        let values: Vec<_> = headers.get_all(name).iter().map(|one| String::from_utf8_lossy(one.as_bytes())).collect();
+        (name.as_str(), Value::from(values.join(", ")))
+    });
+    Value::map(entries).into()
+}

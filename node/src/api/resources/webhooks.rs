@@ -1,0 +1,286 @@
+//! Webhooks. `api::hooks` receives their deliveries.
+
+use std::sync::Arc;
+
+use orbit_actors::internal::Webhook;
+use orbit_raft::Environment;
+use orbit_wire::api as pb;
+use orbit_wire::engine::WebhookRecord;
+
+use crate::access::audit::Change;
+use crate::api::hooks::signature::{Scheme, new_secret};
+use crate::api::registry::Content::Json;
+use crate::api::validate::{self, Bounds};
+use crate::api::{Registry, Service, hooks};
+use crate::auth::Right;
+use crate::error::{Code, Error, Result};
+use crate::operation::{Permission, Spec};
+
+const PAGE: Bounds = Bounds { default: 100, max: 1_000 };
+const GRACE_DEFAULT_MS: u64 = 86_400_000;
+const GRACE_MAX_MS: u64 = 90 * 86_400_000;
+
+const CREATE: Spec = Spec {
+    id: "createWebhook",
+    summary: "Create a webhook",
+    http: "POST /v1/webhooks",
+    grpc: &["/orbit.api.v1.OrbitService/CreateWebhook"],
+    permission: Permission::Needs(Right::Webhook),
+    audit: Some("webhook-create"),
+    errors: &[Code::WorkflowNotFound, Code::UnknownSignal, Code::WebhookConflict, Code::ClusterFormat],
+};
+
+const LIST: Spec = Spec {
+    id: "listWebhooks",
+    summary: "List webhooks, ordered by name",
+    http: "GET /v1/webhooks",
+    grpc: &["/orbit.api.v1.OrbitService/ListWebhooks"],
+    permission: Permission::Needs(Right::Webhook),
+    audit: None,
+    errors: &[],
+};
+
+const GET: Spec = Spec {
+    id: "getWebhook",
+    summary: "Get a webhook, without its secret",
+    http: "GET /v1/webhooks/{name}",
+    grpc: &["/orbit.api.v1.OrbitService/GetWebhook"],
+    permission: Permission::Needs(Right::Webhook),
+    audit: None,
+    errors: &[Code::WebhookNotFound],
+};
+
+const UPDATE: Spec = Spec {
+    id: "updateWebhook",
+    summary: "Replace the settings of a webhook",
+    http: "PUT /v1/webhooks/{name}",
+    grpc: &["/orbit.api.v1.OrbitService/UpdateWebhook"],
+    permission: Permission::Needs(Right::Webhook),
+    audit: Some("webhook-update"),
+    errors: &[Code::WebhookNotFound, Code::WorkflowNotFound, Code::UnknownSignal, Code::WebhookConflict],
+};
+
+const ROTATE: Spec = Spec {
+    id: "rotateWebhookSecret",
+    summary: "Replace the secret of a webhook",
+    http: "POST /v1/webhooks/{name}/rotate",
+    grpc: &["/orbit.api.v1.OrbitService/RotateWebhookSecret"],
+    permission: Permission::Needs(Right::Webhook),
+    audit: Some("webhook-rotate"),
+    errors: &[Code::WebhookNotFound],
+};
+
+const DELETE: Spec = Spec {
+    id: "deleteWebhook",
+    summary: "Delete a webhook",
+    http: "DELETE /v1/webhooks/{name}",
+    grpc: &["/orbit.api.v1.OrbitService/DeleteWebhook"],
+    permission: Permission::Needs(Right::Webhook),
+    audit: Some("webhook-delete"),
+    errors: &[Code::WebhookNotFound],
+};
+
+const DELIVERIES: Spec = Spec {
+    id: "listWebhookDeliveries",
+    summary: "List the recent deliveries to a webhook, newest first",
+    http: "GET /v1/webhooks/{name}/deliveries",
+    grpc: &["/orbit.api.v1.OrbitService/ListWebhookDeliveries"],
+    permission: Permission::Needs(Right::Webhook),
+    audit: None,
+    errors: &[Code::WebhookNotFound],
+};
+
+pub(super) fn register<E: Environment>(registry: &mut Registry<Service<E>>) {
+    registry.add_creating(&CREATE, create, Some(|_| true)).returns(&[201], Json("Webhook"));
+    registry.add(&LIST, list);
+    registry.add(&GET, get);
+    registry.add(&UPDATE, update);
+    registry.add(&ROTATE, rotate);
+    registry.add(&DELETE, delete);
+    registry.add(&DELIVERIES, deliveries);
+}
+
+async fn create<E: Environment>(service: Service<E>, request: pb::CreateWebhookRequest) -> Result<pb::Webhook> {
+    let (name, change) = (&request.name, change_of(&CREATE, &request.name, request.settings.as_ref()));
+    let created = async {
+        let settings = Some(check_settings(&service, request.settings.clone()).await?);
+        let secret = given_or_new(request.secret.clone())?;
+        let record = WebhookRecord { settings, secret: secret.clone(), ..WebhookRecord::default() };
+        let insert = |old: Option<&Webhook>, _| match old {
+            Some(_) => Err(conflict(name, "already exists; choose another name, or update that webhook")),
+            None => Ok(record.clone()),
+        };
+        let webhook = write(&service, name, insert).await;
+        webhook.map(|webhook| pb::Webhook { secret: request.secret.is_none().then_some(secret), ..webhook })
+    };
+    service.access().audit(&change, created.await)
+}
+
+async fn list<E: Environment>(
+    service: Service<E>,
+    request: pb::ListWebhooksRequest,
+) -> Result<pb::ListWebhooksResponse> {
+    if let Some(workflow) = &request.workflow {
+        validate::name("workflow", workflow)?;
+        service.check_workflow(workflow)?;
+    }
+    let all = service.engine().webhooks().await?;
+    let is_listed = |name: &str| service.sees(name) && request.workflow.as_deref().is_none_or(|only| only == name);
+    let listed = all.iter().filter(|webhook| is_listed(&webhook.settings().workflow));
+    let webhooks = listed.map(|webhook| view(&service, &webhook.name, &webhook.record)).collect();
+    Ok(pb::ListWebhooksResponse { webhooks })
+}
+
+async fn get<E: Environment>(service: Service<E>, request: pb::GetWebhookRequest) -> Result<pb::Webhook> {
+    Ok(view(&service, &request.name, &find(&service, &request.name).await?.record))
+}
+
+async fn update<E: Environment>(service: Service<E>, request: pb::UpdateWebhookRequest) -> Result<pb::Webhook> {
+    let (name, change) = (&request.name, change_of(&UPDATE, &request.name, request.settings.as_ref()));
+    let updated = async {
+        let settings = check_settings(&service, request.settings.clone()).await?;
+        let replace = |old: Option<&Webhook>, _| {
+            let old = changeable(&service, name, old)?;
+            if let Some(stale) = request.revision.filter(|expected| *expected != old.revision) {
+                return Err(conflict(name, &format!("has revision {}, not {stale}; read it again", old.revision)));
+            }
+            Ok(WebhookRecord { settings: Some(settings.clone()), ..old })
+        };
+        write(&service, name, replace).await
+    };
+    service.access().audit(&change, updated.await)
+}
+
+async fn rotate<E: Environment>(service: Service<E>, request: pb::RotateWebhookSecretRequest) -> Result<pb::Webhook> {
+    let (name, grace_ms) = (&request.name, request.grace_ms.unwrap_or(GRACE_DEFAULT_MS));
+    let rotated = async {
+        if grace_ms > GRACE_MAX_MS {
+            return Err(Error::invalid("`grace_ms` can be at most 90 days"));
+        }
+        let secret = given_or_new(request.secret.clone())?;
+        let replace = |old: Option<&Webhook>, now_ms: u64| {
+            changeable(&service, name, old).map(|old| with_secret(old, secret.clone(), now_ms, grace_ms))
+        };
+        let webhook = write(&service, name, replace).await?;
+        Ok(pb::Webhook { secret: request.secret.is_none().then_some(secret), ..webhook })
+    };
+    service.access().audit(&change_of(&ROTATE, name, None), rotated.await)
+}
+
+/// Replaces the secret. Repeating the current one can only shorten the grace period, so a retry is safe.
+fn with_secret(old: WebhookRecord, secret: String, now_ms: u64, grace_ms: u64) -> WebhookRecord {
+    let (previous_secret, previous_secret_until_ms) = match grace_ms {
+        // Delete a revoked secret, so that a node with a slow clock cannot accept it.
+        0 => (None, 0),
+        _ if secret == old.secret => (old.previous_secret, old.previous_secret_until_ms.min(now_ms + grace_ms)),
+        _ => (Some(old.secret), now_ms + grace_ms),
+    };
+    WebhookRecord { secret, previous_secret, previous_secret_until_ms, ..old }
+}
+
+async fn delete<E: Environment>(
+    service: Service<E>,
+    request: pb::DeleteWebhookRequest,
+) -> Result<pb::DeleteWebhookResponse> {
+    let name = request.name;
+    let deleted = service.engine().change_webhook(&name, |old, _| changeable(&service, &name, old).map(|_| None)).await;
+    service.access().audit(&change_of(&DELETE, &name, None), deleted)?;
+    Ok(pb::DeleteWebhookResponse { name })
+}
+
+async fn deliveries<E: Environment>(
+    service: Service<E>,
+    request: pb::ListWebhookDeliveriesRequest,
+) -> Result<pb::ListWebhookDeliveriesResponse> {
+    let limit = PAGE.count("limit", request.limit.map(u64::from))? as usize;
+    let webhook = find(&service, &request.name).await?;
+    Ok(pb::ListWebhookDeliveriesResponse { deliveries: service.engine().webhook_deliveries(&webhook, limit).await? })
+}
+
+async fn find<E: Environment>(service: &Service<E>, name: &str) -> Result<Arc<Webhook>> {
+    let webhook = service.engine().webhook(name).await?.ok_or_else(|| missing(name))?;
+    check_scope(service, &webhook).map(|()| webhook)
+}
+
+/// Stores the result of `change`, if its secret suits its scheme.
+async fn write<E: Environment>(
+    service: &Service<E>,
+    name: &str,
+    change: impl Fn(Option<&Webhook>, u64) -> Result<WebhookRecord>,
+) -> Result<pb::Webhook> {
+    let checked = |old: Option<&Webhook>, now_ms: u64| {
+        let new = change(old, now_ms)?;
+        let key = Scheme::of(&new.settings.clone().unwrap_or_default()).and_then(|scheme| scheme.key(&new.secret));
+        key.map(|_| Some(new)).map_err(Error::invalid)
+    };
+    let record = service.engine().change_webhook(name, checked).await?;
+    Ok(view(service, name, &record.unwrap_or_default()))
+}
+
+async fn check_settings<E: Environment>(
+    service: &Service<E>,
+    settings: Option<pb::WebhookSettings>,
+) -> Result<pb::WebhookSettings> {
+    let mut settings = settings.ok_or_else(|| Error::invalid("`settings` is required"))?;
+    validate::name("settings.workflow", &settings.workflow)?;
+    service.check_workflow(&settings.workflow)?;
+    require_effect(service, &settings)?;
+    Scheme::of(&settings).map_err(Error::invalid)?;
+    if settings.scheme().is_empty() {
+        settings.scheme = Some("standard".to_owned());
+    }
+    settings.hmac.take_if(|hmac| *hmac == pb::HmacSettings::default());
+    Ok(service.engine().check_webhook_settings(settings).await?)
+}
+
+/// The record of a webhook that exists, and that the caller may change.
+fn changeable<E: Environment>(service: &Service<E>, name: &str, webhook: Option<&Webhook>) -> Result<WebhookRecord> {
+    let webhook = webhook.ok_or_else(|| missing(name))?;
+    check_scope(service, webhook)?;
+    require_effect(service, webhook.settings()).map(|()| webhook.record.clone())
+}
+
+fn check_scope<E: Environment>(service: &Service<E>, webhook: &Webhook) -> Result<()> {
+    if service.sees(&webhook.settings().workflow) {
+        return Ok(());
+    }
+    Err(service.access().forbidden(format_args!("access the webhook {}", webhook.name)))
+}
+
+/// Requires the right to do what the webhook does, because its secret grants that.
+fn require_effect<E: Environment>(service: &Service<E>, settings: &pb::WebhookSettings) -> Result<()> {
+    service.access().require(if settings.signal().is_empty() { Right::Start } else { Right::Signal })
+}
+
+fn given_or_new(secret: Option<String>) -> Result<String> {
+    secret.or_else(new_secret).ok_or_else(|| Error::new(Code::Internal, "the system provides no random numbers"))
+}
+
+/// The API form of a webhook, which has no secret.
+fn view<E: Environment>(service: &Service<E>, name: &str, record: &WebhookRecord) -> pb::Webhook {
+    let (path, now_ms) = (format!("{}{name}", hooks::PREFIX), service.engine().webhook_time_ms().unwrap_or_default());
+    pb::Webhook {
+        name: name.to_owned(),
+        settings: record.settings.clone(),
+        url: service.node().webhook_base_url.as_ref().map(|base| format!("{base}{path}")),
+        path,
+        secret: None,
+        previous_secret_until_ms: Some(record.previous_secret_until_ms).filter(|until_ms| now_ms < *until_ms),
+        revision: record.revision,
+        created_at_ms: record.created_at_ms,
+        updated_at_ms: record.updated_at_ms,
+    }
+}
+
+fn change_of(spec: &Spec, name: &str, settings: Option<&pb::WebhookSettings>) -> Change {
+    let (workflow, signal) = (settings.map(|one| one.workflow.clone()), settings.and_then(|one| one.signal.clone()));
+    Change { webhook: Some(name.to_owned()), workflow, signal, ..Change::of(spec) }
+}
+
+fn missing(name: &str) -> Error {
+    Error::new(Code::WebhookNotFound, format!("there is no webhook {name}; check the name"))
+}
+
+fn conflict(name: &str, problem: &str) -> Error {
+    Error::new(Code::WebhookConflict, format!("webhook {name} {problem}"))
+}
