@@ -77,7 +77,7 @@ fn link(text: &str) -> Result<Option<String>, String> {
 }
 
 /// The origin of an HTTP or HTTPS URL. It has no character with a meaning in a Content Security Policy.
-fn origin(text: &str) -> Result<String, String> {
+pub(super) fn origin(text: &str) -> Result<String, String> {
     let url = Url::parse(text).ok().filter(|url| ["http", "https"].contains(&url.scheme()));
     let is_plain = |origin: &String| origin.chars().all(|c| c.is_ascii_alphanumeric() || "-_.:/[]".contains(c));
     let origin = url.map(|url| url.origin().ascii_serialization()).filter(is_plain);

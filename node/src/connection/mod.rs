@@ -2,6 +2,7 @@
 //!
 //! - [`handshake`]: secures a connection with TLS or the cluster secret
 //! - [`challenge`]: the proof of the cluster secret
+//! - [`streams`]: limits on live streams
 
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -13,6 +14,7 @@ use tokio_util::sync::CancellationToken;
 
 pub(crate) mod challenge;
 pub(crate) mod handshake;
+pub(crate) mod streams;
 
 use crate::tls::{Certificates, ClientCertificate, Validity};
 use crate::util::unix_time;
@@ -36,6 +38,8 @@ pub(crate) struct Connection {
     verified: Mutex<Option<(Weak<Certificates>, Arc<ClientCertificate>)>>,
     /// One clone of the connection counter of each caller that has used this connection.
     counters: Mutex<Vec<Arc<()>>>,
+    /// The limits of this connection and of its listener.
+    stream_limits: Option<[streams::StreamLimit; 2]>,
 }
 
 impl Connection {
@@ -43,7 +47,17 @@ impl Connection {
         let (chain, proof, evicted, certificate_invalid, authenticated, verified, counters) = Default::default();
         // Convert the address, because a dual-stack listener reports an IPv4 client as an IPv4-mapped IPv6 address.
         let remote = SocketAddr::new(remote.ip().to_canonical(), remote.port());
-        Self { remote, chain, proof, evicted, certificate_invalid, authenticated, verified, counters }
+        Self {
+            remote,
+            chain,
+            proof,
+            evicted,
+            certificate_invalid,
+            authenticated,
+            verified,
+            counters,
+            stream_limits: None,
+        }
     }
 
     pub(crate) fn mark_authenticated(&self) {

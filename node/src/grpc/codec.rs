@@ -4,8 +4,8 @@ use axum::body::Body;
 use axum::extract::Request;
 use axum::response::Response;
 use bytes::Bytes;
-use futures::TryFutureExt;
 use futures::stream::BoxStream;
+use futures::{FutureExt, StreamExt, TryFutureExt, TryStreamExt};
 use orbit_actors::parse_within_budget;
 use prost::Message;
 use serde::Serialize;
@@ -16,6 +16,7 @@ use tower::service_fn;
 use workflow::value::Payload;
 
 use super::error::status;
+use crate::connection::streams::StreamSlot;
 use crate::error::{Code, Error, Result};
 use crate::{encoding, parse_error};
 
@@ -54,6 +55,33 @@ where
     let service = service_fn(move |request: tonic::Request<Streaming<Req>>| handler(request.into_inner()));
     let mut grpc = Grpc::new(ProstCodec::<Resp, Req>::default()).max_decoding_message_size(bytes_max);
     grpc.streaming(service, request).await.map(Body::new)
+}
+
+/// Serves a call of a server-streaming method, within the limits on streams.
+pub(crate) async fn server_streaming<Req, Resp, Fut>(
+    request: Request,
+    bytes_max: usize,
+    handler: impl Fn(Req, StreamSlot) -> Fut + Send,
+) -> Response
+where
+    Req: Message + Default + 'static,
+    Resp: Message + 'static,
+    Fut: Future<Output = Result<BoxStream<'static, Result<Resp>>>> + Send + 'static,
+{
+    let service = service_fn(move |request: tonic::Request<Req>| {
+        let slot = StreamSlot::take(http::Version::HTTP_2, request.extensions());
+        replies(slot.map(|slot| handler(request.into_inner(), slot))).boxed()
+    });
+    let mut grpc = Grpc::new(ProstCodec::<Resp, Req>::default()).max_decoding_message_size(bytes_max);
+    grpc.server_streaming(service, request).await.map(Body::new)
+}
+
+async fn replies<T: 'static>(
+    opening: Result<impl Future<Output = Result<BoxStream<'static, Result<T>>>>>,
+) -> Result<Replies<T>, Status> {
+    let failed = |error: Error| status(&error);
+    let messages = opening.map_err(failed)?.await.map_err(failed)?;
+    Ok(tonic::Response::new(messages.map_err(failed).boxed()))
 }
 
 /// Converts a message that may hold large payloads. A large message first waits for the node-wide parsing budget.

@@ -21,12 +21,15 @@ struct ErrorBody<'a> {
     details: Option<&'a Value>,
 }
 
-/// Encodes an error with its status and headers.
-pub(crate) fn error_response(error: &Error) -> Response {
+pub(super) fn error_json(error: &Error) -> Vec<u8> {
     let inside = ErrorBody { code: error.code.as_str(), message: &error.message, details: error.details.as_deref() };
     // Serializing cannot fail, because the body has only strings and JSON values.
-    let text = serde_json::to_vec(&Envelope { error: inside }).unwrap_or_default();
-    let mut response = raw(error.code.http(), "application/json", text);
+    serde_json::to_vec(&Envelope { error: inside }).unwrap_or_default()
+}
+
+/// Encodes an error with its status and headers.
+pub(crate) fn error_response(error: &Error) -> Response {
+    let mut response = raw(error.code.http(), "application/json", error_json(error));
     response.extensions_mut().insert(error.code);
     if error.code == Code::Unauthenticated {
         response.headers_mut().insert(header::WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"));

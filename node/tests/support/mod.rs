@@ -149,8 +149,9 @@ impl Answer {
         let status = lines.next().unwrap().split(' ').nth(1).unwrap().parse().unwrap();
         let pair = |line: &str| line.split_once(": ").map(|(name, value)| (name.to_lowercase(), value.to_owned()));
         let headers: BTreeMap<_, _> = lines.filter_map(pair).collect();
-        assert!(!headers.contains_key("transfer-encoding"), "the reader here knows no chunks");
-        Self { status, headers, body: bytes[end + 4..].to_vec() }
+        let body = &bytes[end + 4..];
+        let body = if headers.contains_key("transfer-encoding") { join_chunks(body) } else { body.to_vec() };
+        Self { status, headers, body }
     }
 
     pub fn text(&self) -> &str {
@@ -180,6 +181,16 @@ impl Answer {
         assert!(self.headers.get("x-request-id").is_some_and(|id| id.len() == 36), "{self:?}");
         assert!(!self.headers.keys().any(|name| name.starts_with("access-control-")), "{self:?}");
     }
+}
+
+fn join_chunks(mut rest: &[u8]) -> Vec<u8> {
+    let mut body = Vec::new();
+    while let Some(end) = rest.iter().position(|byte| *byte == b'\r') {
+        let length = usize::from_str_radix(std::str::from_utf8(&rest[..end]).unwrap(), 16).unwrap();
+        body.extend(&rest[end + 2..][..length]);
+        rest = &rest[end + length + 4..];
+    }
+    body
 }
 
 /// The outcome of a gRPC call: its status, and Orbit's error code from the metadata and the error details.

@@ -9,11 +9,13 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use futures::FutureExt;
 use futures::future::{BoxFuture, ready};
+use futures::stream::BoxStream;
 use prost::Name;
 use prost_reflect::MessageDescriptor;
 use tonic::{Status, Streaming};
 
 use crate::access::{Access, Gateway};
+use crate::connection::streams::StreamSlot;
 use crate::error::{Error, Result};
 use crate::grpc::{self, Replies};
 use crate::http::{self, BodyKind, Call, response, transcode};
@@ -66,6 +68,8 @@ pub(super) enum Content {
     Json(&'static str),
     Text,
     JsonOrText(&'static str),
+    /// Server-sent events, with their description.
+    Events(&'static str),
     /// An empty body, with a description of what the response means.
     None(&'static str),
 }
@@ -218,6 +222,21 @@ impl<S: Clone + Send + Sync + 'static> Entry<S> {
         self.check_messages::<Req, Resp>();
         self.grpc.push(Arc::new(move |state: S, request, bytes_max| {
             grpc::streaming(request, bytes_max, move |messages| handler(state.clone(), messages)).boxed()
+        }));
+        self
+    }
+
+    /// Adds a server-streaming handler for the next method in [`Spec::grpc`].
+    pub(super) fn grpc_server_stream<Req, Resp, Fut>(&mut self, handler: fn(S, Req, StreamSlot) -> Fut) -> &mut Self
+    where
+        Req: Name + Default + 'static,
+        Resp: Name + 'static,
+        Fut: Future<Output = Result<BoxStream<'static, Result<Resp>>>> + Send + 'static,
+    {
+        self.check_messages::<Req, Resp>();
+        self.grpc.push(Arc::new(move |state: S, request, bytes_max| {
+            let handler = move |message, slot| handler(state.clone(), message, slot);
+            grpc::server_streaming(request, bytes_max, handler).boxed()
         }));
         self
     }

@@ -207,9 +207,9 @@ struct EventPage {
     annotations: Vec<pb::Annotation>,
 }
 
-struct ShownEvent {
-    recorded: Recorded,
-    omit_payloads: bool,
+pub(super) struct ShownEvent {
+    pub(super) recorded: Recorded,
+    pub(super) omit_payloads: bool,
 }
 
 impl Serialize for ShownEvent {

@@ -1,8 +1,12 @@
 //! `orbit watch ID`: prints the events of an execution until it finishes.
+//!
+//! The live stream announces events and carries heartbeat details. The events themselves come from the history, which
+//! also has the annotations and the exact text of payloads. Without a stream, the history is polled.
 
 use std::time::Duration;
 
-use tokio::time::sleep;
+use serde_json::value::RawValue;
+use tokio::time::{Instant, sleep};
 use workflow::case;
 
 use super::{follow, history};
@@ -15,6 +19,8 @@ use crate::client::Client;
 use crate::client::migration::Annotation;
 use crate::client::responses::State;
 
+/// Duration of polling after a stream has failed.
+const STREAM_RETRY: Duration = Duration::from_secs(5);
 /// The polling interval after new events have arrived. The interval doubles after each poll that finds no events.
 const PAUSE_FIRST: Duration = Duration::from_millis(100);
 /// The maximum polling interval. It does not delay the exit, because a separate long poll reports the end of the
@@ -52,16 +58,55 @@ impl RemoteCommand for Watch {
 
     async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
         let mut cursor = Cursor { run: self.run, next: 1, began_ms: None, annotations: 0 };
-        let mut pause = PAUSE_FIRST;
-        let mut waiting = Box::pin(follow::wait_once(client, &self.id));
-        loop {
-            let before = (cursor.run, cursor.next);
-            if self.poll(client, &mut cursor, output).await? {
-                break;
-            }
+        let mut has_finished = self.poll(client, &mut cursor, output).await?;
+        while !has_finished {
             // Stop if the program that reads stdout has closed the pipe.
             if output.is_closed() {
                 return Ok(());
+            }
+            has_finished = self.follow_stream(client, &mut cursor, output).await?
+                || self.follow_history(client, &mut cursor, output).await?;
+        }
+        let state: State = follow::wait(client, &self.id).await?.read()?;
+        if self.remote.output == OutputFormat::Table {
+            follow::print_end(&state, output);
+        }
+        follow::require_completed(&state)
+    }
+}
+
+impl Watch {
+    /// Prints updates while the stream lasts. Returns true once the execution has finished.
+    async fn follow_stream(&self, client: &Client, cursor: &mut Cursor, output: &mut Output) -> Result<bool, Error> {
+        let Some(mut updates) = client.stream(&self.id, cursor.run, cursor.next).await else { return Ok(false) };
+        while !output.is_closed()
+            && let Some(update) = updates.next().await
+        {
+            match update.kind.as_str() {
+                "end" => return Ok(true),
+                "event" if (Some(update.run), update.seq) < (cursor.run, cursor.next) => {}
+                "heartbeat" if self.remote.output != OutputFormat::Table => {}
+                "heartbeat" => {
+                    let details = table::cut(update.details.as_deref().map_or("null", RawValue::get), DETAILS_MAX);
+                    output.note(format_args!("{:12}  (heartbeat) {}  {details}", "", update.unit.unwrap_or_default()));
+                }
+                // A keepalive also causes a read, because an annotation can appear without an event.
+                _ if self.poll(client, cursor, output).await? => return Ok(true),
+                _ => {}
+            }
+        }
+        Ok(false)
+    }
+
+    /// Polls until it is time to try the stream again. Returns true once the execution has finished.
+    async fn follow_history(&self, client: &Client, cursor: &mut Cursor, output: &mut Output) -> Result<bool, Error> {
+        let (until, mut pause) = (Instant::now() + STREAM_RETRY, PAUSE_FIRST);
+        let mut waiting = Box::pin(follow::wait_once(client, &self.id));
+        loop {
+            let before = (cursor.run, cursor.next);
+            let has_finished = self.poll(client, cursor, output).await?;
+            if has_finished || output.is_closed() || Instant::now() >= until {
+                return Ok(has_finished);
             }
             pause = if (cursor.run, cursor.next) == before { (pause * 2).min(PAUSE_LONGEST) } else { PAUSE_FIRST };
             tokio::select! {
@@ -75,15 +120,8 @@ impl RemoteCommand for Watch {
                 }
             }
         }
-        let state: State = follow::wait(client, &self.id).await?.read()?;
-        if self.remote.output == OutputFormat::Table {
-            follow::print_end(&state, output);
-        }
-        follow::require_completed(&state)
     }
-}
 
-impl Watch {
     /// Prints new events. Returns true once the execution has finished.
     async fn poll(&self, client: &Client, cursor: &mut Cursor, output: &mut Output) -> Result<bool, Error> {
         loop {

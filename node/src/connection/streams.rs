@@ -1,0 +1,71 @@
+//! Limits on live streams. They leave room for other requests, both on a listener and on an HTTP/2 connection.
+
+use std::sync::Arc;
+
+use http::{Extensions, Version};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio_util::sync::CancellationToken;
+
+use super::Connection;
+use crate::error::{Code, Error, Result};
+
+/// Streams per connection, out of the 1,024 concurrent requests that HTTP/2 may have.
+const PER_CONNECTION_MAX: usize = 1_000;
+
+/// The free stream slots of a listener or a connection. Clones share them.
+#[derive(Clone)]
+pub(crate) struct StreamLimit {
+    free: Arc<Semaphore>,
+    max: usize,
+}
+
+impl StreamLimit {
+    fn new(max: usize) -> Self {
+        Self { free: Arc::new(Semaphore::new(max)), max }
+    }
+
+    /// Lets streams use half the connections of a listener.
+    pub(crate) fn of_listener(connections_max: usize) -> Self {
+        Self::new(connections_max.div_ceil(2))
+    }
+
+    fn take(&self, owner: &str) -> Result<OwnedSemaphorePermit> {
+        Arc::clone(&self.free).try_acquire_owned().map_err(|_| {
+            let message = format!("this {owner} has its maximum of {} streams; use another, or retry later", self.max);
+            Error::new(Code::Overloaded, message)
+        })
+    }
+}
+
+impl Connection {
+    pub(crate) fn with_stream_limit(self, listener: &StreamLimit) -> Self {
+        Self { stream_limits: Some([StreamLimit::new(PER_CONNECTION_MAX), listener.clone()]), ..self }
+    }
+}
+
+/// One stream's share of the limits, released on drop.
+#[derive(Default)]
+pub(crate) struct StreamSlot {
+    _permits: Option<[OwnedSemaphorePermit; 2]>,
+    /// Closes the connection. Absent for HTTP/2, where other requests share it.
+    close: Option<CancellationToken>,
+}
+
+impl StreamSlot {
+    /// Takes a slot for a request. There is no limit unless it came from one of the node's listeners.
+    pub(crate) fn take(version: Version, extensions: &Extensions) -> Result<Self> {
+        let Some(connection) = extensions.get::<Arc<Connection>>() else { return Ok(Self::default()) };
+        let _permits = match &connection.stream_limits {
+            Some([own, listener]) => Some([own.take("connection")?, listener.take("node")?]),
+            None => None,
+        };
+        Ok(Self { _permits, close: (version < Version::HTTP_2).then(|| connection.evicted.clone()) })
+    }
+
+    /// Releases the slot of a client that has stopped reading.
+    pub(crate) fn disconnect(self) {
+        if let Some(close) = self.close {
+            close.cancel();
+        }
+    }
+}

@@ -1,0 +1,34 @@
+//! Encodes server-sent events.
+
+use axum::body::Body;
+use axum::http::{HeaderValue, StatusCode, header};
+use axum::response::Response;
+use bytes::Bytes;
+use futures::{Stream, StreamExt};
+
+use super::response::{error_json, raw};
+use crate::error::Result;
+
+pub(crate) const KEEPALIVE: &str = ": keepalive\n\n";
+
+/// An event whose data is one line of JSON.
+pub(crate) fn event(id: Option<&str>, name: &str, json: &[u8]) -> Bytes {
+    let id = id.map(|id| format!("id: {id}\n")).unwrap_or_default();
+    let mut event = format!("{id}event: {name}\ndata: ").into_bytes();
+    event.reserve_exact(json.len() + 2);
+    // Payloads keep their white space, which is the only place where JSON allows a line break.
+    event.extend(json.iter().map(|byte| if matches!(byte, b'\n' | b'\r') { b' ' } else { *byte }));
+    event.extend(b"\n\n");
+    event.into()
+}
+
+/// A response of encoded events. An error becomes the event `error`.
+pub(crate) fn response(events: impl Stream<Item = Result<Bytes>> + Send + 'static) -> Response {
+    let events = events.map(|result| result.unwrap_or_else(|error| event(None, "error", &error_json(&error))));
+    let body = Body::from_stream(events.map(Ok::<_, std::convert::Infallible>));
+    let mut response = raw(StatusCode::OK, "text/event-stream", body);
+    // Ask proxies neither to compress nor to buffer the response.
+    response.headers_mut().insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store, no-transform"));
+    response.headers_mut().insert("x-accel-buffering", HeaderValue::from_static("no"));
+    response
+}
