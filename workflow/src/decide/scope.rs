@@ -11,6 +11,7 @@ use crate::value::{Payload, Source, Value};
 use super::repeat::iteration_key;
 use super::{Corrections, Facts, Walk};
 
+mod progress;
 mod reader;
 mod sources;
 mod unit;
@@ -28,6 +29,8 @@ pub(crate) struct StepScope<'a> {
     extra: Vec<(&'static str, Extra)>,
     /// The payloads that the variables in `extra` were read from, by their paths.
     extra_payloads: Vec<Source>,
+    /// True for a query that reads running work.
+    sees_progress: bool,
     context: Rc<ViewContext<'a>>,
 }
 
@@ -105,7 +108,7 @@ impl<'a> StepScope<'a> {
     fn new(facts: Facts<'a>, key: &'a str, block: &'a str, corrections: Corrections) -> Self {
         let release = if corrections == Corrections::Applied { Release::Current } else { Release::Before080 };
         let context = Rc::new(ViewContext { facts, reader: Reader::new(release), reading: key });
-        StepScope { facts, key, block, extra: Vec::new(), extra_payloads: Vec::new(), context }
+        StepScope { facts, key, block, extra: Vec::new(), extra_payloads: Vec::new(), sees_progress: false, context }
     }
 
     /// Adds a variable.
@@ -183,7 +186,11 @@ impl<'a> StepScope<'a> {
         match name {
             "input" => Some(Operand::value(self.facts.state.head.input.as_ref().map(Payload::shared_value))),
             "execution" => Some(Operand::view(ExecutionView { facts: self.facts })),
-            "steps" => Some(Operand::view(StepsView { context: Rc::clone(&self.context), block: self.block })),
+            "steps" => Some(Operand::view(StepsView {
+                context: Rc::clone(&self.context),
+                block: self.block,
+                sees_progress: self.sees_progress,
+            })),
             _ => None,
         }
     }
@@ -233,10 +240,14 @@ impl<'a> View<'a> for ExecutionView<'a> {
 struct StepsView<'a> {
     context: Rc<ViewContext<'a>>,
     block: &'a str,
+    sees_progress: bool,
 }
 
 impl<'a> View<'a> for StepsView<'a> {
     fn member(&self, name: &str) -> Result<Operand<'a>, EvalError> {
+        if self.sees_progress {
+            return progress::step(&self.context, name);
+        }
         let unit = |key| Operand::view(UnitView { context: Rc::clone(&self.context), key, index: None });
         Ok(self.context.facts.step_key(self.block, name).map_or_else(Operand::null, unit))
     }

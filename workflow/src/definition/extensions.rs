@@ -105,8 +105,8 @@ impl Extended for Kind {
         match self {
             Kind::Task(task) => task.extension(probe),
             Kind::Workflow { name, version: _, input } => first(probe, &[name, input]),
-            Kind::Await(Await { signals: _, several: _, accept, until, timeout, on_timeout: _ }) => {
-                first(probe, &[accept, until, timeout])
+            Kind::Await(wait @ Await { signals: _, several: _, accept, until, timeout, on_timeout: _ }) => {
+                first(probe, &[accept, until, timeout]).or_else(|| wait.key()?.extension(probe))
             }
             Kind::Sleep(duration) => duration.extension(probe),
             Kind::SleepUntil(template) | Kind::ContinueAsNew { input: template } => template.extension(probe),
@@ -174,7 +174,7 @@ name: every-field
 version: 1.0.0
 tasks: {t: {version: 1.0.0}}
 workflows: {w: {version: 1.0.0}}
-signals: {s: {}, e: {}}
+signals: {s: {}, e: {}, k: {}}
 attributes: {a: {type: integer, value: "@"}}
 queries: {q: "@"}
 steps:
@@ -198,6 +198,7 @@ steps:
     signal: {execution: "${@}", name: "${@}", payload: "${@}"}
     compensate: {signal: {execution: "${@}", name: s}}
   - {id: wait, await: {signal: s, where: "@", until: "@", timeout: "${@}"}}
+  - {id: keyed, await: {signal: k, key: "${@}"}}
   - {id: nap, sleep: "${@}"}
   - {id: poll, task: t, repeat: {until: "@", delay: "${@}", max_delay: "${@}"}}
   - {id: alarm, sleep_until: "${@}"}

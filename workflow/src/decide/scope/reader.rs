@@ -7,11 +7,12 @@ use crate::expression::{Budget, EvalError, Release};
 use crate::key::Key;
 use crate::value::{Payload, Value};
 
-/// Selects a unit's output or its error.
+/// Selects a unit's output, error or item.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) enum Part {
     Output,
     Error,
+    Item,
 }
 
 /// Caches the values that expressions read. Each value is parsed and charged to the budget once, however often a loop

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{BlockScope, Extra, StepScope};
+use super::{BlockScope, Extra, StepScope, progress};
 use crate::decide::repeat::iteration_key;
 use crate::envelope::INLINE_BYTES_MAX;
 use crate::expression::{Budget, EvalError, Expression, Host};
@@ -15,7 +15,8 @@ impl BlockScope<'_> {
     /// # Errors
     /// As [`Expression::evaluate`], or the value holds a rounded integer.
     pub fn query(&self, expression: &Expression) -> Result<Value, EvalError> {
-        let scope = self.scope();
+        let sees_progress = self.0.definition.progress_read_by(expression).is_some();
+        let scope = StepScope { sees_progress, ..self.scope() };
         let value = expression.evaluate_in(&scope)?;
         let result = Payload::from(&value);
         if has_large_double(result.as_str()) {
@@ -63,15 +64,34 @@ impl StepScope<'_> {
         let steps: BTreeSet<_> = references().flat_map(|names| names.steps.keys()).collect();
         let source = |name: &String| Some(Source { payload: self.payload_of(name)?.clone(), name: name.clone() });
         let mut sources: Vec<_> = variables.into_iter().filter_map(source).collect();
-        for (id, key) in steps.into_iter().filter_map(|id| Some((id, self.facts.step_key(self.block, id)?))) {
-            let name = format!("steps.{id}");
-            self.add_unit(&key, &name, &mut sources);
-            let fan_out = self.facts.unit(&key).and_then(|unit| unit.fan_out.as_ref());
-            for index in 0..fan_out.map_or(0, |fan_out| fan_out.total) {
-                self.add_unit(&key::element(&key, index), &format!("{name}.units[{index}]"), &mut sources);
+        for id in steps {
+            if self.sees_progress {
+                self.add_instances(id, &mut sources);
+            } else if let Some(key) = self.facts.step_key(self.block, id) {
+                self.add_step(&key, &format!("steps.{id}"), &mut sources);
             }
         }
         sources
+    }
+
+    fn add_instances(&self, id: &str, sources: &mut Vec<Source>) {
+        let Some(step) = self.facts.definition.step_named(id) else { return };
+        for (position, key) in progress::current_keys(&self.facts, step, None).iter().flatten().enumerate() {
+            let mut name = format!("steps.{id}");
+            if let Some(item) = progress::enclosing_element(key).and_then(|at| self.facts.state.items.get(at)) {
+                name = format!("{name}.instances[{position}]");
+                sources.push(Source { name: format!("{name}.item"), payload: item.clone() });
+            }
+            self.add_step(key, &name, sources);
+        }
+    }
+
+    fn add_step(&self, key: &Key, name: &str, sources: &mut Vec<Source>) {
+        self.add_unit(key, name, sources);
+        let fan_out = self.facts.unit(key).and_then(|unit| unit.fan_out.as_ref());
+        for index in 0..fan_out.map_or(0, |fan_out| fan_out.total) {
+            self.add_unit(&key::element(key, index), &format!("{name}.units[{index}]"), sources);
+        }
     }
 
     fn add_unit(&self, key: &Key, name: &str, sources: &mut Vec<Source>) {

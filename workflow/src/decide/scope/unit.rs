@@ -14,7 +14,7 @@ const STEP: [&str; 7] = ["status", "output", "error", "started_at", "finished_at
 const ELEMENT: [&str; 4] = ["index", "status", "output", "error"];
 
 /// Memory for the view or the output of one element, without its key and its payload.
-const ELEMENT_BYTES: usize = 128;
+pub(super) const ELEMENT_BYTES: usize = 128;
 
 /// Memory limit that decides whether a parsed output is cached. The memory of the whole history, if parsed, is
 /// estimated from this output's ratio of memory to text. The output is cached if that estimate is within the limit.

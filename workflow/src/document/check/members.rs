@@ -2,8 +2,8 @@
 //! because uses such as `has(input.x)` may be intended: an undeclared member of `input`, a member of the output of a
 //! block that has no `result`, and a status that cannot occur.
 
-use super::Report;
 use super::uses::place_inside;
+use super::{Report, progress};
 use crate::document::fault::{Fault, nearest};
 use crate::document::marked::{Marked, Tree};
 use crate::document::outline::{Kind, Outline, Visibility};
@@ -62,10 +62,17 @@ pub(super) fn check(
 ) {
     let ExpressionSource { names, node, start, path, block } = *written;
     let place = |offset: &usize| place_inside(node, start + offset);
-    for ((_, member), offset) in &names.step_members {
-        if !STEP_MEMBERS.contains(&member.as_str()) {
-            let message = format!("a step has no `{member}`: it has {}", STEP_MEMBERS.join(", "));
-            report.faults.push(Fault::new(place(offset), path, message).suggest(likely(member, &STEP_MEMBERS)));
+    for ((id, member), offset) in &names.step_members {
+        let in_query = progress::members(outline, path, id);
+        if in_query.contains(&member.as_str()) {
+            continue;
+        }
+        if let Some(message) = progress::misuse(id, member, in_query) {
+            report.faults.push(Fault::new(place(offset), path, message));
+        } else if !STEP_MEMBERS.contains(&member.as_str()) {
+            let known = [STEP_MEMBERS.as_slice(), in_query].concat();
+            let message = format!("a step has no `{member}`: it has {}", known.join(", "));
+            report.faults.push(Fault::new(place(offset), path, message).suggest(likely(member, &known)));
         }
     }
     for (member, offset) in &names.unit_members {
@@ -88,7 +95,8 @@ pub(super) fn check(
         report.warn(place(offset), path, message);
     }
     for (id, offset) in &names.output_members {
-        let Some(Visibility::Visible(target)) = block.map(|block| outline.seen_from(block, id)) else { continue };
+        let visibility = block.map(|block| progress::visibility(outline, block, path, id));
+        let Some(Visibility::Visible(target)) = visibility else { continue };
         let target = &outline.steps[target];
         if target.kind == Some(Kind::Steps) && target.node.get("result").is_none() {
             let message = format!("the block `{id}` has no `result`, so its output is null: give it one");

@@ -7,6 +7,7 @@ use serde_json::Value as Json;
 
 use super::scope::{EXECUTION_FIELDS, Variables};
 use crate::contract::Shape;
+use crate::definition::progress::{COUNTERS, CURRENT_ITERATION};
 use crate::document::marked::Marked;
 use crate::document::outline::{Kind, Outline, StepNode};
 use crate::expression::lint::{Environment, Type};
@@ -119,8 +120,8 @@ impl<'a> Environment<'a> for Visible<'_, '_, 'a> {
         let Some(&step) = self.0.outline.by_id.get(id) else { return Type::Unknown };
         let (unit, is_list) = (self.0.output(step), self.0.outline.steps[step].node.get("for").is_some());
         let output = if is_list { Type::list(unit) } else { unit };
-        let counts = ["started_at", "finished_at", "iteration"].map(|name| (name, Type::Integer));
-        Type::map(counts.into_iter().chain([("output", output)]))
+        let counts = ["started_at", "finished_at", "iteration", CURRENT_ITERATION].into_iter().chain(COUNTERS);
+        Type::map(counts.map(|name| (name, Type::Integer)).chain([("output", output)]))
     }
 
     fn checks_input(&self) -> bool {

@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 use super::interpolation::{self, Interpolated};
 use super::scope::{EXECUTION_FIELDS, Variables};
 use super::types::{Shapes, Types, Visible};
-use super::{Report, hyphens, literals, members};
+use super::{Report, hyphens, literals, members, progress};
 use crate::document::fault::{FAULTS_MAX, Fault, TEXT_MAX};
 use crate::document::marked::{Marked, SourcePosition, Tree, join};
 use crate::document::outline::{BlockNode, BlockOwner, Outline, Visibility};
@@ -197,6 +197,7 @@ impl<'a> Checker<'_, 'a> {
         }
         if let Some(wait) = node.get("await") {
             let path = join(path, "await");
+            self.template(wait.get("key"), &join(&path, "key"), at);
             self.template(wait.get("timeout"), &join(&path, "timeout"), at);
             let taking = at.variables.with(&["signal"]).with_type("payload", self.types.payload(Some(wait)));
             self.expression(wait.get("where"), &join(&path, "where"), ExpressionSite { variables: &taking, ..at });
@@ -363,7 +364,7 @@ impl<'a> Checker<'_, 'a> {
             self.report.fault(place, path, "steps cannot be referenced here: this is evaluated before any starts");
             return None;
         };
-        match self.outline.seen_from(block, id) {
+        match progress::visibility(self.outline, block, path, id) {
             Visibility::Visible(target) => Some(target),
             Visibility::Hidden(target) => {
                 let home = self.outline.blocks[self.outline.steps[target].block].home;
