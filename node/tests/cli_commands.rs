@@ -92,6 +92,19 @@ fn query_prints_its_value_and_can_wait_for_a_non_null_value() {
 }
 
 #[test]
+fn query_follow_prints_each_change_until_the_execution_finishes() {
+    let (tries, script) = (AtomicUsize::new(0), [("1", false), ("1", false), ("null", false), ("null", true)]);
+    let server = Fake::new(move |_| {
+        let (value, finished) = script[tries.fetch_add(1, Ordering::Relaxed)];
+        ok(&format!(r#"{{"value":{value},"digest":"d{value}","finished":{finished}}}"#))
+    });
+    assert_eq!(server.orbit(&["query", "e1", "q", "--follow"]), ("1\nnull\n".into(), String::new(), 0));
+    let requests = server.seen();
+    let digests: Vec<_> = requests.iter().map(|seen| seen.path.split_once("changed_from=").unwrap().1).collect();
+    assert_eq!(digests, ["", "d1", "d1", "dnull"]);
+}
+
+#[test]
 fn oversized_query_value_is_an_error() {
     let server = Fake::new(|_| ok(r#"{"execution_id":"e1","query":"q","omitted":["value"]}"#));
     let (out, err, code) = server.orbit(&["query", "e1", "q", "--wait", "1m"]);

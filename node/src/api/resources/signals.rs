@@ -5,6 +5,7 @@ use std::time::Duration;
 use axum::http::StatusCode;
 use axum::response::Response;
 use orbit_actors::api::{QueryAnswer, SendSignal, Signalled, StartExecution};
+use orbit_actors::internal::QueryChange;
 use orbit_raft::Environment;
 use orbit_wire::api as pb;
 use serde::Deserialize;
@@ -79,7 +80,7 @@ pub(super) fn register<E: Environment>(registry: &mut Registry<Service<E>>) {
         .grpc(signal_grpc);
     registry
         .add_http(&QUERY, query_http)
-        .parameters(&["id", "query", "wait_ms"])
+        .parameters(&["id", "query", "wait_ms", "changed_from"])
         .returns(&[200], Json("QueryAnswer"))
         .grpc(query_grpc);
 }
@@ -193,25 +194,53 @@ pub(crate) async fn query<E: Environment>(
     })
 }
 
+async fn query_change<E: Environment>(
+    service: &Service<E>,
+    id: &str,
+    name: &str,
+    from: &str,
+    wait_ms: Option<u64>,
+) -> Result<QueryChange> {
+    service.check_execution(id).await?;
+    validate::signal("query", name)?;
+    Ok(tokio::select! {
+        change = service.engine().query_change(id, name, from, QUERY_WAIT_MS.duration(wait_ms)) => change?,
+        () = service.closing() => service.engine().query_change(id, name, from, Duration::ZERO).await?,
+    })
+}
+
 async fn query_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
     #[derive(Deserialize)]
     #[serde(deny_unknown_fields)]
     struct Query {
         wait_ms: Option<Number>,
+        changed_from: Option<String>,
     }
-    let Query { wait_ms } = call.query()?;
-    response::ok(&query(&service, call.path("id"), call.path("name"), wait_ms.map(|time| time.0)).await?)
+    let Query { wait_ms, changed_from } = call.query()?;
+    let (id, name, wait_ms) = (call.path("id"), call.path("name"), wait_ms.map(|time| time.0));
+    match changed_from {
+        Some(from) => response::ok(&query_change(&service, id, name, &from, wait_ms).await?),
+        None => response::ok(&query(&service, id, name, wait_ms).await?),
+    }
 }
 
 async fn query_grpc<E: Environment>(
     service: Service<E>,
     request: pb::QueryExecutionRequest,
 ) -> Result<pb::QueryExecutionResponse> {
-    let answer = query(&service, &request.execution_id, &request.query, request.wait_ms).await?;
+    let (id, name) = (&request.execution_id, &request.query);
+    let QueryChange { answer, digest, finished } = if let Some(from) = &request.changed_from {
+        query_change(&service, id, name, from, request.wait_ms).await?
+    } else {
+        let answer = query(&service, id, name, request.wait_ms).await?;
+        QueryChange { answer, digest: String::new(), finished: false }
+    };
     Ok(pb::QueryExecutionResponse {
         value: answer.value.as_ref().map(grpc::json).transpose()?.unwrap_or_default(),
         omitted: answer.omitted.into_iter().map(str::to_owned).collect(),
         execution_id: answer.execution_id,
         query: answer.query,
+        digest,
+        finished,
     })
 }
