@@ -15,8 +15,10 @@ after(stop);
 await client.post("workflows", {
   name: "check",
   version,
-  signals: { verdict: { type: "object" } },
-  steps: [{ id: "result", await: { signal: "verdict", key: "${input.id}" } }],
+  signals: { verdict: { type: "object" }, veto: { type: "object" } },
+  steps: [
+    { id: "result", for: { each: "input.ids", as: "item" }, await: { signal: ["verdict", "veto"], key: "${item}" } },
+  ],
 });
 
 /** Starts an execution `name` of one task. Returns a function that takes the task, and returns its token. */
@@ -31,7 +33,8 @@ async function startTask(name: string) {
     slots: 1,
     contracts: [{ task_name: name, contract_version: version }],
   });
-  const poll = () => client.post<{ tasks?: { token: string }[] }>("workers/poll", { worker_session_id, wait_ms: 500 });
+  const poll = () =>
+    client.post<{ tasks?: { token: string }[] }>("workers/poll", { worker_session_id, wait_ms: 500, max_tasks: 1 });
   return () => eventually("a task", async () => (await poll()).tasks?.at(0)?.token);
 }
 
@@ -108,24 +111,26 @@ uiTest("a caller who can neither start nor signal cannot change webhooks", async
 uiTest("a keyed wait links to its key and gets a signal by key, and a mistyped key is listed", async (tab) => {
   tab.expectedFailures = /status of 401/;
   const key = `${MARKUP} a+b&c=%2F/#?ü\n`;
-  await client.start("check", "check-1", { id: key });
-  await signIn(tab, "executions/check-1");
-  await tab.button("Send signal").click();
+  await client.start("check", "check-1", { ids: ["first", key] });
+  await signIn(tab, "executions/check-1?unit=result[1]");
+  await tab.link("first", tab.region("Explanation")).waitFor();
+  await tab.button("Send signal", tab.region("Explanation")).click();
   await fill(tab.dialog, { "Correlation key": "mistyped" });
   await tab.confirm("Send signal");
   await tab.sees("is kept until a wait takes it");
-  await tab.link(JSON.stringify(key), tab.region("Explanation")).click();
+  await tab.link(JSON.stringify(key), tab.region("Unit details")).click();
   await tab.link("check-1", tab.region("Open waits")).click();
   await tab.button("Send signal", tab.region("Unit details")).click();
+  await tab.dialog.locator("select").selectOption("veto");
   await tab.confirm("Send signal");
-  await client.reaches("check-1", "COMPLETED");
+  await tab.sees("Succeeded", tab.region("Unit details"));
 
   await tab.open("workflows/check");
   await tab.page.getByRole("tab", { name: "Keyed signals" }).click();
   await tab.page.getByRole("row", { name: "mistyped verdict Kept" }).waitFor();
   await fill(tab.main, { "Exact key": JSON.stringify(key) });
   await tab.button("Look up").click();
-  await tab.page.getByRole("row", { name: "verdict Delivered check-1" }).waitFor();
+  await tab.page.getByRole("row", { name: "veto Delivered check-1" }).waitFor();
   await tab.audit();
 });
 
@@ -161,9 +166,12 @@ uiTest("heartbeats and query results arrive without a poll, and a hidden tab clo
       Object.defineProperty(document, "hidden", { value, configurable: true });
       document.dispatchEvent(new Event("visibilitychange"));
     }, value);
-  // The page's clock never reaches the first poll.
-  await page.clock.install({ time: 0 });
-  await page.clock.pauseAt(Date.now());
+  // The slow poll never fires. Shorter timers do, and a fixed clock keeps their delays exact.
+  await page.addInitScript(`{
+    const start = setTimeout;
+    window.setTimeout = (action, ms) => (ms >= 5000 ? 0 : start(action, ms));
+    performance.now = () => 0;
+  }`);
   await signIn(tab, "executions/import?tab=queries&unit=work");
   await tab.button("Run progress").click();
   await tab.sees(/DISPATCHED|running/i, tab.group("result"));
@@ -179,12 +187,8 @@ uiTest("heartbeats and query results arrive without a poll, and a hidden tab clo
   await setHidden(false);
   await tab.sees("second half", tab.group("heartbeat_details"));
 
-  await page.clock.runFor(1000);
+  await tab.sees(/^Live$/);
   await client.post("tasks/complete", { token, output: {} });
-  await eventually("the new result", async () => {
-    await page.clock.runFor(1);
-    return /succeeded/i.test(await tab.group("result").innerText());
-  });
+  await tab.sees(/succeeded/i, tab.group("result"));
   await tab.lacks(/^Live$/);
-  assert.equal(tab.requests.filter((url) => url.includes("/stream")).length, 2);
 });

@@ -50,7 +50,9 @@
 
 <style>
   .id {
-    min-width: 8rem;
+    width: 20rem;
+    min-width: 10rem;
+    overflow-wrap: anywhere;
   }
   .details {
     min-width: 18rem;

@@ -20,7 +20,7 @@
 {#if kind === "cancel"}
   <CancelDialog {onclose} />
 {:else if kind === "signal"}
-  <SignalDialog initial={run.action?.signal} initialKey={run.action?.key} {onclose} />
+  <SignalDialog initial={run.action?.signal} wait={run.action?.wait} {onclose} />
 {:else if kind === "migrate"}
   <MigrateDialog {onclose} />
 {:else if kind === "stay"}

@@ -14,10 +14,11 @@
   import type { KeyedSignal } from "../../signals/types";
   import { getRun } from "../run.svelte";
   import { keyedSignals } from "../steps";
+  import type { Wait } from "../types";
   import CommandPreview from "./CommandPreview.svelte";
   import { perform } from "./perform";
 
-  let { initial, initialKey, onclose }: { initial?: string; initialKey?: string; onclose: () => void } = $props();
+  let { initial, wait, onclose }: { initial?: string; wait?: Wait; onclose: () => void } = $props();
   const run = getRun();
   // One id for all submissions, so that repeating one after a lost response delivers the signal once.
   const dedupId = `ui-${crypto.getRandomValues(new Uint32Array(4)).join("-")}`;
@@ -30,10 +31,9 @@
   const workflow = $derived(run.summary.workflow);
   /** The keys of the run's open waits for the signal. */
   const awaitedKeys = $derived(
-    [
-      name === initial ? initialKey : undefined,
-      ...(run.explanation.units ?? []).map(({ wait }) => wait?.signals?.includes(name) && wait.key),
-    ].flatMap((key) => (key ? formatKey(key) : [])),
+    [wait, ...(run.explanation.units ?? []).map((unit) => unit.wait)].flatMap((open) =>
+      open?.key && open.signals?.includes(name) ? formatKey(open.key) : [],
+    ),
   );
   const isKeyed = $derived(awaitedKeys.length > 0 || keyedSignals(run.document.data).has(name));
   // Only the choice of a signal fills the field. An update of the run must not redirect the signal.
@@ -84,12 +84,13 @@
     />
   {/if}
   {#key name}<SchemaForm label="Payload" schema={schemas?.[name]} bind:text />{/key}
-  {#if isKeyed}
-    <Command text={[orbit(), ...["signal", workflow, name, argument, `--key=${key}`].map(shellQuote)].join(" ")} />
-  {:else}
+  {#if !isKeyed}
     <CommandPreview
       request={isComplete ? { action: "signal", signal: name, payload: parseJson(payload) } : undefined}
     />
     <Command text={run.command("signal", name, argument)} />
+  {:else if formatKey(key) === key}
+    <!-- Other keys can have control characters, which are not safe to paste into a terminal. -->
+    <Command text={[orbit(), ...["signal", workflow, name, argument, `--key=${key}`].map(shellQuote)].join(" ")} />
   {/if}
 </ActionDialog>

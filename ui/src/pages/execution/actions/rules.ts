@@ -1,7 +1,7 @@
 // The actions that fit the state of a run. The node has the last word on each.
 
 import { isPlainStep } from "../keys";
-import type { Explanation, UnitSummary } from "../types";
+import type { Explanation, UnitSummary, Wait } from "../types";
 
 export type RedriveKind = "retry" | "resolve" | "fail";
 export type ControlKind = "pause" | "resume" | "delete";
@@ -13,8 +13,8 @@ export interface Action {
   unit?: UnitSummary;
   /** The signal to offer first. */
   signal?: string;
-  /** The correlation key to offer for it. */
-  key?: string;
+  /** The wait whose correlation key to offer first. */
+  wait?: Wait;
 }
 
 export function isRedrive(kind: Action["kind"]): kind is RedriveKind {

@@ -36,8 +36,9 @@
 
   /** Payloads can be large, so they reload only if this unit may have changed. */
   function currentRevision(): string {
-    // The holders of a limit change without an event in this run.
-    if (!polled && details.data?.summary.wait?.limit) return String(run.explanation.as_of_ms);
+    // The holders of a limit change, and a running task is deferred, without an event in this run.
+    const wait = details.data?.summary.wait;
+    if (!polled && (wait?.limit || wait?.reason === "running")) return String(run.explanation.as_of_ms);
     if (details.data?.summary.status !== "SUCCEEDED") revision = polled ? unitRevision(polled) : run.revision;
     return revision;
   }

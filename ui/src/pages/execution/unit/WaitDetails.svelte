@@ -30,7 +30,7 @@
   {#if wait.until_ms}<p class="muted">{DEADLINES[wait.reason] ?? "Times out"} at <Time ms={wait.until_ms} /></p>{/if}
 </div>
 {#if signals.length && run.allows({ kind: "signal" })}
-  <div class="row"><ActionButton action={{ kind: "signal", signal: signals[0], key: wait.key }} /></div>
+  <div class="row"><ActionButton action={{ kind: "signal", signal: signals[0], wait }} /></div>
 {/if}
 {#if unmatched.length}
   <section>
