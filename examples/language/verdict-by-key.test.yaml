@@ -34,7 +34,7 @@
   expect: {of: next, status: completed, output: late, includes: [WorkflowFailed AWAIT_TIMEOUT]}
 
 - name: a repeated signal is delivered once
-  starts: [{id: x}, {id: other}]
+  starts: [{id: x}, {id: other, at: 1s}]
   mocks: {submit: {output: {check_id: c1}}}
   signals:
     - {at: 1m, name: verdict, key: c1, payload: clear, dedup_id: d, answer: {duplicate: false}}

@@ -10,10 +10,10 @@ use super::rejection::Rejection;
 use super::world::{Action, World};
 use crate::command::Refusal;
 use crate::command::deliver_by_key::DeliverByKey;
-use crate::decide::keyed::keyed_wait;
+use crate::decide::keyed::{keyed_wait, keyed_waits};
 use crate::definition::Definition;
 use crate::definition::keyed::{correlation_key, is_keyed_signal};
-use crate::event::Event;
+use crate::event::{Event, Seq};
 use crate::key::Key;
 use crate::value::{Payload, Value};
 
@@ -32,15 +32,13 @@ pub(super) type TopicId = (String, String);
 #[derive(Default)]
 pub(super) struct Topics {
     by_id: BTreeMap<TopicId, Topic>,
-    /// The number of times that each wait has begun. A redriven wait loses its earlier place.
-    generations: HashMap<(RunIndex, Key), u32>,
 }
 
 #[derive(Default)]
 struct Topic {
     kept: VecDeque<KeptSignal>,
     /// Waits by signal name, oldest first. One that has ended is removed when it reaches the front.
-    waits: HashMap<String, VecDeque<Subscription>>,
+    waits: HashMap<String, BTreeMap<WaitOrder, (RunIndex, Key)>>,
     /// The first payload, and the time until which it is remembered, by signal name and deduplication id.
     dedup: HashMap<(String, String), (Value, u64)>,
     /// The names of the signals that expired or were rejected, each with a predicate for its note.
@@ -54,11 +52,8 @@ struct KeptSignal {
     expires_at_ms: u64,
 }
 
-#[derive(Clone)]
-struct Subscription {
-    wait: (RunIndex, Key),
-    generation: u32,
-}
+/// The start time and first event of a wait, its run number and its execution id.
+type WaitOrder = (u64, Seq, u32, String);
 
 impl Topics {
     /// The topic, without the signals that have expired.
@@ -94,9 +89,7 @@ impl World<'_> {
         if !TTL_MS.contains(&ttl_ms) {
             return Err(Rejection::because("INVALID_REQUEST", "`ttl` must be from 1s to 90d"));
         }
-        let definition = self.receiver(step)?;
-        let contract = definition.signals.get(&step.name).ok_or("UNKNOWN_SIGNAL")?;
-        contract.accept(payload.clone()).map_err(Refusal::InvalidSignal)?;
+        let definition = self.receiver(step, &payload)?;
         let (id, now_ms) = ((definition.name.clone(), key), self.now_ms);
         let topic = self.topics.current(&id, now_ms);
         let row = step.dedup_id.clone().map(|dedup_id| (step.name.clone(), dedup_id));
@@ -116,14 +109,19 @@ impl World<'_> {
         Ok(false)
     }
 
-    /// The newest version of the addressed workflow that awaits the signal by key.
-    fn receiver(&self, step: &SignalStep) -> Result<Arc<Definition>, Rejection> {
+    /// A version of the addressed workflow that awaits the signal by key, and accepts its payload.
+    fn receiver(&self, step: &SignalStep, payload: &Payload) -> Result<Arc<Definition>, Rejection> {
         let first = self.definitions.first().map(|definition| &definition.name);
         let workflow = step.workflow.as_ref().or(first).filter(|name| self.definition(name, None).is_some());
         let workflow = workflow.ok_or("WORKFLOW_NOT_FOUND")?;
-        let versions = self.definitions.iter().filter(|it| it.name == *workflow && is_keyed_signal(it, &step.name));
-        let unknown = || Rejection::because("UNKNOWN_SIGNAL", format!("{workflow} awaits no {} by key", step.name));
-        versions.max_by_key(|definition| &definition.version).cloned().ok_or_else(unknown)
+        let mut rejection = Rejection::because("UNKNOWN_SIGNAL", format!("{workflow} awaits no {} by key", step.name));
+        for version in self.definitions.iter().filter(|it| it.name == *workflow && is_keyed_signal(it, &step.name)) {
+            match version.signals.get(&step.name).ok_or("UNKNOWN_SIGNAL")?.accept(payload.clone()) {
+                Ok(_) => return Ok(Arc::clone(version)),
+                Err(faults) => rejection = Refusal::InvalidSignal(faults).into(),
+            }
+        }
+        Err(rejection)
     }
 
     /// Subscribes the keyed waits that the events from index `first_event` on have opened.
@@ -131,20 +129,18 @@ impl World<'_> {
         let live = &self.lives[at.0];
         let facts = live.run.facts(self.now_ms);
         let opened = live.history[first_event..].iter().flat_map(|recorded| match &recorded.event {
-            Event::StepOpened(opened) => std::slice::from_ref(&opened.step),
-            Event::WorkflowRedriven(redriven) => redriven.steps.as_slice(),
-            _ => &[],
+            Event::StepOpened(e) => Vec::from_iter(keyed_wait(&facts, &e.step).map(|wait| (e.step.clone(), wait))),
+            Event::WorkflowRedriven(_) | Event::WorkflowResumed(_) => keyed_waits(&facts),
+            _ => Vec::new(),
         });
         let mut ready = Vec::new();
-        for unit in opened {
-            let Some(wait) = keyed_wait(&facts, unit) else { continue };
-            let generation = self.topics.generations.entry((at, unit.clone())).or_default();
-            *generation += 1;
-            let subscription = Subscription { wait: (at, unit.clone()), generation: *generation };
+        for (unit, wait) in opened {
+            let Some(row) = facts.unit(&unit) else { continue };
+            let order = (row.started_at_ms, row.since, facts.state.head.run, facts.execution_id.to_owned());
             let id = (facts.definition.name.clone(), wait.key);
             let topic = self.topics.current(&id, self.now_ms);
             for name in wait.signals {
-                topic.waits.entry(name.clone()).or_default().push_back(subscription.clone());
+                topic.waits.entry(name.clone()).or_default().insert(order.clone(), (at, unit.clone()));
             }
             if !topic.kept.is_empty() {
                 ready.push(id);
@@ -169,19 +165,14 @@ impl World<'_> {
 
     /// Removes the oldest signal that has a wait, and returns it with the oldest such wait.
     fn take_match(&mut self, id: &TopicId) -> Option<(KeptSignal, (RunIndex, Key))> {
-        let Topics { by_id, generations } = &mut self.topics;
-        let (Topic { kept, waits, .. }, lives, now_ms) = (by_id.get_mut(id)?, &self.lives, self.now_ms);
-        let is_open = |subscription: &Subscription| {
-            let (at, unit) = &subscription.wait;
-            generations.get(&subscription.wait) == Some(&subscription.generation)
-                && keyed_wait(&lives[at.0].run.facts(now_ms), unit).is_some()
-        };
+        let (Topic { kept, waits, .. }, lives, now_ms) = (self.topics.by_id.get_mut(id)?, &self.lives, self.now_ms);
+        let is_open = |(at, unit): &(RunIndex, Key)| keyed_wait(&lives[at.0].run.facts(now_ms), unit).is_some();
         let (index, wait) = kept.iter().enumerate().find_map(|(index, signal)| {
             let queue = waits.get_mut(&signal.name)?;
-            while !is_open(queue.front()?) {
-                queue.pop_front();
+            while !is_open(queue.values().next()?) {
+                queue.pop_first();
             }
-            Some((index, queue.front()?.wait.clone()))
+            Some((index, queue.values().next()?.clone()))
         })?;
         Some((kept.remove(index)?, wait))
     }

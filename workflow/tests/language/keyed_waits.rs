@@ -139,11 +139,12 @@ fn signals_of_one_key_keep_their_order_across_names() {
 }
 
 #[test]
-fn redriven_wait_queues_behind_the_open_ones() {
+fn redriven_wait_keeps_its_place() {
     shows(
         &(waiting("key: k, timeout: 1h") + "result: '${steps.w.output}'"),
-        "starts: [{id: x}, {id: z, at: 70m}], redrive: [{at: 80m}], expect: {status: completed, output: 2}, \
-         signals: [{at: 90m, name: s, key: k, payload: 1}, {at: 91m, name: s, key: k, payload: 2}]",
+        "starts: [{id: x}, {id: v, at: 50m}, {id: z, at: 70m}], redrive: [{at: 80m}], \
+         expect: {status: completed, output: 2}, \
+         signals: [{at: 75m, name: s, key: k, payload: 1}, {at: 91m, name: s, key: k, payload: 2}]",
     );
 }
 
