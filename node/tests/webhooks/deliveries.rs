@@ -19,7 +19,7 @@ fn each_scheme_recognizes_a_repetition_by_signed_data() {
     let node = node("");
     let now = create(&node, "github", json!({}))["created_at_ms"].as_u64().unwrap() / 1_000;
     let send = |(id, body): (&str, &str)| outcome(&node, signed("github", body).header("x-github-delivery", id));
-    assert_eq!([("a", "[1]"), ("b", "[1]"), ("a", "[2]")].map(send), ["started", "duplicate", "started"]);
+    assert_eq!([("a", "{}"), ("b", "{}"), ("a", r#"{"n": 2}"#)].map(send), ["started", "duplicate", "started"]);
 
     let expected = ["started", "duplicate", "started", "401 UNAUTHENTICATED"];
     let attempts = [("a", now), ("a", now + 1), ("b", now), ("c", now - 301)];
@@ -34,9 +34,9 @@ fn each_scheme_recognizes_a_repetition_by_signed_data() {
     let created = call(&node, "POST", "webhooks", json!({"name": "std", "settings": {"workflow": "order"}})).json();
     let key = BASE64_STANDARD.decode(created["secret"].as_str().unwrap().strip_prefix("whsec_").unwrap()).unwrap();
     let send = |(id, time): (&str, u64)| {
-        let signature = format!("v1,{}", BASE64_STANDARD.encode(sign(&key, format!("{id}.{time}.[]"))));
+        let signature = format!("v1,{}", BASE64_STANDARD.encode(sign(&key, format!("{id}.{time}.{{}}"))));
         let request = Ask::new("POST", "/hooks/std").header("webhook-id", id).header("webhook-signature", &signature);
-        outcome(&node, request.header("webhook-timestamp", &time.to_string()).json("[]"))
+        outcome(&node, request.header("webhook-timestamp", &time.to_string()).json("{}"))
     };
     assert_eq!(attempts.map(send), expected);
     assert_eq!(get(&node, "executions").json()["executions"].as_array().unwrap().len(), 6);
@@ -105,10 +105,10 @@ fn unusual_bodies_have_their_documented_results() {
     create(&node, "a", json!({}));
     let form = |body: &str| github("a", SECRET, "application/x-www-form-urlencoded", body);
     for (request, expected) in [
-        (signed("a", "\u{feff}[18446744073709551617, 1.0]\r\n"), "[18446744073709551617, 1.0]"),
+        (signed("a", "\u{feff}{\"a\": 18446744073709551617}\r\n"), r#"{"a": 18446744073709551617}"#),
         (signed("a/?from=vendor", ""), "{}"),
-        (form("[1]"), "[1]"),
-        (form("payload=%5B%22%C3%A4+b%22%5D"), r#"["ä b"]"#),
+        (form(r#"{"a":1}"#), r#"{"a":1}"#),
+        (form("payload=%7B%22%C3%A4+b%22%3A1%7D"), r#"{"ä b":1}"#),
     ] {
         assert_eq!(input(&node, request), expected);
     }
@@ -118,6 +118,7 @@ fn unusual_bodies_have_their_documented_results() {
         (form("a=1&b=2"), "415 UNSUPPORTED_MEDIA_TYPE"),
         (signed("a", "{}").header("content-encoding", "gzip"), "415 UNSUPPORTED_MEDIA_TYPE"),
         (form("{"), "400 INVALID_REQUEST"),
+        (signed("a", "[]"), "400 INVALID_INPUT"),
         (signed("a", "<xml/>"), "400 INVALID_REQUEST"),
         (signed("a", r#"{"a": 1, "a": 2}"#), "400 INVALID_REQUEST"),
         (signed("a", &("[".repeat(999) + &"]".repeat(999))), "400 INVALID_REQUEST"),
@@ -130,5 +131,5 @@ fn unusual_bodies_have_their_documented_results() {
     ] {
         assert_eq!(outcome(&node, request), expected);
     }
-    assert_eq!(listed(&node, "a", "outcome").len(), 17);
+    assert_eq!(listed(&node, "a", "outcome").len(), 18);
 }
