@@ -103,5 +103,5 @@ async fn a_stream_resumes_at_another_address() {
     let last = StreamOptions::default().start_at(1, events.len().try_into().unwrap());
     let tail = execution.stream_with(last).into_vec().await.unwrap();
     assert!(matches!(&tail[..], [Update::Event { .. }, Update::End { status, .. }] if status == "CANCELLED"));
-    assert_eq!(client.execution("none").stream().try_next().await.unwrap_err().code(), Some("EXECUTION_NOT_FOUND"));
+    assert_eq!(client.execution("none").stream().try_next().await.unwrap_err().code(), Some("NOT_FOUND"));
 }
