@@ -36,9 +36,7 @@ pub(super) fn relay<T: Send + 'static>(
             () = sender.closed() => return None,
             result = forward(source, &sender) => result.err()?,
         };
-        if timeout(ERROR_GRACE, sender.reserve()).await.is_err() {
-            slot.disconnect();
-        }
+        slot.disconnect_after(ERROR_GRACE);
         Some(error)
     });
     let panicked = |_| Some(Error::new(Code::Internal, "the stream failed; see the node's log"));

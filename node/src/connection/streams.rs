@@ -1,6 +1,7 @@
 //! Limits on live streams. They leave room for other requests, both on a listener and on an HTTP/2 connection.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use http::{Extensions, Version};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -62,10 +63,13 @@ impl StreamSlot {
         Ok(Self { _permits, close: (version < Version::HTTP_2).then(|| connection.evicted.clone()) })
     }
 
-    /// Releases the slot of a client that has stopped reading.
-    pub(crate) fn disconnect(self) {
+    /// Releases the slot of a failed stream, and later closes its connection, in case the client is not reading.
+    pub(crate) fn disconnect_after(self, grace: Duration) {
         if let Some(close) = self.close {
-            close.cancel();
+            tokio::spawn(async move {
+                tokio::time::sleep(grace).await;
+                close.cancel();
+            });
         }
     }
 }

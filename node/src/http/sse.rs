@@ -1,7 +1,7 @@
 //! Encodes server-sent events.
 
 use axum::body::Body;
-use axum::http::{HeaderValue, StatusCode, header};
+use axum::http::{HeaderValue, StatusCode, Version, header};
 use axum::response::Response;
 use bytes::Bytes;
 use futures::{Stream, StreamExt};
@@ -23,12 +23,16 @@ pub(crate) fn event(id: Option<&str>, name: &str, json: &[u8]) -> Bytes {
 }
 
 /// A response of encoded events. An error becomes the event `error`.
-pub(crate) fn response(events: impl Stream<Item = Result<Bytes>> + Send + 'static) -> Response {
+pub(crate) fn response(version: Version, events: impl Stream<Item = Result<Bytes>> + Send + 'static) -> Response {
     let events = events.map(|result| result.unwrap_or_else(|error| event(None, "error", &error_json(&error))));
     let body = Body::from_stream(events.map(Ok::<_, std::convert::Infallible>));
     let mut response = raw(StatusCode::OK, "text/event-stream", body);
     // Ask proxies neither to compress nor to buffer the response.
     response.headers_mut().insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store, no-transform"));
     response.headers_mut().insert("x-accel-buffering", HeaderValue::from_static("no"));
+    if version < Version::HTTP_2 {
+        // A failed stream closes its connection, so no other request may follow on it.
+        response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
+    }
     response
 }

@@ -111,7 +111,7 @@ async fn stream_http<E: Environment>(service: Service<E>, call: Call) -> Result<
         (request.run, request.from) = (Some(run), Some(seq.saturating_add(1)));
     }
     let updates = open(service, request, StreamSlot::take(head.version, &head.extensions)?).await?;
-    Ok(sse::response(updates.map(|update| encode(&update?))))
+    Ok(sse::response(head.version, updates.map(|update| encode(&update?))))
 }
 
 fn position(id: &str) -> Option<(u32, u64)> {
