@@ -121,6 +121,22 @@ fn empty_stdout_becomes_a_null_task_output() {
 }
 
 #[test]
+fn deferring_worker_skips_a_stale_task_and_keeps_the_token_out_of_a_failure() {
+    let node = Node::new(["t1", "t2", "t3"].map(|token| task(token, "{}")).into(), |seen| {
+        (seen.path == "/v1/tasks/completion-token").then(|| match seen.before {
+            0 => refusal(404, "NOT_FOUND", "stale"),
+            1 => refusal(409, "CLUSTER_FORMAT", "too old"),
+            2 => None,
+            _ => ok(r#"{"completion_token":"secret"}"#),
+        })
+    });
+    let _worker = node.worker(&[&FIXED[..], &["--defer"]].concat(), "echo no /$ORBIT_COMPLETION_TOKEN >&2; exit 1");
+    let first = node.next("/v1/tasks/fail");
+    assert_eq!([&first["token"], &first["error_code"]], ["t2", "COMMAND_NOT_STARTED"]);
+    assert_eq!(node.next("/v1/tasks/fail")["error_message"], "no /[token]");
+}
+
+#[test]
 fn retry_after_line_on_stderr_becomes_the_delay() {
     assert_eq!(report("echo ORBIT_RETRY_AFTER=30 >&2; exit 1", &[], "/v1/tasks/fail")["retry_after_ms"], 30_000);
     assert_eq!(report("exit 1", &[], "/v1/tasks/fail").get("retry_after_ms"), None);

@@ -84,6 +84,8 @@ async fn routes_reject_invalid_bodies() {
             let code = answer.code();
             let expected: &[(u16, &str)] = match route.takes {
                 BodyKind::Document => &[(400, "INVALID_IR"), (400, "INVALID_REQUEST")],
+                // The request also lacks its key.
+                _ if route.id == "signalByKey" => &[(400, "INVALID_REQUEST")],
                 // These bodies are valid payloads, so the request fails only because the execution does not exist.
                 BodyKind::Payload if [&b"[]"[..], b"true", b"\"text\""].contains(&body) => &[(404, "NOT_FOUND")],
                 _ => &[(400, "INVALID_REQUEST")],

@@ -37,7 +37,8 @@ async fn document_avoids_constructs_that_break_generators() {
     assert_eq!(document["components"]["securitySchemes"]["bearer"]["scheme"], "bearer");
     assert_eq!(document["security"], json!([{"bearer": []}, {}]));
     for route in routes(&document) {
-        let (operation, is_public) = (described(&document, route), route.id == "health");
+        let operation = described(&document, route);
+        let is_public = ["health", "completeDeferred", "failDeferred"].contains(&route.id);
         assert_eq!(operation["security"] == json!([]), is_public, "{}", route.path);
         assert_eq!(operation["responses"]["401"].is_null(), is_public, "{}", route.path);
     }

@@ -136,7 +136,8 @@ mod tests {
         let (large, mut stalled) = (Bytes::from(vec![0; 4 << 20]), Vec::new());
         for length in [1].into_iter().chain([large.len(); 10]) {
             let body = stream::iter([Ok::<_, Error>(large.slice(..length))]).chain(stream::pending());
-            stalled.push(read(&BUDGET, Body::from_stream(body)).boxed());
+            // Newest first, so that one pass also polls the reader that it evicts.
+            stalled.insert(0, read(&BUDGET, Body::from_stream(body)).boxed());
             stalled.retain_mut(|read| read.now_or_never().is_none());
         }
         assert_eq!(stalled.len(), 5, "the small body and four large ones");

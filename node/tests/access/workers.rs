@@ -36,6 +36,8 @@ fn worker_identity_cannot_act_for_another() {
         ("tasks/complete", &task),
         ("tasks/fail", &task),
         ("tasks/heartbeat", &task),
+        ("tasks/completion-token", &task),
+        ("tasks/defer", &task),
         ("tasks/complete", &with_slots),
     ] {
         assert_eq!(call(&node, "packer", &format!("POST /v1/{route}"), body.clone()).status, 403, "{route}");
