@@ -1,10 +1,11 @@
 //! Keyed signals and waits, as the API returns them.
 
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
 
 use orbit_raft::state_store::read::Reader;
 use orbit_wire::api as pb;
-use orbit_wire::engine::{KeyedSignalRecord, KeyedSignalState, Subscription};
+use orbit_wire::engine::{KeyedSignalRecord, KeyedSignalState, Subscription, TopicState};
 
 use crate::error::Result;
 use crate::failure::of_storage;
@@ -56,7 +57,13 @@ pub(crate) fn of_topic(reader: &Reader<'_>, topic: &[u8]) -> Result<pb::ListKeye
         signals,
         since_ms,
     };
-    let signals = rows(Kind::Signal)?.iter().map(|(_, row)| decode(row).map(signal)).collect::<Result<_>>()?;
+    let mut records = BTreeMap::from_iter(rows(Kind::Signal)?);
+    // The scan may end before it has found all queued signals.
+    for queued in table::get::<TopicState>(reader, "topics", &Kind::State.key(&[topic]))?.unwrap_or_default().queue {
+        let key = Kind::Signal.key(&[topic, &queued.id]);
+        records.extend(reader.get(&key).map_err(of_storage)?.map(|row| (key.into(), row)));
+    }
+    let signals = records.values().map(|row| decode(row).map(signal)).collect::<Result<_>>()?;
     let mut waits: Vec<Subscription> = rows(Kind::Wait)?.iter().map(|(_, row)| decode(row)).collect::<Result<_>>()?;
     waits.sort_by_cached_key(|wait| (wait.since_ms, wait.seq, wait.run, wait.execution_id.clone()));
     waits.dedup();

@@ -137,7 +137,6 @@ impl<E: Environment> ExecutionActorState<E> {
 
     pub(super) fn record_events(&mut self, commit: &mut CommitBatch, events: Vec<Recorded>) {
         let scheduled = scheduled(&events);
-        self.count_subscriptions(commit, &events);
         commit.extend(events);
         let Some(loaded) = self.loaded.as_mut().filter(|loaded| !loaded.unfinished) else { return };
         if loaded.run.state().head.status == RunStatus::Continued {

@@ -5,11 +5,12 @@ use orbit_raft::Environment;
 use orbit_wire::engine::{CompletionRecord, HeldRow};
 use sha2::{Digest, Sha256};
 use workflow::command::{Complete, Fail, ResultAnswer, Token};
-use workflow::state::Status;
+use workflow::state::{Status, Work};
 use workflow::value::Payload;
 
 use super::ExecutionActorState;
 use super::commit_batch::CommitBatch;
+use super::loaded::LoadedRun;
 use super::request::{Callback, TaskOutcome};
 use crate::error::{Code, Error, Result};
 use crate::failure::of_storage;
@@ -39,9 +40,7 @@ impl<E: Environment> ExecutionActorState<E> {
         let Some((attempt, true)) = self.attempt_of(token) else {
             return Err(Error::new(Code::NotFound, "the task has ended or was given to another worker; stop it"));
         };
-        // A used token is replaced: its result was refused while the task waited for this redelivery.
-        let unused = self.completion(commit, &attempt)?.filter(|record| record.result_sha256.is_none());
-        let record = unused.unwrap_or_else(|| CompletionRecord {
+        let record = self.completion(commit, &attempt)?.unwrap_or_else(|| CompletionRecord {
             seq: token.seq,
             secret: self.context.random.sixteen_bytes(),
             ..CompletionRecord::default()
@@ -59,7 +58,7 @@ impl<E: Environment> ExecutionActorState<E> {
             return Ok(answer(Some(if is_older { TOO_LATE } else { "unknown token" }.to_owned())));
         };
         let is_used = self.completion(commit, &attempt)?.map(|record| record.result_sha256.is_some());
-        if !is_in_flight {
+        if !is_in_flight || self.has_lost_worker(commit, token) {
             self.worker_stopped(commit, token);
             return Ok(answer((is_used != Some(true)).then(|| TOO_LATE.to_owned())));
         }
@@ -92,7 +91,8 @@ impl<E: Environment> ExecutionActorState<E> {
         }
         let result = match (self.task_token(&token.attempt, &record), outcome) {
             (None, _) => answer(Some(TOO_LATE.to_owned())),
-            (Some((_, true)), TaskOutcome::Failure { .. }) => {
+            // Only a dispatch in flight can fail.
+            (Some((token, true)), outcome) if self.would_fail(&token, &outcome) => {
                 let message = "the task's worker was lost; retry once another worker has taken the task";
                 return Err(Error::new(Code::Overloaded, message));
             }
@@ -106,6 +106,16 @@ impl<E: Environment> ExecutionActorState<E> {
         (record.result_sha256, record.refusal) = (Some(digest), result.reason.clone());
         store(commit, &token.attempt, record);
         Ok(result)
+    }
+
+    /// True for a failure, and for an output that the task does not allow.
+    fn would_fail(&self, token: &Token, outcome: &TaskOutcome) -> bool {
+        let TaskOutcome::Success(output) = outcome else { return true };
+        let contract = self.loaded.as_ref().and_then(|LoadedRun { run, .. }| {
+            let Some(Work::Task(queue)) = &run.state().unit(&run.dispatch_of(token)?.unit)?.work else { return None };
+            run.definition().tasks.get(&queue.task)?.output.as_ref()
+        });
+        output.len() > self.context.output_bytes_max || contract.is_some_and(|one| one.accept(output.clone()).is_err())
     }
 
     /// The task token for an attempt's result, and whether the attempt waits for a redelivery. `None` if its run has

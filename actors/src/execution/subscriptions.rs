@@ -5,13 +5,15 @@ use std::collections::BTreeSet;
 use orbit_raft::{Environment, Write};
 use orbit_wire::engine::message::Body;
 use orbit_wire::engine::{KeyedSignalState, SignalOffer, SignalReceipt, Subscription};
-use workflow::event::{Event, Recorded};
-use workflow::internal::{CORRELATION_KEY_BYTES_MAX, DeliverByKey, has_keyed_waits, is_keyed_step};
+use prost::Message as _;
+use workflow::internal::{DeliverByKey, has_keyed_waits, is_keyed_step, keyed_waits};
+use workflow::key::Key;
 use workflow::state::{RowChange, RowKind, RunStatus};
 
 use super::ExecutionActorState;
-use super::commit_batch::CommitBatch;
+use super::commit_batch::{BYTES_MAX, CommitBatch};
 use super::inbox::payload;
+use super::loaded::LoadedRun;
 use crate::correlation::{self, to_owner, without_key};
 use crate::error::Result;
 use crate::storage::expiry::{self, Subject};
@@ -20,13 +22,9 @@ use crate::storage::{table, topics};
 const ERROR_CHARS_MAX: usize = 300;
 
 impl<E: Environment> ExecutionActorState<E> {
-    fn subscription(&self, unit: &str) -> Option<Subscription> {
-        let run = &self.loaded.as_ref()?.run;
-        correlation::subscription(&run.facts(run.state().head.updated_at_ms), unit)
-    }
-
     fn is_waiting(&self, wait: &Subscription) -> bool {
-        self.subscription(&wait.unit).map(without_key).as_ref() == Some(wait)
+        let facts = self.loaded.as_ref().map(|loaded| loaded.run.facts(loaded.run.state().head.updated_at_ms));
+        facts.and_then(|facts| correlation::subscription(&facts, &wait.unit)).map(without_key).as_ref() == Some(wait)
     }
 
     /// Consumes a keyed signal if its wait is still open.
@@ -44,52 +42,35 @@ impl<E: Environment> ExecutionActorState<E> {
         Ok(())
     }
 
-    /// Adds the largest possible size of the subscriptions that these events open to the size of the commit.
-    pub(super) fn count_subscriptions(&self, commit: &mut CommitBatch, events: &[Recorded]) {
-        let Some(definition) = self.loaded.as_ref().map(|loaded| loaded.run.definition()) else { return };
-        for recorded in events {
-            if matches!(&recorded.event, Event::StepOpened(opened) if is_keyed_step(definition, &opened.step)) {
-                commit.bytes += CORRELATION_KEY_BYTES_MAX + 4 * self.id.len();
-            }
-        }
-    }
-
     /// Adds the rows and messages for the waits that have opened or ended, and then the receipts.
     pub(super) fn close_subscriptions(
-        &self,
+        &mut self,
         commit: &mut CommitBatch,
         changes: &[RowChange],
         writes: &mut Vec<Write>,
     ) -> Result<()> {
-        let mut messages = Vec::new();
-        if let Some(loaded) = &self.loaded {
-            let (definition, head) = (loaded.run.definition(), &loaded.run.state().head);
-            // After a migration, the changes may include steps of the previous definition.
-            let is_migrated = loaded.notes.is_changed;
-            let changed = changes.iter().filter(|change| change.kind == RowKind::Unit);
-            let changed = changed.filter_map(|change| std::str::from_utf8(&change.key).ok());
-            let mut units: BTreeSet<_> =
-                changed.filter(|unit| is_migrated || is_keyed_step(definition, unit)).collect();
-            units.extend(commit.receipts.iter().filter_map(|receipt| Some(&*receipt.subscription.as_ref()?.unit)));
-            for unit in units {
-                let key = topics::subscription_key(&self.id, head, unit);
-                let stored = self.context.group.read(|reader| table::get(reader, "topics", &key))?;
-                let wanted = self.subscription(unit);
-                if stored != wanted {
-                    writes.push(table::put_or_delete(key, wanted.as_ref()));
-                    messages.extend(stored.map(|wait| to_owner(wait, Body::Unsubscribe)));
-                    messages.extend(wanted.map(|wait| to_owner(wait, Body::Subscribe)));
+        let (mut messages, mut added_bytes) = (Vec::new(), 0);
+        if let Some(loaded) = self.loaded.as_mut() {
+            let facts = loaded.run.facts(loaded.run.state().head.updated_at_ms);
+            for unit in units_to_compare(loaded, changes, &commit.receipts) {
+                let key = topics::subscription_key(&self.id, &facts.state.head, &unit);
+                let stored: Option<Subscription> =
+                    self.context.group.read(|reader| table::get(reader, "topics", &key))?;
+                let wanted = correlation::subscription(&facts, &unit);
+                if stored == wanted {
+                    continue;
                 }
+                if stored.is_none() && added_bytes >= BYTES_MAX {
+                    // One redrive can reopen any number of waits. The rest follow as those of a split decision.
+                    loaded.unfinished = true;
+                    continue;
+                }
+                added_bytes += wanted.as_ref().map_or(0, |wait| key.len() + wait.encoded_len());
+                writes.push(table::put_or_delete(key, wanted.as_ref()));
+                messages.extend(stored.map(|wait| to_owner(wait, Body::Unsubscribe)));
+                messages.extend(wanted.map(|wait| to_owner(wait, Body::Subscribe)));
             }
-            // A forced cancel leaves its units open.
-            if head.force
-                && head.status == RunStatus::Cancelled
-                && !loaded.stored_flags.1
-                && has_keyed_waits(definition)
-            {
-                let subject = Subject::Subscriptions { prefix: topics::subscription_key(&self.id, head, "") };
-                writes.push(expiry::hint(head.updated_at_ms, &subject, head.updated_at_ms));
-            }
+            writes.extend(withdrawal_hint(loaded));
         }
         for mut receipt in commit.receipts.drain(..) {
             let wait = receipt.subscription.clone().unwrap_or_default();
@@ -100,4 +81,32 @@ impl<E: Environment> ExecutionActorState<E> {
         commit.effects.outbox_slots.extend(messages.iter().map(|message| table::slot(&message.to)));
         Ok(())
     }
+}
+
+/// The units whose subscription this commit may change.
+fn units_to_compare(loaded: &LoadedRun, changes: &[RowChange], receipts: &[SignalReceipt]) -> BTreeSet<Key> {
+    let (definition, head) = (loaded.run.definition(), &loaded.run.state().head);
+    let changed = changes.iter().filter(|change| change.kind == RowKind::Unit);
+    let changed = changed.filter_map(|change| std::str::from_utf8(&change.key).ok());
+    // After a migration, the changes may include steps of the previous definition.
+    let keyed = changed.filter(|unit| loaded.notes.is_changed || is_keyed_step(definition, unit));
+    let offered = receipts.iter().filter_map(|receipt| Some(&*receipt.subscription.as_ref()?.unit));
+    let mut units: BTreeSet<_> = keyed.chain(offered).map(Key::from).collect();
+    // An `until` that was true during a pause may be false at its end, although the unit has not changed.
+    let is_resumed = loaded.stored_flags.0 && !head.paused;
+    let ends_split_decision = loaded.stored_unfinished && !loaded.unfinished;
+    if (is_resumed || ends_split_decision) && !loaded.run.state().is_over() && has_keyed_waits(definition) {
+        units.extend(keyed_waits(&loaded.run.facts(head.updated_at_ms)).into_iter().map(|(unit, _)| unit));
+    }
+    units
+}
+
+/// After a forced cancel, which leaves its units open, tells the retention loop to withdraw their subscriptions.
+fn withdrawal_hint(loaded: &LoadedRun) -> Option<Write> {
+    let (run, head) = (&loaded.run, &loaded.run.state().head);
+    let is_cancelled_now = head.force && head.status == RunStatus::Cancelled && !loaded.stored_flags.1;
+    (is_cancelled_now && has_keyed_waits(run.definition())).then(|| {
+        let subject = Subject::Subscriptions { prefix: topics::subscription_key(run.execution_id(), head, "") };
+        expiry::hint(head.updated_at_ms, &subject, head.updated_at_ms)
+    })
 }

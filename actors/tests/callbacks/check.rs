@@ -46,8 +46,8 @@ async fn keys_completion_tokens_and_progress_queries_need_format_4() {
     deploy(&node, JOB).await;
     begin(&node, start("job", "a", "{}")).await;
     let task = poll(&node, &register(&node, "worker", &["work"]).await).await;
-    let progress =
-        "{name: p, version: 1.0.0, queries: {q: steps.a.total}, steps: [{id: a, for: {each: '[1]'}, compute: item}]}";
+    let progress = "{name: p, version: 1.0.0, queries: {q: steps.a.total}, \
+        steps: [{id: a, for: {each: '[1]'}, steps: [{id: b, sleep: 1s}]}]}";
     for expected in [Some(Code::ClusterFormat), None] {
         let errors = [
             node.completion_token(&task.token).await.err(),

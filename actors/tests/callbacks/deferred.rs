@@ -4,8 +4,11 @@ use orbit_actors::api::{Fail, Registered, Task};
 use orbit_actors::error::Code;
 use orbit_wire::api::{LimitSettings, SetLimitRequest};
 
-use super::node;
-use crate::support::{Node, begin, close, end, events, eventually, json, open, poll, register, settings, start};
+use super::{JOB, node};
+use crate::support::nodes::Cluster;
+use crate::support::{
+    Node, begin, close, deploy, end, events, eventually, json, open, poll, register, settings, start,
+};
 
 /// Starts a job, and returns its worker, its task and the completion token.
 pub(super) async fn running_job(node: &Node) -> (Registered, Task, String) {
@@ -16,7 +19,7 @@ pub(super) async fn running_job(node: &Node) -> (Registered, Task, String) {
     (worker, task, token)
 }
 
-fn failure(token: &str) -> Fail {
+pub(super) fn failure(token: &str) -> Fail {
     Fail {
         token: token.into(),
         error_code: "DECLINED".into(),
@@ -70,6 +73,7 @@ async fn redelivery_keeps_the_token_and_a_retry_gets_another() {
     eventually("the requeue", async || (count(&node, "Uncertain").await == 1).then_some(())).await;
     assert!(!node.defer(&first.token).await.unwrap().accepted);
     assert_eq!(node.fail_deferred(failure(&token)).await.unwrap_err().code, Code::Overloaded);
+    assert_eq!(node.complete_deferred(&token, json("[]")).await.unwrap_err().code, Code::Overloaded);
     let worker = register(&node, "other", &["work"]).await;
     assert_eq!(node.completion_token(&poll(&node, &worker).await.token).await.unwrap(), token);
     assert!(node.fail_deferred(failure(&token)).await.unwrap().accepted);
@@ -109,4 +113,32 @@ async fn token_with_another_secret_is_unknown() {
         assert_eq!(node.complete_deferred(token, json("1")).await.unwrap_err().code, Code::NotFound);
     }
     close(node).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn worker_that_was_lost_during_a_pause_cannot_defer() {
+    let (_home, node) = node().await;
+    let (lost, task, _) = running_job(&node).await;
+    node.pause("a").await.unwrap();
+    node.unregister(&lost.worker_session_id).await.unwrap();
+    assert_eq!(node.defer(&task.token).await.unwrap().reason.unwrap(), "too late");
+    node.resume("a").await.unwrap();
+    assert!(poll(&node, &register(&node, "other", &["work"]).await).await.redelivery);
+    close(node).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn lagging_node_does_not_call_a_valid_token_unknown() {
+    let cluster = Cluster::start(3, settings(1)).await;
+    deploy(cluster.node(1), JOB).await;
+    (1..=2).for_each(|other| cluster.wires.cut(3, other));
+    eventually("the leaders", async || cluster.node(1).webhooks().await.ok()).await;
+    eventually("the leaders", async || cluster.node(1).count(Default::default()).await.ok()).await;
+    let (_, _, token) = running_job(cluster.node(1)).await;
+    let complete = async || cluster.node(3).complete_deferred(&token, json("1")).await.map_err(|error| error.code);
+    assert_eq!(complete().await.unwrap_err(), Code::NoLeader);
+    cluster.wires.heal();
+    let retry = async || complete().await.inspect_err(|code| assert_ne!(*code, Code::NotFound)).ok();
+    assert!(eventually("the completion", retry).await.accepted);
+    cluster.end().await;
 }

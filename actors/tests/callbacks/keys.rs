@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use orbit_actors::api::Redrive;
+use orbit_actors::api::{Fail, Redrive};
 use orbit_actors::error::Code;
 use orbit_wire::api::SignalByKeyRequest;
 
 use super::{WORKFLOWS, list, node, received, signal, until_key_has, wait};
-use crate::support::{begin, close, deploy, end, eventually, open, settings, start};
+use crate::support::{begin, close, deploy, end, eventually, open, poll, register, settings, start};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn early_signals_survive_a_restart_and_keep_their_order_across_names() {
@@ -152,5 +152,29 @@ async fn unwanted_signal_expires_and_retention_leaves_no_row() {
     wait(&node, "a", "k", 1).await;
     until_key_has(&node, "k", 1, &[]).await;
     drop(state);
+    close(node).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn redrive_reopens_more_waits_than_fit_in_a_log_entry() {
+    const WIDE: &str = r#"
+name: wait
+version: 2.0.0
+tasks: {work: {version: 1.0.0}}
+signals: {accept: {}}
+steps:
+  - {id: work, task: work}
+  - {id: all, for: {each: range(4500), concurrency: 10000}, await: {signal: accept, key: "${input.key}"}}
+"#;
+    let ((_home, node), id) = (node().await, "i".repeat(200));
+    deploy(&node, WIDE).await;
+    begin(&node, start("wait", &id, &format!(r#"{{"key": "{}"}}"#, "k".repeat(1024)))).await;
+    let task = poll(&node, &register(&node, "worker", &["work"]).await).await;
+    node.fail(Fail { retryable: false, ..super::deferred::failure(&task.token) }).await.unwrap();
+    assert_eq!(end(&node, &id).await, "FAILED");
+    node.redrive(Redrive { execution_id: id.clone(), steps: None, action: None, output: None }).await.unwrap();
+    // A request is handled only after the last commit of the redrive.
+    node.resume(&id).await.unwrap();
+    assert_eq!(node.check().unwrap(), [""; 0]);
     close(node).await;
 }

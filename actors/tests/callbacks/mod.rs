@@ -23,7 +23,7 @@ steps:
 const JOB: &str = r"
 name: job
 version: 1.0.0
-tasks: {work: {version: 1.0.0}}
+tasks: {work: {version: 1.0.0, output: {type: integer}}}
 steps: [{id: work, task: work, retry: {max_attempts: 2, initial_delay: 1ms}}]
 ";
 

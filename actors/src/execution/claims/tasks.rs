@@ -104,6 +104,13 @@ impl<E: Environment> ExecutionActorState<E> {
         }
     }
 
+    /// True if a dispatch is in flight only because its run was paused when its worker was lost.
+    pub(in crate::execution) fn has_lost_worker(&self, commit: &mut CommitBatch, token: &Token) -> bool {
+        let unit = self.loaded.as_ref().and_then(|loaded| self.unit_ref(&loaded.run.dispatch_of(token)?.unit));
+        self.context.lost_tasks.contains(&self.id, token.run, token.seq)
+            || unit.and_then(|unit| commit.claims.get(&self.context, &unit)).is_some_and(|claim| claim.is_worker_lost)
+    }
+
     /// The token of an ended dispatch, unless its worker is known to have stopped.
     fn still_running(&self, commit: &CommitBatch, run: &Run, seq: u64) -> Option<Token> {
         let token: Token = run.state().hand_overs.get(&seq)?.token.parse().ok()?;

@@ -9,6 +9,9 @@ use crate::document::marked::{Marked, join};
 use crate::document::outline::{BlockOwner, Outline, StepNode};
 use crate::expression::{References, Template};
 
+/// Maximum signal names of a keyed wait. The shard of its key stores a row per name.
+const SIGNALS_MAX: usize = 16;
+
 pub(super) fn check(outline: &Outline<'_>, report: &mut Report) {
     let waits = || outline.steps.iter().filter_map(|step| Some((step, step.node.get("await")?)));
     // `uses` compiles the keys too. It reports their syntax errors and charges the document's budget.
@@ -17,6 +20,10 @@ pub(super) fn check(outline: &Outline<'_>, report: &mut Report) {
     for (step, wait) in waits() {
         let Some(key) = wait.get("key") else { continue };
         keyed_by.extend(signals(wait).map(|(name, _)| (name, step.id)));
+        if let Some((_, node)) = signals(wait).nth(SIGNALS_MAX) {
+            let message = format!("an `await` with a `key` can name at most {SIGNALS_MAX} signals");
+            report.fault(node.place, path(step, "signal"), message);
+        }
         if let Some(condition) = wait.get("where") {
             let message = "`where` cannot be combined with `key`; make the value part of the key, or use `until`";
             report.fault(condition.place, path(step, "where"), message);
