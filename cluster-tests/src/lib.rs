@@ -15,6 +15,7 @@
 //! - [`schedule`]: one execution per occurrence, no overlap (I31, I32), and delayed starts (I18);
 //! - [`migration`]: migrations are recorded once, and later work uses the new version (I33);
 //! - [`limit`]: concurrency limits, mutexes and rates hold (I34–I36);
+//! - [`keyed`]: delivery by key (I38, I39), [`deferred`]: deferred tasks (I40, I41), and [`stream`]: streams (I42);
 //! - [`bank`]: transfers conserve the total balance (I29);
 //! - [`ledger`]: responses to clients and workers match the histories (I11, I15–I17, I21);
 //! - [`operation`]: recorded client operations, and [`linear`]: the linearizability checker;
@@ -33,11 +34,13 @@
 use std::fmt;
 
 pub mod bank;
+pub mod deferred;
 mod deprecated;
 pub mod dispatch;
 pub mod family;
 pub mod history;
 pub mod jepsen;
+pub mod keyed;
 pub mod ledger;
 pub mod limit;
 pub mod linear;
@@ -54,6 +57,7 @@ pub mod report;
 pub mod runs;
 pub mod schedule;
 pub mod signal;
+pub mod stream;
 pub mod timeouts;
 pub mod timer;
 pub mod undo;

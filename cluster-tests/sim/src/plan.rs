@@ -51,6 +51,9 @@ pub struct Plan {
     /// True if the load includes concurrency and rate limits.
     #[serde(default)]
     pub limits: bool,
+    /// True if the load includes keyed signals, deferred tasks and streams.
+    #[serde(default)]
+    pub callbacks: bool,
     /// The fault schedule.
     pub faults: Vec<ScheduledFault>,
 }
@@ -79,6 +82,7 @@ impl Plan {
             schedules: false,
             migrations: false,
             limits: false,
+            callbacks: false,
             faults: Vec::new(),
         };
         // Lose at most one disk, because an acknowledged write may be on only two disks. A node that leaves counts as a
@@ -113,11 +117,13 @@ impl Plan {
         plan.schedules = rng.random_ratio(1, 3);
         // The schedules replace a caller, to keep the load light.
         plan.callers -= usize::from(plan.schedules && plan.callers > 1);
-        // So do the migrations and the limits.
+        // So do the migrations, the limits and the callbacks.
         plan.migrations = plan.callers > 0 && rng.random_ratio(1, 3);
         plan.callers -= usize::from(plan.migrations);
         plan.limits = rng.random_ratio(1, 3);
         plan.callers -= usize::from(plan.limits && plan.callers > 0);
+        plan.callbacks = rng.random_ratio(1, 3);
+        plan.callers -= usize::from(plan.callbacks && plan.callers > 0);
         plan.faults.sort_by_key(|trouble| trouble.at_ms);
         plan
     }

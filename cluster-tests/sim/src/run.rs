@@ -13,7 +13,9 @@ use std::time::Duration;
 use futures::future::join_all;
 use orbit_cluster_tests::ledger::Start;
 use orbit_cluster_tests::{History, race};
-use orbit_harness::load::{RetryingClient, Shared, caller, contest, limits, migrations, random, schedules, workload};
+use orbit_harness::load::{
+    RetryingClient, Shared, callbacks, caller, contest, limits, migrations, random, schedules, workload,
+};
 use orbit_harness::{Client, Recorder, Request, Worker};
 use rand::SeedableRng;
 use rand::rngs::SmallRng;
@@ -182,7 +184,8 @@ fn step_until_done(world: &mut World, plan: &Plan, state: &RunState) -> Result<(
 pub(crate) fn workers(shared: &Shared, count: usize) -> JoinSet<()> {
     let mut workers = JoinSet::new();
     let nodes = shared.at.borrow().clone();
-    let tasks = [workload::TASKS.as_slice(), &contest::TASKS, &random::TASKS, &limits::TASKS].concat();
+    let tasks =
+        [workload::TASKS.as_slice(), &contest::TASKS, &random::TASKS, &limits::TASKS, &callbacks::TASKS].concat();
     for number in 0..count {
         let mut nodes = nodes.clone();
         let first = number % nodes.len();
@@ -273,6 +276,9 @@ fn start_callers(state: &RunState, plan: &Plan) -> JoinSet<()> {
     if plan.limits {
         callers.spawn(limits::run(Arc::clone(&state.shared), SmallRng::seed_from_u64(plan.seed), plan.skew_ms()));
     }
+    if plan.callbacks {
+        callers.spawn(callbacks::run(Arc::clone(&state.shared), SmallRng::seed_from_u64(plan.seed), plan.skew_ms()));
+    }
     callers
 }
 
@@ -285,6 +291,9 @@ async fn judge(state: Arc<RunState>, plan: Plan) -> turmoil::Result {
     }
     if plan.limits {
         limits::prepare(&state.shared).await;
+    }
+    if plan.callbacks {
+        callbacks::prepare(&state.shared).await;
     }
     state.phase.send_replace(Phase::Ready);
     let mut callers = start_callers(&state, &plan);
@@ -302,7 +311,7 @@ async fn judge(state: Arc<RunState>, plan: Plan) -> turmoil::Result {
     if plan.backups.is_some() {
         faults.extend(state.finish_backups().await);
     }
-    if plan.limits {
+    if plan.limits || plan.callbacks {
         faults.extend(state.check_across_shards().await);
     }
     faults.extend(state.differences().await);
@@ -313,8 +322,9 @@ async fn judge(state: Arc<RunState>, plan: Plan) -> turmoil::Result {
     let coverage = {
         let ledger = state.shared.notebook.ledger();
         let results = ledger.tasks.values().filter(|task| task.answered == Some(true)).count();
-        let (migrations, limits) =
-            state.shared.covered().into_iter().partition(|(case, _)| migrations::CASES.contains(&case.as_str()));
+        let (callbacks, others): (BTreeMap<_, _>, _) =
+            state.shared.covered().into_iter().partition(|(case, _)| case.starts_with("callback "));
+        let (migrations, limits) = others.into_iter().partition(|(case, _)| migrations::CASES.contains(&case.as_str()));
         Coverage {
             executions: ledger.ends.len() as u64,
             hand_overs: ledger.tasks.len() as u64,
@@ -323,6 +333,7 @@ async fn judge(state: Arc<RunState>, plan: Plan) -> turmoil::Result {
             operations: state.shared.recorder.good(),
             migrations,
             limits,
+            callbacks,
             raised: u64::from(state.is_format_upgraded()),
             ..Coverage::default()
         }

@@ -9,7 +9,7 @@ use crate::faults::{Fault, ScheduledFault};
 type Scenario = fn() -> Plan;
 
 /// All scenarios by name.
-pub const ALL: [(&str, Scenario); 24] = [
+pub const ALL: [(&str, Scenario); 26] = [
     ("ack-before-disk", ack_before_disk),
     ("sync-good-after-bad", sync_good_after_bad),
     ("lost-disk-votes", lost_disk_votes),
@@ -34,6 +34,8 @@ pub const ALL: [(&str, Scenario); 24] = [
     ("migrations-lose-their-leader", migrations_lose_their_leader),
     ("permits-lose-their-leader", permits_lose_their_leader),
     ("permits-restored", permits_restored),
+    ("callbacks-lose-their-leader", callbacks_lose_their_leader),
+    ("callbacks-restored", callbacks_restored),
 ];
 
 fn plan(seed: u64, faults: impl IntoIterator<Item = (u64, u64, Fault)>) -> Plan {
@@ -56,6 +58,7 @@ fn plan(seed: u64, faults: impl IntoIterator<Item = (u64, u64, Fault)>) -> Plan 
         schedules: false,
         migrations: false,
         limits: false,
+        callbacks: false,
         faults,
     }
 }
@@ -315,4 +318,14 @@ fn permits_restored() -> Plan {
     let cuts = frequent_cuts(24, |node| Fault::SlowLink { between: (node, (node + 1) % 3), latency_ms: 100 });
     let backups = cuts.backups.clone().map(|backups| BackupPlan { messengers: 0, points_max: 20, ..backups });
     Plan { limits: true, backups, ..cuts }
+}
+
+/// Keyed waits, the owners of their keys, deferred tasks and streams lose their leaders.
+fn callbacks_lose_their_leader() -> Plan {
+    Plan { seed: 25, limits: false, callbacks: true, ..permits_lose_their_leader() }
+}
+
+/// Cuts are taken while subscriptions, offers and receipts are in transit.
+fn callbacks_restored() -> Plan {
+    Plan { seed: 26, limits: false, callbacks: true, ..permits_restored() }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use orbit_cluster_tests::race;
-use orbit_harness::load::{limits, migrations};
+use orbit_harness::load::{callbacks, limits, migrations};
 use serde::{Deserialize, Serialize};
 
 /// The kinds of client operation in [`Coverage::operations`].
@@ -54,6 +54,9 @@ pub struct Coverage {
     /// Commands and failed attempts of limited executions, by case.
     #[serde(default)]
     pub limits: BTreeMap<String, u64>,
+    /// Keyed signals, deferred tasks and streams, by case.
+    #[serde(default)]
+    pub callbacks: BTreeMap<String, u64>,
 }
 
 impl Coverage {
@@ -84,6 +87,7 @@ impl Coverage {
             .chain(operations)
             .chain(migrations::CASES.map(|case| counted(&self.migrations, case)))
             .chain(limits::CASES.map(|case| counted(&self.limits, case)))
+            .chain(callbacks::CASES.map(|case| counted(&self.callbacks, case)))
             .filter(|(_, count)| *count == 0)
             .map(|(what, _)| what)
             .collect()
@@ -103,6 +107,7 @@ impl std::ops::Add<&Self> for Coverage {
             operations: sum(self.operations, &more.operations),
             migrations: sum(self.migrations, &more.migrations),
             limits: sum(self.limits, &more.limits),
+            callbacks: sum(self.callbacks, &more.callbacks),
             left: self.left + more.left,
             raised: self.raised + more.raised,
             leaders_hit: self.leaders_hit + more.leaders_hit,
@@ -187,6 +192,7 @@ mod tests {
             operations: once(&OPERATIONS),
             migrations: once(&migrations::CASES),
             limits: once(&limits::CASES),
+            callbacks: once(&callbacks::CASES),
             ..Coverage::default()
         };
         assert_eq!(one.missing(), ["a node that left"]);
@@ -194,7 +200,7 @@ mod tests {
         assert_eq!(two.missing(), [""; 0]);
         assert_eq!(
             Coverage::default().missing().len(),
-            12 + 6 + OPERATIONS.len() + migrations::CASES.len() + limits::CASES.len()
+            12 + 6 + OPERATIONS.len() + migrations::CASES.len() + limits::CASES.len() + callbacks::CASES.len()
         );
     }
 }

@@ -9,11 +9,13 @@
 //! - `rolling`: rolling restarts;
 //! - `replace`: a node loses its disk;
 //! - `transfer`: the target of a leadership transfer fails;
+//! - `callbacks`: a leader is killed between webhook deliveries and their repetitions;
 //! - `backup`: the cluster is destroyed, and restored from a backup;
 //! - `bad_input`: invalid peer traffic and refused membership requests.
 
 mod backup;
 mod bad_input;
+mod callbacks;
 mod failover;
 mod partition;
 mod power;

@@ -7,6 +7,7 @@
 //! - [`schedules`]: schedules and delayed starts;
 //! - [`migrations`]: executions that move to another version;
 //! - [`limits`]: tasks and executions that contend for permits;
+//! - [`callbacks`]: keyed signals, deferred tasks and streams;
 //! - [`random`]: generated workflows.
 //!
 //! If no node ever responds, the caller panics, which fails the test.
@@ -25,6 +26,7 @@ use tokio::time::timeout;
 
 use crate::{Addresses, Dial, Notebook, Recorder};
 
+pub mod callbacks;
 pub mod caller;
 pub mod contest;
 pub mod limits;
@@ -156,9 +158,10 @@ pub fn unexpected_ends(ledger: &Ledger, histories: &BTreeMap<String, History>) -
     histories.iter().filter_map(unexpected).collect()
 }
 
-/// Keeps only the operations on executions whose signals all come from clients. An execution that other executions
-/// signal cannot be checked for linearizability.
+/// Keeps only the operations on executions whose signals all come directly from clients. An execution that is
+/// signalled by other executions or by key cannot be checked for linearizability.
 #[must_use]
 pub fn fully_observed(operations: &[Operation]) -> Vec<Operation> {
-    operations.iter().filter(|operation| !workload::is_signalled_by_executions(&operation.key)).cloned().collect()
+    let is_observed = |id: &str| !workload::is_signalled_by_executions(id) && !id.starts_with(callbacks::KEYED);
+    operations.iter().filter(|operation| is_observed(&operation.key)).cloned().collect()
 }

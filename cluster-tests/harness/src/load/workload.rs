@@ -6,7 +6,7 @@ use rand::Rng;
 use rand::rngs::SmallRng;
 use serde_json::{Value, json};
 
-use super::{contest, limits, migrations, random};
+use super::{callbacks, contest, limits, migrations, random};
 use crate::{Job, Plan};
 
 /// The standard workflows. They cover task chains with transient failures, sagas that compensate, fan-outs, sleeps,
@@ -135,8 +135,11 @@ pub fn may_end(workflow: &str, end: &str, cancelled: bool) -> bool {
     if random::is_generated(workflow) || workflow == migrations::WORKFLOW && end == "WorkflowContinuedAsNew" {
         return true;
     }
-    if limits::WORKFLOWS.contains(&workflow) {
+    if limits::WORKFLOWS.contains(&workflow) || workflow == callbacks::DEFERRED {
         return !end.is_empty();
+    }
+    if workflow == callbacks::KEYED {
+        return ["WorkflowCompleted", "WorkflowCancelled", "WorkflowContinuedAsNew"].contains(&end);
     }
     if workflow == "leaf" && cancelled && end == "WorkflowCompleted" {
         return true;
@@ -154,7 +157,8 @@ pub(super) fn is_signalled_by_executions(execution_id: &str) -> bool {
 /// Chooses how a worker performs a task. Every dispatch of the same attempt gets the same behaviour.
 pub fn plan(job: &Job) -> Plan {
     let hash = job.idempotency_key.get(..8).and_then(|digits| u64::from_str_radix(digits, 16).ok()).unwrap_or_default();
-    if let Some(plan) = contest::plan(job, hash).or_else(|| random::plan(job, hash)).or_else(|| limits::plan(job)) {
+    let special = contest::plan(job, hash).or_else(|| random::plan(job, hash));
+    if let Some(plan) = special.or_else(|| limits::plan(job)).or_else(|| callbacks::plan(job)) {
         return plan;
     }
     let failure = match job.task_name.as_str() {

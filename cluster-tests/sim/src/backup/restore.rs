@@ -19,7 +19,7 @@ use orbit_cluster_tests::ledger::Start;
 use orbit_cluster_tests::{History, family, messages};
 use orbit_harness::Recorder;
 use orbit_harness::load::schedules::{self, ScheduleClient};
-use orbit_harness::load::{RetryingClient, Shared, caller, history_faults, limits, unexpected_ends};
+use orbit_harness::load::{RetryingClient, Shared, callbacks, caller, history_faults, limits, unexpected_ends};
 use orbit_raft::disk::{KeyRange, MemoryDisk};
 use orbit_raft::internal::GroupRebuild;
 use orbit_raft::state_store::key::{Table, ordered};
@@ -209,7 +209,7 @@ async fn check_consistency(engine: &Engine<Simulated>) -> turmoil::Result<u64> {
     }
 }
 
-/// Resumes the cluster, waits for the executions of the messengers, schedules and limits to end, and checks them.
+/// Resumes the cluster, waits for the executions of the messengers, schedules, limits and keys, and checks them.
 async fn resume(original: &Original, engine: &Engine<Simulated>, shared: &Arc<Shared>) -> turmoil::Result {
     shared.ledger().starts.clone_from(&original.starts);
     shared.ledger().starts.retain(|id, _| id.starts_with(messenger::ID));
@@ -235,6 +235,9 @@ async fn resume(original: &Original, engine: &Engine<Simulated>, shared: &Arc<Sh
     join_all(schedules.into_iter().map(|schedule| schedule.finish(original.plan.skew_ms()))).await;
     if original.plan.limits {
         limits::finish_restored(Arc::clone(shared), original.plan.skew_ms()).await;
+    }
+    if original.plan.callbacks {
+        callbacks::finish_restored(shared, original.plan.skew_ms()).await;
     }
     let histories = shared.histories().await;
     check_keys(&original.histories, &histories)?;
