@@ -21,4 +21,5 @@ pub use crate::storage::completions::completion_token_execution;
 pub use crate::storage::read::updates::{Update, UpdateKind};
 pub use crate::storage::search_index::SCHEDULE_ATTRIBUTE;
 pub use crate::webhook::Webhook;
+pub use crate::webhook::headers::is_hidden_header;
 pub use crate::webhook::mapping::WebhookRequest;

@@ -9,6 +9,9 @@ use prost_types::FileDescriptorSet;
 use crate::support::routes::{BodyKind, Route};
 use crate::support::{Answer, Ask, Ended, Node, frame, raw_call};
 
+/// A valid body for both callback routes.
+const FAILURE: &str = r#"{"error_code": "NO"}"#;
+
 /// The route's path, with a dummy value for each parameter.
 fn target(route: &Route) -> String {
     let part = |part: &str| match part.strip_prefix('{').and_then(|part| part.split_once('}')) {
@@ -40,8 +43,12 @@ async fn routes_reject_wrong_methods_parameters_hosts_and_origins() {
 
         let odd = Ask::new(route.method, &format!("{}?colour=red", target(route)));
         let odd = if route.takes == BodyKind::Document { odd.json("{}") } else { odd };
-        let answer = expect(&node, &what("an unknown parameter"), odd, 400, "INVALID_REQUEST").await;
-        assert!(answer.text().contains("colour"), "{}", answer.text());
+        if route.path.starts_with("/v1/callbacks/") {
+            expect(&node, &what("an ignored parameter"), odd.json(FAILURE), 404, "NOT_FOUND").await;
+        } else {
+            let answer = expect(&node, &what("an unknown parameter"), odd, 400, "INVALID_REQUEST").await;
+            assert!(answer.text().contains("colour"), "{}", answer.text());
+        }
 
         let host = ask(route).header("host", "evil.example");
         if route.path != "/v1/health" {
@@ -60,10 +67,12 @@ async fn routes_reject_invalid_bodies() {
         let what = |fault: &str| format!("{} {}: {fault}", route.method, route.path);
         let others = ["text/plain", "text/html", "", "application/json; charset=latin1", "multipart/form-data"];
         let yaml = ["application/yaml", "application/x-yaml", "text/yaml"];
-        // `join` accepts any media type, because it was released without that check.
-        let body = r#"{"seeds": []}"#;
-        let (status, code) =
-            if route.id == "joinCluster" { (409, "CLUSTER_EXISTS") } else { (415, "UNSUPPORTED_MEDIA_TYPE") };
+        // `join` accepts any media type, because it was released without that check. So do callbacks.
+        let (body, status, code) = match route.id {
+            "joinCluster" => (r#"{"seeds": []}"#, 409, "CLUSTER_EXISTS"),
+            "completeDeferred" | "failDeferred" => (FAILURE, 404, "NOT_FOUND"),
+            _ => ("{}", 415, "UNSUPPORTED_MEDIA_TYPE"),
+        };
         for media_type in others.into_iter().chain(yaml.into_iter().filter(|_| route.takes != BodyKind::Document)) {
             expect(&node, &what(media_type), ask(route).body(media_type, body), status, code).await;
         }

@@ -7,7 +7,7 @@ use std::process::Command;
 use rustix::process::{Pid, Signal, kill_process};
 
 use crate::fake::run;
-use crate::process::{Guard, NodeProcess, eventually};
+use crate::process::{Guard, NodeProcess, eventually, free_address};
 
 /// Runs `orbit dev` until it logs `awaited`, and returns its stdout and stderr as a terminal would show them.
 fn transcript(node: &NodeProcess, settings: &str, awaited: &str) -> String {
@@ -24,7 +24,9 @@ fn transcript(node: &NodeProcess, settings: &str, awaited: &str) -> String {
 fn dev_prints_its_addresses_and_the_suggested_command_before_any_log_line() {
     for (settings, first_line) in [("", "Orbit runs, with its data"), ("--nodes=2", "Orbit runs with 2 nodes")] {
         let node = NodeProcess::new();
-        let text = transcript(&node, settings, "this node leads the shard");
+        let hooks = free_address();
+        let text = transcript(&node, &format!("--webhooks-listen={hooks} {settings}"), "this node leads the shard");
+        assert!(text.contains(&format!("  http://{hooks}/hooks/\n")), "{text}");
         assert!(text.starts_with(first_line), "{text}");
         let next = format!("Next, in another terminal: orbit --address http://{} deploy FILE\n", node.http);
         assert!(text.find(&next).expect(&text) < text.find(" INFO ").unwrap(), "{text}");

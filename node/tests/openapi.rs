@@ -442,7 +442,8 @@ async fn documented_routes_parameters_and_fields_match_the_node() {
         if route.takes == BodyKind::Document {
             ask = ask.json("{}");
         }
-        let known = named(&fixture.node.ask(ask).await);
+        let ignores_query = route.path.starts_with("/v1/callbacks/");
+        let known = if ignores_query { BTreeSet::new() } else { named(&fixture.node.ask(ask).await) };
         let refer = |parameter| resolve(&fixture.document, parameter);
         let parameters = described["parameters"].as_array().into_iter().flatten().map(refer);
         let query: BTreeSet<_> = parameters.filter(|p| p["in"] == "query").map(|p| text(&p["name"])).collect();

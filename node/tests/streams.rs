@@ -62,9 +62,11 @@ fn server_sent_events_match_the_history_and_resume_by_id() {
         let updates = lines.filter_map(|line| serde_json::from_str::<Value>(line.strip_prefix("data: ")?).ok());
         assert_eq!(updates.map(|mut update| update["event"].take()).collect::<Vec<_>>(), history(&node, query));
     }
-    assert!(get("?run=9&from=1", "1:2").text().starts_with(": keepalive\n\nid: 1:3\nevent: event\n"));
-    assert_eq!(get("", &format!("1:{last}")).text(), format!(": keepalive\n\n{end}"));
+    assert!(get("?run=9&from=1", "1:2").text().starts_with(": keepalive\nid: 1:2\n\nid: 1:3\nevent: event\n"));
+    assert_eq!(get("", &format!("1:{last}")).text(), format!(": keepalive\nid: 1:{last}\n\n{end}"));
     assert_eq!(get("", &format!("1:{last}:end")).status, 204);
+    assert!(get("", "").text().starts_with(": keepalive\nid: 1:0\n\n"));
+    assert_eq!(get("", "1:0").text(), get("", "").text());
     assert_eq!(get("", "2:0").code(), "NOT_FOUND");
     for id in ["1", ":end", "1:-1", "é", &format!("1:{}", last + 1), &format!("1:{}", u64::MAX)] {
         assert_eq!(get("", id).code(), "INVALID_REQUEST", "{id}");
@@ -108,9 +110,12 @@ fn streams_leave_room_for_other_requests_and_end_at_shutdown() {
 }
 
 #[test]
-fn watch_shows_details_on_stderr_and_the_same_events_as_afterwards() {
+fn watch_pipes_details_only_on_request_and_shows_the_same_events_as_afterwards() {
     let (node, token) = running("");
-    let mut watch = Guard(node.client("watch x").stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap());
+    let spawn = |line| Guard(node.client(line).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap());
+    let mut plain = spawn("watch x");
+    line_with(&mut BufReader::new(plain.0.stdout.as_mut().unwrap()), "StepDispatched");
+    let mut watch = spawn("watch x --heartbeats");
     post(&node, "tasks/heartbeat", json!({"token": token, "details": "half\u{9b}"}));
     let line = line_with(&mut BufReader::new(watch.0.stderr.as_mut().unwrap()), "(heartbeat)");
     assert_eq!(line.trim(), r#"(heartbeat) work  "half\u009b""#);
@@ -119,4 +124,5 @@ fn watch_shows_details_on_stderr_and_the_same_events_as_afterwards() {
     watch.0.stdout.take().unwrap().read_to_string(&mut live).unwrap();
     assert!(watch.0.wait().unwrap().success());
     assert_eq!(live, node.cli("watch x").unwrap());
+    assert_eq!(std::io::read_to_string(plain.0.stderr.take().unwrap()).unwrap(), "");
 }

@@ -75,6 +75,7 @@ uiTest("a webhook is created, edited, rotated and deleted, and lists its deliver
   assert.equal(await deliverOld(MARKUP), 200);
 
   await tab.button("Edit").click();
+  assert.ok(await tab.dialog.getByLabel("Workflow", { exact: true }).isDisabled());
   await fill(tab.dialog, { Filter: "body.id != 'ping'" });
   await tab.confirm("Save");
   await tab.sees("body.id != 'ping'", tab.region("Mapping"));
@@ -106,6 +107,29 @@ uiTest("a caller who can neither start nor signal cannot change webhooks", async
   await tab.link("orders").click();
   await tab.sees("No recent deliveries");
   assert.equal(await tab.button(/Edit|Rotate|Delete/).count(), 0);
+});
+
+uiTest("a Stripe webhook asks for the secret that Stripe issues", async (tab) => {
+  tab.expectedFailures = /status of 401/;
+  await signIn(tab, "webhooks");
+  await tab.button("New webhook").click();
+  await tab.dialog.getByLabel("Signature scheme").selectOption("stripe");
+  await fill(tab.dialog, { Name: "payments", Workflow: "check" });
+  await tab.button("Create webhook").click();
+  await tab.sees("Add this URL in Stripe");
+  await tab.confirm("Done");
+  await tab.button("Rotate secret").click();
+  await tab.dialog.locator("input:invalid").fill("whsec_example");
+  await tab.confirm("Rotate secret");
+});
+
+uiTest("a caller without `list` can only look up a key", async (tab) => {
+  tab.expectedFailures = /status of 401/;
+  await signIn(tab, "workflows/check?tab=signals&version=1.0.0", READER_TOKEN);
+  await tab.sees("Listing all keys needs");
+  await fill(tab.main, { "Exact key": "unused" });
+  await tab.button("Look up").click();
+  await tab.sees("No signals with this key");
 });
 
 uiTest("a keyed wait links to its key and gets a signal by key, and a mistyped key is listed", async (tab) => {

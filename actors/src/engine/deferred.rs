@@ -12,7 +12,7 @@ use crate::execution::request::{Callback, TaskOutcome};
 use crate::execution::{Request, Response};
 use crate::failure::unexpected_response;
 use crate::format;
-use crate::storage::completions::{CompletionToken, unknown_token};
+use crate::storage::completions::CompletionToken;
 
 impl<E: Environment> Engine<E> {
     /// Returns the completion token of a running task, and creates it if the attempt has none.
@@ -54,7 +54,8 @@ impl<E: Environment> Engine<E> {
         let token = CompletionToken::parse(token)?;
         let id = token.attempt.execution_id.clone();
         let shard = self.shard(&id)?;
-        shard.require_format(format::CALLBACKS).map_err(|_| unknown_token())?;
+        // Callbacks need no credential, so a wrong token must neither reach the leader nor load an execution.
+        shard.verify_completion_token(&token).await?;
         match shard.request(&id, Request::Callback(Box::new(Callback { token, outcome }))).await? {
             Response::Result(answer) => Ok(ResultAnswer { tasks: None, ..answer }),
             _ => Err(unexpected_response()),

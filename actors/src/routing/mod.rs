@@ -21,6 +21,7 @@ use crate::dispatch::Dispatcher;
 use crate::id::{ShardId, shard_of};
 use crate::peer::PeerClient;
 use crate::shard::Shard;
+use crate::webhook::refresh::SharedRefresh;
 use worker_directory::WorkerDirectory;
 
 mod client;
@@ -56,6 +57,8 @@ pub(crate) struct Router<E: Environment> {
     pub(crate) workers: Arc<WorkerDirectory<E>>,
     pub(crate) pause: ClusterPause,
     pub(crate) webhooks: webhooks::WebhookState,
+    /// The catch-up for unknown completion tokens, indexed by shard id.
+    token_refreshes: Vec<SharedRefresh>,
     /// This node's replicas, indexed by shard id. Every node has a replica of every shard.
     replicas: Vec<Arc<Shard<E>>>,
 }
@@ -69,7 +72,18 @@ impl<E: Environment> Router<E> {
     ) -> Arc<Self> {
         let Services { definitions, dispatcher, budgets, pause, .. } = services;
         let webhooks = webhooks::WebhookState::default();
-        let router = Arc::new(Self { peers, definitions, dispatcher, budgets, workers, pause, webhooks, replicas });
+        let token_refreshes = SharedRefresh::several(replicas.len());
+        let router = Arc::new(Self {
+            peers,
+            definitions,
+            dispatcher,
+            budgets,
+            workers,
+            pause,
+            webhooks,
+            token_refreshes,
+            replicas,
+        });
         router.workers.attach(Arc::downgrade(&router));
         router
     }

@@ -24,6 +24,7 @@ use crate::id::ShardId;
 use crate::peer::{LeaderInfo, LeaderQuery};
 use crate::storage::awaited::WaitingUnit;
 use crate::storage::batch;
+use crate::storage::completions::CompletionToken;
 use crate::storage::payloads::event_outline;
 use crate::storage::read::history::{EventFilter, filtered_history, whole_history};
 use crate::storage::read::{self, Page};
@@ -165,6 +166,18 @@ impl<E: Environment> ShardClient<E> {
             return Ok(Some(found));
         }
         self.up_to_date().await.and_then(|_| lookup())
+    }
+
+    /// Checks a completion token. Only one that the local replica does not know causes a quorum read, at a bounded
+    /// rate.
+    pub(crate) async fn verify_completion_token(&self, token: &CompletionToken) -> Result<()> {
+        let record = || self.group().read(|reader| token.attempt.record(reader));
+        if token.verify(self.read_local(record).await?).is_ok() {
+            return Ok(());
+        }
+        let refresh = &self.router.token_refreshes[usize::from(self.local.context.shard)];
+        refresh.run(async { self.up_to_date().await.map(drop) }).await?;
+        token.verify(self.read_local(record).await?).map(drop)
     }
 
     pub(super) async fn backlogs(&self) -> Result<Vec<read::QueueBacklog>> {

@@ -64,11 +64,6 @@ impl<E: Environment> Shard<E> {
             return Err(not_leader());
         }
         let (budgets, bytes) = (&self.context.budgets, request.payload_bytes());
-        // Callbacks need no credential, so a wrong token must not load an execution or take a place in a queue.
-        if let Request::Callback(callback) = &request {
-            let read = || self.context.group.read(|reader| callback.token.attempt.record(reader));
-            callback.token.verify(budgets.reads.for_client(read).await?)?;
-        }
         if !matches!(request, Request::Messages(_)) {
             budgets.background.note_request();
         }

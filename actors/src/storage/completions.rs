@@ -100,7 +100,7 @@ pub fn completion_token_execution(token: &str) -> Option<String> {
     CompletionToken::parse(token).ok().map(|token| token.attempt.execution_id)
 }
 
-pub(crate) fn unknown_token() -> Error {
+fn unknown_token() -> Error {
     Error::new(Code::NotFound, "unknown completion token; check that it is complete, and that its execution exists")
 }
 

@@ -5,6 +5,7 @@ use workflow::expression::{EvalError, Expression};
 use workflow::internal::{CORRELATION_KEY_BYTES_MAX, PayloadScope};
 use workflow::value::{Payload, Value};
 
+use super::headers::lowercase_names;
 use crate::error::{Code, Error, Result};
 
 /// An authenticated request to a webhook.
@@ -59,6 +60,12 @@ impl Mapping {
         })
     }
 
+    /// Each literal header name, after the name of the setting that reads it.
+    pub(super) fn headers(&self) -> impl Iterator<Item = (&'static str, &str)> {
+        let fields = [&self.filter, &self.dedup_id, &self.execution_id, &self.key, &self.payload].into_iter().flatten();
+        fields.flat_map(|field| field.headers.iter().map(move |header| (field.name, header.as_str())))
+    }
+
     /// Returns `None` if the request is filtered out.
     pub(crate) fn apply(&self, request: &WebhookRequest) -> Result<Option<Delivery>> {
         let scope = PayloadScope::new(&[("body", &request.body), ("headers", &request.headers)]);
@@ -91,18 +98,21 @@ impl Mapping {
 struct Field {
     name: &'static str,
     expression: Expression,
+    /// The literal header names in the expression, in lower case.
+    headers: Vec<String>,
 }
 
 impl Field {
     fn compile(name: &'static str, text: &str) -> Result<Self> {
         let invalid = |problem: String| Error::new(Code::InvalidRequest, format!("`{name}` {problem}"));
-        let expression = Expression::compile(text)
+        let (text, headers) = lowercase_names(text).map_err(invalid)?;
+        let expression = Expression::compile(&text)
             .map_err(|error| invalid(format!("is not valid CEL at character {}: {error}", error.offset + 1)))?;
         let is_unknown = |variable: &&String| !["body", "headers"].contains(&variable.as_str());
         if let Some(variable) = expression.references().variables.keys().find(is_unknown) {
             return Err(invalid(format!("reads `{variable:.100}`; use `body` or `headers`, as in body.id")));
         }
-        Ok(Self { name, expression })
+        Ok(Self { name, expression, headers })
     }
 
     fn value(&self, scope: &PayloadScope) -> Result<Payload> {

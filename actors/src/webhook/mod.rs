@@ -1,6 +1,6 @@
 //! Webhooks and the identity of their deliveries (decision 0606). The gateway checks the signatures.
 //!
-//! - `mapping`: the expressions that turn a request into a start or a signal
+//! - `mapping`: the expressions that turn a request into a start or a signal; `headers`: the header names in them
 //! - `settings`: validation; `refresh`: the quorum read that unauthenticated requests share
 
 use std::collections::BTreeMap;
@@ -14,6 +14,7 @@ use sha2::{Digest, Sha256};
 use crate::error::Result;
 use mapping::Mapping;
 
+pub(crate) mod headers;
 pub(crate) mod mapping;
 pub(crate) mod refresh;
 pub(crate) mod settings;

@@ -1,5 +1,6 @@
 //! A read that any number of callers share, and whose rate is limited.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
@@ -10,11 +11,11 @@ use crate::error::{Code, Error, Result};
 
 /// Minimum time between the starts of two reads.
 const INTERVAL: Duration = Duration::from_millis(25);
-/// Maximum number of waiting callers. It is below the gateway's limit of requests, which leaves room for signed ones.
+/// Maximum number of waiting callers. It is below the gateway's limit of requests, which leaves room for valid ones.
 const WAITERS_MAX: usize = 128;
 
 pub(crate) struct SharedRefresh {
-    waiters: Semaphore,
+    waiters: Arc<Semaphore>,
     /// Number of reads that have begun.
     begun: AtomicU64,
     state: Mutex<State>,
@@ -30,14 +31,21 @@ struct State {
 
 impl Default for SharedRefresh {
     fn default() -> Self {
-        Self { waiters: Semaphore::new(WAITERS_MAX), begun: AtomicU64::new(0), state: Mutex::default() }
+        Self { waiters: Arc::new(Semaphore::new(WAITERS_MAX)), begun: AtomicU64::new(0), state: Mutex::default() }
     }
 }
 
 impl SharedRefresh {
+    /// Independent reads with one limit on their waiting callers.
+    pub(crate) fn several(count: usize) -> Vec<Self> {
+        let waiters = Self::default().waiters;
+        (0..count).map(|_| Self { waiters: Arc::clone(&waiters), ..Self::default() }).collect()
+    }
+
     /// Returns the result of a read that began after this call: `read`, or that of another caller.
     pub(crate) async fn run(&self, read: impl Future<Output = Result<()>>) -> Result<()> {
-        let full = |_| Error::new(Code::Overloaded, "too many requests without a valid signature; retry later");
+        let full =
+            |_| Error::new(Code::Overloaded, "too many requests without a valid signature or token; retry later");
         let _permit = self.waiters.try_acquire().map_err(full)?;
         let earlier = self.begun.load(Ordering::SeqCst);
         let mut state = self.state.lock().await;
@@ -87,8 +95,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn callers_beyond_the_limit_do_not_wait() {
-        let refresh = SharedRefresh::default();
-        let results = join_all((0..WAITERS_MAX + 3).map(|_| refresh.run(sleep(INTERVAL).map(Ok)))).await;
+        let refreshes = SharedRefresh::several(2);
+        let results = join_all((0..WAITERS_MAX + 3).map(|n| refreshes[n % 2].run(sleep(INTERVAL).map(Ok)))).await;
         let codes: Vec<_> = results.into_iter().filter_map(|result| Some(result.err()?.code)).collect();
         assert_eq!(codes, [Code::Overloaded; 3]);
     }

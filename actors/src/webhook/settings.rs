@@ -8,6 +8,7 @@ use workflow::command::Refusal;
 use workflow::definition::Definition;
 use workflow::internal::is_keyed_signal;
 
+use super::headers::is_hidden_header;
 use super::mapping::Mapping;
 use crate::error::Result;
 use crate::failure::of_refusal;
@@ -35,8 +36,17 @@ pub(crate) fn normalize(mut settings: WebhookSettings) -> Result<WebhookSettings
         *expression = (!bare.is_empty()).then(|| bare.to_owned());
     }
     check_combination(&settings)?;
-    Mapping::compile(&settings)?;
+    check_headers(&settings, &Mapping::compile(&settings)?)?;
     Ok(settings)
+}
+
+/// Refuses an expression that names a hidden header, which would always be null.
+fn check_headers(settings: &WebhookSettings, mapping: &Mapping) -> Result<()> {
+    let is_signature = |name: &str| settings.hmac.as_ref().is_some_and(|hmac| hmac.header().eq_ignore_ascii_case(name));
+    match mapping.headers().find(|(_, name)| is_hidden_header(name) || is_signature(name)) {
+        Some((field, name)) => refused(format!("`{field}` reads the hidden header {name:.100}; use the body instead")),
+        None => Ok(()),
+    }
 }
 
 fn check_combination(settings: &WebhookSettings) -> Result<()> {

@@ -206,6 +206,13 @@ impl Access {
         result
     }
 
+    /// Exempts the request's connection from the eviction of anonymous ones.
+    pub(crate) fn mark_authenticated(&self) {
+        if let Some(connection) = &self.connection {
+            connection.mark_authenticated();
+        }
+    }
+
     /// Marks the request as needing no audit record. Dry runs use this, because they change nothing.
     pub(crate) fn skip_audit(&self) {
         self.audited.store(true, Ordering::Relaxed);

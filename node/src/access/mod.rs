@@ -75,7 +75,9 @@ impl Gateway {
     /// Buffers the body of a callback. The returned handler holds its permit, because it can outlive the connection.
     async fn read_callback(&self, request: Request, handler: Handler) -> Result<(Request, Handler)> {
         static CALLBACKS: anonymous::Budget = anonymous::Budget::new();
-        let (head, body) = request.into_parts();
+        let (mut head, body) = request.into_parts();
+        // Drop the query string, because senders add their own parameters to a callback URL.
+        head.uri = head.uri.path().parse().unwrap_or_default();
         let (body, permit) = CALLBACKS.read(&head.headers, body, self.request_bytes_max).await?;
         let handler: Handler = Box::new(|access, request| handler(access, request).inspect(|_| drop(permit)).boxed());
         Ok((Request::from_parts(head, body.into()), handler))

@@ -9,7 +9,10 @@ use futures::{Stream, StreamExt};
 use super::response::{error_json, raw};
 use crate::error::Result;
 
-pub(crate) const KEEPALIVE: &str = ": keepalive\n\n";
+/// A comment with an id. It causes no event in an `EventSource`, but sets the position from which that resumes.
+pub(crate) fn keepalive(id: &str) -> Bytes {
+    format!(": keepalive\nid: {id}\n\n").into()
+}
 
 /// An event whose data is one line of JSON.
 pub(crate) fn event(id: Option<&str>, name: &str, json: &[u8]) -> Bytes {

@@ -1,6 +1,7 @@
 //! Runs a node as the whole process: the log, the runtime, start-up, and shutdown on a signal.
 
 use std::collections::BTreeMap;
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use orbit_raft::StillOpen;
@@ -40,12 +41,14 @@ pub(crate) enum Failure {
 }
 
 /// Runs a node until it is told to stop or fails. `on_ready` is called once it accepts requests.
+///
+/// The second argument of `on_ready` is the address of the webhook listener.
 pub(crate) fn run(
     config: &NodeConfig,
     environment: &BTreeMap<String, String>,
     role: Role,
     exposure: Exposure,
-    on_ready: impl FnOnce(&Addresses),
+    on_ready: impl FnOnce(&Addresses, Option<SocketAddr>),
 ) -> Result<(), Failure> {
     let invalid = |message| Failure::Config(config::Error::Together(message));
     if role != Role::Standalone && config.security.tls_cert.is_some() && config.security.tls_ca.is_none() {
@@ -70,7 +73,7 @@ async fn serve(
     startup: Startup<'_>,
     role: Role,
     signals: &mut Signals,
-    on_ready: impl FnOnce(&Addresses),
+    on_ready: impl FnOnce(&Addresses, Option<SocketAddr>),
 ) -> Result<(), super::Error> {
     let server = if role == Role::Standalone {
         tokio::select! {
@@ -99,7 +102,7 @@ async fn serve(
     };
     let until_drained = async {
         server.ready().await;
-        on_ready(&server.addresses);
+        on_ready(&server.addresses, server.listeners.webhooks_address);
         server.drain_requested().await;
     };
     let result = tokio::select! {

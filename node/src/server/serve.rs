@@ -94,9 +94,12 @@ async fn begin(stream: impl Stream) -> io::Result<impl Stream> {
     Ok(tokio::io::join(io::Cursor::new(first).chain(reader), writer))
 }
 
-/// Closes the oldest anonymous connection that is not among the `keep` newest, so that anonymous connections cannot
-/// fill the listener.
+/// Closes the oldest anonymous connection that is not among the `keep` newest open ones, so that anonymous
+/// connections cannot fill the listener.
 fn evict_anonymous(recent: &mut VecDeque<Weak<Connection>>, keep: usize) {
+    if recent.len() > keep {
+        recent.retain(|connection| connection.strong_count() > 0);
+    }
     while recent.len() > keep {
         if recent.pop_front().and_then(|oldest| oldest.upgrade()).is_some_and(|oldest| oldest.evict_if_anonymous()) {
             return;
@@ -203,6 +206,21 @@ mod tests {
     use tokio::time::{Instant, sleep};
 
     use super::*;
+
+    #[test]
+    fn only_open_connections_count_towards_an_eviction() {
+        let mut recent = VecDeque::new();
+        let mut accept = || {
+            let connection = Arc::new(Connection::new(([127, 0, 0, 1], 0).into()));
+            recent.push_back(Arc::downgrade(&connection));
+            evict_anonymous(&mut recent, 2);
+            connection
+        };
+        let slow = accept();
+        (0..10).for_each(|_| drop(accept()));
+        assert!(!slow.evicted.is_cancelled());
+        assert_eq!([slow, accept(), accept()].map(|one| one.evicted.is_cancelled()), [true, false, false]);
+    }
 
     #[tokio::test(start_paused = true)]
     async fn an_idle_connection_stays_open_for_75_seconds() {

@@ -1,5 +1,8 @@
 //! Deferred tasks on a node with credentials: a completion token does one thing, and stays secret.
 
+use std::io::{BufReader, Read, Write};
+use std::net::TcpStream;
+
 use futures::{StreamExt, stream};
 use orbit_wire::api::orbit_service_client::OrbitServiceClient;
 use orbit_wire::api::{CompleteDeferredRequest, FailDeferredRequest};
@@ -8,8 +11,9 @@ use orbit_wire::worker::{self as pb, result};
 use serde_json::{Value, json};
 
 use super::lifecycle::audit;
-use super::{call, channel, get, grpc, registration, secured, start};
+use super::{SETTINGS, call, channel, document, get, grpc, registration, secured, start, unstarted};
 use crate::process::NodeProcess;
+use crate::streams::line_with;
 use crate::support::{Answer, Ask};
 
 /// Starts an execution, and returns the token of its task.
@@ -77,12 +81,12 @@ fn only_an_accepted_callback_is_audited_and_no_record_has_its_token() {
     let post = |rest: &str| Ask::new("POST", &format!("/v1/callbacks/{token}{rest}"));
     for (request, status) in [
         (post("/complete").json("{"), 400),
-        (post("/complete").body("application/x-www-form-urlencoded", "a=1"), 415),
+        (post("/complete").body("application/x-www-form-urlencoded", "a=1"), 400),
         (post("/complete").json(&json!("x".repeat(2 << 20)).to_string()), 413),
         (post("/fail").json("{}"), 400),
         (post("x/complete"), 404),
         (post("/other"), 401),
-        (post("/complete").json("7").header("authorization", "Basic of-the-vendor"), 200),
+        (post("/complete?job=%FF&token=x").body("text/plain", "7").header("authorization", "Basic of-the-vendor"), 200),
     ] {
         let answer = request.send(node.http);
         assert_eq!(answer.status, status, "{}", answer.text());
@@ -100,6 +104,24 @@ fn only_an_accepted_callback_is_audited_and_no_record_has_its_token() {
     node.wait_for_log("/v1/callbacks/{token}/complete");
     texts.extend([read("/history"), node.log(), node.metrics(), json!(audit(&node)).to_string()]);
     assert_eq!(texts.iter().flat_map(|text| text.lines()).find(|line| line.contains(&token)), None);
+}
+
+#[test]
+fn a_connection_with_an_accepted_token_is_not_evicted() {
+    let mut node = unstarted("");
+    node.start("dev", &format!("{SETTINGS} --limits-connections=8"));
+    node.wait_until_ready();
+    call(&node, "admin", "POST /v1/workflows", document("bank"));
+    let token = completion_token(&node, &dispatch(&node, "e"));
+    let vendor = TcpStream::connect(node.http).unwrap();
+    let complete = || {
+        write!(&vendor, "POST /v1/callbacks/{token}/complete HTTP/1.1\r\nhost: {}\r\n\r\n", node.http).unwrap();
+        assert!(line_with(&mut BufReader::new(&vendor), "HTTP/1.1").ends_with("200 OK"));
+    };
+    complete();
+    let mut anonymous = [(); 6].map(|()| TcpStream::connect(node.http).unwrap());
+    assert_eq!(anonymous[0].read(&mut [0]).unwrap_or(0), 0, "a newer connection was evicted");
+    complete();
 }
 
 async fn defer_on_a_stream(node: &NodeProcess, defer: pb::DeferRequest) -> bool {

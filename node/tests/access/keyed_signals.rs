@@ -24,8 +24,10 @@ fn a_client_reaches_only_the_keys_of_its_workflows() {
     for (name, status) in [("own", 200), ("foreign", 403)] {
         let route = format!("POST /v1/signals/{name}/paid?key=private");
         assert_eq!(call(&node, "shop", &route, Value::Null).status, status);
-        assert_eq!(get(&node, "shop", &format!("/v1/signals/{name}")).status, status);
+        assert_eq!(get(&node, "shop", &format!("/v1/signals/{name}?key=private")).status, status);
     }
+    assert!(get(&node, "shop", "/v1/signals/own").text().contains("may not use the action `list`"));
+    assert_eq!(get(&node, "shop", "/v1/signals/own?key=").status, 400);
     let records = audit(&node).into_iter().filter(|one| one["action"] == "signal-by-key");
     let records: Value = records.map(|one| json!([one["workflow"], one["signal"], one["outcome"]])).collect();
     assert_eq!(records, json!([["own", "paid", "DONE"], ["foreign", "paid", "FORBIDDEN"]]));
@@ -55,7 +57,7 @@ async fn invalid_and_repeated_signals_are_not_kept() {
     let (workflow, signal, dedup_id) = ("own".into(), "paid".into(), Some("d".into()));
     let again = SignalByKeyRequest { workflow, signal, key: key.into(), dedup_id, ..Default::default() };
     assert!(client.signal_by_key(grpc("shop", again)).await.unwrap().get_ref().duplicate);
-    let list = grpc("shop", ListKeyedSignalsRequest { workflow: "own".into(), ..Default::default() });
+    let list = grpc("admin", ListKeyedSignalsRequest { workflow: "own".into(), ..Default::default() });
     let signals = client.list_keyed_signals(list).await.unwrap().into_inner().signals;
     assert_eq!(Vec::from_iter(signals.into_iter().map(|signal| signal.key)), [key]);
 }

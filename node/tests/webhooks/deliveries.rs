@@ -48,7 +48,7 @@ fn each_scheme_recognizes_a_repetition_by_signed_data() {
 fn expressions_keep_digits_and_see_no_credentials() {
     let node = node("");
     let payload = "${{'id': body.id, 'headers': headers}}";
-    create(&node, "a", json!({"payload": payload, "execution_id": "body.id", "filter": "headers['x-kind'] == 'a'"}));
+    create(&node, "a", json!({"payload": payload, "execution_id": "body.id", "filter": "headers['X-Kind'] == 'a'"}));
     let request = signed("a", r#"{"id": 18446744073709551617}"#);
     assert_eq!(outcome(&node, request.clone().header("X-Kind", "b")), "filtered");
     let hidden = ["Authorization", "Proxy-Authorization", "Cookie", "X-Hub-Signature", "X-Gitlab-Token"];

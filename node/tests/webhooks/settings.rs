@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 
 use super::{SECRET, call, create, get, github, listed, node, outcome, settings, signed};
+use crate::fake::run;
 use crate::process::{NodeProcess, eventually};
 use crate::support::Ask;
 
@@ -27,6 +28,8 @@ fn invalid_settings_are_refused_with_their_cause() {
         (json!({"filter": "body.a =="}), "`filter` is not valid CEL"),
         (json!({"payload": "input.a"}), "reads `input`"),
         (json!({"dedup_id": "x".repeat(20_000)}), "exceed"),
+        (json!({"filter": "headers['X-Gitlab-Token'] == 'a'"}), "`filter` reads the hidden header x-gitlab-token"),
+        (json!({"scheme": "hmac", "hmac": {"header": "Proof"}, "payload": "headers.proof"}), "hidden header proof"),
         (json!({"scheme": "none"}), "`scheme` must"),
         (json!({"scheme": "standard"}), "Base64"),
         (json!({"replay_window_ms": 5_000}), "signs no time"),
@@ -43,6 +46,7 @@ fn invalid_settings_are_refused_with_their_cause() {
     assert_eq!(get(&node, "webhooks").json(), json!({"webhooks": []}));
     create(&node, "a", json!({}));
     refuse("a", json!({}), SECRET, "WEBHOOK_CONFLICT");
+    assert!(node.cli("webhook update a --workflow other").unwrap_err().contains("cannot change"));
     let body = json!({"settings": settings(json!({"filter": "false"})), "revision": 1});
     assert_eq!([(); 2].map(|()| call(&node, "PUT", "webhooks/a", body.clone()).status), [200, 409]);
 }
@@ -69,6 +73,15 @@ fn rotation_keeps_one_previous_secret_until_it_is_revoked() {
     create(&node, "a", json!({}));
     assert_eq!(outcome(&node, signed("a", "{}")), "started");
     assert_eq!(listed(&node, "a", "outcome"), ["started"]);
+}
+
+#[test]
+fn a_stripe_webhook_asks_for_the_secret_of_stripe() {
+    let node = node("");
+    let (_, note, code) = run(&mut node.client("webhook create a --workflow order --scheme stripe"));
+    assert!(code == 0 && note.contains("orbit webhook rotate a --secret-file"), "{note}");
+    let rotate = |body| call(&node, "POST", "webhooks/a/rotate", body).status;
+    assert_eq!([json!({}), json!({"secret": SECRET})].map(rotate), [400, 200]);
 }
 
 #[test]

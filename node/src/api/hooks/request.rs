@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use axum::http::{HeaderMap, HeaderName, header};
 use orbit_actors::error::{Code, Error, Result};
-use orbit_actors::internal::WebhookRequest;
+use orbit_actors::internal::{WebhookRequest, is_hidden_header};
 use ring::digest::{SHA256, digest};
 use workflow::value::{Payload, Value};
 
@@ -12,8 +12,6 @@ use super::signature::{Kind, Scheme, standard_header};
 use crate::encoding;
 use crate::http::json::Input;
 
-/// A header is hidden if its name contains one of these, so that no credential reaches a history.
-const HIDDEN: [&str; 8] = ["signature", "hmac", "authorization", "cookie", "token", "secret", "api-key", "apikey"];
 /// A sender's longer id is replaced by its hash.
 const ID_BYTES_MAX: usize = 200;
 
@@ -61,8 +59,7 @@ fn json_body(kind: Kind, headers: &HeaderMap, bytes: &[u8]) -> Result<Payload> {
 }
 
 fn visible_headers(scheme: &Scheme, headers: &HeaderMap) -> Payload {
-    let is_visible =
-        |name: &&HeaderName| name.as_str() != scheme.header && !HIDDEN.iter().any(|word| name.as_str().contains(word));
+    let is_visible = |name: &&HeaderName| name.as_str() != scheme.header && !is_hidden_header(name.as_str());
     let entries = headers.keys().filter(is_visible).map(|name| {
         let values: Vec<_> = headers.get_all(name).iter().map(|one| String::from_utf8_lossy(one.as_bytes())).collect();
         (name.as_str(), Value::from(values.join(", ")))

@@ -35,8 +35,8 @@ const FAIL: Spec = Spec {
 };
 
 pub(crate) fn register<E: Environment>(registry: &mut Registry<Service<E>>) {
-    registry.add(&COMPLETE, complete);
-    registry.add(&FAIL, fail);
+    registry.add(&COMPLETE, complete).any_media_type();
+    registry.add(&FAIL, fail).any_media_type();
 }
 
 async fn complete<E: Environment>(
@@ -86,6 +86,7 @@ fn respond<E: Environment>(
         result => result?,
     };
     if accepted {
+        service.access().mark_authenticated();
         service.access().record(change, None);
     }
     Ok(pb::DeferredResultResponse { accepted, reason })

@@ -81,6 +81,10 @@ async fn list<E: Environment>(
 ) -> Result<pb::ListKeyedSignalsResponse> {
     validate::name("workflow", &request.workflow)?;
     service.check_workflow(&request.workflow)?;
+    // A key is like an execution id: `read` covers a known one, and finding others needs `list`.
+    if request.key.is_none() {
+        service.access().require(Right::List)?;
+    }
     request.limit = Some(SIGNALS_PER_RESPONSE.count("limit", request.limit.map(u64::from))? as u32);
     Ok(service.engine().keyed_signals(&request).await?)
 }

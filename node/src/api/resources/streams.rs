@@ -121,9 +121,9 @@ fn position(id: &str) -> Option<(u32, u64)> {
 
 fn encode(update: &pb::ExecutionUpdate) -> Result<Bytes> {
     let pb::ExecutionUpdate { kind, run, seq, .. } = update;
-    if kind == "keepalive" {
-        return Ok(sse::KEEPALIVE.into());
-    }
     let id = format!("{run}:{seq}{}", if kind == "end" { END_SUFFIX } else { "" });
+    if kind == "keepalive" {
+        return Ok(sse::keepalive(&id));
+    }
     Ok(sse::event(Some(&id), kind, &grpc::json(&transcode::Json(&schema::reflect(update)?))?))
 }

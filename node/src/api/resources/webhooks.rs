@@ -144,6 +144,10 @@ async fn update<E: Environment>(service: Service<E>, request: pb::UpdateWebhookR
             if let Some(stale) = request.revision.filter(|expected| *expected != old.revision) {
                 return Err(conflict(name, &format!("has revision {}, not {stale}; read it again", old.revision)));
             }
+            // The workflow decides who may read the deliveries, including the earlier ones.
+            if old.settings.as_ref().is_some_and(|old| old.workflow != settings.workflow) {
+                return Err(Error::invalid("the workflow of a webhook cannot change; create another webhook"));
+            }
             Ok(WebhookRecord { settings: Some(settings.clone()), ..old })
         };
         write(&service, name, replace).await
@@ -159,7 +163,13 @@ async fn rotate<E: Environment>(service: Service<E>, request: pb::RotateWebhookS
         }
         let secret = given_or_new(request.secret.clone())?;
         let replace = |old: Option<&Webhook>, now_ms: u64| {
-            changeable(&service, name, old).map(|old| with_secret(old, secret.clone(), now_ms, grace_ms))
+            let old = changeable(&service, name, old)?;
+            if request.secret.is_none() && old.settings.as_ref().is_some_and(|old| old.scheme() == "stripe") {
+                return Err(Error::invalid(
+                    "Stripe issues its own secrets; pass one as `secret` or with --secret-file",
+                ));
+            }
+            Ok(with_secret(old, secret.clone(), now_ms, grace_ms))
         };
         let webhook = write(&service, name, replace).await?;
         Ok(pb::Webhook { secret: request.secret.is_none().then_some(secret), ..webhook })

@@ -8,6 +8,7 @@
   import { get } from "../../lib/api";
   import { resource } from "../../lib/resource.svelte";
   import { route, setQuery } from "../../lib/router.svelte";
+  import { can } from "../../lib/session.svelte";
   import SignalTable from "./SignalTable.svelte";
   import type { KeyedSignalList } from "./types";
   import Waits from "./Waits.svelte";
@@ -19,7 +20,11 @@
   const selected = $derived(route.query.get("key") || undefined);
   const list = resource((signal) => load(selected, signal), { intervalMs: 3000 });
 
-  async function load(key: string | undefined, signal: AbortSignal) {
+  async function load(
+    key: string | undefined,
+    signal: AbortSignal,
+  ): Promise<Partial<KeyedSignalList> & { key?: string }> {
+    if (!key && !can("list")) return {};
     const path = `signals/${encodeURIComponent(workflow)}`;
     return { ...(await get<KeyedSignalList>(path, { key, limit: LIMIT }, signal)), key };
   }
@@ -27,7 +32,9 @@
 
 <div class="row">
   <KeyLookup {selected} maxBytes={KEY_BYTES_MAX} />
-  {#if selected}<button class="button" onclick={() => setQuery({ key: undefined })}>All keys</button>{/if}
+  {#if selected && can("list")}<button class="button" onclick={() => setQuery({ key: undefined })}>
+      All keys
+    </button>{/if}
 </div>
 <Loaded resource={list}>
   {#snippet children({ key, signals = [], waits = [], truncated })}
@@ -39,6 +46,8 @@
         <SignalTable {workflow} {signals} />
       {:else if key}
         <Empty title="No signals with this key">Keys are compared exactly, including case and spaces.</Empty>
+      {:else if !can("list")}
+        <Empty title="Look up a key">Listing all keys needs the action <code>list</code>.</Empty>
       {:else}
         <Empty title="No undelivered signals">
           A signal is kept here until a wait has its key. Look up a key to see its delivered signals and open waits.

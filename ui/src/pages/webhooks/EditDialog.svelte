@@ -62,6 +62,7 @@
     <TextField
       label="Workflow"
       required
+      disabled={!!original}
       suggestions={[...(workflows.data?.keys() ?? [])]}
       bind:value={draft.workflow}
     />

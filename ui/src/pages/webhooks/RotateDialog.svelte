@@ -26,7 +26,7 @@
   {#if (webhook.previous_secret_until_ms ?? 0) > clock.now}
     <Banner tone="warning">The secret from before the last rotation is still valid. Rotating again revokes it.</Banner>
   {/if}
-  <SecretField bind:value={secret} />
+  <SecretField required={webhook.settings.scheme === "stripe"} bind:value={secret} />
   <TextField
     label="Grace period"
     placeholder="24h"

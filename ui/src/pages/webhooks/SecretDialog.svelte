@@ -8,15 +8,24 @@
 
   let { webhook, onclose }: { webhook: Webhook; onclose: () => void } = $props();
   const { name, secret = "" } = $derived(webhook);
+  const isStripe = $derived(webhook.settings.scheme === "stripe");
   const url = $derived(webhookUrl(webhook));
 </script>
 
 <Dialog title="Secret of {name}" wide>
   <div class="dialog-body stack">
-    <Banner tone="warning">Copy the secret now and give it to the sender. It is not shown again.</Banner>
+    <Banner tone="warning">
+      {#if isStripe}
+        Stripe issues its own secret. Add this URL in Stripe, then choose Rotate secret and paste the one from Stripe.
+      {:else}
+        Copy the secret now and give it to the sender. It is not shown again.
+      {/if}
+    </Banner>
     <dl class="facts">
-      <dt>Secret</dt>
-      <dd class="row"><code>{secret}</code><CopyButton text={secret} label="Copy secret" /></dd>
+      {#if !isStripe}
+        <dt>Secret</dt>
+        <dd class="row"><code>{secret}</code><CopyButton text={secret} label="Copy secret" /></dd>
+      {/if}
       <dt>URL</dt>
       <dd class="row"><code>{url}</code><CopyButton text={url} label="Copy URL" /></dd>
     </dl>

@@ -2,13 +2,14 @@
 <script lang="ts">
   import TextField from "../../components/TextField.svelte";
 
-  let { value = $bindable() }: { value: string } = $props();
+  let { value = $bindable(), required = false }: { value: string; required?: boolean } = $props();
 </script>
 
 <TextField
   label="Secret"
   class="mono"
-  placeholder="Generate one"
+  placeholder={required ? undefined : "Generate one"}
+  {required}
   hint="If the sender issues the secret, as Stripe does, paste it here."
   bind:value
 />

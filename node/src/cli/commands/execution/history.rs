@@ -79,7 +79,7 @@ impl RemoteCommand for History {
 
     async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
         if self.follow {
-            let watch = Watch { id: self.id.clone(), run: self.run, remote: self.remote.clone() };
+            let watch = Watch { id: self.id.clone(), run: self.run, heartbeats: false, remote: self.remote.clone() };
             return watch.execute(client, output).await;
         }
         let history = all_matching(client, &self.id, self.run, self.from, self.unit.as_deref()).await?;

@@ -3,6 +3,7 @@
 //! The live stream announces events and carries heartbeat details. The events themselves come from the history, which
 //! also has the annotations and the exact text of payloads. Without a stream, the history is polled.
 
+use std::io::{self, IsTerminal};
 use std::time::Duration;
 
 use serde_json::value::RawValue;
@@ -38,6 +39,9 @@ pub(crate) struct Watch {
     /// First run to show; defaults to the latest.
     #[arg(long)]
     pub(crate) run: Option<u32>,
+    /// Print heartbeat details on stderr even if it is not a terminal.
+    #[arg(long)]
+    pub(crate) heartbeats: bool,
     #[command(flatten)]
     pub(crate) remote: Remote,
 }
@@ -79,13 +83,15 @@ impl Watch {
     /// Prints updates while the stream lasts. Returns true once the execution has finished.
     async fn follow_stream(&self, client: &Client, cursor: &mut Cursor, output: &mut Output) -> Result<bool, Error> {
         let Some(mut updates) = client.stream(&self.id, cursor.run, cursor.next).await else { return Ok(false) };
+        let is_table = self.remote.output == OutputFormat::Table;
+        let shows_heartbeats = self.heartbeats || (is_table && io::stderr().is_terminal());
         while !output.is_closed()
             && let Some(update) = updates.next().await
         {
             match update.kind.as_str() {
                 "end" => return Ok(true),
                 "event" if (Some(update.run), update.seq) < (cursor.run, cursor.next) => {}
-                "heartbeat" if self.remote.output != OutputFormat::Table => {}
+                "heartbeat" if !shows_heartbeats => {}
                 "heartbeat" => {
                     let details = table::cut(update.details.as_deref().map_or("null", RawValue::get), DETAILS_MAX);
                     output.note(format_args!("{:12}  (heartbeat) {}  {details}", "", update.unit.unwrap_or_default()));

@@ -45,7 +45,8 @@ impl Dev {
             return self.serve_cluster(&config, output);
         }
         let exposure = if self.insecure_listen { Exposure::Anywhere } else { Exposure::Loopback };
-        Ok(process::run(&config, &environment, Role::Standalone, exposure, |at| print_banner(&config, at, output))?)
+        let on_ready = |at: &Addresses, webhooks| print_banner(&config, at, webhooks, output);
+        Ok(process::run(&config, &environment, Role::Standalone, exposure, on_ready)?)
     }
 
     fn serve_cluster(&self, config: &NodeConfig, output: &mut Output) -> Result<(), Error> {
@@ -58,11 +59,14 @@ impl Dev {
     }
 }
 
-fn print_banner(config: &NodeConfig, at: &Addresses, output: &mut Output) {
+fn print_banner(config: &NodeConfig, at: &Addresses, webhooks: Option<SocketAddr>, output: &mut Output) {
     let scheme = config.scheme();
     output.line(wording::dev_running(config.data_dir.display()));
     output.line(format_args!("  HTTP    {scheme}://{}", at.http));
     output.line(format_args!("  gRPC    {scheme}://{}", at.grpc));
+    if let Some(address) = webhooks {
+        output.line(format_args!("  hooks   {scheme}://{address}/hooks/"));
+    }
     output.line(format_args!("  health  http://{}/readyz", at.health));
     output.line(format_args!("  metrics http://{}/metrics", at.health));
     let is_local = [at.http, at.grpc].iter().all(|address| address.ip().to_canonical().is_loopback());

@@ -116,7 +116,9 @@ impl DevCluster {
     fn print_banner(&self, config: &NodeConfig, output: &mut Output, pids: &[u32]) {
         output.line(wording::dev_cluster_running(self.all.len(), self.data_dir.display()));
         for (node, pid) in self.all.iter().zip(pids) {
-            output.line(format_args!("  {}  http://{}  process {pid}", node.name, node.http));
+            let hooks = node.listeners.iter().find(|(key, _)| *key == "webhooks");
+            let hooks = hooks.map(|(_, address)| format!("  http://{address}/hooks/")).unwrap_or_default();
+            output.line(format_args!("  {}  http://{}  process {pid}{hooks}", node.name, node.http));
         }
         output.line(wording::dev_cluster_advice());
         finish_banner(config, self.all[0].http, output);

@@ -8,7 +8,7 @@ use crate::client::webhooks::Settings;
 
 #[derive(Debug, Default, PartialEq, clap::Args)]
 pub(super) struct Options {
-    /// Workflow name.
+    /// Workflow name; an update cannot change it.
     #[arg(long, value_name = "NAME")]
     workflow: Option<String>,
     /// Workflow version to start; defaults to the latest.

@@ -41,7 +41,10 @@ pub(super) fn print(output: &mut Output, client: &Client, webhook: &Webhook, suf
     let grace = webhook.previous_secret_until_ms.map(|ms| format!("valid until {}", time::seconds(ms)));
     field(output, "previous secret", grace);
     field(output, "secret", webhook.secret.as_ref());
-    if webhook.secret.is_some() {
+    if webhook.secret.is_some() && scheme(webhook) == "stripe" {
+        let command = format!("orbit webhook rotate {} --secret-file FILE --grace 0", webhook.name);
+        output.note(format_args!("Stripe issues its own secret. Add the URL in Stripe, then run `{command}`."));
+    } else if webhook.secret.is_some() {
         output.note("Give the secret to the sender now. It is not shown again.");
     }
 }
