@@ -75,7 +75,7 @@ fn one_slot_defers_several_tasks_which_their_tokens_end() {
     let _worker = Guard(worker.arg(script).stdout(Stdio::null()).spawn().unwrap());
     for id in ["a", "b"] {
         node.cli(&format!("start job --id {id}")).unwrap();
-        wait_for_output(&node, &format!("show {id}"), "orbit task complete");
+        wait_for_output(&node, &format!("show {id}"), "deferred  work\nto finish orbit task complete");
     }
     assert_eq!(node.cli("task complete @a [1.10]").unwrap(), "result accepted\n");
     assert_eq!(node.cli("units a work --only output").unwrap(), "[1.10]\n");

@@ -37,8 +37,11 @@ impl RunNotes {
 
     /// The waits of the units, with repetitions.
     pub(crate) fn waits(&self) -> impl Iterator<Item = &Wait> {
-        let units = self.units.iter().chain(self.steps.iter().filter_map(|step| step.unit.as_ref()));
-        units.filter_map(|unit| unit.wait.as_ref())
+        self.units().filter_map(|unit| unit.wait.as_ref())
+    }
+
+    pub(crate) fn units(&self) -> impl Iterator<Item = &UnitSummary> {
+        self.units.iter().chain(self.steps.iter().filter_map(|step| step.unit.as_ref()))
     }
 }
 

@@ -90,7 +90,7 @@ impl StreamCursor {
         let run = RunSnapshot::open(reader, &request.execution_id, request.run)?;
         let (head, seq) = (run.head(), request.from.unwrap_or(1).saturating_sub(1));
         if seq > head.seq {
-            let message = format!("run {} has no event {seq}; start the stream from an earlier event", head.run);
+            let message = format!("run {} has no event {seq}; `from` can be at most {}", head.run, head.seq + 1);
             return Err(Error::new(Code::InvalidRequest, message));
         }
         Ok(Self {

@@ -52,7 +52,8 @@ pub(crate) fn listener_router<E: Environment>(service: &Service<E>, control: Arc
         let rest = request.uri().path().strip_prefix("/v1/callbacks/").and_then(|rest| rest.split_once('/'));
         let is_callback = matches!(rest, Some((_, "complete" | "fail" | "complete/" | "fail/")));
         if !is_callback || request.method() != Method::POST {
-            return error_response(&Error::new(Code::NotFound, "this port serves only webhooks and callbacks"));
+            let message = "this port accepts only POST, to /hooks/NAME and /v1/callbacks/TOKEN/complete or /fail";
+            return error_response(&Error::new(Code::NotFound, message));
         }
         // This port must not tell whether a credential is valid.
         request.headers_mut().remove(header::AUTHORIZATION);

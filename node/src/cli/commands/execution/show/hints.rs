@@ -8,19 +8,28 @@ use crate::cli::output::Output;
 use crate::client::inspection::RunNotes;
 use crate::escape::escape;
 
-/// Maximum signal commands.
-const COMMANDS_MAX: usize = 5;
+/// Maximum signal commands, and deferred units.
+const LISTED_MAX: usize = 5;
 
 pub(super) fn print(output: &mut Output, workflow: &str, notes: &RunNotes) {
     let keyed = notes.waits().filter_map(|wait| Some((wait.key.as_ref()?, &wait.signals)));
     let signals = keyed.flat_map(|(key, names)| names.iter().map(move |name| (key, name)));
     let mut seen = BTreeSet::new();
-    let signals = signals.filter(|signal| seen.insert(*signal)).take(COMMANDS_MAX);
-    output.field("to signal", signals.map(|(key, name)| signal_command(workflow, name, key)));
-    if notes.waits().any(|wait| wait.reason == "deferred") {
+    let signals = signals.filter(|signal| seen.insert(*signal));
+    output.field("to signal", first_few(signals.map(|(key, name)| signal_command(workflow, name, key))));
+    let deferred = notes.units().filter(|unit| unit.wait.as_ref().is_some_and(|wait| wait.reason == "deferred"));
+    let deferred: BTreeSet<_> = deferred.map(|unit| unit.key.clone()).collect();
+    if !deferred.is_empty() {
+        output.field("deferred", [first_few(deferred.into_iter()).join(", ")]);
         let commands = ["orbit task complete COMPLETION_TOKEN [JSON]", "orbit task fail COMPLETION_TOKEN --code CODE"];
-        output.field("deferred", commands.map(str::to_owned));
+        output.field("to finish", commands.map(str::to_owned));
     }
+}
+
+fn first_few(mut items: impl Iterator<Item = String>) -> Vec<String> {
+    let mut listed: Vec<_> = items.by_ref().take(LISTED_MAX).collect();
+    listed.extend(items.next().map(|_| "and more: see `orbit units`".to_owned()));
+    listed
 }
 
 fn signal_command(workflow: &str, name: &str, key: &str) -> String {
