@@ -17,7 +17,7 @@ fn listener_serves_only_webhooks_and_callbacks() {
     for path in ["/", "/ui/", "/metrics", "/v1/health", "/v1/webhooks", "/hooks/../v1/health", "/v1/callbacks/../x"] {
         for method in ["GET", "POST"] {
             let answer = Ask::new(method, path).send(address);
-            assert!(answer.status == 404 && answer.text().contains("only webhooks"), "{method} {path}");
+            assert!(answer.status == 404 && answer.text().contains("only POST"), "{method} {path}");
         }
     }
     for path in ["/v1/callbacks/token/complete", "/v1/callbacks/token/fail"] {

@@ -26,6 +26,9 @@ pub fn key_of(driven: &Driven, unit: &str) -> Option<String> {
 
 #[test]
 fn invalid_use_of_a_key_is_a_fault() {
+    let names: Vec<_> = (0..17).map(|n| format!("s{n}")).collect();
+    let declared = names.join(": {}, ") + ": {}";
+    let many_signals = format!("signals: {{{declared}}}\nsteps: [{{id: w, await: {{signal: {names:?}, key: k}}}}]");
     let in_handler =
         "handlers: {event: {u: [{id: b, steps: [{id: w, await: {signal: s, key: '${steps.a.status}'}}]}]}}";
     for (body, expected) in [
@@ -34,7 +37,7 @@ fn invalid_use_of_a_key_is_a_fault() {
         (waiting("key: '${payload}'"), "unknown name `payload`"),
         (waiting("key: '${steps.w.status}'"), "/steps/0/await/key"),
         (document("{id: b, steps: [{id: w, await: {signal: s, key: '${steps.b.status}'}}]}"), "/await/key"),
-        (waiting("key: k").replace("signal: s", &format!("signal: {:?}", Vec::from_iter('a'..='q'))), "at most 16"),
+        (many_signals, "at most 16"),
         (waiting("key: k, where: 'true'"), "`where` cannot be combined with `key`"),
         (waiting("key: 'k${execution.history_events}'"), "`execution.history_events` can change"),
         (waiting("key: 'k${execution}'"), "`execution` can change"),
