@@ -174,6 +174,8 @@ async fn shards_on_nearly_exhausted_disks_accept_only_deletes_and_lose_nothing()
         all.then_some(())
     };
     eventually("shards that are read-only", read_only).await;
+    // A result that is forwarded while the full nodes give up leadership would get `OUTCOME_UNKNOWN`.
+    led(&cluster, [0, 0, 3]).await;
 
     let node = cluster.node(2);
     for refused in [
