@@ -1,5 +1,6 @@
 //! Migrations and previews.
 
+mod deadlines;
 mod driver;
 mod previews;
 mod properties;

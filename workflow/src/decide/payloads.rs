@@ -19,7 +19,8 @@ pub(crate) enum Corrections {
     #[default]
     Applied,
     /// The behaviour of 0.6.0 and 0.7.0: an expression is limited only by its number of evaluation steps, rounded
-    /// integers may compare as equal, and the output of an `await` may exceed the nesting limit.
+    /// integers may compare as equal, the output of an `await` may exceed the nesting limit, and a redrive does not
+    /// restart the expired deadline of a step that never began.
     Before080,
     /// The behaviour before 0.6.0: integers beyond i64 are also rounded, and only a workflow's input gets defaults.
     Omitted,

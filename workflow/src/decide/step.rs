@@ -49,6 +49,9 @@ impl Walk<'_> {
                 return next(StepSkipped { step: key.clone(), reason: SkipReason::When });
             }
         }
+        if unit.is_none() && self.state.timer_fired(&deadline) && self.corrections == Corrections::Applied {
+            return self.restart_deadline(key, deadline, step).map(|()| None);
+        }
         if self.gate(key, step)? {
             return Ok(None);
         }
@@ -144,6 +147,16 @@ impl Walk<'_> {
             return next(timer(name.to_owned(), self.now_ms.saturating_add(after)));
         }
         Ok(())
+    }
+
+    /// A redrive removes a unit that never began, but not its expired deadline. Restarting the timer reopens the step.
+    /// If a migration has removed the deadline, the timer fires at once and has no other effect.
+    fn restart_deadline(&mut self, key: &Key, name: String, step: &Step) -> WalkResult {
+        let after = match &step.deadline {
+            Some(spec) => or_fail!(self, key, self.duration(&spec.after, &self.scope(key))),
+            None => 0,
+        };
+        next(timer(name, self.now_ms.saturating_add(after)))
     }
 
     fn past_deadline(&self, key: &Key, step: &Step, spec: &Deadline) -> crate::event::Event {

@@ -420,7 +420,12 @@ impl Execution {
 
     fn timer_started(&mut self, name: &Key, fire_at_ms: u64, at: EventPosition) {
         self.start_timer(name, fire_at_ms);
-        if name.starts_with(DEADLINE) || name.starts_with(GRACE) || &**name == START_TIMER {
+        if let Some(step) = name.strip_prefix(DEADLINE) {
+            // The step is closing only if a redrive restarts its expired deadline.
+            self.closings.remove(step);
+            return;
+        }
+        if name.starts_with(GRACE) || &**name == START_TIMER {
             return;
         }
         // Create no unit for the delay timer of a `repeat`, which is named after the iteration that has yet to start.
