@@ -13,7 +13,7 @@ traces: ## run one order with a retry and compensations, and show its trace in J
 	@scripts/traces
 
 test: ## run everything that CI runs: checks, tests in all languages and short versions of the slow suites
-	@ci/run-parts deps format lint deny build +clippy +sim +sdk-rust test remote-shards doctest rust-api planted kill harness cluster power chaos linear model python tracing monitoring security backup helm \
+	@ci/run-parts deps format lint deny build +clippy +sim +sdk-rust +workflow +planted test remote-shards doctest rust-api kill harness cluster power chaos linear model python tracing monitoring security backup helm \
 	  sdk-python sdk-go sdk-typescript sdk-java clients ui conformance polyglot examples demo
 
 quick: ## run `make check` and the fast tests; do this before each commit
