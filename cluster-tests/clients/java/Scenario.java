@@ -28,7 +28,7 @@ public final class Scenario {
       assert api.start(body, null).getCreated();
     }
     assert api.signal("ann", "go", null, Map.of("word", "hello")).getAccepted();
-    assert api.query("ann", "who", null).getValue().equals("ann");
+    assert api.query("ann", "who", null, null).getValue().equals("ann");
 
     var contract = new TaskContract().taskName("greet").contractVersion("1.0.0");
     var session = api.register(new RegisterRequest().workerId("w").runtime("java").addContractsItem(contract));
@@ -41,7 +41,9 @@ public final class Scenario {
     var state = api.wait("ann", null);
     assert state.getOutput().equals(output) && state.getCreatedAtMs() > 1L << 32;
 
-    var listed = api.callList(Status.RUNNING, null, null, null, null, null, List.of("who:bob"), null, null);
+    var listed = api.callList(
+        Status.RUNNING, null, null, null, null, null, List.of("who:bob"), null, null, null, null, null, null, null,
+        null, null, null);
     assert listed.getExecutions().size() == 1;
     api.cancel(listed.getExecutions().get(0).getExecutionId(), null);
     assert api.wait("bob", null).getStatus() == Status.CANCELLED;

@@ -18,6 +18,9 @@ EXISTING = {
 @schemathesis.hook
 def filter_case(context, case):
     """Skips what the schema excludes and a node accepts on purpose: a null body, and numbers that it caps."""
+    # The HTTP server refuses a URL of 64 KiB without a JSON body. Percent-encoding can triple the bytes.
+    if len(ascii((case.path_parameters, case.query))) > 20_000:
+        return False
     values = [value for fields in (case.query, case.body) if isinstance(fields, dict) for value in fields.values()]
     numbers = [int(value) for value in values if re.fullmatch("[0-9]{19,100}", str(value))]
     return case.body is not None and all(number < 2**63 for number in numbers)
