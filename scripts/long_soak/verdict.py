@@ -27,7 +27,7 @@ class Rule:
 
 # A series is named KIND or KIND:SUBJECT.
 RULES = {
-    "rss_mib": Rule(median, 1.1, 16),
+    "rss_mib": Rule(median, 1.03, 6),
     "descriptors": Rule(median, 1.1, 16),
     "threads": Rule(median, 1, 16),
     "metric_series": Rule(max, 1.1, 0),

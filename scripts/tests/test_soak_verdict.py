@@ -26,7 +26,7 @@ def test_growth_during_the_warm_up_passes(kind: str) -> None:
 def test_a_sawtooth_passes_unless_it_rises() -> None:
     assert not judge("log_mib", lambda minute: 300 + 10 * (minute % 27))
     assert not judge("rss_mib", lambda minute: 250 + 10 * (minute % 7))
-    assert judge("rss_mib", lambda minute: 250 + 10 * (minute % 7) + 1.5 * minute)
+    assert judge("rss_mib", lambda minute: 250 + 10 * (minute % 7) + 0.5 * minute)
 
 
 def test_slow_requests_fail_only_if_they_are_frequent() -> None:
