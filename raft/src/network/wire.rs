@@ -50,9 +50,14 @@ pub(super) fn append_out(
     message.encode_to_vec().into()
 }
 
+/// Decodes an append, and copies each entry out of the connection's receive buffer. The log's tail caches entries and
+/// counts only their own size, but a slice would keep the whole buffer alive, with the large entries of other groups.
 pub(super) fn append_in<RT: Runtime>(message: peer::AppendRequest) -> Result<AppendEntriesRequest<Types<RT>>, Error> {
     let entries = message.entries.into_iter().map(|entry| {
-        let record = entry.record.ok_or_else(|| missing("an entry"))?;
+        let mut record = entry.record.ok_or_else(|| missing("an entry"))?;
+        if let Some(store::log_record::Payload::Entry(bytes)) = &mut record.payload {
+            *bytes = Bytes::copy_from_slice(bytes);
+        }
         entry_in(entry.index, record).map_err(|e| Error::Protocol(e.to_string()))
     });
     Ok(AppendEntriesRequest {
@@ -166,5 +171,26 @@ pub(super) fn transfer_reply_in<RT: Runtime>(
             expected: request.last_log_id().copied(),
             actual: actual.log_id.map(log_id_in),
         })),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use openraft::EntryPayload;
+
+    use super::*;
+    use crate::PlainRuntime;
+    use crate::consensus::Proposal;
+
+    #[test]
+    fn received_entries_do_not_keep_the_receive_buffer_alive() {
+        let log_id = log_id_in(store::LogId { term: 1, index: 1 });
+        let entry = RaftEntry { log_id, payload: EntryPayload::Normal(Proposal(Bytes::from_static(b"small"))) };
+        let buffer = append_out(&RaftVote::new(1, MemberId(1)), None, &[entry], None);
+
+        let append = read(buffer.clone()).and_then(append_in::<PlainRuntime>).unwrap();
+
+        assert!(buffer.is_unique(), "an entry still refers to the receive buffer");
+        assert!(matches!(&append.entries[0].payload, EntryPayload::Normal(Proposal(bytes)) if bytes == "small"));
     }
 }
