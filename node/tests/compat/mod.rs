@@ -4,7 +4,9 @@
 //! ```text
 //! compat/<version>/commit            the commit that wrote the directory
 //!                  descriptor.binpb  the .proto files, which orbit-proto compares with the current ones
+//!                  format-4.json     from 0.8.0 on, responses about the data of cluster format 4
 //!                  histories/        <execution>.<run>.jsonl and their documents, which orbit-workflow replays
+//!                  openapi.json.gz   from 0.8.0 on, the OpenAPI document, which later ones may only extend
 //!                  states/           the responses to `show` for finished executions
 //!                  store/            the data directory of a stopped node
 //! ```
@@ -12,14 +14,18 @@
 //! `scripts/compat` writes the directory for the version in Cargo.toml once, at its release. It never changes
 //! afterwards.
 
+mod format_4;
 mod stories;
 
 use std::fs;
+use std::io::Write;
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use bytes::Bytes;
+use flate2::Compression;
+use flate2::write::GzEncoder;
 use orbit_actors::engine::membership;
 use orbit_actors::error::Code;
 use orbit_actors::format::{NEWEST, knows};
@@ -97,6 +103,9 @@ async fn released_stores_open_and_finish_their_executions() {
             check_features_of_0_6(&node).await;
         }
         finish_executions(&node, is_since_0_2).await;
+        if version.join(format_4::FILE).exists() {
+            finish_format_4(&node, &version).await;
+        }
         assert_eq!(node.server.index_faults().unwrap(), Vec::<String>::new(), "{}", version.display());
         node.server.stop().await.unwrap();
     }
@@ -233,6 +242,11 @@ async fn store_of_0_5_0_accepts_expression_extensions_and_limits_after_a_format_
     node.server.stop().await.unwrap();
 }
 
+async fn finish_format_4(node: &Node, version: &Path) {
+    let record = fs::read(version.join(format_4::FILE)).unwrap();
+    format_4::finish(node, &serde_json::from_slice(&record).unwrap()).await;
+}
+
 async fn finish_executions(node: &Node, is_since_0_2: bool) {
     let worker = Worker::register(node).await;
     // Repeating a stored start creates nothing. The stored definition can also start new executions.
@@ -286,6 +300,9 @@ async fn current_version_writes_usable_release_data() {
     let target = std::env::var_os("ORBIT_COMPAT").map_or_else(|| kept.path().to_owned(), PathBuf::from);
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir).await;
+    // This comes first, because the tasks that `play` leaves in flight are requeued after the session timeout.
+    let record = format_4::write(&node).await;
+    fs::write(target.join(format_4::FILE), serde_json::to_string_pretty(&record).unwrap() + "\n").unwrap();
     play(&node).await;
     for part in ["histories", "states"] {
         fs::create_dir_all(target.join(part)).unwrap();
@@ -293,7 +310,7 @@ async fn current_version_writes_usable_release_data() {
     for (name, document) in stories::DOCUMENTS {
         fs::write(target.join("histories").join(format!("{name}.yaml")), document).unwrap();
     }
-    for id in ids(&node).await {
+    for id in ids(&node).await.into_iter().filter(|id| !id.starts_with(format_4::PREFIX)) {
         let runs = get(&node, &format!("/v1/executions/{id}/runs")).await;
         for run in runs["runs"].as_array().unwrap() {
             let run = run["run"].as_u64().unwrap();
@@ -307,6 +324,9 @@ async fn current_version_writes_usable_release_data() {
         }
     }
     fs::write(target.join("descriptor.binpb"), orbit_wire::DESCRIPTORS).unwrap();
+    let mut openapi = GzEncoder::new(Vec::new(), Compression::best());
+    openapi.write_all(get(&node, "/v1/openapi.json").await.to_string().as_bytes()).unwrap();
+    fs::write(target.join("openapi.json.gz"), openapi.finish().unwrap()).unwrap();
     let Node { server, dir } = node;
     server.stop().await.unwrap();
     // Restart once, which flushes the write-ahead logs into table files. A later version must read both kinds of file.
@@ -318,5 +338,6 @@ async fn current_version_writes_usable_release_data() {
     check_features_of_0_2(&node).await;
     check_features_of_0_6(&node).await;
     finish_executions(&node, true).await;
+    finish_format_4(&node, &target).await;
     node.server.stop().await.unwrap();
 }

@@ -29,14 +29,17 @@ enum Act {
     Hold,
 }
 
-/// An HTTP worker for all tasks.
+/// An HTTP worker.
 pub struct Worker {
     session: String,
 }
 
 impl Worker {
     pub async fn register(node: &Node) -> Self {
-        let tasks = ["reserve", "release", "charge", "refund", "op", "undo"];
+        Self::register_for(node, &["reserve", "release", "charge", "refund", "op", "undo"]).await
+    }
+
+    pub async fn register_for(node: &Node, tasks: &[&str]) -> Self {
         let contract = |name: &&str| json!({"task_name": name, "contract_version": "1.0.0"});
         let contracts: Vec<_> = tasks.iter().map(contract).collect();
         let body = json!({"worker_id": "w", "runtime": "rust", "contracts": contracts});
@@ -67,7 +70,7 @@ impl Worker {
         self.work(node, |_, _, _| Act::Complete).await;
     }
 
-    async fn poll(&self, node: &Node, wait_ms: u64) -> Option<Value> {
+    pub async fn poll(&self, node: &Node, wait_ms: u64) -> Option<Value> {
         let body = json!({"worker_session_id": self.session, "wait_ms": wait_ms}).to_string();
         let answer = node.ask(Ask::new("POST", "/v1/workers/poll").json(&body)).await;
         (answer.status == 200).then(|| answer.json())

@@ -1,3 +1,7 @@
+use std::fs;
+use std::path::Path;
+
+use flate2::read::GzDecoder;
 use orbit_raft::Production;
 use orbit_wire::api as pb;
 
@@ -32,16 +36,23 @@ fn breaks(path: &str, old: &Value, new: &Value, found: &mut Vec<String>) {
 }
 
 #[test]
-fn the_openapi_document_is_compatible_with_the_released_one() {
-    let released = flate2::read::GzDecoder::new(&include_bytes!("../../../tests/golden/openapi-0.7.0.json.gz")[..]);
-    let released: Value = serde_json::from_reader(released).unwrap();
-    assert_eq!(released["components"]["schemas"].as_object().unwrap().len(), 75);
-    let (current, mut found) = (document(resources::all::<Production>().shapes()).unwrap(), Vec::new());
-    breaks("", &released, &current, &mut found);
-    assert!(found.is_empty(), "{found:#?}");
-    let mut parameters = current["components"]["parameters"].as_object().unwrap().iter();
-    let is_new = |name: &str| released["components"]["parameters"][name].is_null();
-    assert_eq!(parameters.find(|(name, new)| is_new(name) && new["in"] != "path" && new["required"] == true), None);
+fn the_openapi_document_is_compatible_with_each_release() {
+    let node = Path::new(env!("CARGO_MANIFEST_DIR"));
+    // From 0.8.0 on, a release keeps its document in `compat/<version>`.
+    let releases = fs::read_dir(node.join("../compat")).unwrap();
+    let later = releases.map(|folder| folder.unwrap().path().join("openapi.json.gz")).filter(|path| path.exists());
+    let current = document(resources::all::<Production>().shapes()).unwrap();
+    for path in later.chain([node.join("tests/golden/openapi-0.7.0.json.gz")]) {
+        let released: Value = serde_json::from_reader(GzDecoder::new(&fs::read(&path).unwrap()[..])).unwrap();
+        assert!(released["components"]["schemas"].as_object().unwrap().len() >= 75, "{}", path.display());
+        let mut found = Vec::new();
+        breaks("", &released, &current, &mut found);
+        assert!(found.is_empty(), "{}: {found:#?}", path.display());
+        let mut parameters = current["components"]["parameters"].as_object().unwrap().iter();
+        let is_new = |name: &str| released["components"]["parameters"][name].is_null();
+        let required = parameters.find(|(name, new)| is_new(name) && new["in"] != "path" && new["required"] == true);
+        assert_eq!(required, None, "{}", path.display());
+    }
 }
 
 #[test]
