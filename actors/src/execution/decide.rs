@@ -70,7 +70,7 @@ impl<E: Environment> ExecutionActorState<E> {
                 self.handle_result(commit, &token, Complete { token: &token, output }).map(Response::from)
             }
             Request::Fail { token, error, unknown, .. } => {
-                self.handle_result(commit, &token, Fail { token: &token, error, unknown }).map(Response::from)
+                self.handle_failure(commit, Fail { token: &token, error, unknown }).map(Response::from)
             }
             Request::TaskHeartbeat { token, details } => {
                 self.heartbeat(commit, &token, details).map(Response::Heartbeat)
@@ -150,6 +150,36 @@ impl<E: Environment> ExecutionActorState<E> {
 
     // ---- workers
 
+    /// Handles a worker's failure. An SDK also times a task out, and reports `STOPPED`. That report can overtake a late
+    /// timer, for example after a failover, and the attempt must still fail with `TIMEOUT`.
+    fn handle_failure(&mut self, commit: &mut CommitBatch, fail: Fail<'_>) -> Result<ResultAnswer> {
+        let token = fail.token;
+        let Some(unit) = (fail.error.code == "STOPPED").then(|| self.overdue_unit(token)).flatten() else {
+            return self.handle_result(commit, token, fail);
+        };
+        self.note_result(commit, token);
+        self.command(commit, Expire { unit: &unit, expiry: Expiry::Timeout })?;
+        Ok(ResultAnswer { accepted: false, reason: Some("too late".to_owned()) })
+    }
+
+    /// The unit of a dispatch that is still in flight although its timeout has passed.
+    fn overdue_unit(&self, token: &Token) -> Option<Key> {
+        let run = &self.loaded.as_ref()?.run;
+        let unit = &run.dispatch_of(token)?.unit;
+        let entries = index::unit_entries(run.state(), unit);
+        let is_due = entries.timer.is_some_and(|(due_ms, _)| due_ms <= self.context.group.now_ms());
+        (is_due && entries.in_flight == Some(token.seq)).then(|| unit.clone())
+    }
+
+    /// Notes that a worker has finished with a dispatch.
+    fn note_result(&self, commit: &mut CommitBatch, token: &Token) {
+        commit.reported.push(token.clone());
+        self.worker_stopped(commit, token);
+        if let Some(dispatch) = self.loaded.as_ref().and_then(|loaded| loaded.run.dispatch_of(token)) {
+            self.count_rewrite(commit, &dispatch.unit);
+        }
+    }
+
     /// Handles a task result for the newest run or an older one.
     pub(super) fn handle_result<C: Command<Answer = ResultAnswer>>(
         &mut self,
@@ -157,11 +187,7 @@ impl<E: Environment> ExecutionActorState<E> {
         token: &Token,
         command: C,
     ) -> Result<ResultAnswer> {
-        commit.reported.push(token.clone());
-        self.worker_stopped(commit, token);
-        if let Some(dispatch) = self.loaded.as_ref().and_then(|loaded| loaded.run.dispatch_of(token)) {
-            self.count_rewrite(commit, &dispatch.unit);
-        }
+        self.note_result(commit, token);
         match self.load()?.map(|loaded| loaded.number) {
             Some(newest) if newest == token.run => self.command(commit, command),
             Some(newest) if newest > token.run => self.late_result(commit, token, command),
