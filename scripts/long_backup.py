@@ -64,8 +64,8 @@ def order(number: int) -> dict[str, Any]:
 
 
 def orders_for(mib: int) -> int:
-    """An execution stores its input twice: in its state and in its history."""
-    return mib * MIB // (2 * len(json.dumps(order(0), separators=(",", ":"))))
+    """An execution stores a large input once, and little else."""
+    return mib * MIB // len(json.dumps(order(0), separators=(",", ":")))
 
 
 def fill(node: Node, first: int, end: int) -> None:
