@@ -36,6 +36,10 @@ process_tests() { # process_tests MODULE[|MODULE…]: the nextest filter for the
   say "binary_id(orbit-cluster-tests::integration) and test(/^($1)::/)"
 }
 
+test_threads() { # for the tests of the crates, which spend half of their time waiting for timers and syncs
+  say "${NEXTEST_TEST_THREADS:-$((2 * $(getconf _NPROCESSORS_ONLN)))}"
+}
+
 need() { # need TOOL…: a missing one is named together with its cure
   local tool
   for tool in "$@"; do
