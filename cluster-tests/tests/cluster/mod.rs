@@ -5,6 +5,7 @@
 //! - `probe`: detects stale reads;
 //! - `failover`: nodes are killed repeatedly;
 //! - `partition`: nodes are partitioned, in one direction or both, or paused;
+//! - `late_messages`: a partition delays a worker's token list;
 //! - `power`: all nodes are killed at once;
 //! - `rolling`: rolling restarts;
 //! - `replace`: a node loses its disk;
@@ -18,6 +19,7 @@ mod backup;
 mod bad_input;
 mod callbacks;
 mod failover;
+mod late_messages;
 mod partition;
 mod power;
 mod probe;

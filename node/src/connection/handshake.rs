@@ -141,12 +141,20 @@ impl Handshake {
         error
     }
 
+    /// Opens a TCP connection that discards its unsent data when it is closed. Otherwise the kernel would deliver
+    /// abandoned requests once a partition heals, and the peer would act on outdated token lists.
+    async fn open_socket(&self, address: &str) -> io::Result<TcpStream> {
+        let stream = self.resolver.connect(address, CONNECT_TIME_MAX).await?;
+        stream.set_zero_linger()?;
+        Ok(stream)
+    }
+
     /// Connects to a peer. It tries the same kinds of handshake that this node accepts, strongest first.
     async fn dial(&self, address: &str) -> io::Result<Box<dyn Stream>> {
-        let connect = |address| self.resolver.connect(address, CONNECT_TIME_MAX);
+        let connect = || self.open_socket(address);
         if let Some(tls) = self.tls.as_ref().map(Watched::get) {
             let connector = TlsConnector::from(Arc::clone(&tls.peer_client));
-            match connector.connect(tls.peer_name.clone(), connect(address).await?).await {
+            match connector.connect(tls.peer_name.clone(), connect().await?).await {
                 Ok(stream) => return Ok(Box::new(stream)),
                 Err(error) if self.refuses_plain && self.secrets.is_none() => {
                     return Err(self.failed(address, io::Error::other(format!("TLS: {error}"))));
@@ -155,14 +163,14 @@ impl Handshake {
             }
         }
         if let Some(secrets) = &self.secrets {
-            let mut stream = connect(address).await?;
+            let mut stream = connect().await?;
             match secrets.get().dial(&mut stream).await {
                 Ok(()) => return Ok(Box::new(stream)),
                 Err(error) if self.refuses_plain => return Err(self.failed(address, error)),
                 Err(error) => self.warn(address, &error, "auth.optional: connecting to a node without cluster.secret"),
             }
         }
-        Ok(Box::new(connect(address).await?))
+        Ok(Box::new(connect().await?))
     }
 }
 
