@@ -262,16 +262,21 @@ impl State {
     fn handle_unlisted(&mut self, token: &Token, rest: Unlisted, now: Instant) {
         let Some(dispatch) = self.in_flight.get_mut(token) else { return };
         let age = now.saturating_duration_since(dispatch.sent_at);
+        // A receipt or a newer list can overtake a list that was made before the task arrived. A missing token is
+        // therefore not conclusive for a recent dispatch, even for a confirmed one.
+        let is_gone = rest == Unlisted::Lost || age > self.settings.receipt_timeout;
+        // The built-in worker calls the dispatcher directly, so its lists and receipts are in order.
+        let is_in_order = self.sessions.get(dispatch.holder).is_some_and(Session::is_built_in);
         match dispatch.phase {
             // The task is not sent yet, so the worker cannot list it.
             Phase::Buffered(_) => {}
             // Just forget the dispatch: only the session had claimed it, and no local shard reported it.
             Phase::Received if dispatch.shard.is_none() => drop(self.forget(token)),
-            // Requeue without waiting for a timeout: the worker has stopped the task as requested.
-            Phase::Received if dispatch.stop => self.requeue(token, UncertainReason::Stopped),
-            _ if rest == Unlisted::Lost || age > self.settings.receipt_timeout => {
-                self.requeue(token, UncertainReason::NotReceived);
+            // The worker has stopped the task as requested.
+            Phase::Received if dispatch.stop && (is_gone || is_in_order) => {
+                self.requeue(token, UncertainReason::Stopped);
             }
+            _ if is_gone => self.requeue(token, UncertainReason::NotReceived),
             // Cancel the timer, because the session is online now. The session's next token list decides whether the
             // task is lost.
             Phase::Expected => {

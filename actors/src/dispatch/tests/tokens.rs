@@ -133,10 +133,10 @@ async fn session_restored_by_a_heartbeat_loses_its_unlisted_tasks() {
     assert_eq!(shard.lost(), lost(&gone));
 }
 
-/// Regression: a worker stopped a cancelled task and no longer listed it. The history recorded the task as not received
-/// instead of stopped, and did so only after the receipt timeout.
+/// A list that omits a recent dispatch may be older than the receipt. Believing it would release the task's permits
+/// while the task runs.
 #[tokio::test(start_paused = true)]
-async fn cancelled_task_that_is_no_longer_listed_counts_as_stopped() {
+async fn cancelled_task_that_is_no_longer_listed_counts_as_stopped_after_the_receipt_timeout() {
     let (dispatcher, [shard]) = dispatcher([1]);
     let connection = stream(&dispatcher, "w", &["pay"], 1);
     let stopped = dispatch_task(&dispatcher, &shard, "1/a", 1);
@@ -144,6 +144,25 @@ async fn cancelled_task_that_is_no_longer_listed_counts_as_stopped() {
     dispatcher.cancel(1, &stopped);
     assert_eq!(list(&dispatcher, "w", &[&stopped]), texts(&[&stopped]), "it is told with each heartbeat");
     assert_eq!(list(&dispatcher, "w", &[]), Vec::<String>::new());
+    assert_eq!(shard.lost(), []);
+    tokio::time::advance(RECEIPT + Duration::from_millis(1)).await;
+    list(&dispatcher, "w", &[]);
+    assert_eq!(shard.lost(), [(stopped, UncertainReason::Stopped)]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn cancelled_built_in_task_that_is_no_longer_listed_counts_as_stopped_at_once() {
+    let (dispatcher, [shard]) = dispatcher([1]);
+    let connection = dispatcher.open_built_in("node".into(), &[], Instant::now()).unwrap();
+    connection.offer_slots(1);
+    let mut request = ready("orbit.http.request", "1/a", 1);
+    request.queue.version = None;
+    dispatcher.enqueue(1, request);
+    let stopped = token("1/a", 1);
+    dispatcher.dispatched(1, shard.offered().unwrap().1, task(&stopped));
+    connection.received(&texts(&[&stopped]));
+    dispatcher.cancel(1, &stopped);
+    connection.heartbeat(&[]).unwrap();
     assert_eq!(shard.lost(), [(stopped, UncertainReason::Stopped)]);
 }
 
