@@ -39,6 +39,13 @@ def test_background_part_runs_concurrently_and_is_counted(tmp_path, ending, stat
     assert (run.returncode, output.splitlines()[-1]) == (status, counts)
 
 
+def test_summary_repeats_the_first_failures_of_each_failed_part(tmp_path):
+    parts = {"a": 'seq 10 >"$ORBIT_FAILURES"; false', "b": "false", "c": 'echo unused >"$ORBIT_FAILURES"'}
+    output, _ = start(tmp_path, ["+a", "b", "c"], **parts).communicate(timeout=300)
+    shown = "".join(f"  {number}\n" for number in range(1, 9))
+    assert output.endswith(f"min\nfailed: b\nfailed: a\n{shown}  and 2 more\n\n1 passed, 2 failed, 0 skipped\n")
+
+
 def test_interrupt_ends_background_parts(tmp_path):
     run = start(tmp_path, ["+a"], a="{ sleep 300; echo survived; } >pipe")
     with (tmp_path / "pipe").open() as pipe:
