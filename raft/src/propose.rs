@@ -64,7 +64,7 @@ pub enum ProposeError {
     #[error("the group has stopped on this node")]
     Stopped,
     /// The proposal exceeds the size limit of an entry.
-    #[error("the proposal has {size_bytes} bytes, an entry at most {max_bytes}; split it")]
+    #[error("the commit has {size_bytes} bytes, but a log entry holds at most {max_bytes}")]
     TooLarge {
         /// The proposal's size.
         size_bytes: usize,

@@ -59,7 +59,8 @@ impl Default for Settings {
             install_timeout: Duration::from_secs(15),
             deadline: Duration::from_secs(10),
             entry_parts_max: 1_024,
-            entry_bytes_max: 8 << 20,
+            // The largest event, and the rows that accompany it.
+            entry_bytes_max: (8 << 20) + (64 << 10),
             entries_under_way_max: 4,
             proposals_waiting_max: 4_096,
             knows: SupportedFormats::default(),

@@ -13,20 +13,21 @@ use std::sync::Arc;
 use crate::contract::is_too_large;
 use crate::decide::{DecisionCost, Facts, Limits, WorkQueue};
 use crate::definition::Definition;
-use crate::event::{Event, Recorded, Seq, StepScheduled};
-use crate::key;
+use crate::event::{Recorded, Seq};
 use crate::state::references::ConsumedRows;
 use crate::state::{self, Dispatch, Execution, ReadRows, RowChange, RowError, RowKind, Table};
 use crate::value::Payload;
 
 mod cancel;
 mod complete;
+mod context;
 pub(crate) mod deliver_by_key;
 mod delivery_result;
 mod dispatch;
 mod fail;
 mod heartbeat;
 pub(crate) mod migrate;
+pub(crate) mod next_run;
 mod pause;
 mod redrive;
 mod references;
@@ -60,8 +61,8 @@ pub use crate::deprecated::{Answered, OfferTaken, Turn};
 /// The number of events at which a batch ends. The command's remaining events go into the next batch.
 pub const BATCH_EVENTS_MAX: usize = 1_000;
 
-/// The size at which a batch ends, as [`Event::weight`] counts it. The command's remaining events go into the next
-/// batch.
+/// The size at which a batch ends, as [`Event::weight`](crate::event::Event::weight) counts it. The command's remaining
+/// events go into the next batch.
 pub const BATCH_BYTES_MAX: usize = 1 << 20;
 
 /// One run of an execution, which handles commands.
@@ -81,9 +82,11 @@ pub struct Run {
     input_row: state::InputRow,
     consumed_rows: ConsumedRows,
     uses_references: bool,
-    /// Replaces the creation time in idempotency keys. See [`key::child_key_seed`].
+    /// Replaces the creation time in idempotency keys. See [`crate::key::child_key_seed`].
     key_seed: Option<u64>,
     needs_admission: bool,
+    next_definition: Option<next_run::NextDefinition>,
+    batch_events_max: usize,
 }
 
 /// The reason for refusing a command. Nothing was written.
@@ -216,6 +219,8 @@ impl Run {
             uses_references: false,
             key_seed: None,
             needs_admission: false,
+            next_definition: None,
+            batch_events_max: BATCH_EVENTS_MAX,
         }
     }
 
@@ -244,6 +249,12 @@ impl Run {
     #[doc(hidden)]
     pub fn set_needs_admission(&mut self, needs_admission: bool) {
         self.needs_admission = needs_admission;
+    }
+
+    /// Ends further batches at this number of events, in place of [`BATCH_EVENTS_MAX`].
+    #[doc(hidden)]
+    pub fn set_batch_events_max(&mut self, events: usize) {
+        self.batch_events_max = events.max(1);
     }
 
     /// Restores a run from its state. `unfinished` means that its last batch ended before the command was fully
@@ -430,56 +441,5 @@ impl Run {
     pub fn dispatch_of(&self, token: &Token) -> Option<&Dispatch> {
         let dispatch = self.state.hand_overs.get(&token.seq)?;
         (dispatch.token == token.to_string()).then_some(dispatch)
-    }
-}
-
-impl CommandContext<'_> {
-    pub(crate) fn state(&self) -> &Execution {
-        &self.run.state
-    }
-
-    pub(crate) fn definition(&self) -> &Definition {
-        &self.run.definition
-    }
-
-    pub(crate) fn limits(&self) -> Limits {
-        self.run.limits
-    }
-
-    pub(crate) fn emit(&mut self, event: impl Into<Event>) {
-        let mut event = event.into();
-        if let (Event::StepScheduled(scheduled), Some(seed)) = (&mut event, self.run.key_seed)
-            && self.run.state.unit(&scheduled.step).is_none_or(|unit| unit.idempotency_key.is_none())
-        {
-            let (id, run) = (&self.run.execution_id, self.run.state.head.run);
-            scheduled.idempotency_key = key::idempotency_key(id, seed, run, &scheduled.step);
-        }
-        if let Event::StepScheduled(StepScheduled { step, attempt: 2.., input: Some(_), .. }) = &event {
-            // Drop the worker's checkpoint, because it belongs to the input that a migration has replaced.
-            self.run.heartbeats.remove(&**step);
-        }
-        self.bytes += self.batch_bytes(&mut event);
-        let recorded = self.run.state.append(self.now_ms, event);
-        let (facts, work_queue) = self.facts_and_queue();
-        work_queue.note(&facts, &recorded);
-        self.events.push(recorded);
-    }
-
-    fn facts_and_queue(&mut self) -> (Facts<'_>, &mut WorkQueue) {
-        let Run { definition, execution_id, state, work_queue, limits, .. } = &mut *self.run;
-        (Facts { definition, state, execution_id, now_ms: self.now_ms, limits: *limits }, work_queue)
-    }
-
-    /// Emits events until no rule applies or the batch is full.
-    fn settle(mut self) -> Batch {
-        while self.events.len() < BATCH_EVENTS_MAX && self.bytes < BATCH_BYTES_MAX {
-            let (facts, work_queue) = self.facts_and_queue();
-            match work_queue.next(facts) {
-                Some(event) => self.emit(event),
-                None => return Batch { events: self.events, unfinished: false },
-            }
-        }
-        let unfinished = !self.run.work_queue.is_empty();
-        Batch { events: self.events, unfinished }
     }
 }

@@ -23,6 +23,7 @@
 //! A rule is a method that either returns an outcome or stops the walk with an event. The event propagates through the
 //! calling rules as the `Err` of a [`WalkResult`].
 
+use crate::command::next_run::NextDefinition;
 use crate::definition::Definition;
 use crate::event::{Event, TaskError};
 use crate::state::Execution;
@@ -71,6 +72,9 @@ pub const RULES: u32 = 1;
 
 /// Maximum size of a payload in bytes, wherever it enters or leaves an execution.
 pub const PAYLOAD_BYTES_MAX: usize = 2 << 20;
+
+/// Maximum size of a value that the rules assemble from several payloads. A log entry has room for one such event.
+pub(crate) const EVENT_BYTES_MAX: usize = 8 << 20;
 
 /// Size limits of a run. A history that reaches one closes the run with `HISTORY_LIMIT` (L12). Closing, compensation
 /// and end handlers are exempt, so that a run can always end.
@@ -122,6 +126,7 @@ pub(crate) struct Walk<'a> {
     facts: Facts<'a>,
     memo: &'a mut work_queue::Memo,
     corrections: Corrections,
+    next_definition: Option<&'a NextDefinition>,
 }
 
 impl<'a> std::ops::Deref for Walk<'a> {

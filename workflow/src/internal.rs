@@ -4,6 +4,7 @@ pub use crate::backtest::*;
 pub use crate::calendar::{Cron, Zone};
 pub use crate::command::deliver_by_key::DeliverByKey;
 pub use crate::command::migrate::Migrate;
+pub use crate::command::next_run::is_carrying_signals;
 pub use crate::command::rerun::Rerun;
 pub use crate::command::signal::require_unkeyed;
 pub use crate::decide::keyed::{KeyedWait, keyed_wait, keyed_waits};

@@ -256,7 +256,12 @@ impl<'c> World<'c> {
     }
 
     pub(super) fn add_run(&mut self, definition: &Arc<Definition>, id: &str) -> RunIndex {
-        self.runs.push(SimulatedRun::new(Run::new(Arc::clone(definition), id)));
+        let mut run = Run::new(Arc::clone(definition), id);
+        if !definition.attributes.is_empty() {
+            let (current, all) = (Arc::clone(definition), self.definitions.to_vec());
+            run.set_next_definition(move || Some(NextVersions::default().after(&current, &all)));
+        }
+        self.runs.push(SimulatedRun::new(run));
         if self.runs.len() > RUNS_MAX {
             let actual = format!("{RUNS_MAX} runs and no end in sight");
             self.stop(Difference::new("the end", "executions that end by themselves, or `until`", actual));

@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 
 use super::{Cancel, Command, CommandContext, Refusal};
 use crate::contract::ValueFault;
-use crate::decide::{RULES, StartScope};
-use crate::definition::AttributeKind;
+use crate::decide::{Facts, RULES, StartScope};
+use crate::definition::{AttributeKind, Definition};
 use crate::delay::START_TIMER;
 use crate::event::{Event, Parent, SignalReceived, TimerStarted, WorkflowCreated, WorkflowStarted};
-use crate::state::Execution;
+use crate::state::{Execution, Head};
 use crate::value::{Digits, Payload, Source, Strings, Value, has_large_double};
 
 /// The first command of a run.
@@ -48,6 +48,20 @@ pub struct CarriedSignal {
     pub dedup_id: Option<String>,
 }
 
+impl CarriedSignal {
+    pub(super) fn record(&self, context: &mut CommandContext<'_>) {
+        let Self { signal, payload, dedup_id } = self.clone();
+        // Fill in the payload's defaults. A signal sent with the start request has been validated, but has no defaults
+        // yet.
+        let contract = context.definition().signals.get(&signal);
+        let payload = contract.and_then(|contract| contract.accept(payload.clone()).ok()).unwrap_or(payload);
+        context.emit(SignalReceived { signal, payload, dedup_id });
+    }
+}
+
+/// The values of a run's attributes, and the faults of those that have none.
+type Attributes = (BTreeMap<String, Value>, Vec<ValueFault>);
+
 impl Start {
     /// Starts run 1 with an input and no options.
     #[must_use]
@@ -70,18 +84,22 @@ impl Start {
     /// Unconsumed signals keep their order, and the timeout restarts.
     #[must_use]
     pub fn next_run(ended: &Execution) -> Self {
-        let head = &ended.head;
         let carried = ended.signals.iter().map(|(_, signal)| CarriedSignal {
             signal: signal.signal.clone(),
             payload: signal.payload.clone(),
             dedup_id: signal.dedup_id.clone(),
         });
+        Self { carried: carried.collect(), ..Self::after(&ended.head) }
+    }
+
+    /// Like [`next_run`](Self::next_run), without the signals.
+    pub(super) fn after(head: &Head) -> Self {
         Self {
             run: head.run + 1,
             first_created_at_ms: Some(head.first_created_at_ms),
             input: head.output.clone().unwrap_or_default(),
             parent: head.parent.clone(),
-            carried: carried.collect(),
+            carried: Vec::new(),
             schedule: head.schedule_id.clone().zip(head.scheduled_at_ms),
             traceparent: head.traceparent.clone(),
             priority: head.priority,
@@ -90,16 +108,43 @@ impl Start {
         }
     }
 
-    /// The scope in which attributes are evaluated.
-    fn scope<'a>(&'a self, context: &'a CommandContext<'_>, input: &Payload, at_ms: Option<u64>) -> StartScope<'a> {
-        StartScope {
+    /// Evaluates the searchable attributes from `input` and `execution`. Those that are null or faulty are omitted.
+    pub(super) fn attributes(&self, facts: &Facts<'_>, input: &Payload, at_ms: Option<u64>) -> Attributes {
+        if facts.definition.attributes.is_empty() {
+            return Attributes::default();
+        }
+        let scope = StartScope {
             input: input.value(),
-            execution_id: &context.run.execution_id,
+            execution_id: facts.execution_id,
             run: self.run,
-            started_at_ms: at_ms.unwrap_or_default().max(context.now_ms),
+            started_at_ms: at_ms.unwrap_or_default().max(facts.now_ms),
             scheduled_at_ms: self.schedule.as_ref().map(|(_, at_ms)| *at_ms).or(at_ms),
             parent_id: self.parent.as_ref().map(|parent| parent.execution_id.as_str()),
-            definition: &context.run.definition,
+            definition: facts.definition,
+        };
+        attributes(&scope, input)
+    }
+
+    /// The run's first event, without the input's defaults and the attributes.
+    pub(super) fn event(&self, context: &CommandContext<'_>, at_ms: Option<u64>) -> WorkflowCreated {
+        let (definition, start_ms) = (context.definition(), at_ms.unwrap_or_default().max(context.now_ms));
+        let (schedule_id, scheduled_at) = self.schedule.clone().unzip();
+        WorkflowCreated {
+            workflow: definition.name.clone(),
+            version: definition.version.to_string(),
+            definition_hash: definition.hash.clone(),
+            rules: RULES,
+            input: self.input.clone(),
+            run: self.run,
+            attributes: BTreeMap::new(),
+            first_created_at_ms: self.first_created_at_ms,
+            parent: self.parent.clone(),
+            schedule_id,
+            scheduled_at: scheduled_at.or(at_ms),
+            timeout_at_ms: definition.timeout_ms.map(|ms| start_ms.saturating_add(ms)),
+            traceparent: self.traceparent.clone(),
+            priority: self.priority,
+            fairness_key: self.fairness_key.clone(),
         }
     }
 
@@ -117,40 +162,14 @@ impl Start {
     ) -> Result<(), Refusal> {
         let start_ms = at_ms.unwrap_or_default().max(context.now_ms);
         let definition = context.run.definition.clone();
-        let input = match &definition.input {
-            Some(contract) => contract.accept_input(self.input.clone()).map_err(Refusal::InvalidInput)?,
-            None => only_objects(self.input.clone())?,
-        };
-        let attributes = match definition.attributes.len() {
-            0 => BTreeMap::new(),
-            _ => attributes(&self.scope(context, &input, at_ms), &input)?,
-        };
-        self.carried.iter().try_for_each(|carried| super::signal::require_unkeyed(&definition, &carried.signal))?;
-        let (schedule_id, scheduled_at) = self.schedule.unzip();
-        context.emit(WorkflowCreated {
-            workflow: definition.name.clone(),
-            version: definition.version.to_string(),
-            definition_hash: definition.hash.clone(),
-            rules: RULES,
-            input,
-            run: self.run,
-            attributes,
-            first_created_at_ms: self.first_created_at_ms,
-            parent: self.parent,
-            schedule_id,
-            scheduled_at: scheduled_at.or(at_ms),
-            timeout_at_ms: definition.timeout_ms.map(|ms| start_ms.saturating_add(ms)),
-            traceparent: self.traceparent,
-            priority: self.priority,
-            fairness_key: self.fairness_key,
-        });
-        for CarriedSignal { signal, payload, dedup_id } in self.carried {
-            // Fill in the payload's defaults. A signal sent with the start request has been validated, but has no
-            // defaults yet.
-            let accepted = definition.signals.get(&signal).and_then(|contract| contract.accept(payload.clone()).ok());
-            let payload = accepted.unwrap_or(payload);
-            context.emit(SignalReceived { signal, payload, dedup_id });
+        let input = accept_input(&definition, self.input.clone()).map_err(Refusal::InvalidInput)?;
+        let (attributes, faults) = self.attributes(&context.run.facts(context.now_ms), &input, at_ms);
+        if !faults.is_empty() {
+            return Err(Refusal::InvalidInput(faults));
         }
+        self.carried.iter().try_for_each(|carried| super::signal::require_unkeyed(&definition, &carried.signal))?;
+        context.emit(WorkflowCreated { input, attributes, ..self.event(context, at_ms) });
+        self.carried.iter().for_each(|carried| carried.record(context));
         kept.into_iter().for_each(|event| context.emit(event));
         if start_ms > context.now_ms || context.run.needs_admission {
             context.emit(TimerStarted { step: START_TIMER.into(), fire_at_ms: start_ms });
@@ -172,18 +191,17 @@ impl Command for Start {
     }
 }
 
-/// Checks the input of a workflow that has no input contract. Any object is accepted, and any other value is refused
-/// (L1).
-fn only_objects(input: Payload) -> Result<Payload, Refusal> {
-    if input.as_str().trim_start().starts_with('{') {
-        return Ok(input);
+/// Validates a run's input, and fills in its defaults.
+pub(super) fn accept_input(definition: &Definition, input: Payload) -> Result<Payload, Vec<ValueFault>> {
+    match &definition.input {
+        Some(contract) => contract.accept_input(input),
+        // Without a contract, any object is accepted, and any other value is refused (L1).
+        None if input.as_str().trim_start().starts_with('{') => Ok(input),
+        None => Err(vec![ValueFault { path: String::new(), message: "an object is needed".to_owned() }]),
     }
-    Err(Refusal::InvalidInput(vec![ValueFault { path: String::new(), message: "an object is needed".to_owned() }]))
 }
 
-/// Evaluates the searchable attributes once, from `input` and `execution`. Attributes that evaluate to null are
-/// omitted.
-fn attributes(scope: &StartScope<'_>, input: &Payload) -> Result<BTreeMap<String, Value>, Refusal> {
+fn attributes(scope: &StartScope<'_>, input: &Payload) -> Attributes {
     let (mut values, mut faults) = (BTreeMap::new(), Vec::new());
     let host = crate::expression::Standalone::new(scope, Some(input));
     for (name, attribute) in &scope.definition.attributes {
@@ -194,7 +212,7 @@ fn attributes(scope: &StartScope<'_>, input: &Payload) -> Result<BTreeMap<String
             Err(message) => faults.push(ValueFault { path: format!("/attributes/{name}"), message }),
         }
     }
-    if faults.is_empty() { Ok(values) } else { Err(Refusal::InvalidInput(faults)) }
+    (values, faults)
 }
 
 /// In a string attribute, restores the exact digits of large integers copied from `input`. Other values are unchanged,

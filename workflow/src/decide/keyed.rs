@@ -27,7 +27,7 @@ pub fn keyed_wait<'a>(facts: &Facts<'a>, unit: &str) -> Option<KeyedWait<'a>> {
     let row = facts.unit(unit).filter(|row| row.status == Status::Open && !facts.is_stopped(unit))?;
     let wait = facts.step(unit)?.keyed_await()?;
     let mut memo = Memo::default();
-    let walk = Walk { facts: *facts, memo: &mut memo, corrections: Corrections::Applied };
+    let walk = Walk { facts: *facts, memo: &mut memo, corrections: Corrections::Applied, next_definition: None };
     // Exclude a wait that is about to succeed or fail. It can still be open if the run is paused.
     if walk.is_satisfied(unit, row, wait).ok()? {
         return None;

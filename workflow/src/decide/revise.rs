@@ -50,7 +50,8 @@ impl Walk<'_> {
 impl Facts<'_> {
     /// True if the unit may have taken effect, and evaluating it again would give a different request.
     pub(crate) fn revision_may_duplicate(&self, key: &Key) -> bool {
-        let walk = Walk { facts: *self, memo: &mut Memo::default(), corrections: Corrections::Applied };
+        let walk =
+            Walk { facts: *self, memo: &mut Memo::default(), corrections: Corrections::Applied, next_definition: None };
         let unit = self.unit(key).filter(|unit| unit.unknown && unit.work.is_some());
         unit.is_some_and(|unit| walk.evaluate_call(key).is_ok_and(|event| !is_same_request(unit, &event)))
     }

@@ -3,6 +3,7 @@
 use super::events::{closing_failed, closing_unsuccessfully, closing_with_output, opened, succeeded, timer};
 use super::position::Node;
 use super::{Corrections, Walk, WalkResult, next};
+use crate::command::next_run;
 use crate::definition::{Deadline, DurationSpec, Kind, OnExpiry, Step};
 use crate::event::{CloseReason, SkipReason, StepSkipped, TaskError};
 use crate::expression::Template;
@@ -283,6 +284,9 @@ impl Walk<'_> {
             None => Ok(input),
         };
         let input = or_fail!(self, key, input);
+        if self.corrections == Corrections::Applied {
+            or_fail!(self, key, next_run::check(&self.facts, self.next_definition, &input));
+        }
         next(closing_with_output(ROOT, CloseReason::Continued, Some(input)))
     }
 

@@ -4,7 +4,7 @@
 use super::events::{opened, succeeded, timer};
 use super::payloads::Corrections;
 use super::step::or_fail;
-use super::{Walk, WalkResult, next};
+use super::{EVENT_BYTES_MAX, Walk, WalkResult, next};
 use crate::definition::{Await, OnExpiry};
 use crate::event::{SignalConsumed, TaskError};
 use crate::key::Key;
@@ -65,7 +65,15 @@ impl Walk<'_> {
 
     /// The list of all signals that a wait has consumed, as its output.
     pub(super) fn taken(&self, unit: &Unit, wait: &Await) -> Result<Payload, TaskError> {
-        let items: Vec<_> = unit.taken.iter().map(|taken| self.listed(taken, wait)).collect();
+        let (mut items, mut bytes) = (Vec::new(), 1);
+        for item in unit.taken.iter().map(|taken| self.listed(taken, wait)) {
+            bytes += item.len() + 1;
+            if bytes > EVENT_BYTES_MAX {
+                let message = format!("the collected signals exceed {EVENT_BYTES_MAX} bytes");
+                return Err(TaskError::permanent("PAYLOAD_TOO_LARGE", message));
+            }
+            items.push(item);
+        }
         self.wrapped_signals(&format!("[{}]", items.join(",")))
     }
 

@@ -8,6 +8,7 @@ use super::undo::UndoProgress;
 use super::waiting::SignalMatcher;
 use super::watching::WatchIndex;
 use super::{Corrections, Facts, Next, Role, Walk, WalkResult};
+use crate::command::next_run::NextDefinition;
 use crate::delay::{self, waits_to_start};
 use crate::event::{Event, Recorded};
 use crate::key::{self, COMPENSATE, DEADLINE, GRACE, Key};
@@ -64,6 +65,10 @@ impl WorkQueue {
     /// Returns the next event, or `None` if no rule applies. The caller must apply the event to the state and pass it
     /// to [`note`](Self::note).
     pub fn next(&mut self, facts: Facts<'_>) -> Option<Event> {
+        self.next_with(facts, None)
+    }
+
+    pub(crate) fn next_with(&mut self, facts: Facts<'_>, next_definition: Option<&NextDefinition>) -> Option<Event> {
         let head = &facts.state.head;
         if head.paused && !head.force || facts.state.is_over() {
             self.nodes.clear();
@@ -76,7 +81,7 @@ impl WorkQueue {
         while let Some((place, node)) = self.nodes.first_key_value() {
             let (place, node) = (place.clone(), node.clone());
             self.visited += 1;
-            let mut walk = Walk { facts, memo: &mut self.memo, corrections: self.corrections };
+            let mut walk = Walk { facts, memo: &mut self.memo, corrections: self.corrections, next_definition };
             match walk.visit(&node) {
                 Err(Next(event)) => return Some(*event),
                 Ok(follow_up) => {

@@ -358,3 +358,23 @@ fn next_run_depends_only_on_the_previous_history() {
     let lines: Vec<_> = batch.events.iter().map(|recorded| recorded.event.to_string()).collect();
     assert_eq!(lines[..3], ["WorkflowCreated run=2", "SignalReceived left", "WorkflowStarted"]);
 }
+
+#[test]
+fn next_run_begins_without_an_attribute_that_became_faulty_after_the_root_closed() {
+    let mut play = Play::start(
+        "attributes:
+  early: {type: boolean, value: 'execution.started_at < 5000 ? true : input.text'}
+  text: {type: string, value: input.text}
+steps:
+  - {id: a, task: work, compensate: {task: undo, always: true}}
+  - {id: again, after: [a], continue_as_new: {input: {text: late}}}",
+    );
+    play.succeed("a", "1");
+    play.now_ms += 10_000;
+    play.succeed("compensate:a", "null");
+    let mut next = Run::new(play.run.definition().clone(), "x");
+    let (batch, faults) = next.begin_next(play.now_ms, &Start::next_run(play.run.state()));
+    assert_eq!(faults[0].path, "/attributes/early");
+    assert!(batch.events[0].to_json().contains(r#""attributes":{"text":"late"}"#));
+    assert_eq!(next.proceed(play.now_ms).events[0].event.step().map(|step| &**step), Some("a"));
+}

@@ -1,0 +1,68 @@
+//! Records the events of a command, and runs the rules until its batch is full.
+
+use super::next_run::NextDefinition;
+use super::{BATCH_BYTES_MAX, Batch, CommandContext, Run};
+use crate::decide::{Facts, Limits, WorkQueue};
+use crate::definition::Definition;
+use crate::event::{Event, StepScheduled};
+use crate::key;
+use crate::state::Execution;
+
+impl CommandContext<'_> {
+    pub(crate) fn state(&self) -> &Execution {
+        &self.run.state
+    }
+
+    pub(crate) fn definition(&self) -> &Definition {
+        &self.run.definition
+    }
+
+    pub(crate) fn limits(&self) -> Limits {
+        self.run.limits
+    }
+
+    pub(crate) fn emit(&mut self, event: impl Into<Event>) {
+        let mut event = event.into();
+        if let (Event::StepScheduled(scheduled), Some(seed)) = (&mut event, self.run.key_seed)
+            && self.run.state.unit(&scheduled.step).is_none_or(|unit| unit.idempotency_key.is_none())
+        {
+            let (id, run) = (&self.run.execution_id, self.run.state.head.run);
+            scheduled.idempotency_key = key::idempotency_key(id, seed, run, &scheduled.step);
+        }
+        if let Event::StepScheduled(StepScheduled { step, attempt: 2.., input: Some(_), .. }) = &event {
+            // Drop the worker's checkpoint, because it belongs to the input that a migration has replaced.
+            self.run.heartbeats.remove(&**step);
+        }
+        self.bytes += self.batch_bytes(&mut event);
+        let recorded = self.run.state.append(self.now_ms, event);
+        let (facts, work_queue, _) = self.facts_and_queue();
+        work_queue.note(&facts, &recorded);
+        self.events.push(recorded);
+    }
+
+    fn facts_and_queue(&mut self) -> (Facts<'_>, &mut WorkQueue, Option<&NextDefinition>) {
+        let Run { definition, execution_id, state, work_queue, limits, next_definition, .. } = &mut *self.run;
+        (
+            Facts { definition, state, execution_id, now_ms: self.now_ms, limits: *limits },
+            work_queue,
+            next_definition.as_ref(),
+        )
+    }
+
+    pub(super) fn is_full(&self) -> bool {
+        self.events.len() >= self.run.batch_events_max || self.bytes >= BATCH_BYTES_MAX
+    }
+
+    /// Emits events until no rule applies or the batch is full.
+    pub(super) fn settle(mut self) -> Batch {
+        while !self.is_full() {
+            let (facts, work_queue, next_definition) = self.facts_and_queue();
+            match work_queue.next_with(facts, next_definition) {
+                Some(event) => self.emit(event),
+                None => return Batch { events: self.events, unfinished: false },
+            }
+        }
+        let unfinished = !self.run.work_queue.is_empty();
+        Batch { events: self.events, unfinished }
+    }
+}
