@@ -17,6 +17,12 @@ pub(crate) fn of_commit(id: &str, outcome: Result<Applied, ProposeError>) -> Opt
     }
 }
 
+/// True if the same commit may succeed later. A storage error counts, because a read can fail once; the stall detector
+/// reports one that lasts.
+pub(crate) fn is_transient(error: &Error) -> bool {
+    matches!(error.code, Code::NoLeader | Code::OutcomeUnknown | Code::Overloaded | Code::StorageError)
+}
+
 pub(crate) fn of_proposal(id: &str, error: &ProposeError) -> Error {
     let code = match error {
         ProposeError::NotLeader { .. } | ProposeError::Stopped => Code::NoLeader,

@@ -16,6 +16,8 @@
 //!                   callbacks: tables 22 to 24 and 39, the messages of topics, deferred tasks, and definitions with
 //!                   correlation keys or queries of running work;
 //!                   placement: table 40, generations in member ids, and reads of shards on other nodes
+//!   5       0.9.0   runs that receive their carried signals, or stop their children, in several commits;
+//!                   table 25, the watermarks of single receivers; batches that filter by the problem `stalled`
 //! ```
 //!
 //! The format is in the cluster record in the metadata group. A new cluster starts with the newest. An operator
@@ -41,11 +43,11 @@ use crate::error::{Code, Error, Result};
 use crate::failure::of_storage;
 
 /// The newest format that this version supports, used for new clusters.
-pub const NEWEST: u32 = 4;
+pub const NEWEST: u32 = 5;
 /// The format of clusters whose record has none.
 const FIRST: u32 = 1;
 /// The version that introduced each format.
-const SINCE: [&str; NEWEST as usize] = ["0.2.0", "0.3.0", "0.6.0", "0.8.0"];
+const SINCE: [&str; NEWEST as usize] = ["0.2.0", "0.3.0", "0.6.0", "0.8.0", "0.9.0"];
 /// The first format that allows more than one node.
 pub(crate) const CLUSTERS: u32 = 2;
 /// The first format whose definitions may use expression extensions.
@@ -68,13 +70,21 @@ pub(crate) const LIMITS: u32 = 4;
 pub(crate) const CALLBACKS: u32 = 4;
 /// The first format in which a node may store only some of the shards.
 pub(crate) const PLACEMENT: u32 = 4;
+/// The first format in which a run may receive the signals of the run before it in several commits.
+pub(crate) const SPLIT_CARRY_OVER: u32 = 5;
+/// The first format in which a run may stop its children in several commits.
+pub(crate) const SPLIT_STOPS: u32 = 5;
+/// The first format in which a receiver of messages may have its own watermark.
+pub(crate) const RECEIVER_WATERMARKS: u32 = 5;
+/// The first format whose batches may filter by the problem `stalled`.
+pub(crate) const STALLED_FILTER: u32 = 5;
 
 /// The rules versions that this binary supports. They are part of the format: supporting a format implies supporting
 /// all rules that its runs may use.
 const RULES_KNOWN: [u32; 1] = [RULES];
 
 /// Each table's id, and the format that introduced it.
-const TABLES: [(u8, u32); 33] = [
+const TABLES: [(u8, u32); 34] = [
     (1, 1),
     (2, 1),
     (3, 1),
@@ -99,6 +109,7 @@ const TABLES: [(u8, u32); 33] = [
     (22, CALLBACKS),
     (23, CALLBACKS),
     (24, CALLBACKS),
+    (25, RECEIVER_WATERMARKS),
     (32, 1),
     (33, 1),
     (34, 1),
@@ -388,7 +399,7 @@ mod tests {
     fn node_is_admitted_only_if_it_supports_the_format_and_rules() {
         let old = SupportedFormats { version: "0.2.0".to_owned(), format: 1, rules: RULES_KNOWN.to_vec() };
         let message = incompatibility("node 3", &old, &newest(4, &knows())).unwrap().message;
-        assert!(message.contains("node 3 (version 0.2.0)") && message.contains("version 0.8.0"), "{message}");
+        assert!(message.contains("node 3 (version 0.2.0)") && message.contains("version 0.9.0"), "{message}");
         assert_eq!(incompatibility("node 3", &knows(), &newest(4, &knows())), None);
         assert_eq!(incompatibility("node 3", &old, &of_format(0)), None);
         let other = SupportedFormats { rules: vec![7], ..knows() };

@@ -12,7 +12,7 @@ use orbit_raft::failpoint::{self, Failpoint};
 use orbit_raft::network::{CallError, Caller};
 use orbit_raft::state_store::PartOutcome;
 use orbit_raft::{Applied, Environment, Group, Leadership, NodeId, Part, PeerAddress, ProposeError, ReadError};
-use orbit_wire::node::{Answer, Fault, Propose, Question, ReadIndex, answer, question};
+use orbit_wire::node::{Answer, Fault, Propose, Question, ReadIndex, Stall, answer, question};
 use prost::Message;
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -61,9 +61,9 @@ pub(crate) enum RpcError {
 /// Leader-only state to request with a read index.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum LeaderQuery<'a> {
-    /// The reason for which this execution is set aside.
+    /// The reason for which this execution is set aside or stalled.
     SetAsideReason(&'a str),
-    /// The executions of the shard that are set aside.
+    /// The executions of the shard that are set aside or stalled.
     SetAsideIds,
 }
 
@@ -72,6 +72,7 @@ pub(crate) enum LeaderQuery<'a> {
 pub(crate) struct LeaderInfo {
     pub(crate) set_aside_reason: Option<String>,
     pub(crate) set_aside_ids: Vec<String>,
+    pub(crate) stalls: Vec<Stall>,
     /// The leader's time. It is sent with or without a query.
     pub(crate) now_ms: Option<u64>,
 }
@@ -162,6 +163,7 @@ impl<E: Environment> PeerClient<E> {
                     Ok(Some(())) => Ok(Some(LeaderInfo {
                         set_aside_reason: answer.broken,
                         set_aside_ids: answer.set_aside_ids,
+                        stalls: answer.stalls,
                         now_ms: answer.now_ms,
                     })),
                     _ => Err(of_read(&ReadError::NoQuorum)),

@@ -26,6 +26,7 @@ mod node_health;
 mod nodes;
 mod payloads;
 mod placement;
+mod progress;
 mod rebalancing;
 mod recovery;
 mod registration;

@@ -52,6 +52,7 @@ mod http_task_process;
 mod http_task_reuse;
 mod http_task_servers;
 mod inspection;
+mod large_commits;
 mod limits;
 mod migration;
 mod openapi;

@@ -1,11 +1,12 @@
 //! Loops that run on the leader of a Raft group.
 //!
-//! - `outbox_sender`: delivers messages between executions
+//! - `outbox_sender`: delivers messages between executions; `outbox_lanes`: chooses the next ones
 //! - `retention`: deletes expired runs, signals and batches
 //! - `batch_runner`: runs batch operations; `batch_action`: applies one to a chunk of executions
 //! - `scheduler`: fires due schedules
 //! - `permit_owner`: grants the permits of limits; `claim_reviewer`: applies new limits to existing work
 //! - `registration_pruner`: deletes the registrations of ended worker sessions
+//! - `stall_detector`: finds due work that does not happen
 //! - `trace_exporter`: derives spans from the log
 //!
 //! The first three loops and the timers all draw on the node's budget for background work.
@@ -22,11 +23,13 @@ use crate::shard::Shard;
 mod batch_action;
 mod batch_runner;
 mod claim_reviewer;
+mod outbox_lanes;
 mod outbox_sender;
 mod permit_owner;
 mod registration_pruner;
 mod retention;
 mod scheduler;
+mod stall_detector;
 pub(crate) mod trace_exporter;
 
 /// Starts the loops of a replica. They run until they are aborted.
@@ -42,6 +45,7 @@ pub(crate) fn spawn_for_replica<E: Environment>(
         tokio::spawn(scheduler::run(Arc::clone(router), Arc::clone(shard))),
         tokio::spawn(permit_owner::run(Arc::clone(shard))),
         tokio::spawn(claim_reviewer::run(Arc::clone(shard))),
+        tokio::spawn(stall_detector::run(Arc::clone(shard))),
     ];
     let tracing = shard.context.telemetry.tracing.clone();
     tasks.extend(tracing.map(|tracing| tokio::spawn(trace_exporter::run(Arc::clone(shard), tracing))));

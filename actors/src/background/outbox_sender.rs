@@ -1,8 +1,7 @@
-//! Sends the messages in a shard's outbox while this node leads the shard. The messages of one slot are sent in order,
-//! and different slots are sent concurrently.
+//! Sends the messages in a shard's outbox while this node leads the shard. The messages of one lane are sent in order,
+//! and different lanes are sent concurrently.
 
-use std::collections::{HashMap, HashSet};
-use std::ops::ControlFlow;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -11,23 +10,27 @@ use futures::stream::FuturesUnordered;
 use orbit_raft::failpoint::{self, Failpoint};
 use orbit_raft::internal::PartKind;
 use orbit_raft::{Environment, Part};
-use orbit_wire::engine::Message;
 use tokio::sync::Notify;
+use tokio::time::Instant;
 
-use crate::error::{Error, Result};
-use crate::execution::outbox::{MESSAGES_MAX, MessageBatch, is_deleted_later};
-use crate::failure::{of_storage, outcome_unknown};
+use super::outbox_lanes::{Delivery, OutboxBatch, SlotLanes, visit_first_messages};
+use crate::error::Result;
+use crate::execution::outbox::{MessageBatch, is_deleted_later};
+use crate::failure::outcome_unknown;
+use crate::id::is_id;
 use crate::routing::Router;
 use crate::shard::Shard;
-use crate::storage::backup;
-use crate::storage::table::{self, MessageNumber};
+use crate::storage::{backup, table};
 
-/// Approximate maximum bytes per batch.
-const BYTES_MAX: usize = 1 << 20;
 /// Timeout for one delivery, needed because the receiver may be stuck in a decision. After a timeout the messages are
 /// resent, and the receiver deduplicates them.
 const SEND_TIMEOUT: Duration = Duration::from_secs(15);
 const RETRY_DELAY: Duration = Duration::from_millis(200);
+const RETRY_DELAY_MAX: Duration = Duration::from_secs(1);
+/// Interval between attempts to read rows after a storage error.
+const REREAD_DELAY: Duration = Duration::from_secs(10);
+/// A receiver that has held up others for this long gets its own lane.
+const SEPARATE_AFTER: Duration = Duration::from_secs(3);
 /// Delay and maximum size of a commit that deletes a group of delivered messages.
 const DELETE_DELAY: Duration = Duration::from_millis(500);
 const DELETES_MAX: usize = 10_000;
@@ -47,108 +50,67 @@ struct OutboxSender<E: Environment> {
     router: Arc<Router<E>>,
 }
 
-/// Consecutive outbox messages for one execution.
-struct OutboxBatch {
-    slot: u16,
-    to: Arc<str>,
-    keys: Vec<Vec<u8>>,
-    batch: MessageBatch,
-}
-
 impl<E: Environment> OutboxSender<E> {
     async fn send_loop(&self, undeleted: &Undeleted) {
-        let outbox = &self.source.context.outbox;
-        match self.slots() {
-            Ok(_) if failpoint::is_active(Failpoint::OutboxForgotten) => {}
-            Ok(slots) => outbox.add(slots),
-            Err(error) => tracing::error!(shard = self.source.context.shard, %error, "the outbox cannot be read"),
+        let context = &self.source.context;
+        let log = |error| tracing::error!(shard = context.shard, %error, "the outbox cannot be read");
+        while !failpoint::is_active(Failpoint::OutboxForgotten)
+            && let Err(error) =
+                context.group.read(|reader| visit_first_messages(reader, |slot, _, _| context.outbox.add([slot])))
+        {
+            log(error);
+            tokio::time::sleep(REREAD_DELAY).await;
         }
-        let (mut under_way, mut busy) = (FuturesUnordered::new(), HashSet::new());
-        // The key of the last delivered message of each slot.
-        let mut delivered = HashMap::<u16, Vec<u8>>::new();
+        let (mut under_way, mut slots) = (FuturesUnordered::new(), HashMap::<u16, SlotLanes>::new());
+        let (mut unreadable, mut reread_at) = (BTreeSet::new(), Instant::now());
         loop {
-            // Skip outbox slots with a delivery in progress. They are checked again when that delivery ends.
-            for slot in outbox.take().into_iter().filter(|slot| !busy.contains(slot)).collect::<Vec<_>>() {
-                match self.next_batch(slot, delivered.get(&slot).map(Vec::as_slice)) {
-                    Ok(None) => {}
-                    Ok(Some(batch)) => {
-                        busy.insert(slot);
-                        under_way.push(self.deliver(batch, undeleted));
-                    }
-                    Err(error) => {
-                        tracing::error!(shard = self.source.context.shard, %error, "the outbox cannot be read");
-                    }
+            for slot in context.outbox.take() {
+                let send = |batch| under_way.push(self.deliver(slot, batch, undeleted));
+                if let Err(error) =
+                    context.group.read(|reader| slots.entry(slot).or_default().start(reader, slot, send))
+                    && unreadable.insert(slot)
+                {
+                    log(error);
                 }
             }
             tokio::select! {
-                () = outbox.more() => {}
-                Some((slot, last)) = under_way.next() => {
-                    delivered.extend(last.map(|last| (slot, last)));
-                    busy.remove(&slot);
-                    outbox.add([slot]);
+                () = context.outbox.more() => {}
+                Some((slot, to, delivery)) = under_way.next() => {
+                    slots.entry(slot).or_default().finish(to, delivery);
+                    context.outbox.add([slot]);
+                }
+                () = tokio::time::sleep_until(reread_at), if !unreadable.is_empty() => {
+                    reread_at = Instant::now() + REREAD_DELAY;
+                    context.outbox.add(std::mem::take(&mut unreadable));
                 }
             }
         }
     }
 
-    /// The slots that have messages. Reads one row per slot.
-    fn slots(&self) -> Result<Vec<u16>> {
-        let (mut slots, mut range) = (Vec::new(), table::outbox());
-        loop {
-            let first = self.source.context.group.read(|reader| reader.range(&range, 1)).map_err(of_storage)?;
-            let Some((key, _)) = first.first() else { return Ok(slots) };
-            let (slot, _) = table::outbox_parts(key).ok_or_else(damaged)?;
-            slots.push(slot);
-            range.from = table::outbox_of(slot).to;
-            if range.from >= range.to {
-                return Ok(slots);
-            }
+    /// Makes one attempt to deliver a batch. After a failure, it leaves the batch in the outbox and pauses.
+    async fn deliver(&self, slot: u16, batch: OutboxBatch, undeleted: &Undeleted) -> (u16, Arc<str>, Delivery) {
+        let (to, last) = (Arc::clone(&batch.to), batch.keys.last().cloned().unwrap_or_default());
+        // Only an execution can have its own watermark. The owners of keys run no workflow rules.
+        let (since, may_separate) =
+            (batch.failing_since.unwrap_or_else(Instant::now), batch.blocks_others && is_id(&to));
+        let Err(error) = self.send(batch, undeleted).await else { return (slot, to, Delivery::Done(last)) };
+        tracing::debug!(execution = %to, error, "resending messages");
+        if may_separate
+            && since.elapsed() >= SEPARATE_AFTER
+            && Box::pin(self.router.shard(&to).separate_watermark(&to, self.source.context.shard)).await == Ok(true)
+        {
+            tracing::warn!(execution = %to, error, "an execution takes no messages, so those for others go first");
+            return (slot, to, Delivery::Separated { since });
         }
+        tokio::time::sleep((since.elapsed() / 20).clamp(RETRY_DELAY, RETRY_DELAY_MAX)).await;
+        (slot, to, Delivery::Failed { since })
     }
 
-    /// Reads the next batch of an outbox slot: its oldest undelivered messages that have the same receiver.
-    fn next_batch(&self, slot: u16, delivered: Option<&[u8]>) -> Result<Option<OutboxBatch>> {
-        let mut range = table::outbox_of(slot);
-        if let Some(last) = delivered {
-            range.from = [last, &[0]].concat();
-        }
-        let (mut rows, mut bytes) = (Vec::new(), 0);
-        let scanned = self.source.context.group.read(|reader| {
-            reader.scan(&range, |key, value| {
-                if rows.len() >= MESSAGES_MAX || bytes >= BYTES_MAX {
-                    return ControlFlow::Break(());
-                }
-                bytes += value.len();
-                rows.push((key.to_vec(), value.to_vec()));
-                ControlFlow::Continue(())
-            })
-        });
-        scanned.map_err(of_storage)?;
-        let epoch = self.source.context.group.read(backup::epoch)?;
-        let mut outbox_batch: Option<OutboxBatch> = None;
-        for (key, value) in rows {
-            let message: Message = table::decode("messages", &value).map_err(of_storage)?;
-            let number: MessageNumber = table::outbox_parts(&key).ok_or_else(damaged)?.1;
-            let source = self.source.context.shard;
-            let outbox_batch = outbox_batch.get_or_insert_with(|| OutboxBatch {
-                slot,
-                to: Arc::from(&*message.to),
-                keys: Vec::new(),
-                batch: MessageBatch { source, epoch, messages: Vec::new(), parent_trace: None },
-            });
-            if *message.to != *outbox_batch.to {
-                break;
-            }
-            outbox_batch.keys.push(key);
-            outbox_batch.batch.messages.push((number, message));
-        }
-        Ok(outbox_batch)
-    }
-
-    /// Sends a batch and deletes it from the outbox. After a failure, it leaves the batch there and pauses. Returns the
-    /// batch's slot and, after a success, its last key.
-    async fn deliver(&self, outbox_batch: OutboxBatch, undeleted: &Undeleted) -> (u16, Option<Vec<u8>>) {
-        let OutboxBatch { slot, to, keys, batch } = outbox_batch;
+    /// Sends a batch and deletes it from the outbox.
+    async fn send(&self, batch: OutboxBatch, undeleted: &Undeleted) -> Result<(), String> {
+        let (OutboxBatch { to, keys, messages, .. }, context) = (batch, &self.source.context);
+        let epoch = context.group.read(backup::epoch).map_err(|error| error.to_string())?;
+        let batch = MessageBatch { source: context.shard, epoch, messages, parent_trace: None };
         let deletes_later = batch.messages.iter().all(|(_, message)| is_deleted_later(message));
         let share = self.router.budgets.background.acquire(batch.cost()).await;
         let sent = tokio::time::timeout(SEND_TIMEOUT, self.router.shard(&to).send_messages(&to, batch)).await;
@@ -161,8 +123,7 @@ impl<E: Environment> OutboxSender<E> {
             Ok(epoch) => self.router.shard_at(self.source.context.shard).epochs().raise(epoch).await,
             Err(error) => Err(error),
         };
-        let last = keys.last().cloned();
-        let delivered = match sent {
+        match sent {
             Ok(()) if deletes_later => {
                 undeleted.add(keys);
                 Ok(())
@@ -170,12 +131,7 @@ impl<E: Environment> OutboxSender<E> {
             // If this commit fails, the messages are resent and the receiver deduplicates them.
             Ok(()) => self.delete(keys).await,
             Err(error) => Err(error.to_string()),
-        };
-        if let Err(error) = &delivered {
-            tracing::debug!(execution = %to, error, "resending messages");
-            tokio::time::sleep(RETRY_DELAY).await;
         }
-        (slot, delivered.ok().and(last))
     }
 
     async fn delete_loop(&self, undeleted: &Undeleted) {
@@ -214,8 +170,4 @@ impl Undeleted {
     fn take(&self) -> Vec<Vec<u8>> {
         std::mem::take(&mut self.keys.lock().unwrap_or_else(PoisonError::into_inner))
     }
-}
-
-fn damaged() -> Error {
-    of_storage("an outbox key is corrupt")
 }

@@ -23,7 +23,8 @@ use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 use uuid::Uuid;
 
-use super::reads::{AppliedIndex, ExistingKeys, FilterUnits, UnitCondition, Watermarks};
+use super::messages::MessageCheck;
+use super::reads::{AppliedIndex, ExistingKeys, FilterUnits, SeparateWatermarks, UnitCondition, Watermarks};
 use super::replica_hash::{self, BARRIER_WAIT, PAUSE};
 use super::report::ShardReport;
 use super::{Findings, Rule, Scan, Scope, messages};
@@ -31,6 +32,7 @@ use crate::api::{CheckReport, ReplicaCheck, ShardCheck};
 use crate::cluster::members;
 use crate::error::{Code, Error, Result};
 use crate::failure::{of_storage, shutting_down, unexpected_response};
+use crate::format;
 use crate::id::shard_of;
 use crate::peer::RpcError;
 use crate::random::RandomSource;
@@ -130,12 +132,11 @@ impl<E: Environment> Checker<E> {
         let router = self.router()?;
         router.peers.read_index(router.definitions.meta(), None).await?;
         let nodes = &members::present(&members::nodes(router.definitions.meta())?);
-        let marks = router.scatter(Watermarks { source: number }).await?.into_iter().flatten().collect();
-        let shard = (number, router.shard_count());
+        let mut walk = Scan::new((number, router.shard_count()));
+        walk.messages = read_watermarks(&router, number).await?;
         drop(router);
         let mark = LogBarrier::new(Uuid::from_bytes((self.random.0)()));
         let (moment, others) = self.take_snapshot(number, &mark, nodes).await?;
-        let mut walk = Scan::new(shard).with_watermarks(marks);
         while self.scan_chunk(&moment, &mut walk).await? {
             tokio::time::sleep(PAUSE).await;
         }
@@ -150,6 +151,9 @@ impl<E: Environment> Checker<E> {
         walk.limits.report_suspects(self.router()?, number, &walk.messages.requested, &mut walk.findings).await?;
         walk.limits.check_catalog(self.router()?, number, &mut walk.findings).await?;
         self.check_messages(number, &mut walk).await?;
+        for stall in self.router()?.local_replica(number)?.stalls().await? {
+            walk.findings.add(Rule::Progress, Scope::id(&stall.execution_id), "progress", stall.cause, "no stall");
+        }
         if number == 0 {
             for violation in self.router()?.definitions.meta().read(placement::violations)? {
                 walk.findings.add(Rule::Placement, Scope::SHARD, "placement", violation, "valid placement rows");
@@ -345,6 +349,17 @@ impl<E: Environment> Checker<E> {
         };
         Ok(ReplicaHash { node, name, hash })
     }
+}
+
+/// Reads the receivers' watermarks for the messages of a shard. Those of slots come first, because they are valid for
+/// an execution only until it has its own.
+async fn read_watermarks<E: Environment>(router: &Arc<Router<E>>, source: u16) -> Result<MessageCheck> {
+    let watermarks = router.scatter(Watermarks { source }).await?.into_iter().flatten().collect();
+    let mut check = MessageCheck { source, watermarks, ..MessageCheck::default() };
+    if router.shard_at(source).require_format(format::RECEIVER_WATERMARKS).is_ok() {
+        check.separate = router.scatter(SeparateWatermarks { source }).await?.into_iter().flatten().collect();
+    }
+    Ok(check)
 }
 
 /// Asks a peer to watch for a log barrier.

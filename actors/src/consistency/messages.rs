@@ -4,7 +4,8 @@
 //! execution. The batch is deleted once all of its messages are delivered, so the delivered messages in an outbox are
 //! always a prefix of one batch. The check counts a message as delivered if its number is at or below a watermark that
 //! was read **before** the outbox snapshot. Watermarks never decrease, so an undelivered message is never counted.
-//! Messages about permits and topics are deleted later and in groups, so any number of them may linger.
+//! Messages about permits and topics are deleted later and in groups, so any number of them may linger. So may those
+//! for an execution with its own watermark, which are delivered beside the slot's batch.
 //!
 //! A watermark above the sender's last message number would make the receiver drop future messages. The check compares
 //! each watermark with the sender's applied index, which it reads **after** the watermark. The index must then be at
@@ -21,6 +22,7 @@ use super::{Findings, Rule, Scope};
 use crate::error::Result;
 use crate::execution::outbox::is_deleted_later;
 use crate::failure::of_storage;
+use crate::storage::receiver_watermarks::{self, ReceiverWatermarks};
 use crate::storage::table::{self, MessageNumber};
 use crate::storage::{backup, read};
 
@@ -31,8 +33,12 @@ const LINGERING_MAX: usize = 100_000;
 
 #[derive(Debug, Default)]
 pub(crate) struct MessageCheck {
+    /// The shard whose outbox is checked.
+    pub(crate) source: u16,
     /// The receivers' watermarks for this shard, by slot, read before the snapshot.
     pub(crate) watermarks: BTreeMap<u16, MessageNumber>,
+    /// The same for the executions that have their own watermark.
+    pub(crate) separate: ReceiverWatermarks,
     /// Outbox keys of messages that were already delivered. The sender must delete them soon.
     pub(crate) lingering: Vec<Vec<u8>>,
     /// The tickets of the permit requests in the outbox.
@@ -99,8 +105,9 @@ impl MessageCheck {
             if let Some(Body::PermitRequest(request)) = &message.body {
                 self.requested.insert(request.ticket);
             }
-            let is_delivered = self.watermarks.get(&slot).is_some_and(|mark| number <= *mark);
-            if is_delivered && is_deleted_later(&message) {
+            let own = self.separate.get(&receiver_watermarks::key(&message.to, self.source));
+            let is_delivered = own.or(self.watermarks.get(&slot)).is_some_and(|mark| number <= *mark);
+            if is_delivered && (own.is_some() || is_deleted_later(&message)) {
                 self.lingering.extend((self.lingering.len() < LINGERING_MAX).then(|| key.to_vec()));
             } else if is_delivered {
                 let first = batch.take().filter(|(of, ..)| *of == slot);
@@ -119,9 +126,9 @@ impl MessageCheck {
     }
 
     fn inbox(&mut self, reader: &Reader<'_>, shards: u16, findings: &mut Findings) -> Result<()> {
-        let scanned = reader.scan(&table::all_inbox(), |key, value| {
+        let mut visit = |parts, key: &[u8], value: &[u8]| {
             let place = format!("inbox {}", key.escape_ascii());
-            match (table::inbox_parts(key), read::decode_inbox_number(value)) {
+            match (parts, read::decode_inbox_number(value)) {
                 (Some((slot, source)), Some(number)) if source < shards => {
                     let highest = self.received.entry(source).or_insert((number, slot));
                     *highest = (number, slot).max(*highest);
@@ -129,7 +136,9 @@ impl MessageCheck {
                 _ => findings.add(Rule::Inbox, Scope::SHARD, place, "a row", "a shard and a message number"),
             }
             ControlFlow::Continue(())
-        });
-        scanned.map_err(of_storage)
+        };
+        reader.scan(&table::all_inbox(), |key, row| visit(table::inbox_parts(key), key, row)).map_err(of_storage)?;
+        let separate = receiver_watermarks::all();
+        reader.scan(&separate, |key, row| visit(receiver_watermarks::key_parts(key), key, row)).map_err(of_storage)
     }
 }

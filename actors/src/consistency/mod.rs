@@ -48,6 +48,7 @@ pub(crate) fn register<E: Environment>(registry: &mut ReadRegistry<E>) {
     registry.add::<reads::FilterUnits>();
     registry.add::<reads::ExistingKeys>();
     registry.add_scatter::<reads::Watermarks>();
+    registry.add_scatter::<reads::SeparateWatermarks>();
     registry.add::<callbacks::FindCounterparts>();
     registry.add::<limits::MatchPermits>();
     registry.add::<limits::PendingMessages>();
@@ -98,6 +99,8 @@ pub(crate) enum Rule {
     Webhook,
     /// The placement rows are valid and cover each slot once. Findings use the rule name `replicas`.
     Placement,
+    /// Due work happens. Findings use the rule name `cause`.
+    Progress,
 }
 
 impl Rule {
@@ -109,6 +112,7 @@ impl Rule {
             Self::Batch | Self::Webhook => Self::List.name(),
             Self::Permit | Self::Limit => Self::InFlight.name(),
             Self::Placement => Self::Replicas.name(),
+            Self::Progress => Self::Cause.name(),
             rule => CHECK_RULES[rule as usize],
         }
     }
@@ -119,6 +123,10 @@ impl Rule {
             Self::History | Self::Fold | Self::State => {
                 "compare the replicas (rule `replicas`): if one differs, replace that node; if all are equal, keep the \
                  output of `orbit history ID --output json` and report it; the execution can be cancelled with --force"
+            }
+            Self::Progress => {
+                "check the cluster's health and the leader's log; the execution continues once the cause is gone, and \
+                 can otherwise be cancelled with --force"
             }
             Self::Cause => "redrive the execution, or cancel it with --force and start it again; report it",
             Self::Ready | Self::Timers | Self::InFlight | Self::List => {

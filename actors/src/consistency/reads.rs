@@ -13,8 +13,8 @@ use crate::failure::of_storage;
 use crate::id::ShardId;
 use crate::routing::{LocalReplica, ScatterRead, ShardRead};
 use crate::storage::awaited::WaitingUnit;
-use crate::storage::read;
 use crate::storage::table::MessageNumber;
+use crate::storage::{read, receiver_watermarks};
 
 #[derive(Serialize, Deserialize)]
 pub(super) struct AppliedIndex {}
@@ -46,6 +46,23 @@ impl ScatterRead for Watermarks {
             watermarks.extend(replica.read_rows(|reader| read::inbox_numbers(reader, self.source)).await?);
         }
         Ok(watermarks)
+    }
+}
+
+/// The last message from the shard `source` that each execution with its own watermark has received.
+#[derive(Serialize, Deserialize)]
+pub(super) struct SeparateWatermarks {
+    pub(super) source: ShardId,
+}
+
+impl ScatterRead for SeparateWatermarks {
+    const NAME: &'static str = "check.receiver_watermarks";
+    type Output = Vec<(Vec<u8>, MessageNumber)>;
+
+    async fn run<E: Environment>(&self, replicas: &[LocalReplica<E>]) -> Result<Self::Output> {
+        let read = |reader: &Reader<'_>| receiver_watermarks::read(reader, self.source);
+        let found = try_join_all(replicas.iter().map(|replica| replica.read_current_rows(read))).await?;
+        Ok(found.into_iter().flatten().collect())
     }
 }
 

@@ -1,6 +1,5 @@
 //! Scans all rows of a shard in chunks.
 
-use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
@@ -19,7 +18,7 @@ use crate::error::Result;
 use crate::failure::of_storage;
 use crate::id::shard_of;
 use crate::storage::awaited::WaitingUnit;
-use crate::storage::table::{self, MessageNumber};
+use crate::storage::table;
 
 /// Maximum executions per chunk.
 const EXECUTIONS: usize = 32;
@@ -85,11 +84,6 @@ impl Scan {
             runs: 0,
             events: 0,
         }
-    }
-
-    /// Sets the receivers' watermarks, which must be read before the snapshot.
-    pub(crate) fn with_watermarks(self, marks: BTreeMap<u16, MessageNumber>) -> Self {
-        Self { messages: MessageCheck { watermarks: marks, ..self.messages }, ..self }
     }
 
     /// Checks the next chunk. Returns true if there is more.

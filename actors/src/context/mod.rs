@@ -5,6 +5,7 @@
 //! - `pending_outbox`: outbox slots with unsent messages; `limits`: permit requests; `topic_locks`: keyed signals
 //! - `pause`: the pause of a restored cluster; `lost_tasks`: dispatches that paused executions have lost
 //! - `set_aside`: faulty or slow executions, which take no requests
+//! - `reduced_commits`: executions whose commits must be small; `stalls`: executions that make no progress
 //! - `crash_journal`: decisions in progress, to find one that kills the process
 
 use std::fmt;
@@ -34,7 +35,9 @@ use heartbeat_timeouts::HeartbeatTimeouts;
 use limits::LimitWork;
 use lost_tasks::LostTasks;
 use pending_outbox::PendingOutbox;
+use reduced_commits::ReducedCommits;
 use set_aside::SetAside;
+use stalls::Stalls;
 use streams::Streams;
 use timers::Timers;
 use topic_locks::TopicLocks;
@@ -47,8 +50,10 @@ mod limits;
 mod lost_tasks;
 mod pause;
 mod pending_outbox;
+mod reduced_commits;
 mod set_aside;
 mod short_timers;
+mod stalls;
 mod streams;
 mod timers;
 mod topic_locks;
@@ -58,6 +63,8 @@ pub(crate) use crash_journal::{CrashJournal, InputKinds};
 pub(crate) use limits::PermitRequests;
 pub(crate) use pause::ClusterPause;
 pub(crate) use set_aside::{Reason, SLOW_DECISION};
+pub use stalls::ProgressOptions;
+pub(crate) use stalls::{Attempt, STALLS_MAX};
 pub(crate) use streams::STREAM_LEASE;
 
 /// The worker sessions of other nodes.
@@ -88,6 +95,7 @@ pub(crate) struct Services<E: Environment> {
     pub(crate) journal: Arc<CrashJournal>,
     pub(crate) pause: ClusterPause,
     pub(crate) counters: Arc<RunCounters>,
+    pub(crate) progress: ProgressOptions,
 }
 
 /// State that a shard shares with its executions.
@@ -110,6 +118,9 @@ pub(crate) struct Context<E: Environment> {
     pub(crate) changes: Waiters,
     pub(crate) streams: Arc<Streams>,
     pub(crate) set_aside: SetAside,
+    pub(crate) reduced_commits: ReducedCommits,
+    pub(crate) stalls: Stalls,
+    pub(crate) progress: ProgressOptions,
     /// The node's crash journal, shared by all its shards.
     pub(crate) journal: Arc<CrashJournal>,
     pub(crate) pause: ClusterPause,
@@ -172,6 +183,9 @@ impl<E: Environment> Context<E> {
             changes: Waiters::default(),
             streams: Arc::default(),
             set_aside: SetAside::default(),
+            reduced_commits: ReducedCommits::default(),
+            stalls: Stalls::default(),
+            progress: services.progress,
             journal: Arc::clone(&services.journal),
             pause: services.pause.clone(),
             is_dispatching: AtomicBool::new(!services.pause.is_paused()),

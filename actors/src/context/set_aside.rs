@@ -1,6 +1,7 @@
 //! The executions that a shard leader has set aside (quarantined) because their decisions are slow or faulty. They take
 //! no requests except a forced cancel and a delete, and the rest of the shard keeps running.
 
+use crate::format::NEWEST;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -25,6 +26,8 @@ pub(crate) enum Reason {
     Panicked(String),
     /// The process died during the execution's decisions; see [`super::CrashJournal`].
     KilledNode,
+    /// A commit that cannot be divided has failed with this permanent error, under this cluster format.
+    CommitRefused { code: Code, message: String, format: u32 },
 }
 
 impl Reason {
@@ -38,6 +41,14 @@ impl Reason {
         let code = if self.is_temporary() { Code::Overloaded } else { Code::Internal };
         let remedy = if *self == Self::Starved { "" } else { "; a forced cancel ends it" };
         Error::new(code, format!("{}{remedy}", self.cause()))
+    }
+
+    /// The error for the parent or the schedule whose start of the execution has failed for this reason.
+    pub(crate) fn start_error(&self) -> Error {
+        match self {
+            Self::CommitRefused { code, message, .. } => Error::new(*code, message.clone()),
+            _ => Error::new(Code::Internal, self.cause()),
+        }
     }
 
     pub(crate) fn cause(&self) -> String {
@@ -57,6 +68,10 @@ impl Reason {
             Self::KilledNode => "the execution is set aside because the shard leader's process died twice while \
                                  running its rules"
                 .to_owned(),
+            Self::CommitRefused { message, format, .. } => {
+                let remedy = if *format < NEWEST { "; it is tried again after `orbit cluster raise`" } else { "" };
+                format!("the execution is set aside because its next event cannot be committed: {message}{remedy}")
+            }
         }
     }
 }
@@ -70,11 +85,12 @@ impl SetAside {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(crate) fn insert(&self, id: Arc<str>, reason: Reason) {
+    /// Returns false if there is no room for another execution.
+    pub(crate) fn insert(&self, id: Arc<str>, reason: Reason) -> bool {
         let mut reasons = self.lock();
-        if reasons.len() < MAX || reasons.contains_key(&id) {
-            reasons.insert(id, reason);
-        }
+        let has_room = reasons.len() < MAX || reasons.contains_key(&id);
+        reasons.extend(has_room.then_some((id, reason)));
+        has_room
     }
 
     pub(crate) fn remove(&self, id: &str) -> Option<Reason> {

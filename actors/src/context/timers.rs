@@ -176,6 +176,11 @@ impl Timers {
         self.changed.notify_one();
     }
 
+    /// True if the timer was sent to its execution, and so is not part of a backlog.
+    pub(crate) fn has_fired(&self, timer: &Timer) -> bool {
+        self.with(|armed| armed.has_fired(timer))
+    }
+
     /// Wakes the timer loop to recompute its next deadline.
     pub(crate) fn wake(&self) {
         self.changed.notify_one();

@@ -10,7 +10,7 @@ use workflow::definition::Definition;
 
 use super::Engine;
 use super::commands::valid_name;
-use crate::api::query::ExecutionQuery;
+use crate::api::query::{ExecutionQuery, ProblemKind};
 use crate::api::{BatchAction, BatchStarted, BatchState, ListExecutions, Redrive, StartBatch};
 use crate::error::{Code, Error, Result};
 use crate::execution::Request;
@@ -102,6 +102,9 @@ impl<E: Environment> Engine<E> {
         let shard = router.shard(&id);
         if request.execution_ids.is_some() || request.note.is_some() || !request.query.conditions.is_empty() {
             shard.require_format(format::BATCH_OPTIONS)?;
+        }
+        if request.query.problem_kinds() == [ProblemKind::Stalled] {
+            shard.require_format(format::STALLED_FILTER)?;
         }
         if request.migration.is_some() {
             shard.require_format(format::MIGRATIONS)?;

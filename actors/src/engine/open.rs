@@ -18,7 +18,7 @@ use crate::backup::store::BackupSettings;
 use crate::cluster::availability::Availability;
 use crate::cluster::{Cluster, PlacementOptions, bootstrap, health_monitor};
 use crate::consistency::{self, Checker, Replicas};
-use crate::context::{ClusterPause, CrashJournal, Services};
+use crate::context::{ClusterPause, CrashJournal, ProgressOptions, Services};
 use crate::definitions::Definitions;
 use crate::disk::DiskLevel;
 use crate::dispatch::{Dispatcher, DispatcherSettings};
@@ -49,6 +49,8 @@ pub struct EngineOptions {
     pub backup: BackupSettings,
     /// This node's zone, and how replicas are placed.
     pub placement: PlacementOptions,
+    /// The limits of the stall detector.
+    pub progress: ProgressOptions,
 }
 
 impl<E: Environment> Engine<E> {
@@ -67,7 +69,7 @@ impl<E: Environment> Engine<E> {
         node: RaftNode<E>,
         settings: Settings,
         create: Option<PeerAddress>,
-        EngineOptions { tracing, cache_bytes, data_dir, backup, placement }: EngineOptions,
+        EngineOptions { tracing, cache_bytes, data_dir, backup, placement, progress }: EngineOptions,
     ) -> Result<Self> {
         let telemetry = Arc::new(Telemetry::new(node.instruments().clone(), tracing));
         let (identity, stale) = (*node.identity(), node.stale());
@@ -79,7 +81,8 @@ impl<E: Environment> Engine<E> {
         let (clocks, formats) = (node.peer_clocks(), Formats::new());
         let groups = bootstrap::open(&node, &settings, &placement, &formats, create).await?;
         let journal = data_dir.as_deref().map(CrashJournal::open).unwrap_or_default();
-        let (router, services) = build_router(peers, groups, Arc::clone(&telemetry), journal, &formats, &settings)?;
+        let (router, services) =
+            build_router(peers, groups, Arc::clone(&telemetry), journal, progress, &formats, &settings)?;
         let backups = Backups::new(&router, backup, formats.clone(), settings.dice, identity.cluster);
         let cluster = Cluster::new(Arc::clone(&router), settings.clone(), placement, identity, formats);
         let random = settings.dice;
@@ -130,6 +133,7 @@ fn build_router<E: Environment>(
     groups: bootstrap::Groups<E>,
     telemetry: Arc<Telemetry>,
     journal: CrashJournal,
+    progress: ProgressOptions,
     formats: &Formats,
     settings: &Settings,
 ) -> Result<(Arc<Router<E>>, Services<E>)> {
@@ -155,6 +159,7 @@ fn build_router<E: Environment>(
         journal: Arc::new(journal),
         pause,
         counters: Arc::default(),
+        progress,
     };
     let mut reads = routing::read_registry();
     consistency::register(&mut reads);

@@ -122,8 +122,10 @@ async fn read_index<E: Environment>(
     let mut answer = ReadIndexAnswer { index, now_ms: Some(group.now_ms()), ..ReadIndexAnswer::default() };
     if let Some(shard) = shard_of_group(running, &group) {
         let set_aside = &shard.context.set_aside;
+        answer.stalls.extend(question.execution_id.as_ref().and_then(|id| shard.context.stalls.get(id)));
         answer.broken = question.execution_id.and_then(|id| set_aside.reason(&id)).map(|reason| reason.error().message);
         if question.list_set_aside {
+            answer.stalls = shard.context.stalls.all();
             answer.set_aside_ids = set_aside.ids().iter().map(ToString::to_string).collect();
         }
     }

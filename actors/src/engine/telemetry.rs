@@ -70,6 +70,7 @@ fn backlog<E: Environment>(router: &Weak<Router<E>>) -> Result<Backlog> {
     backlog.add_workers(&router.dispatcher);
     for shard in router.local_shards().iter().filter(|shard| shard.is_leader()) {
         backlog.add_shard(shard.context.shard, &shard.context.group)?;
+        backlog.stalled += shard.context.stalls.all().len();
         for limit in &catalog.limits {
             backlog.add_limit(&shard.context.group, limit)?;
             shard.context.telemetry.metrics.limits.declare(&limit.name);

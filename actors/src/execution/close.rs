@@ -43,14 +43,15 @@ impl<E: Environment> ExecutionActorState<E> {
     /// batch.
     pub(super) fn close(&mut self, commit: &mut CommitBatch) {
         if commit.error.is_none() {
-            commit.error = self.close_run(commit).err();
+            commit.error = self.close_run(commit).and_then(|()| self.check_scaled_limit(commit)).err();
         }
+        commit.parts.iter_mut().for_each(|part| part.preconditions.extend_from_slice(&commit.preconditions));
     }
 
     /// Builds a log entry part from the current run's decisions so far.
     pub(super) fn close_run(&mut self, commit: &mut CommitBatch) -> Result<()> {
         let mut writes = std::mem::take(&mut commit.extra_writes);
-        writes.extend(commit.watermarks.drain().map(|(key, number)| table::put_watermark(key, number)));
+        writes.extend(commit.watermarks.iter().map(|(key, number)| table::put_watermark(key.clone(), *number)));
         let Some(loaded) = self.loaded.as_mut() else { return self.close_unchanged(commit, writes) };
         if let Some(error) = loaded.row_failure() {
             return Err(error);
@@ -155,7 +156,9 @@ impl<E: Environment> ExecutionActorState<E> {
             }
             writes.push(index_write(&id, loaded.number, change, |seq| in_flight_row(events, state, seq)));
         }
-        for mut message in outbox::outgoing(&loaded.run, events, loaded.stored_flags.1) {
+        let mut messages = outbox::outgoing(&loaded.run, events, loaded.stored_flags.1);
+        loaded.postpone_stops(&self.context, &mut messages);
+        for mut message in messages {
             if let Some(Body::Start(start)) = &mut message.body {
                 start.key_seed = self.context.formats.storable_key_seed(start.key_seed);
                 start.ancestor_permits.clone_from(&workflow_permits);

@@ -4,11 +4,13 @@ use std::collections::HashMap;
 
 use orbit_raft::Part;
 use orbit_wire::engine::{CompletionRecord, SignalReceipt, SignalRecord};
+use orbit_wire::store::Precondition;
 use workflow::command::Token;
 use workflow::event::Recorded;
 use workflow::key::Key;
 
 use super::claims::ClaimBatch;
+use super::failed_commit::Obligation;
 use super::mailbox::{Input, Permit, Reply};
 use super::{Request, Response};
 use crate::dispatch::Slot;
@@ -46,6 +48,8 @@ pub(crate) struct CommitBatch {
     pub(crate) signals: HashMap<Vec<u8>, SignalRecord>,
     /// Inbox watermarks that are not applied yet: the last message received from each shard.
     pub(crate) watermarks: HashMap<Vec<u8>, MessageNumber>,
+    /// Conditions of every part, beside the history position.
+    pub(crate) preconditions: Vec<Precondition>,
     pub(crate) claims: ClaimBatch,
     /// Replies to offers of keyed signals. They are sent after this commit's subscription changes.
     pub(crate) receipts: Vec<SignalReceipt>,
@@ -68,7 +72,15 @@ pub(crate) struct CommitBatch {
     pub(crate) runs_begun: usize,
     /// Number of inputs handled.
     pub(crate) inputs: usize,
-    /// Approximate size of the events.
+    /// Number of events of all runs, and of received messages.
+    pub(crate) size: usize,
+    /// The limit of `size` and of `inputs`, if a larger commit of this execution has been refused.
+    pub(crate) reduced_size: Option<usize>,
+    /// The strongest obligation of the inputs.
+    pub(super) obligation: Obligation,
+    /// True if the execution must not run workflow rules.
+    pub(crate) is_set_aside: bool,
+    /// Approximate size of the events and of the messages that have no event.
     pub(crate) bytes: usize,
     /// True if this batch continues a decision that was split over commits.
     pub(crate) continues_decision: bool,
@@ -115,7 +127,13 @@ impl std::fmt::Debug for CommitBatch {
 
 impl CommitBatch {
     pub(crate) fn is_full(&self) -> bool {
-        self.inputs >= INPUTS_MAX || self.bytes >= BYTES_MAX || self.claims.is_full()
+        let inputs_max = self.reduced_size.map_or(INPUTS_MAX, |size| size.min(INPUTS_MAX));
+        self.inputs >= inputs_max || !self.has_room() || self.claims.is_full()
+    }
+
+    /// True if the batch may take another decision.
+    pub(crate) fn has_room(&self) -> bool {
+        self.error.is_none() && self.bytes < BYTES_MAX && self.reduced_size.is_none_or(|size| self.size < size)
     }
 
     /// False if the input must wait for the next batch.
@@ -143,6 +161,7 @@ impl CommitBatch {
 
     pub(crate) fn extend(&mut self, events: Vec<Recorded>) {
         self.bytes += events.iter().map(|recorded| recorded.event.weight()).sum::<usize>();
+        self.size += events.len();
         self.events.extend(events);
     }
 }

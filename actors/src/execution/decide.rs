@@ -2,21 +2,22 @@
 
 use orbit_raft::Environment;
 use workflow::command::{
-    Cancel, Command, Complete, DispatchTask, Expire, Expiry, Fail, Heartbeat, HeartbeatAnswer, Redrive, ResultAnswer,
-    Run, Start, TimeoutDue, TimerDue, Token, Uncertain,
+    BATCH_EVENTS_MAX, Cancel, Command, Complete, DispatchTask, Expire, Expiry, Fail, Heartbeat, HeartbeatAnswer,
+    Redrive, ResultAnswer, Run, TimeoutDue, TimerDue, Token, Uncertain,
 };
 use workflow::decide::Limits;
 use workflow::event::{Event, Recorded, UncertainReason};
-use workflow::internal::START_TIMER;
+use workflow::internal::{START_TIMER, is_carrying_signals};
 use workflow::key::Key;
 use workflow::state::{RowKind, RunStatus, Status};
 use workflow::value::Payload;
 
 use super::commit_batch::{BYTES_MAX, CommitBatch, PendingDispatch};
-use super::loaded::{ExpectedPosition, LoadedRun};
-use super::mailbox::{Input, Reply};
+use super::failed_commit::Obligation;
+use super::loaded::LoadedRun;
+use super::mailbox::{Envelope, Input, Reply, ShardMsg};
 use super::remove::Removal;
-use super::{ExecutionActorState, Request, Response, close};
+use super::{ExecutionActorState, Request, Response, close, migrate};
 use crate::dispatch::Slot;
 use crate::dispatch::flow_control::task_bytes;
 use crate::error::{Code, Error, Result};
@@ -34,6 +35,12 @@ pub(super) enum Interrupt {
 impl<E: Environment> ExecutionActorState<E> {
     /// Handles one input. Its response is sent after the commit.
     pub(super) fn handle_input(&mut self, input: Input, reply: Option<Reply>, commit: &mut CommitBatch) {
+        if commit.is_set_aside && !input.reaches_stopped_execution() {
+            // The input was queued before the execution was set aside. The shard now rejects it.
+            let envelope = Envelope::new(input, reply, None);
+            return drop(self.shard.cast(ShardMsg::Deliver { id: self.id.clone(), envelope }));
+        }
+        commit.obligation = commit.obligation.max(Obligation::of(&input));
         commit.retries.extend(input.for_retry());
         if let Err(error) = self.load() {
             tracing::error!(execution = %self.id, %error, "an execution cannot be read");
@@ -103,11 +110,15 @@ impl<E: Environment> ExecutionActorState<E> {
     /// `interrupt` is applied before that first decision.
     pub(super) fn proceed(&mut self, commit: &mut CommitBatch, interrupt: Option<Interrupt>) {
         let now_ms = self.context.group.now_ms();
+        self.prepare_run(commit);
         let Some(loaded) = self.loaded.as_mut() else { return };
         (loaded.unfinished, loaded.begun) = (false, false);
         if loaded.run.state().head.status == RunStatus::Continued {
-            // Begin the next run. Versions up to 0.3.0 could store the end of a run without the start of the next.
+            // The previous commit ended the run, and had no room for the next one.
             return self.next_run(commit);
+        }
+        if interrupt.is_none() && is_carrying_signals(loaded.run.state()) {
+            return self.carry_signals(commit);
         }
         let interrupted = interrupt.and_then(|interrupt| match interrupt {
             Interrupt::Cancel(cancel) => loaded.run.cancel_begun(now_ms, cancel).ok(),
@@ -267,7 +278,7 @@ impl<E: Environment> ExecutionActorState<E> {
 
     /// Dispatches a task in the commit that schedules it, if a slot is free.
     fn dispatch_eagerly(&mut self, commit: &mut CommitBatch, unit: &Key) {
-        let Some(loaded) = self.loaded.as_ref() else { return };
+        let Some(loaded) = self.loaded.as_ref().filter(|loaded| !loaded.unfinished) else { return };
         let Some((queue, order, _)) = index::unit_entries(loaded.run.state(), unit).ready else { return };
         if commit.claims.is_full() || !self.update_task_claim(commit, unit) {
             return;
@@ -394,45 +405,15 @@ impl<E: Environment> ExecutionActorState<E> {
 
     // ---- runs
 
-    /// Continues as a new run in the same commit, carrying over unconsumed signals (L10).
-    fn next_run(&mut self, commit: &mut CommitBatch) {
-        commit.runs_begun += 1;
-        let Some(loaded) = self.loaded.as_ref() else { return };
-        let state = loaded.run.state();
-        let command = Start::next_run(state);
-        let (definition, notes) = match self.next_definition(loaded) {
-            Ok(next) => next,
-            Err(error) => return commit.error = Some(error),
-        };
-        let next = Run::new(definition, &*self.id).with_key_seed(loaded.run.key_seed());
-        let expected = ExpectedPosition::At { run: state.head.run, seq: state.head.seq };
-        let number = state.head.run + 1;
-        if let Err(error) = self.close_run(commit).and_then(|()| self.load_attributes()) {
-            commit.error = Some(error);
-            return;
+    /// Gives the run what its next decision needs from this actor.
+    pub(super) fn prepare_run(&mut self, commit: &CommitBatch) {
+        let Some(LoadedRun { run, notes, .. }) = self.loaded.as_mut() else { return };
+        run.set_batch_events_max(commit.reduced_size.unwrap_or(BATCH_EVENTS_MAX));
+        if !run.definition().attributes.is_empty() {
+            let (definitions, current) = (self.context.definitions.clone(), run.definition().clone());
+            let chosen = notes.next_version.clone();
+            run.set_next_definition(move || migrate::chosen_definition(&definitions, &current, chosen.as_deref()).ok());
         }
-        let former = self.loaded.take();
-        let (listed, attributes) = former.map_or((None, None), |former| (former.list_row, former.attributes));
-        let next = LoadedRun::new(self.with_limits(next), number, expected);
-        self.loaded = Some(LoadedRun { list_row: listed, attributes, notes, ..next });
-        commit.effects.active_delta += 1;
-        // Leave the new run's first decision to the next commit in two cases. One: this commit has already begun a run,
-        // so the workflow might continue as new forever. Two: inputs are waiting behind decisions that span several
-        // commits, and a queued cancel or pause can be applied only before a run's first decision.
-        let stops_early = commit.runs_begun > 1 || (self.busy_commits > 0 && !self.queue.is_empty());
-        let begun = if stops_early { self.begin_only(commit, command) } else { self.command(commit, command) };
-        if let Err(error) = begun {
-            commit.error = Some(error);
-        }
-    }
-
-    fn begin_only(&mut self, commit: &mut CommitBatch, command: Start) -> Result<()> {
-        let now_ms = self.context.group.now_ms();
-        let loaded = self.loaded.as_mut().ok_or_else(|| not_found(&self.id))?;
-        let batch = loaded.run.begin(now_ms, command).map_err(|refusal| of_refusal(&refusal))?;
-        (loaded.unfinished, loaded.begun) = (batch.unfinished, true);
-        commit.extend(batch.events);
-        Ok(())
     }
 
     /// Applies this node's limits to a run, and the layout of the cluster format. A run that is in memory during a

@@ -20,6 +20,7 @@ use crate::api::StartExecution;
 use crate::error::{Code, Error, Result};
 use crate::failure::of_storage;
 use crate::storage::table::{self, MessageNumber};
+use crate::storage::{receiver_watermarks, row_is};
 
 impl<E: Environment> ExecutionActorState<E> {
     pub(super) fn receive_batch(&mut self, batch: MessageBatch, commit: &mut CommitBatch) -> Result<()> {
@@ -27,32 +28,40 @@ impl<E: Environment> ExecutionActorState<E> {
         if let Some(reason) = stop_reason.filter(|_| self.loaded.is_some() && !batch.has_only_permit_messages()) {
             return Err(reason.error());
         }
-        batch.messages.into_iter().try_for_each(|(number, message)| {
-            // Stop if a decision was split over several commits, because it must finish first. The sender resends the
-            // remaining messages.
-            match self.must_proceed() {
-                true => Err(Error::new(Code::NoLeader, "a batch is not finished yet")),
-                false => self.receive_message(batch.source, number, message, batch.parent_trace, commit),
+        let (key, last) = self.watermark(batch.source, commit)?;
+        for (number, message) in batch.messages.into_iter().filter(|(number, _)| Some(*number) > last) {
+            // A decision that was split over several commits must finish first. This code makes the sender resend the
+            // remaining messages at once.
+            if self.must_proceed() || !commit.has_room() {
+                return Err(Error::new(Code::NoLeader, "the execution is still handling earlier messages"));
             }
-        })
+            commit.size += 1;
+            self.receive_message(message, batch.parent_trace, commit)?;
+            if !failpoint::is_active(Failpoint::InboxMarkForgotten) {
+                commit.watermarks.insert(key.clone(), number);
+            }
+        }
+        Ok(())
     }
 
-    fn receive_message(
-        &mut self,
-        source: u16,
-        number: MessageNumber,
-        message: Message,
-        trace: Option<TraceId>,
-        commit: &mut CommitBatch,
-    ) -> Result<()> {
-        let key = table::inbox(&self.id, source);
-        let last = match commit.watermarks.get(&key) {
-            Some(last) => Some(*last),
-            None => self.context.group.read(|reader| table::watermark(reader, &key))?,
+    /// The key and the value of this execution's watermark for messages from `source`.
+    fn watermark(&self, source: u16, commit: &mut CommitBatch) -> Result<(Vec<u8>, Option<MessageNumber>)> {
+        let read = |key: Vec<u8>| self.context.group.read(|reader| table::watermark(reader, &key)).map(|at| (key, at));
+        // Read the slot's watermark first. It may pass this execution's messages once the other one exists.
+        let of_slot = read(table::inbox(&self.id, source))?;
+        let (key, stored) = match read(receiver_watermarks::key(&self.id, source))? {
+            (own, None) => {
+                // The sender may create it before this commit is applied.
+                commit.preconditions.push(row_is(own, None));
+                of_slot
+            }
+            own => own,
         };
-        if last.is_some_and(|last| number <= last) {
-            return Ok(());
-        }
+        let last = commit.watermarks.get(&key).copied().or(stored);
+        Ok((key, last))
+    }
+
+    fn receive_message(&mut self, message: Message, trace: Option<TraceId>, commit: &mut CommitBatch) -> Result<()> {
         let Message { from, body, .. } = message;
         match body {
             Some(Body::Start(start)) => self.start_child(&from, start, trace, commit)?,
@@ -64,9 +73,6 @@ impl<E: Environment> ExecutionActorState<E> {
             Some(Body::PermitResponse(response)) => self.receive_permit(response, commit)?,
             Some(Body::SignalOffer(offer)) => self.receive_offer(offer, commit)?,
             _ => return Err(of_storage("unsupported message type")),
-        }
-        if !failpoint::is_active(Failpoint::InboxMarkForgotten) {
-            commit.watermarks.insert(key, number);
         }
         Ok(())
     }
@@ -86,7 +92,7 @@ impl<E: Environment> ExecutionActorState<E> {
         let refused = match self.load()? {
             // The child was set aside as faulty while its start was being decided. Fail the parent's step, so that the
             // start message is not resent forever.
-            None if stop_reason.is_some() => stop_reason.map(|reason| Error::new(Code::Internal, reason.cause())),
+            None if stop_reason.is_some() => stop_reason.map(|reason| reason.start_error()),
             Some(loaded) if loaded.run.state().head.parent.as_ref() == Some(&parent) => {
                 // The child exists already, so resend its result if it has one. After a quorum recovery, the parent may
                 // have lost both its request and the result.
@@ -161,6 +167,7 @@ impl<E: Environment> ExecutionActorState<E> {
     }
 
     pub(super) fn add_to_outbox(&self, message: Message, commit: &mut CommitBatch) {
+        commit.bytes += prost::Message::encoded_len(&message);
         commit.extra_writes.push(table::put_message(&message));
         commit.effects.outbox_slots.push(table::slot(&message.to));
     }

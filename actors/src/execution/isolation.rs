@@ -123,6 +123,10 @@ impl<E: Environment> ExecutionActorState<E> {
                 block_in_place(|| self.proceed(commit, None));
             }
             _ => {
+                if self.send_postponed_stops(commit) {
+                    // An earlier forced cancel has ended the run.
+                    return Ok(());
+                }
                 // The run has already ended, so `proceed` has nothing to decide and only completes the split decision.
                 self.proceed(commit, None);
                 return self.command(commit, cancel);

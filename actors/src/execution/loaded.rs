@@ -1,12 +1,12 @@
 //! A run in memory, and the state of its stored rows.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use orbit_wire::engine;
 use orbit_wire::store::precondition::Check;
 use orbit_wire::store::{Blank, Position, Precondition};
-use workflow::command::Run;
+use workflow::command::{Run, Start};
 use workflow::decide::Limits;
 use workflow::internal::PayloadRef;
 use workflow::state::{Execution, ReadRows};
@@ -55,6 +55,10 @@ pub(crate) struct LoadedRun {
     pub(crate) stored_unfinished: bool,
     /// True if the run has begun but has made no decision yet.
     pub(crate) begun: bool,
+    /// The cached start of a run that has not received all its carried signals yet.
+    pub(crate) pending_start: Option<Box<Start>>,
+    /// The stop messages that later commits must send. `None` if they are unknown.
+    pub(crate) pending_stops: Option<VecDeque<engine::Message>>,
     /// The reader of the run's stored rows. `None` until the run is first stored.
     pub(crate) rows: Option<Arc<dyn ReadRows>>,
     pub(crate) index: Index,
@@ -85,6 +89,8 @@ impl LoadedRun {
             unfinished: false,
             stored_unfinished: false,
             begun: false,
+            pending_start: None,
+            pending_stops: Some(VecDeque::new()),
             rows: None,
             index: Index::of_new_run(),
             stored_payloads: BTreeSet::new(),
@@ -108,6 +114,8 @@ impl LoadedRun {
             unfinished,
             stored_unfinished: unfinished,
             begun: false,
+            pending_start: None,
+            pending_stops: (!unfinished).then(VecDeque::new),
             rows: Some(rows),
             index: Index::of_stored_run(state),
             stored_payloads: BTreeSet::new(),

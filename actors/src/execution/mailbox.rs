@@ -58,6 +58,12 @@ impl Input {
         matches!(self, Self::Request(Request::Cancel { force: true, .. }))
     }
 
+    /// True if an execution that must not run workflow rules receives this input. Messages are among these inputs, so
+    /// that a parent learns why its child's start failed. The actor rejects them if the execution exists.
+    pub(crate) fn reaches_stopped_execution(&self) -> bool {
+        self.is_forced_cancel() || self.is_removal() || matches!(self, Self::Request(Request::Messages(_)))
+    }
+
     /// The kind of this input, as recorded in the crash journal.
     pub(crate) fn kind(&self) -> InputKinds {
         1 << match self {

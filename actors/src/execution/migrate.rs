@@ -15,6 +15,7 @@ use super::commit_batch::CommitBatch;
 use super::decide::not_found;
 use super::loaded::{LoadedRun, RunNotes};
 use super::request::{Migrate, redrive_command};
+use crate::definitions::Definitions;
 use crate::error::{Code, Error, Result};
 use crate::storage::annotations::ANNOTATIONS_MAX;
 
@@ -105,18 +106,11 @@ impl<E: Environment> ExecutionActorState<E> {
         Ok(response)
     }
 
-    /// The definition and the notes of the run that follows `ended`. An operator's choice overrides the document's.
+    /// The definition and the notes of the run that follows `ended`.
     pub(super) fn next_definition(&self, ended: &LoadedRun) -> Result<(Arc<Definition>, RunNotes)> {
         let (definitions, old) = (&self.context.definitions, ended.run.definition());
         let mut notes = RunNotes::default();
-        let version = match &ended.notes.next_version {
-            Some(version) if definitions.local(&old.name, version)?.is_none() => {
-                let message = format!("version {version} has not reached this node yet; retry the request");
-                return Err(Error::new(Code::NoLeader, message));
-            }
-            Some(version) => Some(version.clone()),
-            None => definitions.extras(&old.hash)?.and_then(|extras| extras.next_version),
-        };
+        let version = chosen_version(definitions, old, ended.notes.next_version.as_deref())?;
         let Some(mut version) = version else { return Ok((Arc::clone(old), notes)) };
         let target = match definitions.local_target(&old.name, &version) {
             Ok(new) if new.hash == old.hash => return Ok((new, notes)),
@@ -136,6 +130,35 @@ impl<E: Environment> ExecutionActorState<E> {
         };
         notes.annotate(0, self.context.group.now_ms(), fact);
         Ok((definition, notes))
+    }
+}
+
+/// The version that is chosen for the next run. An operator's choice overrides the document's.
+fn chosen_version<E: Environment>(
+    definitions: &Definitions<E>,
+    current: &Definition,
+    by_operator: Option<&str>,
+) -> Result<Option<String>> {
+    match by_operator {
+        Some(version) if definitions.local(&current.name, version)?.is_none() => {
+            let message = format!("version {version} has not reached this node yet; retry the request");
+            Err(Error::new(Code::NoLeader, message))
+        }
+        Some(version) => Ok(Some(version.to_owned())),
+        None => Ok(definitions.extras(&current.hash)?.and_then(|extras| extras.next_version)),
+    }
+}
+
+/// The definition of [`chosen_version`], or else the current one.
+pub(super) fn chosen_definition<E: Environment>(
+    definitions: &Definitions<E>,
+    current: &Arc<Definition>,
+    by_operator: Option<&str>,
+) -> Result<Arc<Definition>> {
+    let Some(version) = chosen_version(definitions, current, by_operator)? else { return Ok(Arc::clone(current)) };
+    match definitions.local_target(&current.name, &version) {
+        Err(error) if error.code == Code::WorkflowNotFound => Ok(Arc::clone(current)),
+        found => found,
     }
 }
 

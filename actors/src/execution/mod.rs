@@ -26,6 +26,7 @@ use crate::error::{Code, Error};
 use crate::failure::{not_leader, outcome_unknown};
 use commit_batch::CommitBatch;
 use decide::Interrupt;
+use failed_commit::Obligation;
 use inbox::requested_cancel;
 use loaded::LoadedRun;
 
@@ -36,6 +37,7 @@ mod decide;
 mod deferred;
 mod effects;
 mod encode;
+mod failed_commit;
 mod flush;
 mod inbox;
 mod isolation;
@@ -43,6 +45,7 @@ mod load;
 mod loaded;
 mod mailbox;
 pub(crate) mod migrate;
+mod next_run;
 mod observe;
 pub(crate) mod outbox;
 mod queue;
@@ -51,6 +54,7 @@ pub(crate) mod request;
 mod scheduled;
 mod signal;
 mod start;
+mod stop_children;
 mod subscriptions;
 
 pub(crate) use mailbox::{Envelope, Eviction, Input, Permit, ShardMsg};
@@ -247,8 +251,14 @@ impl<E: Environment> ExecutionActorState<E> {
         // Load the run, in case an input arrived after `process_queue` skipped loading it. Ignore a read error here: it
         // is reported when the input is handled.
         let _ = self.load();
+        commit.reduced_size = self.context.reduced_commits.size(&self.id);
+        commit.is_set_aside = self.context.set_aside.stop_reason(&self.id).is_some();
         if self.must_proceed() {
+            commit.obligation = Obligation::Required;
             commit.continues_decision = true;
+            if self.send_postponed_stops(commit) {
+                return;
+            }
             let interrupt = self.take_interrupt(commit);
             self.reject_starved();
             share_woken_task();
@@ -339,6 +349,7 @@ impl<E: Environment> ExecutionActorState<E> {
         match crate::failure::of_commit(&self.id, outcome) {
             None => {
                 self.log_commit();
+                self.forget_failures(&commit);
                 self.finish(*commit, None);
             }
             Some(error) => self.discard(*commit, &error),
@@ -383,39 +394,6 @@ impl<E: Environment> ExecutionActorState<E> {
             self.in_flight = None;
         }
         self.in_flight.is_none()
-    }
-
-    /// Discards uncommitted decisions and the resulting state.
-    fn discard(&mut self, mut commit: CommitBatch, error: &Error) {
-        if commit.continues_decision {
-            self.postpone_decision(&mut commit, error);
-        }
-        self.started = None;
-        self.loaded = None;
-        self.finish(commit, Some(error));
-    }
-
-    /// Schedules another attempt to continue a multi-commit decision after one of its commits failed. The inputs that
-    /// wait behind the decision are taken out of the queue, so that a lasting failure is not retried in a tight loop.
-    fn postpone_decision(&mut self, commit: &mut CommitBatch, error: &Error) {
-        // Give the waiting callers a retryable error, because their inputs were never decided.
-        let error = match error.code {
-            Code::NoLeader | Code::OutcomeUnknown => not_leader(),
-            _ => Error::new(
-                Code::Overloaded,
-                format!("the execution cannot commit an earlier decision: {}", error.message),
-            ),
-        };
-        let now = Instant::now();
-        if self.continues_at.is_none_or(|at| at <= now) {
-            self.continues_at = Some(now + RETRY_DELAY);
-            commit.retries.push(Input::Proceed);
-        }
-        for envelope in self.queue.take_all(|_| true) {
-            self.handled += 1;
-            commit.retries.extend(envelope.input.for_retry().filter(|input| !matches!(input, Input::Proceed)));
-            envelope.reject(error.clone());
-        }
     }
 
     fn finish(&mut self, mut commit: CommitBatch, failed: Option<&Error>) {

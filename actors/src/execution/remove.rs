@@ -11,6 +11,7 @@ use orbit_raft::state_store::read::Reader;
 use orbit_raft::{Environment, Write};
 use orbit_wire::engine::RunRecord;
 use orbit_wire::store::{KeyRange as RangeOf, write};
+use workflow::internal::is_carrying_signals;
 
 use super::ExecutionActorState;
 use super::commit_batch::CommitBatch;
@@ -45,6 +46,9 @@ impl<E: Environment> ExecutionActorState<E> {
         let is_over = state.is_over() && !loaded.unfinished;
         let ended_at_ms = state.head.updated_at_ms;
         let is_all = match what {
+            _ if state.is_over() && state.head.force && loaded.unfinished => {
+                return Err(Error::new(Code::Overloaded, "the execution is still stopping its children; retry later"));
+            }
             Removal::Execution if !is_over => {
                 let message = format!("execution {} has not finished; cancel it first", self.id);
                 return Err(Error::new(Code::ExecutionRunning, message));
@@ -56,6 +60,9 @@ impl<E: Environment> ExecutionActorState<E> {
                     return Ok(false);
                 }
                 true
+            }
+            Removal::Run { run, .. } if run + 1 == newest && is_carrying_signals(state) => {
+                return Err(Error::new(Code::Overloaded, "the next run still needs this run's signals"));
             }
             Removal::Run { run, ended_at_ms } => {
                 let older = if *run < newest { self.read_older_run(*run)? } else { None };

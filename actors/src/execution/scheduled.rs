@@ -11,7 +11,7 @@ use super::request::Start;
 use super::start::Origin;
 use super::{ExecutionActorState, outbox};
 use crate::api::StartExecution;
-use crate::error::{Code, Error, Result};
+use crate::error::{Code, Result};
 use crate::storage::read::has_ended;
 
 /// Maximum length of the error that a schedule stores for a failed start.
@@ -50,7 +50,7 @@ impl<E: Environment> ExecutionActorState<E> {
     fn begin_scheduled(&mut self, schedule: &str, start: StartScheduled, commit: &mut CommitBatch) -> Result<()> {
         // An earlier delivery of this message hung or crashed while it was being decided.
         if let Some(reason) = self.context.set_aside.stop_reason(&self.id) {
-            return Err(Error::new(Code::Internal, reason.cause()));
+            return Err(reason.start_error());
         }
         let StartScheduled { workflow, version, input, at_ms, fairness_key, priority, key_seed, .. } = start;
         let definition = self.context.definitions.local_target(&workflow, version.as_deref().unwrap_or("latest"))?;

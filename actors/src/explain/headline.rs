@@ -21,6 +21,9 @@ impl Inspector<'_> {
         if let Some(reason) = self.set_aside_reason() {
             return text::sentence(reason);
         }
+        if let Some(stall) = self.cluster.stall.as_ref().filter(|_| !self.is_over()) {
+            return text::sentence(&format!("the execution is stalled: {}", stall.cause));
+        }
         let head = self.run.head();
         let took = text::duration(head.updated_at_ms.saturating_sub(head.started_at_ms.unwrap_or(head.created_at_ms)));
         let cause = first.filter(|unit| !key::is_undo(&unit.key));

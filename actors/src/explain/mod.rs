@@ -38,6 +38,7 @@ pub(crate) struct ClusterFacts {
     /// True if the cluster was restored and has not been resumed.
     pub(crate) is_paused: bool,
     pub(crate) set_aside_reason: Option<String>,
+    pub(crate) stall: Option<orbit_wire::node::Stall>,
     /// `None` if the workers are unknown.
     pub(crate) workers: Option<ServedQueues>,
 }

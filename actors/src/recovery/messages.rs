@@ -3,16 +3,18 @@
 //! Messages are numbered by the sender's log. A sender that lost entries uses their numbers again, and a receiver that
 //! has seen those numbers would drop the new messages as duplicates.
 
+use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
 use orbit_raft::Write;
+use orbit_wire::engine::Message;
 
 use super::{Replica, commit};
 use crate::error::Result;
 use crate::failure::of_storage;
 use crate::id::ShardId;
-use crate::storage::read;
 use crate::storage::table::{self, MessageNumber};
+use crate::storage::{read, receiver_watermarks};
 
 /// A lost send: executions in `slot` received messages from the shard `source`, whose recovered log lacks them.
 #[derive(Clone, Copy, Debug)]
@@ -28,32 +30,45 @@ pub(super) async fn reconcile(shards: &[Replica]) -> Result<Vec<LostSend>> {
     for (source, sender) in (0..).zip(shards) {
         let mut end: MessageNumber = [u8::MAX; _];
         end[..8].copy_from_slice(&sender.found.map_or(0, |found| found.last.index).to_be_bytes());
-        let mut delivered = Vec::new();
+        let mut watermarks = BTreeMap::new();
         for receiver in shards {
+            let of_slots = receiver.group.read(|reader| read::inbox_numbers(reader, source))?.into_iter();
+            let of_slots = of_slots.map(|(slot, number)| (slot, table::inbox_of_slot(slot, source), number));
+            let separate = receiver.group.read(|reader| receiver_watermarks::read(reader, source))?.into_iter();
+            let separate =
+                separate.filter_map(|(key, number)| Some((receiver_watermarks::key_parts(&key)?.0, key, number)));
             let mut lowered = Vec::new();
-            for (slot, watermark) in receiver.group.read(|reader| read::inbox_numbers(reader, source))? {
-                delivered.extend(delete_up_to(sender, slot, watermark)?);
+            for (slot, key, watermark) in of_slots.chain(separate) {
                 if watermark > end {
-                    lowered.push(table::put_watermark(table::inbox_of_slot(slot, source), end));
+                    lowered.push(table::put_watermark(key.clone(), end));
                     lost.push(LostSend { slot, source });
                 }
+                watermarks.insert(key, watermark);
             }
             commit(&receiver.group, lowered).await?;
         }
-        commit(&sender.group, delivered).await?;
+        commit(&sender.group, delete_delivered(sender, source, &watermarks)?).await?;
     }
     Ok(lost)
 }
 
-fn delete_up_to(sender: &Replica, slot: u16, watermark: MessageNumber) -> Result<Vec<Write>> {
+/// The deletes of the messages that have arrived. `watermarks` has the rows of all receivers.
+fn delete_delivered(
+    sender: &Replica,
+    source: ShardId,
+    watermarks: &BTreeMap<Vec<u8>, MessageNumber>,
+) -> Result<Vec<Write>> {
     let mut deletes = Vec::new();
-    let visit = |key: &[u8], _: &[u8]| {
-        if table::outbox_parts(key).is_none_or(|(_, number)| number > watermark) {
-            return ControlFlow::Break(());
+    let visit = |key: &[u8], row: &[u8]| {
+        let message = table::decode::<Message>("messages", row).ok();
+        let own = message.and_then(|message| watermarks.get(&receiver_watermarks::key(&message.to, source)));
+        if let Some((slot, number)) = table::outbox_parts(key)
+            && Some(&number) <= own.or(watermarks.get(&table::inbox_of_slot(slot, source)))
+        {
+            deletes.push(table::delete(key.to_vec()));
         }
-        deletes.push(table::delete(key.to_vec()));
         ControlFlow::Continue(())
     };
-    sender.group.read(|reader| reader.scan(&table::outbox_of(slot), visit)).map_err(of_storage)?;
+    sender.group.read(|reader| reader.scan(&table::outbox(), visit)).map_err(of_storage)?;
     Ok(deletes)
 }

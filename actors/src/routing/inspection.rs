@@ -91,11 +91,17 @@ impl<E: Environment> LocalReplica<E> {
         run: Option<u32>,
         question: impl Fn(&Inspector<'_>) -> Result<T>,
     ) -> Result<T> {
-        let set_aside_reason = self.catch_up_on(id).await?;
+        let (set_aside_reason, stall) = self.catch_up_with_stall(id).await?;
         let ask = |workers| {
             self.group().read(|reader| {
                 let (now_ms, is_paused) = (self.group().now_ms(), self.router.pause.is_paused());
-                let cluster = ClusterFacts { now_ms, is_paused, set_aside_reason: set_aside_reason.clone(), workers };
+                let cluster = ClusterFacts {
+                    now_ms,
+                    is_paused,
+                    set_aside_reason: set_aside_reason.clone(),
+                    stall: stall.clone(),
+                    workers,
+                };
                 let snapshot = RunSnapshot::open(reader, id, run)?;
                 let summary = snapshot.summary()?;
                 let definition = self.router.definitions.by_hash(&summary.definition_hash)?;

@@ -12,11 +12,12 @@ use workflow::definition::Definition;
 use super::results::with_tasks;
 use super::{LocalReplica, Router, wire};
 use crate::budget::parse_within_budget;
+use crate::context::Attempt;
 use crate::definitions::Definitions;
 use crate::error::{Code, Error, Result};
 use crate::execution::outbox::MessageBatch;
 use crate::execution::{Envelope, Input, Request, Response};
-use crate::failure::not_leader;
+use crate::failure::{is_transient, not_leader};
 use crate::storage::topics;
 
 impl<E: Environment> LocalReplica<E> {
@@ -87,7 +88,26 @@ impl<E: Environment> LocalReplica<E> {
             .map_or(Response::Done, |epoch| Response::Delivered { epoch }))
     }
 
+    /// Handles a request. If its sender repeats it until it succeeds, tells the stall detector the outcome.
     async fn submit(&self, id: &str, request: Request) -> Result<Response> {
+        let attempt = match &request {
+            Request::Complete { .. } | Request::Fail { .. } | Request::Callback(_) => Some(Attempt::TaskResult),
+            Request::Messages(batch) => Some(Attempt::Messages(batch.source)),
+            _ => None,
+        };
+        let (response, stalls) = (self.submit_to_shard(id, request).await, &self.local.context.stalls);
+        match (attempt, &response) {
+            (Some(attempt), Ok(_)) => stalls.succeeded(id, attempt),
+            // Other errors are the sender's own, such as an unknown token.
+            (Some(attempt), Err(error)) if is_transient(error) || error.code == Code::Internal => {
+                stalls.failed(id, attempt, error);
+            }
+            _ => {}
+        }
+        response
+    }
+
+    async fn submit_to_shard(&self, id: &str, request: Request) -> Result<Response> {
         let mut poll = None;
         if let Request::Messages(batch) = request {
             return Box::pin(self.receive(id, batch)).await;

@@ -48,6 +48,7 @@ mod shard_read;
 pub(crate) mod stream;
 mod topics;
 pub(crate) mod wait;
+mod watermarks;
 mod webhooks;
 pub(crate) mod wire;
 pub(crate) mod worker_directory;
@@ -68,6 +69,7 @@ pub(crate) fn read_registry<E: Environment>() -> ReadRegistry<E> {
     queues::register(&mut registry);
     reads::register(&mut registry);
     schedules::register(&mut registry);
+    watermarks::register(&mut registry);
     stream::register(&mut registry);
     topics::register(&mut registry);
     webhooks::register(&mut registry);

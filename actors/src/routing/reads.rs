@@ -4,6 +4,7 @@
 //! - `lookups`: owners, tokens and traces, most of which need no catch-up
 
 use orbit_raft::Environment;
+use orbit_wire::node::Stall;
 
 use super::{LocalReplica, ReadRegistry};
 use crate::error::Result;
@@ -24,8 +25,20 @@ pub(crate) fn register<E: Environment>(reads: &mut ReadRegistry<E>) {
 impl<E: Environment> LocalReplica<E> {
     /// Brings the replica up to date. Returns the reason for which the leader has set the execution aside, if it has.
     pub(super) async fn catch_up_on(&self, id: &str) -> Result<Option<String>> {
-        let leader = self.router.peers.read_index(self.group(), Some(LeaderQuery::SetAsideReason(id))).await?;
-        Ok(leader.set_aside_reason.or_else(|| self.set_aside_reason(id)))
+        Ok(self.catch_up_with_stall(id).await?.0)
+    }
+
+    /// Like [`Self::catch_up_on`], and also returns the execution's stall.
+    pub(super) async fn catch_up_with_stall(&self, id: &str) -> Result<(Option<String>, Option<Stall>)> {
+        let mut leader = self.router.peers.read_index(self.group(), Some(LeaderQuery::SetAsideReason(id))).await?;
+        let stall = leader.stalls.pop().or_else(|| self.local.context.stalls.get(id));
+        Ok((leader.set_aside_reason.or_else(|| self.set_aside_reason(id)), stall))
+    }
+
+    /// The stalls that the shard's leader has found.
+    pub(crate) async fn stalls(&self) -> Result<Vec<Stall>> {
+        let leader = self.router.peers.read_index(self.group(), Some(LeaderQuery::SetAsideIds)).await?;
+        Ok([leader.stalls, self.local.context.stalls.all()].concat())
     }
 
     fn set_aside_reason(&self, id: &str) -> Option<String> {

@@ -4,7 +4,8 @@
 //!   no progress for 10 s ──────────▶ Slow, Starved ───progress──▶ running again
 //!   a forced cancel waits for it ──▶ Abandoned ─┐
 //!   the actor panics ──────────────▶ Panicked ──┼─forced cancel or delete──▶ released
-//!   the process died twice ────────▶ KilledNode ┘
+//!   the process died twice ────────▶ KilledNode ┤
+//!   a commit can never succeed ▶ CommitRefused ─┘  (also released by a format upgrade)
 //! ```
 
 use std::sync::Arc;
@@ -37,14 +38,10 @@ pub(super) fn admit<E: Environment>(context: &Context<E>, id: &str, envelope: En
 }
 
 fn admits(reason: &Reason, input: &Input) -> bool {
-    match input {
-        _ if input.is_forced_cancel() || input.is_removal() => true,
-        // Admit messages from other executions, so that a parent learns why its child's start failed. The actor rejects
-        // the messages if the execution exists.
-        Input::Request(Request::Messages(_)) => !reason.is_temporary(),
-        // While the execution is only temporarily set aside, queue inputs such as timers, which have no sender that
-        // would retry them.
-        _ => reason.is_temporary() && input.for_retry().is_some(),
+    match reason.is_temporary() {
+        // Queue inputs such as timers, which have no sender that would retry them.
+        true => input.is_forced_cancel() || input.is_removal() || input.for_retry().is_some(),
+        false => input.reaches_stopped_execution(),
     }
 }
 
@@ -54,6 +51,9 @@ fn reject<E: Environment>(context: &Context<E>, reason: &Reason, envelope: Envel
         Input::Offer(ready, _) => context.dispatcher.withdraw(context.shard, &ready.queue, &ready.order, &ready.unit),
         // Reset the heartbeat timeout although the heartbeat is rejected: the worker is alive.
         Input::Request(Request::TaskHeartbeat { token, .. }) => context.heartbeats.reset(token, context.group.now_ms()),
+        // Each is reported only once, so keep it in case the execution is released.
+        Input::Request(Request::Requeue { token, reason }) => context.lost_tasks.add(token.clone(), *reason),
+        Input::HeartbeatTimeout(token) => context.heartbeats.reset(token, context.group.now_ms()),
         _ => {}
     }
     envelope.reject(reason.error());
@@ -76,7 +76,7 @@ pub(super) fn restore_culprits<E: Environment>(context: &Context<E>) {
 impl<E: Environment> ShardState<E> {
     /// Sets aside executions whose decision has become slow, and releases those whose slow decision has ended.
     pub(super) async fn watch_decisions(&mut self, myself: &ActorRef<ShardMsg>) -> Result<(), ActorProcessingErr> {
-        self.release_recovered();
+        self.release_recovered(myself);
         let Some(leading) = self.leading.as_mut() else { return Ok(()) };
         let mut redelivered = Vec::new();
         for (id, queue) in leading.residents.stuck_for(FORCED_CANCEL_WAIT) {
@@ -101,14 +101,21 @@ impl<E: Environment> ShardState<E> {
         Ok(())
     }
 
-    fn release_recovered(&self) {
+    fn release_recovered(&self, myself: &ActorRef<ShardMsg>) {
         let (Some(leading), set_aside) = (&self.leading, &self.context.set_aside) else { return };
         let mut recovered = set_aside.ids();
-        recovered
-            .retain(|id| set_aside.stop_reason(id).is_none() && !leading.residents.is_stuck_for(id, SLOW_DECISION));
+        recovered.retain(|id| match set_aside.stop_reason(id) {
+            None => !leading.residents.is_stuck_for(id, SLOW_DECISION),
+            Some(Reason::CommitRefused { format, .. }) => format < self.context.formats.current(),
+            Some(_) => false,
+        });
         for id in &recovered {
             tracing::info!(execution = %id, "an execution that was set aside makes progress again");
-            set_aside.remove(id);
+            if set_aside.remove(id).is_some_and(|reason| !reason.is_temporary()) {
+                // Repeat the inputs that were rejected meanwhile.
+                self.context.timers.restart();
+                let _ = myself.cast(ShardMsg::notify(Arc::clone(id), Input::Proceed, None));
+            }
         }
         if recovered.is_empty() {
             return;

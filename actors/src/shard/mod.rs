@@ -271,6 +271,7 @@ impl<E: Environment> ShardState<E> {
         self.context.heartbeats.clear();
         self.context.lost_tasks.clear();
         self.context.set_aside.clear();
+        self.context.stalls.clear();
         // Reset the number of active executions: the next leader counts them, and a sum over all nodes must not count
         // any twice.
         self.context.set_active(0);

@@ -83,7 +83,9 @@ impl WaitingUnit {
         let stops = |message: &Message| {
             (&*message.from, &message.to) == (&*self.id, &self.target) && matches!(message.body, Some(Body::Stop(_)))
         };
-        Ok(!self.still_waits(reader)? && !any_message(reader, &self.target, stops)?)
+        // The stop message may follow in a later commit of a split decision.
+        let is_split = reader.get(&table::unfinished(&self.id, self.run)).map_err(of_storage)?.is_some();
+        Ok(!is_split && !self.still_waits(reader)? && !any_message(reader, &self.target, stops)?)
     }
 
     /// Step 3 of the orphan check, run on the child's shard. True if the child that this unit started is still running.

@@ -8,6 +8,7 @@
 //! - `limits`: limits; `permits`: their holders and waiters; `claims`: the permits of each task and execution
 //! - `webhooks`: webhooks and their deliveries; `placement`: where the replicas of each shard belong
 //! - `topics`: correlation keys; `completions`: the tokens of deferred tasks
+//! - `receiver_watermarks`: the last messages of executions that have held up their slot
 //! - `read`, `run_snapshot`, `awaited`: queries on one replica
 
 use bytes::Bytes;
@@ -29,6 +30,7 @@ pub(crate) mod payloads;
 pub(crate) mod permits;
 pub(crate) mod placement;
 pub(crate) mod read;
+pub(crate) mod receiver_watermarks;
 pub(crate) mod rows;
 pub(crate) mod run_snapshot;
 pub(crate) mod schedule;

@@ -354,6 +354,11 @@ pub(crate) fn all_timers() -> KeyRange {
     KeyRange::prefix(&ordered(TIMER, &[]))
 }
 
+/// The timers that are due before this time.
+pub(crate) fn timers_before(time_ms: u64) -> KeyRange {
+    KeyRange { to: ordered(TIMER, &time_ms.to_be_bytes()), ..all_timers() }
+}
+
 /// The key of an in-flight task.
 pub(crate) fn in_flight(id: &str, run: u32, seq: u64) -> Vec<u8> {
     let mut rest = run.to_be_bytes().to_vec();

@@ -35,6 +35,7 @@ pub(crate) struct Backlog {
     tasks: BTreeMap<String, TaskBacklog>,
     limits: BTreeMap<String, LimitUsage>,
     suspended: u64,
+    pub(crate) stalled: usize,
     messages: u64,
     oldest_message_ms: u64,
     follower_lag: Vec<(ShardId, NodeId, u64)>,
@@ -125,7 +126,7 @@ fn count<E: Environment>(group: &Group<E>, range: &KeyRange, mut visit: impl FnM
 type Observe = fn(&Backlog, &dyn AsyncInstrument<f64>);
 
 /// Name, unit, description and value of each gauge.
-const GAUGES: [(&str, &str, &str, Observe); 11] = [
+const GAUGES: [(&str, &str, &str, Observe); 12] = [
     ("orbit.task.queue.length", "", "Tasks waiting for a worker.", |backlog, gauge| {
         backlog.by_task(gauge, |task| task.queued as f64);
     }),
@@ -149,6 +150,9 @@ const GAUGES: [(&str, &str, &str, Observe); 11] = [
     }),
     ("orbit.suspended_executions", "", "Executions with a step that waits for an operator.", |backlog, gauge| {
         gauge.observe(backlog.suspended as f64, &[]);
+    }),
+    ("orbit.stalled_executions", "", "Executions whose due work does not happen.", |backlog, gauge| {
+        gauge.observe(backlog.stalled as f64, &[]);
     }),
     ("orbit.outbox.messages", "", "Undelivered messages between executions.", |backlog, gauge| {
         gauge.observe(backlog.messages as f64, &[]);

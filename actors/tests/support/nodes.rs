@@ -10,7 +10,7 @@ use orbit_actors::disk::{DiskProbe, DiskSpace};
 use orbit_actors::engine::membership::{self, JoinResponse};
 use orbit_actors::engine::{Engine, Settings};
 use orbit_actors::error::{Code, Result};
-use orbit_actors::internal::{EngineOptions, PlacementOptions};
+use orbit_actors::internal::{EngineOptions, PlacementOptions, ProgressOptions};
 use orbit_raft::disk::{Disk, FatalHook};
 use orbit_raft::network::{GrpcPeerService, GrpcTransport};
 use orbit_raft::{Identity, NodeId, Parts, PeerAddress, RaftNode, Storage};
@@ -35,6 +35,8 @@ pub struct Cluster {
     pub settings: Settings,
     /// Placement options for nodes that start from now on. The zone comes from `zones`.
     pub placement: PlacementOptions,
+    /// Progress options for nodes that start from now on.
+    pub progress: ProgressOptions,
     /// The zones, which are assigned to nodes 1, 2, … in rotation.
     pub zones: Vec<&'static str>,
 }
@@ -71,7 +73,7 @@ impl Member {
         identity: Option<Identity>,
         listener: TcpListener,
         settings: Settings,
-        (clock, wire, placement, create): (WrongClock, Wire, PlacementOptions, bool),
+        (clock, wire, options, create): (WrongClock, Wire, EngineOptions, bool),
     ) -> Result<Self> {
         let address = listener.local_addr().unwrap().to_string();
         let storage = match identity {
@@ -100,7 +102,7 @@ impl Member {
         let create = create.then(|| PeerAddress(address.clone()));
         // Enable the crash journal only if the test has written a `set-aside.json` file.
         let data_dir = path.join("set-aside.json").exists().then_some(path);
-        let options = EngineOptions { data_dir, placement, ..Default::default() };
+        let options = EngineOptions { data_dir, ..options };
         match within(20, "the groups", Engine::open_with(node, settings, create, options)).await {
             Ok(engine) => Ok(Self { engine, address, stop }),
             Err(error) => {
@@ -142,8 +144,8 @@ impl Cluster {
         let filter = tracing_subscriber::EnvFilter::from_default_env();
         // Ignore the error that occurs if another test in the process has already set the subscriber.
         let _ = tracing_subscriber::fmt().with_env_filter(filter).with_test_writer().try_init();
-        let (nodes, machines, wires, placement, zones) = Default::default();
-        Self { dir: tempfile::tempdir().unwrap(), nodes, machines, wires, settings, placement, zones }
+        let (nodes, machines, wires, placement, progress, zones) = Default::default();
+        Self { dir: tempfile::tempdir().unwrap(), nodes, machines, wires, settings, placement, progress, zones }
     }
 
     /// Adds nodes, and waits until no move is left.
@@ -187,9 +189,10 @@ impl Cluster {
         })
     }
 
-    fn placement_of(&self, number: u64) -> PlacementOptions {
+    fn options_of(&self, number: u64) -> EngineOptions {
         let zone = self.zones.iter().cycle().nth(number as usize - 1).map(|zone| (*zone).to_owned());
-        PlacementOptions { zone, ..self.placement.clone() }
+        let placement = PlacementOptions { zone, ..self.placement.clone() };
+        EngineOptions { placement, progress: self.progress, ..EngineOptions::default() }
     }
 
     /// Adds a node. The first one bootstraps the cluster.
@@ -212,7 +215,7 @@ impl Cluster {
         let identity = Identity { cluster: join_response.cluster, node: join_response.node, incarnation };
         let machine = self.machines.entry(number).or_default().clone();
         let settings = machine.settings(number, &self.settings);
-        let parts = (machine.clock, self.wires.of(number), self.placement_of(number), number == 1);
+        let parts = (machine.clock, self.wires.of(number), self.options_of(number), number == 1);
         let member = Member::start(self.path(number), Some(identity), listener, settings, parts).await.unwrap();
         self.nodes.insert(number, member);
     }
@@ -279,7 +282,7 @@ impl Cluster {
         let own = advertised.map_or_else(|| listener.local_addr().unwrap().to_string(), str::to_owned);
         let settings = Settings { address: Some(PeerAddress(own)), ..settings };
         self.wires.listens(number, &listener.local_addr().unwrap().to_string());
-        let parts = (machine.clock, self.wires.of(number), self.placement_of(number), false);
+        let parts = (machine.clock, self.wires.of(number), self.options_of(number), false);
         let member = Member::start(self.path(number), None, listener, settings, parts).await?;
         self.nodes.insert(number, member);
         Ok(())

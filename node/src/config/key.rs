@@ -253,6 +253,13 @@ pub(super) const GENERAL_KEYS: &[Key<NodeConfig>] = &[
         set: |config, text| number(text, 1, 10_000).map(|rate| config.batch_rate = rate as u32),
     },
     Key {
+        name: "limits.stall_timeout_ms",
+        kind: Kind::Number,
+        default: "60000",
+        help: "Time after which an execution whose due work does not happen is reported as stalled",
+        set: |config, text| number(text, 1_000, 86_400_000).map(|ms| config.stall_timeout = Duration::from_millis(ms)),
+    },
+    Key {
         name: "retention",
         kind: Kind::Text,
         default: "30d",

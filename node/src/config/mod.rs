@@ -85,6 +85,7 @@ pub(crate) struct NodeConfig {
     pub(crate) http_task_secrets_dir: Option<PathBuf>,
     pub(crate) batch_rate: u32,
     pub(crate) retention: Duration,
+    pub(crate) stall_timeout: Duration,
     /// Size of the block cache, and of the cache of executions.
     pub(crate) cache_bytes: Option<usize>,
     pub(crate) init_needs_all_seeds: bool,
@@ -176,6 +177,7 @@ impl Default for NodeConfig {
             http_task_secrets_dir: None,
             batch_rate: 0,
             retention: Duration::ZERO,
+            stall_timeout: Duration::ZERO,
             cache_bytes: None,
             init_needs_all_seeds: false,
             security: SecurityOptions::default(),

@@ -4,7 +4,7 @@ use futures::FutureExt;
 use futures::future::join;
 use orbit_actors::engine::{self, Engine};
 use orbit_actors::format;
-use orbit_actors::internal::{BackupSettings, EngineOptions, PlacementOptions};
+use orbit_actors::internal::{BackupSettings, EngineOptions, PlacementOptions, ProgressOptions};
 use orbit_raft::clock::SystemClock;
 use orbit_raft::disk::FatalHook;
 use orbit_raft::identity::count_start;
@@ -206,6 +206,7 @@ impl<'a> Startup<'a> {
             data_dir,
             backup: self.backup.clone(),
             placement,
+            progress: ProgressOptions { stall_timeout: config.stall_timeout, ..ProgressOptions::default() },
         };
         let engine = Engine::open_with(node, engine_settings(config, address), create, options).await?;
         listeners.peer_switch.set(peer_router);

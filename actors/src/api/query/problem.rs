@@ -7,6 +7,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum ProblemKind {
     InternalError,
+    Stalled,
     Suspended,
     NoWorker,
     Retrying,
@@ -17,7 +18,8 @@ pub(crate) enum ProblemKind {
 }
 
 impl ProblemKind {
-    pub(crate) const ALL: [Self; 8] = [
+    /// The kinds in the order of the API's groups. A new kind goes last, so that the others keep their positions.
+    pub(crate) const ALL: [Self; 9] = [
         Self::InternalError,
         Self::Suspended,
         Self::NoWorker,
@@ -26,16 +28,25 @@ impl ProblemKind {
         Self::RefusedMigration,
         Self::CompensationFailed,
         Self::Failed,
+        Self::Stalled,
     ];
     /// The kinds that an unfinished execution can have.
-    const STUCK: [Self; 6] =
-        [Self::InternalError, Self::Suspended, Self::NoWorker, Self::Retrying, Self::LongPause, Self::RefusedMigration];
+    const STUCK: [Self; 7] = [
+        Self::InternalError,
+        Self::Stalled,
+        Self::Suspended,
+        Self::NoWorker,
+        Self::Retrying,
+        Self::LongPause,
+        Self::RefusedMigration,
+    ];
     /// The kinds that give an execution its error code.
     pub(crate) const ERRORS: [Self; 3] = [Self::Suspended, Self::Retrying, Self::Failed];
 
     pub(crate) fn name(self) -> &'static str {
         match self {
             Self::InternalError => "internal_error",
+            Self::Stalled => "stalled",
             Self::Suspended => "suspended",
             Self::NoWorker => "no_worker",
             Self::Retrying => "retrying",
@@ -49,7 +60,7 @@ impl ProblemKind {
     /// The statuses of the executions that can have this problem.
     pub(crate) fn statuses(self) -> &'static [&'static str] {
         match self {
-            Self::InternalError => &["RUNNING", "PAUSED", "CONTINUED"],
+            Self::InternalError | Self::Stalled => &["RUNNING", "PAUSED", "CONTINUED"],
             Self::Suspended | Self::RefusedMigration => &["RUNNING", "PAUSED"],
             Self::NoWorker | Self::Retrying => &["RUNNING"],
             Self::LongPause => &["PAUSED"],

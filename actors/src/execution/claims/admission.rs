@@ -6,7 +6,7 @@ use orbit_wire::engine::message::Body;
 use orbit_wire::engine::{Claim, Claimant, HeldRedrive, LimitKey, Message};
 use workflow::command::{Cancel, Command, Pause, Resume, TimerDue, Token};
 use workflow::event::Recorded;
-use workflow::internal::{START_TIMER, waits_to_start};
+use workflow::internal::{START_TIMER, is_carrying_signals, waits_to_start};
 
 use super::new_claim;
 use crate::error::Result;
@@ -32,6 +32,7 @@ impl<E: Environment> ExecutionActorState<E> {
         now_ms: u64,
         command: C,
     ) -> Result<(C::Answer, Vec<Recorded>)> {
+        self.prepare_run(commit);
         let loaded = self.loaded.as_mut().ok_or_else(|| not_found(&self.id))?;
         let run = &mut loaded.run;
         let (is_new, had_ended) = (loaded.number == 1 && run.state().head.seq == 0, has_ended(run.state()));
@@ -93,7 +94,7 @@ impl<E: Environment> ExecutionActorState<E> {
         let now_ms = self.context.group.now_ms().max(head.updated_at_ms);
         if claim.redrive.is_some() || start_ms.is_some_and(|start_ms| start_ms <= now_ms) {
             requests.acquire(&mut claim, &work);
-        } else if waits_to_start(state) {
+        } else if waits_to_start(state) && !is_carrying_signals(state) {
             // Release the permits: the execution is paused, or its start time has not come.
             requests.release(&mut claim);
         } else {

@@ -8,7 +8,7 @@
 //!
 //! A shard sends the messages for one outbox slot (a hash bucket of receiver ids) sequentially, and different slots
 //! independently. Duplicates are detected by their number: the receiving shard stores a watermark, the last number
-//! received, per source shard and slot.
+//! received, per source shard and slot. An execution that holds up its slot gets a watermark of its own.
 
 mod outgoing;
 
@@ -19,7 +19,7 @@ use crate::id::ShardId;
 use crate::storage::table::MessageNumber;
 use crate::{correlation, permits};
 
-pub(crate) use outgoing::{NO_SUCH_EXECUTION, answer, outgoing, request, result, stop_request};
+pub(crate) use outgoing::{NO_SUCH_EXECUTION, answer, outgoing, request, result, stop_request, stop_requests};
 
 /// Maximum messages per batch.
 pub(crate) const MESSAGES_MAX: usize = 64;

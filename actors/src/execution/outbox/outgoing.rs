@@ -58,6 +58,11 @@ pub(crate) fn stop_request(id: &str, state: &Execution, step: &str) -> Option<Me
     (is_closing || force).then(|| message(id, stop(&Key::from(step), &child.id, force)))
 }
 
+/// The messages that cancel all running children that the run has decided to cancel.
+pub(crate) fn stop_requests(run: &Run) -> impl Iterator<Item = Message> {
+    children(run.state().units.unresolved()).filter_map(|(key, _)| stop_request(run.execution_id(), run.state(), key))
+}
+
 /// The message that carries the result of a finished execution to its parent or schedule.
 pub(crate) fn result(run: &Run) -> Option<Message> {
     end(run).map(|body| message(run.execution_id(), body))

@@ -65,19 +65,23 @@ impl<S: Scan> ScatterRead for ScanRequest<S> {
     }
 }
 
-/// Catches up with the leaders, which also name the executions that they have set aside.
+/// Catches up with the leaders, which also name the executions that are set aside or stalled.
 async fn current_shards<E: Environment>(
     replicas: &[LocalReplica<E>],
     served: Arc<BTreeSet<Queue>>,
 ) -> Result<ShardSet<E>> {
     let router = &replicas[0].router;
     let leaders = replicas.iter().map(|one| router.peers.read_index(one.group(), Some(LeaderQuery::SetAsideIds)));
-    let remote = try_join_all(leaders).await?.into_iter().flat_map(|leader| leader.set_aside_ids).map(Arc::from);
+    let mut leaders = try_join_all(leaders).await?;
+    let stalls = leaders.iter_mut().flat_map(|leader| leader.stalls.drain(..));
+    let stalls = stalls.chain(replicas.iter().flat_map(|one| one.local.context.stalls.all()));
+    let stalls = stalls.map(|stall| (stall.execution_id.clone(), stall)).collect();
+    let remote = leaders.into_iter().flat_map(|leader| leader.set_aside_ids).map(Arc::from);
     let set_aside = remote.chain(replicas.iter().flat_map(|one| one.local.context.set_aside.ids())).collect();
     let now_ms = replicas.iter().map(LocalReplica::now_ms).min().unwrap_or(0);
     Ok(ShardSet {
         groups: replicas.iter().map(|one| (one.id(), one.group().clone())).collect(),
-        context: ProblemContext { now_ms, shards: router.shard_count(), set_aside, served },
+        context: ProblemContext { now_ms, shards: router.shard_count(), set_aside, stalls, served },
     })
 }
 

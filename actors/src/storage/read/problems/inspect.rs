@@ -177,6 +177,8 @@ impl<'a> Inspector<'a> {
         if context.set_aside.contains(run.id) {
             let message = "Set aside after an internal error or a slow decision";
             found.add(ProblemKind::InternalError, message, Some(Code::Internal.as_str()), head.updated_at_ms);
+        } else if let Some(stall) = context.stalls.get(run.id) {
+            found.add(ProblemKind::Stalled, &format!("Stalled: {}", excerpt(&stall.cause)), None, stall.since_ms);
         }
         if let Some(refused) = refused_migration(&found.record) {
             let message = format!("Could not continue on version {}: {}", refused.version, excerpt(&refused.message));

@@ -10,9 +10,10 @@ mod inspect;
 mod rows;
 pub(super) mod survey;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use orbit_wire::node::Stall;
 use workflow::event::Queue;
 
 pub(crate) use inspect::Inspector;
@@ -24,6 +25,7 @@ pub(crate) struct ProblemContext {
     /// Number of shards in the cluster, which share the budget of a request.
     pub(crate) shards: u16,
     pub(crate) set_aside: BTreeSet<Arc<str>>,
+    pub(crate) stalls: BTreeMap<String, Stall>,
     /// The queues that have a worker.
     pub(crate) served: Arc<BTreeSet<Queue>>,
 }

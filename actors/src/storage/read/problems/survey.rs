@@ -5,6 +5,7 @@
 //! | `suspended` | the attention index |
 //! | `no_worker` | the ready rows of queues without a worker |
 //! | `internal_error` | the executions that are set aside |
+//! | `stalled` | the stall detector |
 //! | others | the status index |
 //!
 //! Each source has its own budget, so a large one cannot hide the problems of another.
@@ -130,6 +131,7 @@ fn unindexed(reader: &Reader<'_>, context: &ProblemContext, kind: ProblemKind) -
         ProblemKind::InternalError => {
             Some(Candidates { ids: context.set_aside.iter().map(ToString::to_string).collect(), is_complete: true })
         }
+        ProblemKind::Stalled => Some(Candidates { ids: context.stalls.keys().cloned().collect(), is_complete: true }),
         _ => None,
     })
 }

@@ -43,8 +43,8 @@ pub(crate) struct List {
     /// Only unfinished executions that need an operator, with the reason. Short for `--problem stuck`.
     #[arg(long, conflicts_with = "problem")]
     stuck: bool,
-    /// Filter by problem: suspended, retrying, no_worker, internal_error, long_pause, refused_migration, failed or
-    /// compensation_failed.
+    /// Filter by problem: suspended, retrying, no_worker, internal_error, stalled, long_pause, refused_migration,
+    /// failed or compensation_failed.
     #[arg(long, value_name = "KIND")]
     problem: Option<String>,
     /// Only executions that failed with this code, or that have a suspended or retrying step with it.

@@ -1,0 +1,54 @@
+//! Sends the messages that stop a run's children. One event can stop more of them than a log entry holds.
+//!
+//! The rest then follow as a split decision. A new leader does not know which were sent, and sends all again. A child
+//! ignores a repeated stop.
+
+use orbit_raft::Environment;
+use orbit_wire::engine::Message;
+use orbit_wire::engine::message::Body;
+use prost::Message as _;
+
+use super::commit_batch::{BYTES_MAX, CommitBatch};
+use super::loaded::LoadedRun;
+use super::{ExecutionActorState, outbox};
+use crate::context::Context;
+use crate::format;
+
+/// Approximate maximum bytes of stop messages per commit.
+fn bytes_max<E: Environment>(context: &Context<E>) -> usize {
+    context.progress.commit_bytes_max.map_or(BYTES_MAX, |bytes| bytes / 8)
+}
+
+impl LoadedRun {
+    /// Moves the stop messages for which this commit has no room to later commits.
+    pub(super) fn postpone_stops<E: Environment>(&mut self, context: &Context<E>, messages: &mut Vec<Message>) {
+        let mut bytes = 0;
+        let excess = messages.extract_if(.., |message| {
+            let is_stop = matches!(message.body, Some(Body::Stop(_)));
+            bytes += if is_stop { message.encoded_len() } else { 0 };
+            is_stop && bytes > bytes_max(context) && context.formats.current() >= format::SPLIT_STOPS
+        });
+        let pending = self.pending_stops.get_or_insert_default();
+        pending.extend(excess);
+        self.unfinished |= !pending.is_empty();
+    }
+}
+
+impl<E: Environment> ExecutionActorState<E> {
+    /// Adds postponed stop messages to the commit. Returns false if there are none.
+    pub(super) fn send_postponed_stops(&mut self, commit: &mut CommitBatch) -> bool {
+        let Some(LoadedRun { run, pending_stops, .. }) = self.loaded.as_mut() else { return false };
+        let pending = pending_stops.get_or_insert_with(|| {
+            let all: Vec<_> = outbox::stop_requests(run).collect();
+            let were_split = all.iter().map(Message::encoded_len).sum::<usize>() > bytes_max(&self.context);
+            all.into_iter().filter(|_| were_split).collect()
+        });
+        let (mut messages, mut bytes) = (Vec::new(), 0);
+        while let Some(message) = pending.pop_front_if(|_| bytes < bytes_max(&self.context)) {
+            bytes += message.encoded_len();
+            messages.push(message);
+        }
+        messages.into_iter().for_each(|message| self.add_to_outbox(message, commit));
+        bytes > 0
+    }
+}
