@@ -222,6 +222,14 @@ groups:
           summary: Executions on {{ $labels.instance }} were stopped by an internal error.
           runbook: docs/alerts.md#orbitexecutionsbroken
 
+      - alert: OrbitExecutionsStalled
+        expr: sum by (job) (orbit_stalled_executions) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: Executions in {{ $labels.job }} have due work that does not happen.
+          runbook: docs/alerts.md#orbitexecutionsstalled
+
       - alert: OrbitTimersLate
         expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(orbit_timer_lateness_seconds_bucket[5m]))) > 5
         for: 10m

@@ -16,7 +16,7 @@ const STYLES: [Tone, IconName, string[]][] = [
   ["ok", "plus", ["added"]],
   ["danger", "minus", ["removed"]],
   ["danger", "error", ["failed", "start_failed", "unreadable", "unreachable", "lost"]],
-  ["danger", "warning", ["internal_error", "no_leader", "unhealthy"]],
+  ["danger", "warning", ["internal_error", "stalled", "no_leader", "unhealthy"]],
   ["danger", "cancel", ["refused", "rejected"]],
   ["danger", "undo", ["compensation_failed"]],
   ["danger", "clock", ["timed_out"]],

@@ -17,7 +17,15 @@ export const FILTER_LABELS: Record<string, string> = {
 };
 
 export const STATUSES = ["RUNNING", "PAUSED", "COMPLETED", "FAILED", "TIMED_OUT", "CANCELLED"];
-export const STUCK_KINDS = ["internal_error", "suspended", "no_worker", "retrying", "long_pause", "refused_migration"];
+export const STUCK_KINDS = [
+  "internal_error",
+  "stalled",
+  "suspended",
+  "no_worker",
+  "retrying",
+  "long_pause",
+  "refused_migration",
+];
 export const FAILURE_KINDS = ["compensation_failed", "failed"];
 
 export function readFilter(query: URLSearchParams): Filter {

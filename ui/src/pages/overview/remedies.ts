@@ -13,6 +13,10 @@ export const REMEDIES: Record<string, Remedy | undefined> = {
     advice: "Orbit has set these executions aside. Check the node's log. A forced cancellation ends them.",
     others: ["cancel"],
   },
+  stalled: {
+    advice: "Due work is not happening. Check the cluster's health and the log. They continue once the cause is gone.",
+    others: ["cancel"],
+  },
   suspended: {
     advice: "A step failed and waits for an operator. Fix the cause, then redrive to run the step again.",
     fix: "redrive",
