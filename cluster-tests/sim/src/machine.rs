@@ -12,7 +12,7 @@ use hyper_util::service::TowerToHyperService;
 use orbit_actors::engine::membership::{self, JoinResponse};
 use orbit_actors::engine::{Engine, Settings};
 use orbit_actors::format;
-use orbit_actors::internal::{EngineOptions, PlacementOptions};
+use orbit_actors::internal::{EngineOptions, PlacementOptions, ProgressOptions};
 use orbit_cluster_tests::replica::Replica;
 use orbit_harness::Addresses;
 use orbit_node::internal::{Lifecycle, Limits, routers};
@@ -169,6 +169,7 @@ impl Machine {
         EngineOptions {
             backup: backup.unwrap_or_default(),
             placement: self.placement.clone(),
+            progress: ProgressOptions { commit_bytes_max: self.plan.commit_bytes_max, ..ProgressOptions::default() },
             ..EngineOptions::default()
         }
     }

@@ -14,6 +14,8 @@ use crate::scale::MeasurementPlan;
 
 /// Duration of the fault phase, in simulated time.
 const FAULT_PHASE_MS: u64 = 20_000;
+/// A commit of this size has room for any one event of the load, but not for many of its decisions.
+pub(crate) const SMALL_COMMIT_BYTES: usize = 5_000;
 
 /// The description of one run. It can be saved, edited or shrunk, and run again.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -56,6 +58,9 @@ pub struct Plan {
     /// True if the load includes keyed signals, deferred tasks and streams.
     #[serde(default)]
     pub callbacks: bool,
+    /// A limit for the commits of executions, so low that the load reaches it.
+    #[serde(default)]
+    pub commit_bytes_max: Option<usize>,
     /// The placement of replicas.
     #[serde(default)]
     pub placement: PlacementPlan,
@@ -128,6 +133,7 @@ impl Plan {
         plan.callbacks = rng.random_ratio(1, 3);
         plan.callers -= usize::from(plan.callbacks && plan.callers > 0);
         plan.add_placement(&mut rng);
+        plan.commit_bytes_max = rng.random_ratio(1, 5).then_some(SMALL_COMMIT_BYTES);
         plan.faults.sort_by_key(|trouble| trouble.at_ms);
         plan
     }

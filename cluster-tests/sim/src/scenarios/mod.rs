@@ -5,6 +5,7 @@ use crate::Plan;
 use crate::backup::BackupPlan;
 use crate::faults::{Fault, ScheduledFault};
 use crate::placement::{Origin, PlacementPlan};
+use crate::plan::SMALL_COMMIT_BYTES;
 
 mod moves;
 
@@ -14,7 +15,7 @@ pub use moves::at_scale;
 type Scenario = fn() -> Plan;
 
 /// All scenarios by name.
-pub const ALL: [(&str, Scenario); 36] = [
+pub const ALL: [(&str, Scenario); 37] = [
     ("ack-before-disk", ack_before_disk),
     ("sync-good-after-bad", sync_good_after_bad),
     ("lost-disk-votes", lost_disk_votes),
@@ -41,6 +42,7 @@ pub const ALL: [(&str, Scenario); 36] = [
     ("permits-restored", permits_restored),
     ("callbacks-lose-their-leader", callbacks_lose_their_leader),
     ("callbacks-restored", callbacks_restored),
+    ("commits-divided", commits_divided),
     ("cluster-grows", moves::cluster_grows),
     ("cluster-shrinks", moves::cluster_shrinks),
     ("replica-count-changes", moves::replica_count_changes),
@@ -74,6 +76,7 @@ fn plan(seed: u64, faults: impl IntoIterator<Item = (u64, u64, Fault)>) -> Plan 
         migrations: false,
         limits: false,
         callbacks: false,
+        commit_bytes_max: None,
         placement: PlacementPlan::default(),
         measurement: None,
         faults,
@@ -352,4 +355,11 @@ fn callbacks_lose_their_leader() -> Plan {
 /// Cuts are taken while subscriptions, offers and receipts are in transit.
 fn callbacks_restored() -> Plan {
     Plan { seed: 26, limits: false, callbacks: true, ..permits_restored() }
+}
+
+/// A commit that was too large was retried for ever. In this plan many are too large, and leaders change between the
+/// parts into which they are divided.
+fn commits_divided() -> Plan {
+    let commit_bytes_max = Some(SMALL_COMMIT_BYTES);
+    Plan { seed: 27, callers: 2, documents: 9, callbacks: true, commit_bytes_max, ..permits_lose_their_leader() }
 }
