@@ -227,6 +227,39 @@ fn largest_ordinary_payloads_are_within_the_budget() {
 }
 
 #[test]
+fn long_enum_of_objects_is_searched_and_keeps_its_price() {
+    under_memory_cap(|| {
+        let option = |index: usize| json!({"kind": "product", "n": index});
+        let options: Value = (0..5_000).map(option).collect();
+        let contract = Contract::compile(&json!({"items": {"enum": options}})).unwrap();
+        let items = |count: usize| payload(&vec![option(4_999); count].into());
+        // 0.8.0 accepts 7,997 items and no more. With a scan for each, these rounds would exceed the cap on CPU time.
+        let most = items(7_997);
+        (0..40).for_each(|_| contract.check(&most).unwrap());
+        for count in [7_998, 55_000] {
+            assert!(contract.check(&items(count)).unwrap_err()[0].message.starts_with("too costly"));
+        }
+    });
+}
+
+#[test]
+fn long_enum_validates_as_in_the_jsonschema_crate() {
+    let mut tape = Tape::new((0..9_000_u32).map(|index| index.wrapping_mul(index) % 65_521).collect());
+    let numbers = r#"[0, -0.0, 1, 1.0, 1.5, 9007199254740992.0, 9007199254740993, 18446744073709551615,
+        18446744073709551616, -9223372036854775808, -9223372036854775808.0, 1e300, [1], [1.0], {"a": 1e0}]"#;
+    let mut values: Vec<Value> = serde_json::from_str(numbers).unwrap();
+    values.extend((0..200).map(|_| schema::payload(&mut tape)));
+    for stride in 1..6 {
+        let schema = json!({"enum": values.iter().step_by(stride).collect::<Vec<_>>(), "maxItems": 1});
+        let (ours, theirs) = (Contract::compile(&schema).unwrap(), jsonschema::validator_for(&schema).unwrap());
+        for value in values.iter().map(payload) {
+            let parsed: Value = serde_json::from_str(value.as_str()).unwrap();
+            assert_eq!(ours.check(&value).is_ok(), theirs.is_valid(&parsed), "{stride}: {parsed}");
+        }
+    }
+}
+
+#[test]
 fn regex_format_check_is_charged_for_comparing_group_names() {
     under_memory_cap(|| {
         let mut document = with_input(&json!({"properties": {"a": {"format": "regex"}}}));

@@ -1,7 +1,8 @@
 //! Assertion keywords, which check a value without applying another subschema. Examples are `type`, `enum`, `minimum`
 //! and `format`.
 //!
-//! The `jsonschema` crate checks them. Their cost is known in advance, so it is charged before the call.
+//! The `jsonschema` crate checks them. Their cost is known in advance, so it is charged before the call. A long `enum`
+//! is searched here instead. It is still charged as a scan, because histories record which payloads were too costly.
 
 use jsonschema::{Draft, ValidationError, Validator};
 use serde_json::{Map, Value as Json, json};
@@ -9,6 +10,7 @@ use serde_json::{Map, Value as Json, json};
 use super::Formats;
 use super::budget::text_steps;
 use super::pattern::group_name_comparisons;
+use super::unique::compare;
 
 const KEYWORDS: [&str; 17] = [
     "type",
@@ -37,9 +39,19 @@ const CONTENT_KEYWORDS: [&str; 2] = ["contentEncoding", "contentMediaType"];
 const DIVISION_STEPS: usize = 20;
 /// The number of `enum` entries that a value can be compared with for one budget step.
 const COMPARISONS_PER_STEP: usize = 4;
+/// Maximum entries of an `enum` that are compared one by one.
+const SCANNED_OPTIONS_MAX: usize = 8;
+
+/// A long `enum`, prepared for binary search.
+struct SortedEnum {
+    options: Vec<Json>,
+    /// The other assertions of its subschema.
+    others: Validator,
+}
 
 pub(super) struct Assertions {
     validator: Validator,
+    sorted_enum: Option<SortedEnum>,
     /// The cost of comparing a scalar with the values of `const` and `enum`.
     scalar_steps: usize,
     /// The cost of comparing an array or object with the values of `const` and `enum`.
@@ -71,21 +83,24 @@ impl Assertions {
 
     /// Compiles the result of [`select`](Self::select).
     pub(super) fn compile(keywords: &Json, draft: Draft, formats: Formats) -> Result<Self, ValidationError<'static>> {
-        // Put the keywords behind a `$ref`, so that the library does not check them against the meta-schema. Subschemas
-        // under unknown keywords were never checked, and may list a required property twice, for example.
-        let validator = jsonschema::options()
-            .with_draft(if draft == Draft::Unknown { Draft::Draft202012 } else { draft })
-            .offline()
-            .should_validate_formats(formats == Formats::Checked)
-            .build(&json!({"$ref": "#/assertions", "assertions": keywords}))?;
         let options = keywords["enum"].as_array().map_or(&[][..], Vec::as_slice);
         let compared = || options.iter().chain(keywords.get("const"));
         let is_enum_of = |is_kind: fn(&Json) -> bool| {
             keywords.get("const").is_none() && options.iter().all(|option| option.is_null() || is_kind(option))
         };
         let has = |name: &str| keywords.get(name).is_some();
+        // The library already hashes an `enum` of strings.
+        let is_long = options.len() > SCANNED_OPTIONS_MAX && !is_enum_of(Json::is_string);
+        let sorted_enum = is_long.then(|| {
+            let mut options = options.to_vec();
+            options.sort_unstable_by(|left, right| compare(left, right, &mut 0));
+            let others = keywords.as_object().into_iter().flatten().filter(|(name, _)| *name != "enum");
+            let others = others.map(|(name, value)| (name.clone(), value.clone())).collect();
+            validator(&others, draft, formats).map(|others| SortedEnum { options, others })
+        });
         Ok(Self {
-            validator,
+            validator: validator(keywords, draft, formats)?,
+            sorted_enum: sorted_enum.transpose()?,
             scalar_steps: compared().map(|value| value.as_str().map_or(1, text_steps)).sum::<usize>()
                 / COMPARISONS_PER_STEP,
             container_steps: compared().map(steps_to_walk).sum::<usize>() / COMPARISONS_PER_STEP,
@@ -128,12 +143,28 @@ impl Assertions {
     }
 
     pub(super) fn is_valid(&self, value: &Json) -> bool {
-        self.validator.is_valid(value)
+        match &self.sorted_enum {
+            // The library has a faster search for an integer among integers.
+            Some(SortedEnum { options, others }) if !(self.is_enum_of_integers && value.is_i64()) => {
+                options.binary_search_by(|option| compare(option, value, &mut 0)).is_ok() && others.is_valid(value)
+            }
+            _ => self.validator.is_valid(value),
+        }
     }
 
     pub(super) fn errors<'v>(&'v self, value: &'v Json) -> impl Iterator<Item = ValidationError<'v>> {
         self.validator.iter_errors(value)
     }
+}
+
+fn validator(keywords: &Json, draft: Draft, formats: Formats) -> Result<Validator, ValidationError<'static>> {
+    // Put the keywords behind a `$ref`, so that the library does not check them against the meta-schema. Subschemas
+    // under unknown keywords were never checked, and may list a required property twice, for example.
+    jsonschema::options()
+        .with_draft(if draft == Draft::Unknown { Draft::Draft202012 } else { draft })
+        .offline()
+        .should_validate_formats(formats == Formats::Checked)
+        .build(&json!({"$ref": "#/assertions", "assertions": keywords}))
 }
 
 fn division_steps(dividend: f64, divisor: f64) -> usize {

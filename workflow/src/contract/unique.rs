@@ -20,7 +20,7 @@ pub(super) fn are_unique(items: &[Json]) -> (bool, usize) {
 }
 
 /// Compares two values in a total order. They compare as equal exactly when JSON Schema considers them equal.
-fn compare(left: &Json, right: &Json, steps: &mut usize) -> Ordering {
+pub(super) fn compare(left: &Json, right: &Json, steps: &mut usize) -> Ordering {
     *steps += 1;
     match (left, right) {
         (Json::Bool(left), Json::Bool(right)) => left.cmp(right),
