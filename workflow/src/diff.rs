@@ -8,6 +8,8 @@ use crate::definition::Definition;
 
 /// The `parent` of a top-level step. No step can have this id.
 const TOP_LEVEL: &str = "(workflow)";
+/// Size of a change in a response, without its step, field and values.
+const CHANGE_BYTES: usize = 64;
 
 /// One difference between two definitions.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -35,21 +37,31 @@ impl DefinitionChange {
     }
 }
 
-/// The changes of the document, then those of the steps of `new` in order, then the removed steps.
+/// The differences between two definitions.
+#[derive(Debug)]
+pub struct DefinitionDiff {
+    /// The changes of the document, then those of the new steps in order, then the removed steps.
+    pub changes: Vec<DefinitionChange>,
+    /// True if further changes were left out.
+    pub truncated: bool,
+    bytes_left: usize,
+}
+
+/// Compares two definitions. Stops before the JSON of the changes would exceed `bytes_max`.
 #[must_use]
-pub fn diff_definitions(old: &Definition, new: &Definition) -> Vec<DefinitionChange> {
+pub fn diff_definitions(old: &Definition, new: &Definition, bytes_max: usize) -> DefinitionDiff {
     let (old, new) = (FlatDocument::of(old), FlatDocument::of(new));
-    let mut changes = Changes::default();
-    changes.compare(None, "", Some(&old.fields), Some(&new.fields));
+    let mut changes = DefinitionDiff { changes: Vec::new(), truncated: false, bytes_left: bytes_max };
+    changes.compare(None, &mut String::new(), Some(&old.fields), Some(&new.fields));
     changes.compare_order(None, "order", TOP_LEVEL, &old, &new);
     for handler in new.blocks.keys().filter(|name| name.starts_with("handlers.")) {
         changes.compare_order(None, &format!("{handler}.order"), handler, &old, &new);
     }
     for id in new.ids.iter().chain(old.ids.iter().filter(|id| !new.steps.contains_key(*id))) {
-        changes.compare(Some(id), "", old.steps.get(id), new.steps.get(id));
+        changes.compare(Some(id), &mut String::new(), old.steps.get(id), new.steps.get(id));
         changes.compare_order(Some(id), "order", id, &old, &new);
     }
-    changes.0
+    changes
 }
 
 /// A normal form whose steps have been taken out of their blocks.
@@ -103,24 +115,35 @@ impl FlatDocument {
     }
 }
 
-#[derive(Default)]
-struct Changes(Vec<DefinitionChange>);
-
-impl Changes {
-    /// Compares maps member by member, and all other values whole.
-    fn compare(&mut self, step: Option<&str>, field: &str, before: Option<&Json>, after: Option<&Json>) {
+impl DefinitionDiff {
+    /// Compares maps member by member, and all other values whole. `field` is extended and restored in place, because
+    /// a long key can have many members below it.
+    fn compare(&mut self, step: Option<&str>, field: &mut String, before: Option<&Json>, after: Option<&Json>) {
+        if self.truncated {
+            return;
+        }
         if let (Some(Json::Object(before)), Some(Json::Object(after))) = (before, after) {
+            let length = field.len();
             for name in before.keys().chain(after.keys()).collect::<BTreeSet<_>>() {
-                self.compare(step, &join(field, name), before.get(name), after.get(name));
+                field.extend([if length == 0 { "" } else { "." }, name.as_str()]);
+                self.compare(step, field, before.get(name), after.get(name));
+                field.truncate(length);
             }
         } else if before != after {
-            let (step, field) = (step.map(str::to_owned), field.to_owned());
-            self.0.push(DefinitionChange { step, field, before: before.cloned(), after: after.cloned() });
+            let json = serde_json::to_string(&(step, &field, before, after)).unwrap_or_default();
+            let Some(bytes_left) = self.bytes_left.checked_sub(CHANGE_BYTES + json.len()) else {
+                self.truncated = true;
+                return;
+            };
+            self.bytes_left = bytes_left;
+            let (step, field) = (step.map(str::to_owned), field.clone());
+            self.changes.push(DefinitionChange { step, field, before: before.cloned(), after: after.cloned() });
         }
     }
 
     fn compare_order(&mut self, step: Option<&str>, field: &str, block: &str, old: &FlatDocument, new: &FlatDocument) {
-        self.compare(step, field, Some(&old.shared_steps(block, new)), Some(&new.shared_steps(block, old)));
+        let (before, after) = (old.shared_steps(block, new), new.shared_steps(block, old));
+        self.compare(step, &mut field.to_owned(), Some(&before), Some(&after));
     }
 }
 

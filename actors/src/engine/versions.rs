@@ -14,6 +14,7 @@ use crate::api::query::ExecutionQuery;
 use crate::api::{ListExecutions, WorkflowSummary};
 use crate::definitions::withdrawal::{LATEST, withdrawn_version};
 use crate::error::{Code, Error, Result};
+use crate::storage::read::ANSWER_BYTES_MAX;
 
 #[doc(hidden)]
 impl<E: Environment> Engine<E> {
@@ -46,10 +47,13 @@ impl<E: Environment> Engine<E> {
             .map(|version| version.filter(|version| *version != LATEST));
         let (old, new) = (router.definitions.resolve(name, from).await?, router.definitions.resolve(name, to).await?);
         let (from, to) = (Some(self.count_open(&old).await?), Some(self.count_open(&new).await?));
-        let compare = move || diff_definitions(&old, &new).into_iter().map(change_message).collect();
-        let changes = router.budgets.reads.for_scan::<E, _>(compare).await;
-        let changes = changes.ok_or_else(|| Error::new(Code::Internal, "the versions could not be compared"))?;
-        Ok(pb::DiffWorkflowResponse { name: name.clone(), from, to, changes })
+        let diff = router.budgets.reads.for_scan::<E, _>(move || {
+            let diff = diff_definitions(&old, &new, ANSWER_BYTES_MAX);
+            (diff.changes.into_iter().map(change_message).collect(), diff.truncated.then_some(true))
+        });
+        let (changes, truncated) =
+            diff.await.ok_or_else(|| Error::new(Code::Internal, "the versions could not be compared"))?;
+        Ok(pb::DiffWorkflowResponse { name: name.clone(), from, to, changes, truncated })
     }
 
     async fn count_open(&self, definition: &Definition) -> Result<pb::ComparedVersion> {

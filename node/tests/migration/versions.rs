@@ -115,3 +115,19 @@ fn diff_lists_changes_and_counts_open_executions() {
         assert_eq!(Ask::new("GET", &format!("/v1/workflows/billing/diff?{query}")).send(node.http).status, status);
     }
 }
+
+#[test]
+fn diff_with_a_long_key_above_many_changes_is_truncated() {
+    let (node, key) = (NodeProcess::dev(""), "k".repeat(220_000));
+    for major in [1, 2] {
+        let members: Value = (0..20_000).map(|index| (format!("m{index}"), major)).collect();
+        let document = json!({"name": "wide", "version": format!("{major}.0.0"),
+            "steps": [{"id": "nap", "sleep": "1s"}], "result": {&key: members}});
+        post(&node, "workflows", document);
+    }
+    let diff = get(&node, "workflows/wide/diff?from=1.0.0");
+    assert_eq!((&diff["truncated"], diff["changes"].as_array().unwrap().len()), (&json!(true), (3 << 20) / key.len()));
+    assert_eq!(diff["changes"][1]["field"], format!("result.{key}.m1"));
+    assert!(node.cli("diff wide 1.0.0").unwrap().contains("Further differences are left out"));
+    assert_eq!(get(&node, "workflows/wide/diff?from=2.0.0")["truncated"], Value::Null);
+}

@@ -20,14 +20,18 @@ fn changes(from: &str, to: &str) -> Vec<String> {
         let step = change.step.as_deref().unwrap_or_default();
         format!("{} {step}/{} {} {}", change.kind(), change.field, text(&change.before), text(&change.after))
     };
-    diff_definitions(&definition(ORDER), &definition(&edited(ORDER, from, to))).iter().map(line).collect()
+    diff_definitions(&definition(ORDER), &definition(&edited(ORDER, from, to)), usize::MAX)
+        .changes
+        .iter()
+        .map(line)
+        .collect()
 }
 
 #[test]
 fn version_and_notation_are_not_changes() {
     let source = format!("name: w\nversion: 2.0.0{}", edited(ORDER, "1m", "60s"));
     let new = compile(&source, Format::Yaml).unwrap().remove(0).definition;
-    assert_eq!(diff_definitions(&definition(ORDER), &new), []);
+    assert_eq!(diff_definitions(&definition(ORDER), &new, usize::MAX).changes, []);
 }
 
 #[test]
@@ -46,7 +50,8 @@ fn document_fields_have_no_step() {
 
 #[test]
 fn renamed_step_is_added_and_removed() {
-    let changes = diff_definitions(&definition(ORDER), &definition(&edited(ORDER, "id: log", "id: note")));
+    let changes =
+        diff_definitions(&definition(ORDER), &definition(&edited(ORDER, "id: log", "id: note")), usize::MAX).changes;
     let found: Vec<_> = changes.iter().map(|change| (change.kind(), change.step.as_deref(), &*change.field)).collect();
     assert_eq!(found, [("added", Some("note"), ""), ("removed", Some("log"), "")]);
     assert_eq!(changes[0].after, Some(serde_json::json!({"parent": "pay", "task": "t"})));

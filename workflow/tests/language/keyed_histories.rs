@@ -97,7 +97,7 @@ fn rerun_preview_and_diff_cover_keyed_waits() {
     let ((), shown) = preview(Driven::start(&waiting("key: k")).run, 1_000, signal("w", "1")).unwrap();
     assert_eq!(shown.effects.iter().map(|effect| effect.kind).collect::<Vec<_>>(), ["complete", "end"]);
     assert_eq!(
-        diff_definitions(&definition(&waiting("key: a")), &definition(&waiting("key: b")))[0].field,
+        diff_definitions(&definition(&waiting("key: a")), &definition(&waiting("key: b")), usize::MAX).changes[0].field,
         "await.key"
     );
 }

@@ -52,8 +52,11 @@
         <Empty title="Nothing to compare">
           {versions.length > 1 ? "Choose two different versions." : "This workflow has only one version."}
         </Empty>
-      {:else}
+      {:else if !data.truncated}
         <Empty title="No differences">Both versions define the same workflow.</Empty>
+      {/if}
+      {#if data.truncated}
+        <p class="muted card-body">Further differences are left out, because they exceed the size of a response.</p>
       {/if}
     {/snippet}
   </Loaded>

@@ -32,4 +32,5 @@ export interface WorkflowDiff {
   from: ComparedVersion;
   to: ComparedVersion;
   changes?: { kind: string; step?: string; field?: string; before?: Json; after?: Json }[];
+  truncated?: boolean;
 }

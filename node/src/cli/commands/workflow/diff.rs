@@ -34,6 +34,8 @@ struct Response {
     from: ComparedVersion,
     to: ComparedVersion,
     changes: Vec<Change>,
+    #[serde(default)]
+    truncated: bool,
 }
 
 #[derive(Deserialize)]
@@ -68,12 +70,12 @@ impl RemoteCommand for Diff {
     }
 }
 
-fn print(output: &mut Output, Response { name, from, to, changes }: Response) {
+fn print(output: &mut Output, Response { name, from, to, changes, truncated }: Response) {
     for (sign, ComparedVersion { version, open, at_least }) in [("---", from), ("+++", to)] {
         let at_least = if at_least { "at least " } else { "" };
         output.line(format_args!("{sign} {name} {version} ({at_least}{})", counted(open, "open execution")));
     }
-    if changes.is_empty() {
+    if changes.is_empty() && !truncated {
         output.line("No differences.");
     }
     for changes in changes.chunk_by(|one, next| one.step == next.step) {
@@ -91,5 +93,9 @@ fn print(output: &mut Output, Response { name, from, to, changes }: Response) {
                 }
             }
         }
+    }
+    if truncated {
+        output.line("");
+        output.line("Further differences are left out, because they exceed the size of a response.");
     }
 }
