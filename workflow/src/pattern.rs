@@ -7,12 +7,14 @@
 //! [`Matcher`] has been given, in their order, so it is the same on every node.
 
 use std::ops::Range;
+use std::sync::Arc;
 
 use regex_automata::nfa::thompson::NFA;
 
 mod compile;
 mod dfa;
 mod nfa;
+mod shared;
 
 use dfa::Cache;
 use nfa::{Goal, Scan, Scratch};
@@ -39,7 +41,10 @@ fn charge(budget: &mut u64, cost: u64) -> Result<(), OverBudget> {
 
 /// A compiled regular expression. Cheap to clone.
 #[derive(Clone, Debug)]
-pub(crate) struct Pattern {
+pub(crate) struct Pattern(Arc<Automata>);
+
+#[derive(Debug)]
+struct Automata {
     /// A digest of the pattern's source, which identifies the pattern in a [`Matcher`]'s cache.
     id: u128,
     forward: NFA,
@@ -50,7 +55,7 @@ pub(crate) struct Pattern {
 impl Pattern {
     /// The number of capture groups, including group 0 for the whole match.
     pub(crate) fn group_count(&self) -> usize {
-        self.forward.group_info().all_group_len()
+        self.0.forward.group_info().all_group_len()
     }
 }
 

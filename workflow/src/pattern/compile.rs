@@ -3,6 +3,8 @@
 //! The size limit bounds only the NFA. Before the NFA is built, each `\w` takes 6 KB and each `(?i)[\s\S]` takes
 //! milliseconds. So each stage is charged before it runs, with an upper estimate from the result of the previous stage.
 
+use std::sync::Arc;
+
 use regex_automata::meta;
 use regex_automata::nfa::thompson::{Compiler, Config, NFA, WhichCaptures};
 use regex_syntax::ast::{self, Ast, ClassPerl, ClassPerlKind, ClassSetItem, ClassUnicode, ClassUnicodeKind, Flag};
@@ -10,7 +12,7 @@ use regex_syntax::hir::translate::Translator;
 use regex_syntax::hir::{Hir, HirKind};
 use sha2::{Digest, Sha256};
 
-use super::{OverBudget, Pattern, charge};
+use super::{Automata, OverBudget, Pattern, charge, shared};
 
 /// Maximum size of an NFA.
 const SIZE_MAX_BYTES: usize = 1 << 20;
@@ -50,6 +52,11 @@ impl Pattern {
     pub(crate) fn compile_within(source: &str, budget: &mut u64) -> Result<Result<Pattern, String>, OverBudget> {
         let source_cost = (source.len() as u64).saturating_mul(SOURCE_BYTE_COST);
         charge(budget, source_cost.saturating_add(PATTERN_COST))?;
+        let id = Sha256::digest(source).iter().take(16).fold(0, |id, byte| id << 8 | u128::from(*byte));
+        if let Some((pattern, cost)) = shared::find(id) {
+            return charge(budget, cost).map(|()| Ok(pattern));
+        }
+        let before = *budget;
         let ast = match ast::parse::Parser::new().parse(source) {
             Ok(ast) => ast,
             Err(error) => return Ok(Err(error.kind().to_string())),
@@ -60,19 +67,20 @@ impl Pattern {
             Err(error) => return Ok(Err(error.kind().to_string())),
         };
         drop(ast);
-        let mut nfas = build(&hir, SIZE_MAX_BYTES, budget)?;
-        if nfas.is_none() {
-            let extraction_cost = if hir.properties().is_alternation_literal() { 0 } else { source_cost };
-            charge(budget, extraction_cost.saturating_add(trie_cost(&hir, 1)))?;
-            charge(budget, SIZE_MAX_BYTES as u64 * NFA_BYTE_COST)?;
-            let config = meta::Config::new().nfa_size_limit(Some(SIZE_MAX_BYTES));
-            if meta::Builder::new().configure(config).build_from_hir(&hir).is_ok() {
-                let affordable = usize::try_from(*budget / NFA_BYTE_COST).unwrap_or(usize::MAX).saturating_add(1);
-                nfas = build(&hir, WORD_LIST_SIZE_MAX_BYTES.min(affordable), budget)?;
-            }
+        let pattern = |(forward, reverse)| Pattern(Arc::new(Automata { id, forward, reverse }));
+        if let Some(nfas) = build(&hir, SIZE_MAX_BYTES, budget)? {
+            return Ok(Ok(shared::insert(pattern(nfas), before - *budget)));
         }
-        let id = Sha256::digest(source).iter().take(16).fold(0, |id, byte| id << 8 | u128::from(*byte));
-        Ok(nfas.map(|(forward, reverse)| Pattern { id, forward, reverse }).ok_or_else(too_big))
+        let extraction_cost = if hir.properties().is_alternation_literal() { 0 } else { source_cost };
+        charge(budget, extraction_cost.saturating_add(trie_cost(&hir, 1)))?;
+        charge(budget, SIZE_MAX_BYTES as u64 * NFA_BYTE_COST)?;
+        let config = meta::Config::new().nfa_size_limit(Some(SIZE_MAX_BYTES));
+        if meta::Builder::new().configure(config).build_from_hir(&hir).is_err() {
+            return Ok(Err(too_big()));
+        }
+        // A long word list is not shared, because its size limit depends on the budget.
+        let affordable = usize::try_from(*budget / NFA_BYTE_COST).unwrap_or(usize::MAX).saturating_add(1);
+        Ok(build(&hir, WORD_LIST_SIZE_MAX_BYTES.min(affordable), budget)?.map(pattern).ok_or_else(too_big))
     }
 }
 

@@ -49,9 +49,9 @@ pub(super) struct Scan<'a> {
 
 impl<'a> Scan<'a> {
     pub(super) fn new(pattern: &'a Pattern, goal: Goal, text: &'a str, span: Range<usize>) -> Self {
-        let nfa = if goal == Goal::Start { &pattern.reverse } else { &pattern.forward };
+        let nfa = if goal == Goal::Start { &pattern.0.reverse } else { &pattern.0.forward };
         let inner_looks = nfa.look_set_any().remove(Look::Start).remove(Look::End);
-        Scan { id: pattern.id, nfa, goal, text, span, inner_looks }
+        Scan { id: pattern.0.id, nfa, goal, text, span, inner_looks }
     }
 
     pub(super) fn len(&self) -> usize {
