@@ -20,6 +20,7 @@ use jsonschema::Draft;
 use serde::Serialize;
 use serde_json::Value as Json;
 
+use crate::footprint::Footprint;
 use crate::value::{Payload, Value, with_numbers_of};
 use budget::Exceeded;
 use compile_budget::Patterns;
@@ -283,6 +284,11 @@ impl Contract {
     #[must_use]
     pub fn schema(&self) -> &Json {
         &self.inner.schema
+    }
+
+    /// The estimated memory of the compiled form.
+    pub(crate) fn footprint(&self) -> &Footprint {
+        &self.inner.graph.footprint
     }
 
     fn fill_json(&self, value: &mut Json, only: Option<&HashSet<&str>>) -> Result<bool, Exceeded> {

@@ -30,6 +30,7 @@ mod marked;
 mod normal_form;
 mod outline;
 mod registered;
+pub(crate) mod summary;
 mod text;
 mod watches;
 mod yaml;

@@ -10,6 +10,7 @@
 //! - [`expression`]: the expressions and templates of a document
 //! - [`contract`]: JSON Schemas of inputs and outputs
 //! - [`definition`]: a validated, compiled workflow
+//! - `footprint`: the estimated memory of a definition
 //! - [`document`]: the compiler from YAML or JSON to a definition
 //! - [`key`]: keys of units and timers, and idempotency keys
 //! - [`event`]: the events of a history
@@ -39,6 +40,7 @@ mod envelope;
 pub mod event;
 pub mod expression;
 pub mod failpoint;
+mod footprint;
 #[doc(hidden)]
 pub mod internal;
 pub mod key;

@@ -57,6 +57,11 @@ impl Pattern {
     pub(crate) fn group_count(&self) -> usize {
         self.0.forward.group_info().all_group_len()
     }
+
+    /// The address and the size of the automata, which equal patterns share.
+    pub(crate) fn allocation(&self) -> (usize, usize) {
+        (Arc::as_ptr(&self.0).addr(), self.0.forward.memory_usage() + self.0.reverse.memory_usage())
+    }
 }
 
 /// The positions of groups 0 to 9 in one match.

@@ -10,6 +10,7 @@ use serde_json::{Value as Json, json};
 use workflow::contract::Contract;
 use workflow::definition::Definition;
 use workflow::document::{Compiled, Format, JSON_SCHEMA, compile};
+use workflow::internal::{DefinitionSummary, is_keyed_signal};
 
 /// The documents in `examples/language`, by name.
 fn sources() -> BTreeMap<String, String> {
@@ -63,6 +64,22 @@ fn normal_form_compiles_to_itself() {
                 assert_eq!(again.len(), 1);
                 assert_eq!(again[0].normal_form, document.normal_form, "{name}");
                 assert_eq!(again[0].hash, document.hash, "{name}");
+            }
+        }
+    }
+}
+
+#[test]
+fn summary_agrees_with_the_compiled_definition() {
+    for (name, source) in sources() {
+        for Compiled { definition, normal_form, .. } in compiled(&name, &source) {
+            let summary = DefinitionSummary::from_normal_form(&normal_form).unwrap();
+            assert_eq!(summary.description, definition.description, "{name}");
+            assert!(summary.steps().eq(definition.steps.iter().map(|step| &step.id)), "{name}");
+            let tasks = definition.tasks.iter().map(|(task, contract)| (task.as_str(), contract.version.to_string()));
+            assert!(summary.tasks().map(|(task, version)| (task, version.to_owned())).eq(tasks), "{name}");
+            for signal in definition.signals.keys() {
+                assert_eq!(summary.keyed_contract(signal).is_some(), is_keyed_signal(&definition, signal), "{name}");
             }
         }
     }

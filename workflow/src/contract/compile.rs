@@ -14,9 +14,15 @@ use super::graph::{ANYTHING, Graph, Keyword, NOTHING, NodeId, Properties, Reach}
 use super::pattern::SchemaPattern;
 use super::{ContractFault, Formats, short};
 use crate::document::join;
+use crate::footprint::Footprint;
+use crate::value::estimated_bytes;
 
 /// The base URI of a schema without `$id`.
 const DEFAULT_BASE: &str = "json-schema:///";
+
+/// Estimated memory of a node, and of a validator without the values of its keywords.
+const NODE_BYTES: usize = 128;
+const VALIDATOR_BYTES: usize = 512;
 
 type Result<T> = std::result::Result<T, ContractFault>;
 
@@ -46,7 +52,7 @@ pub(super) fn compile(schema: &Json, formats: Formats, patterns: &mut Patterns<'
     while let Some((id, subschema)) = compiler.pending.pop() {
         compiler.nodes[id] = compiler.keywords(&subschema)?.into();
     }
-    Ok(Graph { reach: Reach::of(&compiler.nodes), nodes: compiler.nodes, root })
+    Ok(Graph { footprint: compiler.footprint(), reach: Reach::of(&compiler.nodes), nodes: compiler.nodes, root })
 }
 
 /// A subschema in object form (not `true` or `false`), with its reference resolver and draft.
@@ -283,6 +289,14 @@ impl<'s> Compiler<'s, '_, '_> {
         let (target, resolver, draft) =
             resolved.map(Resolved::into_inner).map_err(|error| self.fault(json, error.to_string()))?;
         if ptr::eq(target, schema.json) { Ok(None) } else { self.node(target, resolver, draft).map(Some) }
+    }
+
+    fn footprint(&self) -> Footprint {
+        // Assertions hold up to three copies of an `enum`.
+        let assertions = self.assertions.keys().map(|(_, text)| VALIDATOR_BYTES + 3 * estimated_bytes(text));
+        let mut footprint = Footprint::new(self.nodes.len() * NODE_BYTES + assertions.sum::<usize>());
+        self.patterns.compiled.values().for_each(|pattern| pattern.add_to(&mut footprint));
+        footprint
     }
 
     fn fault(&self, at: &Json, message: impl Into<String>) -> ContractFault {

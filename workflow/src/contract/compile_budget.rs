@@ -50,7 +50,7 @@ impl CompileBudget {
 /// The compiled patterns of one schema.
 pub(super) struct Patterns<'b> {
     pub(super) budget: &'b mut CompileBudget,
-    compiled: HashMap<String, Arc<SchemaPattern>>,
+    pub(super) compiled: HashMap<String, Arc<SchemaPattern>>,
 }
 
 impl<'b> Patterns<'b> {

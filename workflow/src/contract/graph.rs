@@ -6,6 +6,7 @@ use std::sync::Arc;
 use super::assertions::Assertions;
 use super::budget::NESTING_MAX;
 use super::pattern::SchemaPattern;
+use crate::footprint::Footprint;
 
 /// The index of a subschema in its [`Graph`].
 pub(super) type NodeId = usize;
@@ -20,6 +21,7 @@ pub(super) struct Graph {
     pub(super) nodes: Vec<Box<[Keyword]>>,
     pub(super) root: NodeId,
     pub(super) reach: Reach,
+    pub(super) footprint: Footprint,
 }
 
 impl Graph {

@@ -3,6 +3,7 @@
 use jsonschema_regex::{PatternAnalysis, RepeatedClass, Search};
 
 use super::budget::Exceeded;
+use crate::footprint::Footprint;
 use crate::pattern::{Matcher, OverBudget, Pattern};
 
 /// The work charged per byte of text for a pattern that is matched without an automaton.
@@ -14,6 +15,9 @@ const CLASS_WORK: u64 = 1_000_000;
 const FOLDED_CLASS_WORK: u64 = 10_000_000;
 /// The work charged for comparing the names of two capture groups.
 const NAME_WORK: u64 = 5;
+/// Estimated memory of a word without its text, and of the tables of a large character class.
+const WORD_BYTES: usize = 40;
+const CLASS_BYTES: usize = 8 << 10;
 
 pub(super) struct SchemaPattern {
     pub(super) source: String,
@@ -56,6 +60,15 @@ impl SchemaPattern {
             None => translated,
         };
         Ok(Pattern::compile_within(&source, work_left)?.ok().map(Engine::Automaton))
+    }
+
+    pub(super) fn add_to(&self, footprint: &mut Footprint) {
+        match &self.engine {
+            Engine::Words(words) => footprint.own_bytes += self.source.len() + words.len() * WORD_BYTES,
+            Engine::Prefix(prefix) => footprint.own_bytes += prefix.len(),
+            Engine::RepeatedClass(_) => footprint.own_bytes += CLASS_BYTES,
+            Engine::Automaton(pattern) => footprint.add_patterns([pattern]),
+        }
     }
 
     /// Matches `text`, and subtracts the work from `work_left`.

@@ -2,6 +2,8 @@
 //!
 //! Steps and their parts are destructured without `..`, so that a new field cannot be overlooked.
 
+use std::cell::RefCell;
+
 use super::{Await, Block, Compensate, Definition, DurationSpec, ForEach, Handlers, Kind, Repeat, Retry};
 use super::{SignalSpec, Step, Task, UndoAction};
 use crate::expression::{Expression, Template};
@@ -11,17 +13,26 @@ impl Definition {
     /// message.
     #[must_use]
     pub fn expression_extension(&self) -> Option<&str> {
-        self.find_extension(Expression::extension)
+        self.find_extension(&Expression::extension)
     }
 
     /// The name of the first calendar function that the definition calls. These functions need cluster format 4.
     #[doc(hidden)]
     #[must_use]
     pub fn calendar_function(&self) -> Option<&str> {
-        self.find_extension(|expression| expression.calendar_function())
+        self.find_extension(&|expression| expression.calendar_function())
     }
 
-    fn find_extension(&self, probe: Probe) -> Option<&str> {
+    /// Visits every expression.
+    pub(super) fn each_expression(&self, visit: impl FnMut(&Expression)) {
+        let visit = RefCell::new(visit);
+        self.find_extension(&|expression| {
+            visit.borrow_mut()(expression);
+            None
+        });
+    }
+
+    fn find_extension(&self, probe: Probe<'_>) -> Option<&str> {
         let Handlers { failure, cancel, timeout, exit, event } = &self.handlers;
         let handlers = [failure, cancel, timeout, exit].into_iter().flatten().chain(event.values());
         let attributes = self.attributes.values().map(|attribute| &attribute.value);
@@ -32,37 +43,37 @@ impl Definition {
 }
 
 /// Finds one kind of extension in an expression.
-type Probe = fn(&Expression) -> Option<&str>;
+type Probe<'p> = &'p dyn Fn(&Expression) -> Option<&str>;
 
 /// A part of a definition that may hold expressions.
 trait Extended {
-    fn extension(&self, probe: Probe) -> Option<&str>;
+    fn extension(&self, probe: Probe<'_>) -> Option<&str>;
 }
 
-fn first<'a>(probe: Probe, parts: &[&'a dyn Extended]) -> Option<&'a str> {
+fn first<'a>(probe: Probe<'_>, parts: &[&'a dyn Extended]) -> Option<&'a str> {
     parts.iter().find_map(|part| part.extension(probe))
 }
 
 impl<T: Extended> Extended for Option<T> {
-    fn extension(&self, probe: Probe) -> Option<&str> {
+    fn extension(&self, probe: Probe<'_>) -> Option<&str> {
         self.as_ref()?.extension(probe)
     }
 }
 
 impl Extended for Expression {
-    fn extension(&self, probe: Probe) -> Option<&str> {
+    fn extension(&self, probe: Probe<'_>) -> Option<&str> {
         probe(self)
     }
 }
 
 impl Extended for Template {
-    fn extension(&self, probe: Probe) -> Option<&str> {
+    fn extension(&self, probe: Probe<'_>) -> Option<&str> {
         self.expressions().find_map(|(_, expression)| probe(expression))
     }
 }
 
 impl Extended for DurationSpec {
-    fn extension(&self, probe: Probe) -> Option<&str> {
+    fn extension(&self, probe: Probe<'_>) -> Option<&str> {
         match self {
             DurationSpec::Fixed(_) => None,
             DurationSpec::Evaluated(template) => template.extension(probe),
@@ -71,14 +82,14 @@ impl Extended for DurationSpec {
 }
 
 impl Extended for Block {
-    fn extension(&self, probe: Probe) -> Option<&str> {
+    fn extension(&self, probe: Probe<'_>) -> Option<&str> {
         let Block { steps: _, result, done_when, cancel_grace_ms: _ } = self;
         first(probe, &[result, done_when])
     }
 }
 
 impl Extended for Step {
-    fn extension(&self, probe: Probe) -> Option<&str> {
+    fn extension(&self, probe: Probe<'_>) -> Option<&str> {
         let Step {
             id: _,
             parent: _,
@@ -101,7 +112,7 @@ impl Extended for Step {
 }
 
 impl Extended for Kind {
-    fn extension(&self, probe: Probe) -> Option<&str> {
+    fn extension(&self, probe: Probe<'_>) -> Option<&str> {
         match self {
             Kind::Task(task) => task.extension(probe),
             Kind::Workflow { name, version: _, input } => first(probe, &[name, input]),
@@ -119,42 +130,42 @@ impl Extended for Kind {
 }
 
 impl Extended for Task {
-    fn extension(&self, probe: Probe) -> Option<&str> {
+    fn extension(&self, probe: Probe<'_>) -> Option<&str> {
         let Task { name, input, language: _, timeout, queue_timeout, heartbeat_timeout } = self;
         first(probe, &[name, input, timeout, queue_timeout, heartbeat_timeout])
     }
 }
 
 impl Extended for SignalSpec {
-    fn extension(&self, probe: Probe) -> Option<&str> {
+    fn extension(&self, probe: Probe<'_>) -> Option<&str> {
         let SignalSpec { execution, name, payload } = self;
         first(probe, &[execution, name, payload])
     }
 }
 
 impl Extended for ForEach {
-    fn extension(&self, probe: Probe) -> Option<&str> {
+    fn extension(&self, probe: Probe<'_>) -> Option<&str> {
         let ForEach { each, variable: _, concurrency, max_failures, done_when } = self;
         first(probe, &[each, concurrency, max_failures, done_when])
     }
 }
 
 impl Extended for Repeat {
-    fn extension(&self, probe: Probe) -> Option<&str> {
+    fn extension(&self, probe: Probe<'_>) -> Option<&str> {
         let Repeat { until, delay, multiplier: _, max_delay, max: _ } = self;
         first(probe, &[until, delay, max_delay])
     }
 }
 
 impl Extended for Retry {
-    fn extension(&self, probe: Probe) -> Option<&str> {
+    fn extension(&self, probe: Probe<'_>) -> Option<&str> {
         let Retry { max_attempts: _, initial_delay, multiplier: _, max_delay, jitter: _, non_retryable: _ } = self;
         first(probe, &[initial_delay, max_delay])
     }
 }
 
 impl Extended for Compensate {
-    fn extension(&self, probe: Probe) -> Option<&str> {
+    fn extension(&self, probe: Probe<'_>) -> Option<&str> {
         let Compensate { action, retry, always: _, suspend_on_failure: _ } = self;
         retry.extension(probe).or_else(|| match action {
             UndoAction::Task(task) => task.extension(probe),

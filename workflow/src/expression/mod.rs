@@ -126,6 +126,10 @@ impl Expression {
         Ok(Expression(Arc::new(Compiled { text, program, references, correlation_key: Some(key) })))
     }
 
+    pub(crate) fn literal_patterns(&self) -> &[crate::pattern::Pattern] {
+        &self.0.program.regexes
+    }
+
     pub(crate) fn correlation_key(&self) -> Option<&Template> {
         self.0.correlation_key.as_ref()
     }

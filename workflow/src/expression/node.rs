@@ -11,6 +11,8 @@ use crate::value::Value;
 pub(super) struct Program {
     pub root: Node,
     pub variables: Vec<Arc<str>>,
+    /// The literal patterns in the tree.
+    pub regexes: Vec<pattern::Pattern>,
     /// The first function or syntax that releases before 0.6.0 reject.
     pub extension: Option<String>,
     /// The first calendar function, which needs cluster format 4.

@@ -59,8 +59,16 @@ pub(super) fn parse(text: &str, patterns: &mut PatternBudget) -> Result<(Program
         return Err(CompileError::new(0, format!("an expression is at most {TEXT_BYTES_MAX} bytes long")));
     }
     let (tokens, names) = (tokens(text)?, Names::default());
-    let mut parser =
-        Parser { tokens, at: 0, depth: 0, names, extension: None, calendar_function: None, patterns: *patterns };
+    let mut parser = Parser {
+        tokens,
+        at: 0,
+        depth: 0,
+        names,
+        extension: None,
+        calendar_function: None,
+        patterns: *patterns,
+        regexes: Vec::new(),
+    };
     let parsed = parser.conditional();
     *patterns = parser.patterns;
     let root = parsed?.node;
@@ -69,8 +77,8 @@ pub(super) fn parse(text: &str, patterns: &mut PatternBudget) -> Result<(Program
     }
     let (variables, references) = parser.names.finish();
     let nests_too_deep = added_levels(&root, &mut Vec::new()) > ADDED_LEVELS_MAX;
-    let Parser { extension, calendar_function, .. } = parser;
-    Ok((Program { root, variables, extension, calendar_function, nests_too_deep }, references))
+    let Parser { extension, calendar_function, regexes, .. } = parser;
+    Ok((Program { root, variables, regexes, extension, calendar_function, nests_too_deep }, references))
 }
 
 /// A node and its depth. The depth is limited here because evaluation recurses that deep.
@@ -91,6 +99,7 @@ struct Parser<'t> {
     extension: Option<String>,
     calendar_function: Option<&'static str>,
     patterns: PatternBudget,
+    regexes: Vec<crate::pattern::Pattern>,
 }
 
 type Parsed<T = Part> = Result<T, CompileError>;

@@ -135,7 +135,10 @@ impl<'t> Parser<'t> {
             return Ok(Pattern::Computed(Box::new(argument.node)));
         };
         let message = match Regex::compile_within(source, &mut self.patterns.0) {
-            Ok(Ok(regex)) => return Ok(Pattern::Fixed(regex)),
+            Ok(Ok(regex)) => {
+                self.regexes.push(regex.clone());
+                return Ok(Pattern::Fixed(regex));
+            }
             Ok(Err(reason)) => pattern::invalid(name, &reason).message,
             Err(OverBudget) => "the regular expressions of this source are too costly to compile; use fewer or \
                                 smaller ones, such as [0-9A-Za-z_] for \\w"
