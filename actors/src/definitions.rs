@@ -2,15 +2,16 @@
 //!
 //! Definitions are immutable, so a hit on the local replica is always valid. A miss or a lookup of the latest version
 //! needs a linearizable read. Only the `withdrawal` of a version changes its record.
+//!
+//! The `index` has the names of all versions, and `listing` adds their summaries. Only a version that is used is
+//! compiled, and the `cache` holds it.
 
-use std::cmp::Reverse;
-use std::collections::{BTreeSet, HashMap};
+use std::collections::BTreeSet;
 use std::fmt;
-use std::ops::ControlFlow;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use orbit_raft::internal::{PartKind, block_in_place};
-use orbit_raft::{Environment, Group, LogId, Part};
+use orbit_raft::{Environment, Group, Part};
 use orbit_wire::engine::{DefinitionName, DefinitionRecord};
 use orbit_wire::store::Precondition;
 use orbit_wire::store::precondition::Check;
@@ -21,20 +22,23 @@ use workflow::document::{Compiled, Format};
 use workflow::expression::Template;
 use workflow::internal::{CompiledDocument, DefinitionExtras, LoadedDefinition, compile_documents};
 
-use crate::api::{RegisteredWorkflow, StoredWorkflow, TaskVersion, WorkflowSummary};
+use crate::api::{RegisteredWorkflow, StoredWorkflow};
 use crate::error::{Code, Error, Result};
 use crate::failure::of_storage;
 use crate::format;
 use crate::limit::Catalog;
 use crate::peer::PeerClient;
 use crate::storage::table;
+use cache::Cache;
+use index::Index;
 
+mod cache;
+mod index;
 mod limits;
+mod listing;
 mod shared_read;
 pub(crate) mod withdrawal;
 
-/// Cache size at which unused definitions are evicted.
-const CACHED_MAX: usize = 1_000;
 /// Maximum attempts when registrations conflict.
 const TRIES: usize = 5;
 
@@ -43,34 +47,11 @@ pub(crate) struct Definitions<E: Environment> {
     meta: Group<E>,
     peers: PeerClient<E>,
     compiled: Arc<Mutex<Cache>>,
+    index: Arc<Mutex<Index>>,
+    /// Memory of the summaries in the index.
+    summary_bytes: Arc<tokio::sync::Mutex<usize>>,
     limits: Arc<Mutex<Arc<Catalog>>>,
     read_index: shared_read::SharedRead,
-}
-
-/// A cache of compiled definitions. Definitions are immutable, so starting an execution never rereads a cached one.
-#[derive(Debug, Default)]
-struct Cache {
-    by_hash: HashMap<String, LoadedDefinition>,
-    by_name: HashMap<(String, String), Arc<Definition>>,
-    /// The latest version of each workflow, with the applied entry of the metadata group when it was looked up.
-    latest: HashMap<String, (Option<LogId>, String)>,
-    /// The withdrawal time of each definition by its hash, with the metadata group's last applied entry at the time of
-    /// the lookup.
-    withdrawn: HashMap<String, (Option<LogId>, Option<u64>)>,
-}
-
-impl Cache {
-    fn insert(&mut self, loaded: LoadedDefinition) -> Arc<Definition> {
-        if self.by_hash.len() >= CACHED_MAX {
-            self.by_name.clear();
-            self.latest.clear();
-            self.withdrawn.clear();
-            self.by_hash.retain(|_, loaded| Arc::strong_count(&loaded.definition) > 1);
-        }
-        let kept = Arc::clone(&self.by_hash.entry(loaded.definition.hash.clone()).or_insert(loaded).definition);
-        self.by_name.insert((kept.name.clone(), kept.version.to_string()), Arc::clone(&kept));
-        kept
-    }
 }
 
 impl<E: Environment> Clone for Definitions<E> {
@@ -79,6 +60,8 @@ impl<E: Environment> Clone for Definitions<E> {
             meta: self.meta.clone(),
             peers: self.peers.clone(),
             compiled: Arc::clone(&self.compiled),
+            index: Arc::clone(&self.index),
+            summary_bytes: Arc::clone(&self.summary_bytes),
             limits: Arc::clone(&self.limits),
             read_index: self.read_index.clone(),
         }
@@ -93,7 +76,15 @@ impl<E: Environment> fmt::Debug for Definitions<E> {
 
 impl<E: Environment> Definitions<E> {
     pub(crate) fn new(meta: Group<E>, peers: PeerClient<E>) -> Self {
-        Self { meta, peers, compiled: Arc::default(), limits: Arc::default(), read_index: Default::default() }
+        Self {
+            meta,
+            peers,
+            compiled: Arc::default(),
+            index: Arc::default(),
+            summary_bytes: Arc::default(),
+            limits: Arc::default(),
+            read_index: Default::default(),
+        }
     }
 
     /// The metadata group.
@@ -129,7 +120,7 @@ impl<E: Environment> Definitions<E> {
     pub(crate) fn extras(&self, hash: &str) -> Result<Option<DefinitionExtras>> {
         // Hold a reference to the definition, so that it is not evicted from the cache during the lookup.
         let _held = self.by_hash(hash)?;
-        Ok(self.cache().by_hash.get(hash).map(|loaded| loaded.extras.clone()))
+        Ok(self.cache().by_hash(hash).map(|loaded| loaded.extras.clone()))
     }
 
     /// Finds a definition by name and version, even a withdrawn one. Without a version, returns the latest.
@@ -147,14 +138,6 @@ impl<E: Environment> Definitions<E> {
         let latest = if version.is_none() { self.latest(name)? } else { None };
         let found = version.or(latest.as_deref()).map(|version| self.local(name, version)).transpose()?;
         found.flatten().ok_or_else(|| not_registered(name, version))
-    }
-
-    /// All versions of a workflow, newest first. Fails if there is none.
-    pub(crate) async fn versions(&self, workflow: &str) -> Result<Vec<String>> {
-        self.catch_up().await?;
-        let mut versions: Vec<_> = self.registered(Some(workflow))?.into_iter().map(|(_, version)| version).collect();
-        versions.sort_by_cached_key(|version| Reverse(version.parse::<Version>().ok()));
-        if versions.is_empty() { Err(not_registered(workflow, None)) } else { Ok(versions) }
     }
 
     /// A definition as it is stored.
@@ -188,46 +171,18 @@ impl<E: Environment> Definitions<E> {
         }
     }
 
-    fn applied(&self) -> Result<Option<LogId>> {
-        Ok(self.meta.read(|reader| reader.applied()).map_err(of_storage)?.map(|applied| applied.log_id))
-    }
-
     /// The highest version that is not withdrawn. `None` for an unknown workflow, and an error if all are withdrawn.
     fn latest(&self, name: &str) -> Result<Option<String>> {
-        let applied = self.applied()?;
-        if let Some((_, version)) = self.cache().latest.get(name).filter(|(at, _)| *at == applied) {
-            return Ok(Some(version.clone()));
-        }
-        let latest = self.scan_for_latest(name)?;
-        self.cache().latest.extend(latest.clone().map(|version| (name.to_owned(), (applied, version))));
-        Ok(latest)
-    }
-
-    fn scan_for_latest(&self, name: &str) -> Result<Option<String>> {
-        let mut versions: Vec<Version> =
-            self.registered(Some(name))?.into_iter().filter_map(|(_, version)| version.parse().ok()).collect();
+        let versions = self.local_versions(name)?;
         // A pre-release counts as the latest version only if there is no release (L1).
-        versions.sort_by_key(|version| Reverse((version.pre.is_empty(), version.clone())));
-        for version in versions.iter().map(Version::to_string) {
-            if self.record(name, &version)?.is_some_and(|record| record.withdrawn_at_ms.is_none()) {
-                return Ok(Some(version));
+        let of_kind = |is_release: bool| versions.iter().rev().filter(move |(key, _)| key.pre.is_empty() == is_release);
+        let preferred = || of_kind(true).chain(of_kind(false));
+        for (_, entry) in preferred() {
+            if self.withdrawal_of(entry)?.is_none() {
+                return Ok(Some(entry.version.clone()));
             }
         }
-        versions.first().map_or(Ok(None), |newest| Err(withdrawal::all_withdrawn(name, newest)))
-    }
-
-    /// Lists the names and versions of all definitions, or of those called `name`, without decoding their documents.
-    fn registered(&self, name: Option<&str>) -> Result<Vec<(String, String)>> {
-        let mut all = Vec::new();
-        let scanned = self.meta.read(|reader| {
-            reader.scan(&table::definitions(name), |key, _| {
-                let parts = table::definition_parts(key);
-                all.extend(parts.map(|(name, version)| (name.to_owned(), version.to_owned())));
-                ControlFlow::Continue(())
-            })
-        });
-        scanned.map_err(of_storage)?;
-        Ok(all)
+        preferred().next().map_or(Ok(None), |(newest, _)| Err(withdrawal::all_withdrawn(name, newest)))
     }
 
     fn record(&self, name: &str, version: &str) -> Result<Option<DefinitionRecord>> {
@@ -241,56 +196,33 @@ impl<E: Environment> Definitions<E> {
     }
 
     fn cached(&self, hash: &str) -> Option<Arc<Definition>> {
-        self.cache().by_hash.get(hash).map(|loaded| Arc::clone(&loaded.definition))
+        self.cache().by_hash(hash).map(|loaded| Arc::clone(&loaded.definition))
     }
 
     fn compile(&self, record: &DefinitionRecord) -> Result<Arc<Definition>> {
         if let Some(known) = self.cached(&record.hash) {
             return Ok(known);
         }
-        let loaded = block_in_place(|| LoadedDefinition::from_normal_form(&record.normal_form)).map_err(of_storage)?;
-        Ok(self.cache().insert(loaded))
+        block_in_place(|| {
+            let loaded = LoadedDefinition::from_normal_form(&record.normal_form).map_err(of_storage)?;
+            let footprint = loaded.footprint();
+            let definition = self.cache().insert(loaded, footprint);
+            let _evicted = self.cache().evict();
+            Ok(definition)
+        })
     }
 
     fn cache(&self) -> MutexGuard<'_, Cache> {
         self.compiled.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// All definitions with their withdrawal times: by name, newest version first.
-    pub(crate) async fn list(&self) -> Result<Vec<(WorkflowSummary, Option<u64>)>> {
-        self.catch_up().await?;
-        let mut all = self.all()?;
-        all.sort_by(|a, b| (&a.name, Reverse(&a.version)).cmp(&(&b.name, Reverse(&b.version))));
-        all.iter().map(|definition| Ok((summary(definition), self.withdrawn_at_ms(definition)?))).collect()
-    }
-
-    /// All definitions that this node's replica has.
-    fn all(&self) -> Result<Vec<Arc<Definition>>> {
-        let names = self.registered(None)?;
-        let found = names.iter().map(|(name, version)| self.local(name, version));
-        Ok(found.collect::<Result<Vec<_>>>()?.into_iter().flatten().collect())
-    }
-
     /// A definition that this node's replica has.
     pub(crate) fn local(&self, name: &str, version: &str) -> Result<Option<Arc<Definition>>> {
-        let key = (name.to_owned(), version.to_owned());
-        let known = self.cache().by_name.get(&key).cloned();
+        let known = self.cache().by_name(name, version);
         match known {
             Some(known) => Ok(Some(known)),
             None => self.record(name, version)?.map(|record| self.compile(&record)).transpose(),
         }
-    }
-
-    /// Every task version that some registered definition uses, as far as this node's replica knows.
-    pub(crate) fn task_versions(&self) -> Result<BTreeSet<TaskVersion>> {
-        let mut used = BTreeSet::new();
-        for definition in self.all()? {
-            used.extend(definition.tasks.iter().map(|(name, contract)| TaskVersion {
-                task_name: name.clone(),
-                contract_version: contract.version.to_string(),
-            }));
-        }
-        Ok(used)
     }
 
     // ---- registering
@@ -406,17 +338,6 @@ pub(crate) fn compile_source(source: &str, format: Format) -> Result<Vec<Compile
 /// The error for a compiler that panicked.
 pub(crate) fn not_compiled() -> Error {
     Error::new(Code::Internal, "the document could not be compiled")
-}
-
-fn summary(definition: &Definition) -> WorkflowSummary {
-    WorkflowSummary {
-        name: definition.name.clone(),
-        version: definition.version.to_string(),
-        description: definition.description.clone(),
-        definition_hash: definition.hash.clone(),
-        steps: definition.steps.iter().map(|step| step.id.clone()).collect(),
-        tasks: definition.tasks.keys().cloned().collect(),
-    }
 }
 
 /// Every workflow that a definition may start, with the version that it pins.

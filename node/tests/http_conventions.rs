@@ -123,7 +123,7 @@ const INVALID: [(&str, &str, &str); 17] = [
     ("GET /v1/executions?limit=ten", "", "`limit` must be a non-negative whole number, not the string \"ten\""),
     ("GET /v1/executions/a?run=1&run=2", "", "`run` is given twice"),
     ("GET /v1/cluster/plan?lost=yes", "", "`lost` must be true or false"),
-    ("GET /v1/workflows?limit=1", "", "unknown query parameter `limit`; this route takes none"),
+    ("GET /v1/workers?limit=1", "", "unknown query parameter `limit`; this route takes none"),
 ];
 
 #[tokio::test(flavor = "multi_thread")]

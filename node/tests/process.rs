@@ -178,6 +178,13 @@ impl NodeProcess {
         eventually(text, || self.log().lines().find(|line| line.contains(text)).map(str::to_owned))
     }
 
+    /// The most memory that the process has had resident.
+    pub fn peak_mib(&self) -> u64 {
+        let status =
+            std::fs::read_to_string(format!("/proc/{}/status", self.process.as_ref().unwrap().0.id())).unwrap();
+        status.split_whitespace().skip_while(|word| *word != "VmHWM:").nth(1).unwrap().parse::<u64>().unwrap() >> 10
+    }
+
     pub fn metrics(&self) -> String {
         Ask::new("GET", "/metrics").send(self.health).text().to_owned()
     }

@@ -55,15 +55,9 @@ impl<E: Environment> Definitions<E> {
         Err(withdrawn(format!("{name} {version} is withdrawn; use another version, or reinstate it"), version))
     }
 
-    pub(super) fn withdrawn_at_ms(&self, definition: &Definition) -> Result<Option<u64>> {
-        let applied = self.applied()?;
-        if let Some((_, time_ms)) = self.cache().withdrawn.get(&definition.hash).filter(|(at, _)| *at == applied) {
-            return Ok(*time_ms);
-        }
-        let record = self.record(&definition.name, &definition.version.to_string())?;
-        let time_ms = record.and_then(|record| record.withdrawn_at_ms);
-        self.cache().withdrawn.insert(definition.hash.clone(), (applied, time_ms));
-        Ok(time_ms)
+    fn withdrawn_at_ms(&self, definition: &Definition) -> Result<Option<u64>> {
+        let versions = self.local_versions(&definition.name)?;
+        versions.get(&definition.version).map_or(Ok(None), |entry| self.withdrawal_of(entry))
     }
 
     /// Withdraws a version, and returns the time since which it is withdrawn. Idempotent.

@@ -1,6 +1,7 @@
 //! Registers and reads workflow definitions.
 
 use orbit_raft::Environment;
+use orbit_wire::api as pb;
 use tokio::time::Instant;
 use workflow::document::Format;
 
@@ -30,7 +31,11 @@ impl<E: Environment> Engine<E> {
     /// # Errors
     /// `NO_LEADER`, `STORAGE_ERROR`, like all reads.
     pub async fn workflows(&self) -> Result<Vec<WorkflowSummary>> {
-        Ok(self.workflow_versions().await?.into_iter().map(|(summary, _)| summary).collect())
+        let summary = |pb::WorkflowSummary { name, version, description, definition_hash, steps, tasks, .. }| {
+            WorkflowSummary { name, version, description, definition_hash, steps, tasks }
+        };
+        let all = self.workflow_page(&pb::ListWorkflowsRequest::default(), |_| true).await?;
+        Ok(all.workflows.into_iter().map(summary).collect())
     }
 
     /// Returns one version of a workflow, or the latest version if `version` is `None`.

@@ -1,5 +1,6 @@
 //! Sends and lists signals by correlation key.
 
+use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
 use orbit_raft::Environment;
@@ -83,9 +84,14 @@ async fn check_versions<E: Environment>(definitions: &Definitions<E>, signal: &K
         return Ok(());
     }
     let mut error: Option<Error> = None;
-    for version in definitions.versions(workflow).await? {
+    let mut contracts = BTreeSet::new();
+    for entry in definitions.versions(workflow).await? {
+        // Compile only the newest of the versions that treat the signal alike.
+        if !contracts.insert(definitions.summary(&entry).await?.content.keyed_contract(name)) {
+            continue;
+        }
         let checked =
-            || definitions.resolve_locally(workflow, Some(&version)).and_then(|one| check(&one, name, payload));
+            || definitions.resolve_locally(workflow, Some(&entry.version)).and_then(|one| check(&one, name, payload));
         let Err(refusal) = parse_within_budget(payload.len(), checked).await else { return Ok(()) };
         // If the payload violates the schemas of several versions, report the error of the newest version.
         error.take_if(|newer| newer.code == Code::UnknownSignal && refusal.code != Code::UnknownSignal);

@@ -14,7 +14,6 @@ use orbit_wire::api as pb;
 use orbit_wire::engine::LimitRecord;
 use orbit_wire::node::question;
 use prost::Message;
-use workflow::definition::{Definition, Kind, Step, Task, UndoAction};
 
 use super::Engine;
 use super::definitions::check_writable;
@@ -233,27 +232,17 @@ fn override_warning(record: &LimitRecord) -> Option<String> {
 
 /// A warning about a limit that applies to no registered workflow.
 async fn unused_warning<E: Environment>(limit: &Limit, definitions: &Definitions<E>) -> Result<Option<String>> {
-    for (summary, _) in definitions.list().await? {
-        if definitions.local(&summary.name, &summary.version)?.is_some_and(|found| is_limited(&found, limit)) {
-            return Ok(None);
-        }
+    let is_used = if limit.record.task.is_some() {
+        definitions.catch_up().await?;
+        definitions.any_version(|summary| summary.used_tasks().any(|task| limit.applies_to(Target::Task(task)))).await?
+    } else {
+        definitions.names().await?.iter().any(|name| limit.applies_to(Target::Workflow(name)))
+    };
+    if is_used {
+        return Ok(None);
     }
     Ok(Some(match &limit.record.task {
         Some(task) => format!("no registered workflow uses the task {task}; check the name, or deploy one"),
         None => format!("no workflow {} is registered; check the name, or deploy it", limit.record.workflow()),
     }))
-}
-
-fn is_limited(definition: &Definition, limit: &Limit) -> bool {
-    let matches = |name: &str| limit.applies_to(Target::Task(name));
-    // Also look at the steps' task names, because a document does not declare built-in tasks.
-    let is_named = |task: &Task| task.name.constant().and_then(|name| name.as_str()).is_some_and(matches);
-    let is_used_by = |step: &Step| {
-        let undo = step.compensate.as_ref().map(|undo| &undo.action);
-        matches!(&step.kind, Kind::Task(task) if is_named(task))
-            || matches!(undo, Some(UndoAction::Task(task)) if is_named(task))
-    };
-    limit.applies_to(Target::Workflow(&definition.name))
-        || definition.tasks.keys().any(|name| matches(name))
-        || definition.steps.iter().any(is_used_by)
 }

@@ -10,17 +10,25 @@ use workflow::internal::{DefinitionChange, diff_definitions};
 
 use super::Engine;
 use super::definitions::check_writable;
+use crate::api::ListExecutions;
 use crate::api::query::ExecutionQuery;
-use crate::api::{ListExecutions, WorkflowSummary};
 use crate::definitions::withdrawal::{LATEST, withdrawn_version};
 use crate::error::{Code, Error, Result};
 use crate::storage::read::ANSWER_BYTES_MAX;
 
 #[doc(hidden)]
 impl<E: Environment> Engine<E> {
-    /// Like [`Self::workflows`], with the time at which each version was withdrawn.
-    pub async fn workflow_versions(&self) -> Result<Vec<(WorkflowSummary, Option<u64>)>> {
-        self.router()?.definitions.list().await
+    /// Like [`Self::workflows`], with paging, a filter on names and the time at which each version was withdrawn.
+    pub async fn workflow_page(
+        &self,
+        request: &pb::ListWorkflowsRequest,
+        is_visible: impl Fn(&str) -> bool,
+    ) -> Result<pb::ListWorkflowsResponse> {
+        self.router()?.definitions.list(request, is_visible).await
+    }
+
+    pub async fn workflow_names(&self) -> Result<Vec<String>> {
+        self.router()?.definitions.names().await
     }
 
     pub async fn withdraw(&self, name: &str, version: &str) -> Result<pb::WithdrawWorkflowResponse> {

@@ -40,12 +40,26 @@ pub(crate) fn registry_warnings<E: Environment>(
 }
 
 /// Warnings about a worker's task versions that no definition uses.
-pub(crate) fn unused_contracts<E: Environment>(
+pub(crate) async fn unused_contracts<E: Environment>(
     contracts: &[TaskVersion],
     definitions: &Definitions<E>,
 ) -> Result<Vec<String>> {
-    let used = definitions.task_versions()?;
-    let unused = contracts.iter().filter(|contract| !used.contains(contract));
+    fn key(contract: &TaskVersion) -> (&str, &str) {
+        (&contract.task_name, &contract.contract_version)
+    }
+    let mut unseen: Vec<_> = contracts.iter().map(key).collect();
+    unseen.sort_unstable();
+    unseen.dedup();
+    let search = definitions.any_version(|summary| {
+        for task in summary.tasks() {
+            if let Ok(position) = unseen.binary_search(&task) {
+                unseen.remove(position);
+            }
+        }
+        unseen.is_empty()
+    });
+    search.await?;
+    let unused = contracts.iter().filter(|contract| unseen.binary_search(&key(contract)).is_ok());
     let warning = |TaskVersion { task_name, contract_version }: &TaskVersion| {
         format!("no registered workflow uses {task_name} {contract_version}; check name and version, or deploy one")
     };

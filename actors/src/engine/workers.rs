@@ -32,7 +32,7 @@ impl<E: Environment> Engine<E> {
         detached(async move {
             let stored = router.store_registration(&registered.worker_session_id, request.clone());
             futures::future::join(stored, router.workers.registered(request)).await;
-            registered.warnings.extend(warnings::unused_contracts(&contracts, &router.definitions)?);
+            registered.warnings.extend(warnings::unused_contracts(&contracts, &router.definitions).await?);
             Ok(registered)
         })
         .await
@@ -167,7 +167,7 @@ impl<E: Environment> Engine<E> {
         for token in dead {
             connection.stop(&token);
         }
-        connection.session.warnings.extend(warnings::unused_contracts(&contracts, &router.definitions)?);
+        connection.session.warnings.extend(warnings::unused_contracts(&contracts, &router.definitions).await?);
         Ok(connection)
     }
 

@@ -50,7 +50,7 @@ use crate::id::ShardId;
 use row::FORMAT;
 
 pub(crate) use meta::{
-    by_hash, cluster, definition, definition_parts, definitions, node, node_number, nodes, registration,
+    by_hash, cluster, definition, definition_parts, definitions, hashes, node, node_number, nodes, registration,
     registration_session, registrations,
 };
 pub(crate) use row::{UnreadableRow, decode, delete, encode, get, put, put_or_delete};
@@ -440,8 +440,8 @@ mod tests {
         assert!(runs("a").contains(&run("a", 7)) && !runs("a").contains(&run("ab", 7)));
         assert_eq!(unfinished_id(&unfinished("order:7", 1)), Some("order:7"));
         assert_eq!(definition_parts(&definition("pay", "1.0.0")), Some(("pay", "1.0.0")));
-        assert!(definitions(Some("pay")).contains(&definition("pay", "1.0.0")));
-        assert!(!definitions(Some("pay")).contains(&definition("pay.x", "1.0.0")));
+        assert!(definitions().contains(&definition("pay", "1.0.0")));
+        assert!(hashes().contains(&by_hash("sha256:0")) && !definitions().contains(&by_hash("sha256:0")));
         assert_eq!(run_state("a", 1, RowKind::Unit, b"k").len(), run_state_prefix_len("a") + 1);
         assert!(all_in_flight().contains(&in_flight("a", 1, 2)) && all_unfinished().contains(&unfinished("a", 1)));
     }

@@ -65,8 +65,7 @@ impl<E: Environment> Service<E> {
         if self.sees_all_workflows() {
             return Ok(None);
         }
-        let mut names: Vec<_> = self.engine().workflows().await?.into_iter().map(|workflow| workflow.name).collect();
-        names.dedup();
+        let mut names = self.engine().workflow_names().await?;
         names.retain(|name| self.sees(name));
         Ok(Some(names))
     }

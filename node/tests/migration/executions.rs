@@ -155,7 +155,7 @@ async fn grpc_has_the_migration_fields_of_the_older_methods() {
 
     let withdraw = pb::WithdrawWorkflowRequest { name: "billing".into(), version: "2.0.0".into() };
     let time_ms = client.withdraw_workflow(withdraw).await.unwrap().into_inner().withdrawn_at_ms;
-    let listed = client.list_workflows(pb::ListWorkflowsRequest {}).await.unwrap().into_inner().workflows;
+    let listed = client.list_workflows(pb::ListWorkflowsRequest::default()).await.unwrap().into_inner().workflows;
     assert_eq!((listed[0].withdrawn_at_ms, listed[1].withdrawn_at_ms), (Some(time_ms), None));
     let (action, version, execution_ids) = ("migrate".into(), Some("latest".into()), vec!["a".into()]);
     let batch = pb::StartBatchRequest { action, version, execution_ids, ..Default::default() };

@@ -3,6 +3,7 @@
 mod backtests;
 mod batches;
 mod executions;
+mod many_versions;
 mod versions;
 
 use orbit_wire::api::orbit_service_client::OrbitServiceClient;

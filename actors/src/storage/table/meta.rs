@@ -16,10 +16,9 @@ pub(crate) fn definition(name: &str, version: &str) -> Vec<u8> {
     ordered(DEFINITION, &[name.as_bytes(), &[0], version.as_bytes()].concat())
 }
 
-/// The key range of all versions of a workflow, or of all definitions if `name` is `None`.
-pub(crate) fn definitions(name: Option<&str>) -> KeyRange {
-    let prefix = name.map_or_else(Vec::new, |name| [name.as_bytes(), &[0]].concat());
-    KeyRange::prefix(&ordered(DEFINITION, &prefix))
+/// The key range of all definitions.
+pub(crate) fn definitions() -> KeyRange {
+    KeyRange::prefix(&ordered(DEFINITION, &[]))
 }
 
 /// Decodes the name and version from a [`definition`] key.
@@ -31,6 +30,11 @@ pub(crate) fn definition_parts(key: &[u8]) -> Option<(&str, &str)> {
 /// The row that maps a hash to its definition.
 pub(crate) fn by_hash(hash: &str) -> Vec<u8> {
     ordered(BY_HASH, hash.as_bytes())
+}
+
+/// The key range of all [`by_hash`] rows.
+pub(crate) fn hashes() -> KeyRange {
+    KeyRange::prefix(&by_hash(""))
 }
 
 /// The cluster record.

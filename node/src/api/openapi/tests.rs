@@ -30,6 +30,7 @@ fn breaks(path: &str, old: &Value, new: &Value, found: &mut Vec<String>) {
                 breaks(&format!("{path}/{index}"), value, &new[index], found);
             }
         }
+        (Value::Null, Value::Array(_)) if path.ends_with("/parameters") => {}
         _ if old != new => found.push(format!("{path}: was {old}, is {new}")),
         _ => {}
     }

@@ -12,11 +12,14 @@ use workflow::document::Format;
 use crate::access::audit::Change;
 use crate::api::registry::Body;
 use crate::api::registry::Content::{Json, JsonOrText};
+use crate::api::validate::Bounds;
 use crate::api::{Registry, Service, validate};
 use crate::auth::Right;
 use crate::error::{Code, Error, Result};
-use crate::http::{Call, Empty, response};
+use crate::http::{Call, response};
 use crate::operation::{Permission, Spec};
+
+const PAGE_SIZE: Bounds = Bounds { default: 1_000, max: 1_000 };
 
 const DEPLOY: Spec = Spec {
     id: "deploy",
@@ -65,7 +68,11 @@ pub(super) fn register<E: Environment>(registry: &mut Registry<Service<E>>) {
         .body(Body::Document)
         .returns(&[200, 201], Json("RegisteredWorkflows"))
         .grpc(deploy_grpc);
-    registry.add_http(&LIST, list_http).returns(&[200], Json("Workflows")).grpc(list_grpc);
+    registry
+        .add_http(&LIST, list_http)
+        .parameters(&["versions", "cursor"])
+        .returns(&[200], Json("Workflows"))
+        .grpc(list_grpc);
     for (spec, parameters) in [(&GET_LATEST, &["name", "form"][..]), (&GET, &["name", "version", "form"])] {
         registry.add_http(spec, get_http).parameters(parameters).returns(&[200], JsonOrText("Document")).grpc(get_grpc);
     }
@@ -131,37 +138,60 @@ async fn deploy_grpc<E: Environment>(
 }
 
 pub(crate) async fn list<E: Environment>(service: &Service<E>) -> Result<Vec<WorkflowSummary>> {
-    Ok(versions(service).await?.into_iter().map(|version| version.summary).collect())
+    Ok(service.engine().workflows().await?.into_iter().filter(|one| service.sees(&one.name)).collect())
 }
 
-/// A [`WorkflowSummary`] with an additional field. The summary is a released type, so it cannot gain fields.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct PageQuery {
+    limit: Option<u64>,
+    cursor: Option<String>,
+}
+
+async fn page<E: Environment>(
+    service: &Service<E>,
+    PageQuery { limit, cursor }: PageQuery,
+) -> Result<pb::ListWorkflowsResponse> {
+    cursor.iter().try_for_each(|cursor| validate::opaque("cursor", cursor))?;
+    let limit = limit.and(u32::try_from(PAGE_SIZE.count("limit", limit)?).ok());
+    Ok(service.engine().workflow_page(&pb::ListWorkflowsRequest { limit, cursor }, |name| service.sees(name)).await?)
+}
+
+#[derive(Serialize)]
+struct Page {
+    workflows: Vec<ListedVersion>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    next_cursor: Option<String>,
+}
+
+/// The JSON of a listed version, with its members in the released order.
 #[derive(Serialize)]
 struct ListedVersion {
-    #[serde(flatten)]
-    summary: WorkflowSummary,
+    definition_hash: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    description: Option<String>,
+    name: String,
+    steps: Vec<String>,
+    tasks: Vec<String>,
+    version: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     withdrawn_at_ms: Option<u64>,
 }
 
-async fn versions<E: Environment>(service: &Service<E>) -> Result<Vec<ListedVersion>> {
-    let visible = service.engine().workflow_versions().await?.into_iter().filter(|(one, _)| service.sees(&one.name));
-    Ok(visible.map(|(summary, withdrawn_at_ms)| ListedVersion { summary, withdrawn_at_ms }).collect())
-}
-
 async fn list_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
-    let Empty {} = call.query()?;
-    response::ok(&json!({"workflows": versions(&service).await?}))
+    let pb::ListWorkflowsResponse { workflows, next_cursor } = page(&service, call.query()?).await?;
+    let listed =
+        |pb::WorkflowSummary { name, version, description, definition_hash, steps, tasks, withdrawn_at_ms }| {
+            ListedVersion { definition_hash, description, name, steps, tasks, version, withdrawn_at_ms }
+        };
+    response::ok(&Page { workflows: workflows.into_iter().map(listed).collect(), next_cursor })
 }
 
 async fn list_grpc<E: Environment>(
     service: Service<E>,
-    _: pb::ListWorkflowsRequest,
+    request: pb::ListWorkflowsRequest,
 ) -> Result<pb::ListWorkflowsResponse> {
-    let message = |ListedVersion { summary, withdrawn_at_ms }| {
-        let WorkflowSummary { name, version, description, definition_hash, steps, tasks } = summary;
-        pb::WorkflowSummary { name, version, description, definition_hash, steps, tasks, withdrawn_at_ms }
-    };
-    Ok(pb::ListWorkflowsResponse { workflows: versions(&service).await?.into_iter().map(message).collect() })
+    page(&service, PageQuery { limit: request.limit.map(u64::from), cursor: request.cursor }).await
 }
 
 pub(crate) async fn get<E: Environment>(
