@@ -16,7 +16,7 @@ use serde::de::{self, Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
 use serde::ser::{Serialize, Serializer};
 
 mod digits;
-mod memory;
+pub(crate) mod memory;
 pub(crate) mod payload;
 pub(crate) mod text;
 mod validate;

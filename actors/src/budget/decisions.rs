@@ -31,9 +31,27 @@ impl DecisionBudget {
     pub(crate) async fn run<T>(&self, workflow: String, decide: impl FnOnce() -> T) -> T {
         let of_workflow = {
             let mut by_workflow = self.by_workflow.lock().unwrap_or_else(PoisonError::into_inner);
+            // Before the map grows, forget the versions without a decision in progress.
+            if by_workflow.len() == by_workflow.capacity() && !by_workflow.contains_key(&workflow) {
+                by_workflow.retain(|_, permits| Arc::strong_count(permits) > 1);
+            }
             Arc::clone(by_workflow.entry(workflow).or_insert_with(|| Arc::new(Semaphore::new(PER_WORKFLOW_MAX))))
         };
         let _permit = acquire(&of_workflow).await;
         with_permit(&self.all, || self.threads.run(decide)).await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn idle_versions_are_forgotten() {
+        let budget = DecisionBudget::default();
+        for version in 0..1_000 {
+            budget.run(version.to_string(), || ()).await;
+        }
+        assert!(budget.by_workflow.lock().unwrap().len() < 16);
     }
 }

@@ -23,8 +23,8 @@ const REFRESH: Duration = Duration::from_secs(60);
 const REFRESH_MIN: Duration = Duration::from_secs(2);
 /// Allowed clock difference, in seconds.
 const LEEWAY: u64 = 60;
-/// Capacity of the cache of verified tokens.
-const CACHED_MAX: usize = 4_096;
+/// Estimated memory of the claims in the cache of verified tokens.
+const CACHED_BYTES_MAX: usize = 16 << 20;
 /// Most keys that are tried for one token.
 const CANDIDATES_MAX: usize = 8;
 
@@ -55,8 +55,13 @@ struct State {
 #[derive(Default)]
 struct Keys {
     published: Vec<Jwk>,
-    /// Verified tokens by digest.
-    verified: Mutex<HashMap<String, Arc<Jwt>>>,
+    verified: Mutex<TokenCache>,
+}
+
+#[derive(Default)]
+struct TokenCache {
+    by_digest: HashMap<String, Arc<Jwt>>,
+    bytes: usize,
 }
 
 pub(super) struct Jwt {
@@ -81,12 +86,14 @@ impl Keys {
 
     fn remember(&self, digest: String, claims: Value) -> Arc<Jwt> {
         let expires = (claims["exp"].as_f64().unwrap_or(0.0) as u64).saturating_add(LEEWAY);
+        let bytes = workflow::internal::estimated_bytes(&claims.to_string());
         let jwt = Arc::new(Jwt { claims, expires });
         let mut verified = self.verified.lock().unwrap_or_else(PoisonError::into_inner);
-        if verified.len() >= CACHED_MAX {
-            verified.clear();
+        if verified.bytes + bytes > CACHED_BYTES_MAX {
+            *verified = TokenCache::default();
         }
-        verified.insert(digest, Arc::clone(&jwt));
+        verified.bytes += bytes;
+        verified.by_digest.insert(digest, Arc::clone(&jwt));
         jwt
     }
 }
@@ -135,7 +142,7 @@ impl Issuer {
     pub(super) async fn verify(&self, token: &str, from: IpAddr) -> Result<Arc<Jwt>, Refusal> {
         let (digest, mut updates) = (token_digest(token), self.state.subscribe());
         let mut state = updates.borrow_and_update().clone();
-        if let Some(jwt) = state.keys.verified.lock().unwrap_or_else(PoisonError::into_inner).get(&digest) {
+        if let Some(jwt) = state.keys.verified.lock().unwrap_or_else(PoisonError::into_inner).by_digest.get(&digest) {
             return Ok(Arc::clone(jwt));
         }
         let header =
@@ -192,4 +199,19 @@ impl Issuer {
 /// elliptic curve as an invalid key.
 fn is_other_key(error: &ErrorKind) -> bool {
     matches!(error, ErrorKind::InvalidSignature | ErrorKind::InvalidEcdsaKey | ErrorKind::InvalidKeyFormat)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn cache_of_verified_tokens_is_bounded_by_bytes() {
+        let keys = Keys::default();
+        for number in 0..500 {
+            keys.remember(number.to_string(), serde_json::json!({"groups": "g".repeat(40_000)}));
+        }
+        let tokens = &keys.verified.lock().unwrap().by_digest;
+        assert!(tokens.contains_key("499") && tokens.len() * 40_000 <= CACHED_BYTES_MAX);
+    }
 }

@@ -14,7 +14,8 @@ const ELEMENT_BYTES: usize = 48;
 const QUOTE_BYTES: usize = 16;
 
 /// An upper estimate of the memory of a parsed text. It is part of the language, so it must not depend on the platform.
-pub(crate) fn estimated_bytes(text: &str) -> usize {
+#[must_use]
+pub fn estimated_bytes(text: &str) -> usize {
     let (mut bytes, mut in_string, mut is_escaped) = (text.len(), false, false);
     for block in text.as_bytes().chunks(BLOCK_BYTES) {
         if in_string && is_plain(block) {
