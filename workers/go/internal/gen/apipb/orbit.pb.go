@@ -291,6 +291,8 @@ func (x *RegisteredWorkflow) GetWarnings() []string {
 
 type ListWorkflowsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
+	Limit         *uint32                `protobuf:"varint,1,opt,name=limit,proto3,oneof" json:"limit,omitempty"`
+	Cursor        *string                `protobuf:"bytes,2,opt,name=cursor,proto3,oneof" json:"cursor,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -325,9 +327,24 @@ func (*ListWorkflowsRequest) Descriptor() ([]byte, []int) {
 	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{5}
 }
 
+func (x *ListWorkflowsRequest) GetLimit() uint32 {
+	if x != nil && x.Limit != nil {
+		return *x.Limit
+	}
+	return 0
+}
+
+func (x *ListWorkflowsRequest) GetCursor() string {
+	if x != nil && x.Cursor != nil {
+		return *x.Cursor
+	}
+	return ""
+}
+
 type ListWorkflowsResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Workflows     []*WorkflowSummary     `protobuf:"bytes,1,rep,name=workflows,proto3" json:"workflows,omitempty"`
+	NextCursor    *string                `protobuf:"bytes,2,opt,name=next_cursor,json=nextCursor,proto3,oneof" json:"next_cursor,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -367,6 +384,13 @@ func (x *ListWorkflowsResponse) GetWorkflows() []*WorkflowSummary {
 		return x.Workflows
 	}
 	return nil
+}
+
+func (x *ListWorkflowsResponse) GetNextCursor() string {
+	if x != nil && x.NextCursor != nil {
+		return *x.NextCursor
+	}
+	return ""
 }
 
 type WorkflowSummary struct {
@@ -11219,6 +11243,7 @@ type DiffWorkflowResponse struct {
 	From          *ComparedVersion       `protobuf:"bytes,2,opt,name=from,proto3" json:"from,omitempty"`
 	To            *ComparedVersion       `protobuf:"bytes,3,opt,name=to,proto3" json:"to,omitempty"`
 	Changes       []*DefinitionChange    `protobuf:"bytes,4,rep,name=changes,proto3" json:"changes,omitempty"`
+	Truncated     *bool                  `protobuf:"varint,5,opt,name=truncated,proto3,oneof" json:"truncated,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11279,6 +11304,13 @@ func (x *DiffWorkflowResponse) GetChanges() []*DefinitionChange {
 		return x.Changes
 	}
 	return nil
+}
+
+func (x *DiffWorkflowResponse) GetTruncated() bool {
+	if x != nil && x.Truncated != nil {
+		return *x.Truncated
+	}
+	return false
 }
 
 type ComparedVersion struct {
@@ -14398,10 +14430,17 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12'\n" +
 	"\x0fdefinition_hash\x18\x03 \x01(\tR\x0edefinitionHash\x12\x18\n" +
 	"\acreated\x18\x04 \x01(\bR\acreated\x12\x1a\n" +
-	"\bwarnings\x18\x05 \x03(\tR\bwarnings\"\x16\n" +
-	"\x14ListWorkflowsRequest\"T\n" +
+	"\bwarnings\x18\x05 \x03(\tR\bwarnings\"c\n" +
+	"\x14ListWorkflowsRequest\x12\x19\n" +
+	"\x05limit\x18\x01 \x01(\rH\x00R\x05limit\x88\x01\x01\x12\x1b\n" +
+	"\x06cursor\x18\x02 \x01(\tH\x01R\x06cursor\x88\x01\x01B\b\n" +
+	"\x06_limitB\t\n" +
+	"\a_cursor\"\x8a\x01\n" +
 	"\x15ListWorkflowsResponse\x12;\n" +
-	"\tworkflows\x18\x01 \x03(\v2\x1d.orbit.api.v1.WorkflowSummaryR\tworkflows\"\x8c\x02\n" +
+	"\tworkflows\x18\x01 \x03(\v2\x1d.orbit.api.v1.WorkflowSummaryR\tworkflows\x12$\n" +
+	"\vnext_cursor\x18\x02 \x01(\tH\x00R\n" +
+	"nextCursor\x88\x01\x01B\x0e\n" +
+	"\f_next_cursor\"\x8c\x02\n" +
 	"\x0fWorkflowSummary\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12%\n" +
@@ -15567,12 +15606,15 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\tR\x04from\x12\x13\n" +
 	"\x02to\x18\x03 \x01(\tH\x00R\x02to\x88\x01\x01B\x05\n" +
-	"\x03_to\"\xc6\x01\n" +
+	"\x03_to\"\xf7\x01\n" +
 	"\x14DiffWorkflowResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x121\n" +
 	"\x04from\x18\x02 \x01(\v2\x1d.orbit.api.v1.ComparedVersionR\x04from\x12-\n" +
 	"\x02to\x18\x03 \x01(\v2\x1d.orbit.api.v1.ComparedVersionR\x02to\x128\n" +
-	"\achanges\x18\x04 \x03(\v2\x1e.orbit.api.v1.DefinitionChangeR\achanges\"Z\n" +
+	"\achanges\x18\x04 \x03(\v2\x1e.orbit.api.v1.DefinitionChangeR\achanges\x12!\n" +
+	"\ttruncated\x18\x05 \x01(\bH\x00R\ttruncated\x88\x01\x01B\f\n" +
+	"\n" +
+	"_truncated\"Z\n" +
 	"\x0fComparedVersion\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12\x12\n" +
 	"\x04open\x18\x02 \x01(\x04R\x04open\x12\x19\n" +
@@ -16502,6 +16544,8 @@ func file_orbit_api_v1_orbit_proto_init() {
 		return
 	}
 	file_orbit_api_v1_orbit_proto_msgTypes[0].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[5].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[6].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[7].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[8].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[10].OneofWrappers = []any{}
@@ -16587,6 +16631,7 @@ func file_orbit_api_v1_orbit_proto_init() {
 	file_orbit_api_v1_orbit_proto_msgTypes[158].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[160].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[163].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[164].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[166].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[167].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[168].OneofWrappers = []any{}

@@ -48,14 +48,20 @@ class RegisteredWorkflow(_message.Message):
     def __init__(self, name: _Optional[str] = ..., version: _Optional[str] = ..., definition_hash: _Optional[str] = ..., created: bool = ..., warnings: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class ListWorkflowsRequest(_message.Message):
-    __slots__ = ()
-    def __init__(self) -> None: ...
+    __slots__ = ("limit", "cursor")
+    LIMIT_FIELD_NUMBER: _ClassVar[int]
+    CURSOR_FIELD_NUMBER: _ClassVar[int]
+    limit: int
+    cursor: str
+    def __init__(self, limit: _Optional[int] = ..., cursor: _Optional[str] = ...) -> None: ...
 
 class ListWorkflowsResponse(_message.Message):
-    __slots__ = ("workflows",)
+    __slots__ = ("workflows", "next_cursor")
     WORKFLOWS_FIELD_NUMBER: _ClassVar[int]
+    NEXT_CURSOR_FIELD_NUMBER: _ClassVar[int]
     workflows: _containers.RepeatedCompositeFieldContainer[WorkflowSummary]
-    def __init__(self, workflows: _Optional[_Iterable[_Union[WorkflowSummary, _Mapping]]] = ...) -> None: ...
+    next_cursor: str
+    def __init__(self, workflows: _Optional[_Iterable[_Union[WorkflowSummary, _Mapping]]] = ..., next_cursor: _Optional[str] = ...) -> None: ...
 
 class WorkflowSummary(_message.Message):
     __slots__ = ("name", "version", "description", "definition_hash", "steps", "tasks", "withdrawn_at_ms")
@@ -1992,15 +1998,17 @@ class DiffWorkflowRequest(_message.Message):
     def __init__(self, name: _Optional[str] = ..., to: _Optional[str] = ..., **kwargs) -> None: ...
 
 class DiffWorkflowResponse(_message.Message):
-    __slots__ = ("name", "to", "changes")
+    __slots__ = ("name", "to", "changes", "truncated")
     NAME_FIELD_NUMBER: _ClassVar[int]
     FROM_FIELD_NUMBER: _ClassVar[int]
     TO_FIELD_NUMBER: _ClassVar[int]
     CHANGES_FIELD_NUMBER: _ClassVar[int]
+    TRUNCATED_FIELD_NUMBER: _ClassVar[int]
     name: str
     to: ComparedVersion
     changes: _containers.RepeatedCompositeFieldContainer[DefinitionChange]
-    def __init__(self, name: _Optional[str] = ..., to: _Optional[_Union[ComparedVersion, _Mapping]] = ..., changes: _Optional[_Iterable[_Union[DefinitionChange, _Mapping]]] = ..., **kwargs) -> None: ...
+    truncated: bool
+    def __init__(self, name: _Optional[str] = ..., to: _Optional[_Union[ComparedVersion, _Mapping]] = ..., changes: _Optional[_Iterable[_Union[DefinitionChange, _Mapping]]] = ..., truncated: bool = ..., **kwargs) -> None: ...
 
 class ComparedVersion(_message.Message):
     __slots__ = ("version", "open", "at_least")
