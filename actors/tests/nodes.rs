@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use orbit_actors::api::{Complete, ListExecutions, Redrive, SendSignal};
+use orbit_actors::api::{Complete, ListExecutions, Redrive, Register, SendSignal};
 use orbit_actors::error::Code;
 
 use crate::support::nodes::{Cluster, leads, leave};
-use crate::support::{begin, complete, deploy, eventually, json, poll, register, settings, start, within};
+use crate::support::{begin, complete, deploy, eventually, json, poll, register, settings, start, within, worker};
 
 const CHAIN: &str = r#"
 name: chain
@@ -252,6 +252,32 @@ async fn every_node_lists_the_executions_that_a_leader_has_set_aside() {
         };
         let listed = eventually("the execution that is set aside", listed).await;
         assert_eq!(listed.iter().map(|summary| &summary.execution_id).collect::<Vec<_>>(), ["culprit"]);
+    }
+    cluster.end().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn worker_that_lists_the_tokens_of_another_cannot_requeue_their_tasks() {
+    let cluster = Cluster::start(3, settings(3)).await;
+    let node = cluster.node(1);
+    deploy(node, CHAIN).await;
+    let (owner, mut tasks) = (register(node, "owner", &["work"]).await, Vec::new());
+    for id in ids(6) {
+        begin(node, start("chain", &id, "{}")).await;
+        tasks.push(poll(node, &owner).await);
+    }
+    let tokens: Vec<_> = tasks.iter().map(|task| task.token.clone()).collect();
+    for node in [1, 2, 3].map(|number| cluster.node(number)) {
+        let other = node.register(Register { tokens: tokens.clone(), ..worker("other", &["pay"]) }).await.unwrap();
+        node.unregister(&other.worker_session_id).await.unwrap();
+        let other = register(node, "other", &["pay"]).await;
+        node.heartbeat(&other.worker_session_id, Some(&tokens)).await.unwrap();
+        node.unregister(&other.worker_session_id).await.unwrap();
+    }
+    for task in &tasks {
+        complete(node, task, "{}").await;
+        let history = node.history(&task.execution_id, None, 1, 100).await.unwrap().events;
+        assert!(history.iter().all(|recorded| recorded.event.name() != "StepAttemptUncertain"), "{history:?}");
     }
     cluster.end().await;
 }

@@ -112,14 +112,18 @@ impl State {
 
     /// Requeues a task whose worker is gone or does not hold it.
     pub(super) fn requeue(&mut self, token: &Token, reason: UncertainReason) {
-        let shard = self.forget(token).and_then(|dispatch| dispatch.shard);
-        self.report_lost(shard, token.clone(), reason);
+        let unverified = self.in_flight.get(token).filter(|dispatch| dispatch.shard.is_none() && !dispatch.sent_here);
+        let claimant = unverified.and_then(|claim| self.sessions.get(claim.holder)).map(|one| one.worker_id.clone());
+        match self.forget(token).and_then(|dispatch| dispatch.shard) {
+            None => self.requeue_remote(token.clone(), reason, claimant),
+            shard => self.report_lost(shard, token.clone(), reason),
+        }
     }
 
     pub(super) fn report_lost(&mut self, shard: Option<ShardId>, token: Token, reason: UncertainReason) {
         match shard.and_then(|shard| self.shards.get(&shard)) {
             Some(lead) => self.outbox.push_back(Message::Requeue(lead.handle.clone(), token, reason)),
-            None => self.requeue_remote(token, reason),
+            None => self.requeue_remote(token, reason, None),
         }
     }
 
@@ -314,6 +318,7 @@ impl State {
 
     fn restore_one(&mut self, shard: ShardId, row: InFlightTask, now: Instant) {
         let token = Arc::new(row.token);
+        let was_claimed = self.in_flight.contains_key(&token);
         if let Some(dispatch) = self.in_flight.get_mut(&token) {
             let holder = self.sessions.get(dispatch.holder);
             if holder.is_some_and(|holder| *holder.worker_id == *row.worker_id) {
@@ -329,8 +334,9 @@ impl State {
             self.send_cancel(wrong, &token);
         }
         // With partial token lists, assume that the session may hold the task even if this node has not seen the token.
-        // The only node that saw the token may have restarted since.
-        let partial = self.has_partial_lists;
+        // The only node that saw the token may have restarted since. Assume the same after another worker's claim,
+        // because it has kept this node from recording the session's own.
+        let partial = self.has_partial_lists || was_claimed;
         let may_hold = |known: &Session| known.has_unknown_tokens() || partial && !known.is_built_in();
         let holder = match self.sessions.find(&row.session) {
             None => {

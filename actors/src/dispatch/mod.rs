@@ -295,7 +295,7 @@ impl OutboxFlush<'_> {
                     let slots = grants.into_iter().map(|grant| Slot::new(self.dispatcher.clone(), grant)).collect();
                     peers.fetch(node, session, slots);
                 }
-                Message::RequeueRemote(peers, token, reason) => peers.requeue(token, reason),
+                Message::RequeueRemote(peers, token, reason, claimant) => peers.requeue(token, reason, claimant),
                 Message::StopRemote(peers, home, session, token) => peers.stop(home, session, token),
                 Message::Demand(peers) => peers.demand(),
             }

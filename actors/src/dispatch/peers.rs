@@ -38,8 +38,9 @@ pub(crate) trait Peers: Send + Sync + fmt::Debug {
     /// Fetches tasks from a peer. Each slot is passed to [`Dispatcher::deliver_fetched`] or dropped.
     fn fetch(&self, node: NodeId, session: Arc<str>, slots: Vec<Slot>);
 
-    /// Tells a remote leader that a dispatch was not received or its worker is gone.
-    fn requeue(&self, token: Token, reason: UncertainReason);
+    /// Tells a remote leader that a dispatch was not received or its worker is gone. `claimant` is set if this node
+    /// knows the token only from that worker's list. The report is then dropped unless the token was issued to it.
+    fn requeue(&self, token: Token, reason: UncertainReason, claimant: Option<Arc<str>>);
 
     /// Cancels a task of a worker connected to another node.
     fn stop(&self, home: NodeId, session: Arc<str>, token: Token);
@@ -418,13 +419,13 @@ impl State {
 
     /// Reports a lost dispatch to its remote leader. Session timeouts are not reported: the leader may still hear from
     /// the worker by another path, and detects timeouts itself.
-    pub(super) fn requeue_remote(&mut self, token: Token, reason: UncertainReason) {
+    pub(super) fn requeue_remote(&mut self, token: Token, reason: UncertainReason, claimant: Option<Arc<str>>) {
         if reason == UncertainReason::WorkerLost {
             return;
         }
         let led_here = self.shards.values().any(|lead| lead.handle.owns(&token.execution_id));
         if let Some(peers) = self.peers.clone().filter(|_| !led_here) {
-            self.outbox.push_back(Message::RequeueRemote(peers, token, reason));
+            self.outbox.push_back(Message::RequeueRemote(peers, token, reason, claimant));
         }
     }
 

@@ -119,7 +119,7 @@ pub(super) enum Message {
     /// Drops a shard handle outside the lock. Dropping the handle may drop a slot, which takes the lock.
     DropHandle(Arc<dyn ShardHandle>),
     Fetch(Arc<dyn Peers>, NodeId, Arc<str>, Vec<Grant>),
-    RequeueRemote(Arc<dyn Peers>, Token, UncertainReason),
+    RequeueRemote(Arc<dyn Peers>, Token, UncertainReason, Option<Arc<str>>),
     StopRemote(Arc<dyn Peers>, NodeId, Arc<str>, Token),
     Demand(Arc<dyn Peers>),
 }

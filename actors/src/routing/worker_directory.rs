@@ -199,12 +199,18 @@ impl<E: Environment> Peers for DirectoryPeers<E> {
         tokio::spawn(async move { workers.fetch(node, session, slots).await });
     }
 
-    fn requeue(&self, token: Token, reason: UncertainReason) {
+    fn requeue(&self, token: Token, reason: UncertainReason, claimant: Option<Arc<str>>) {
         let Some(router) = self.0.upgrade().and_then(|workers| workers.router()) else { return };
         tokio::spawn(async move {
             let id = token.execution_id.clone();
+            let shard = router.shard(&id);
+            if claimant.is_some()
+                && shard.worker_of(token.clone()).await.ok().flatten().as_deref() != claimant.as_deref()
+            {
+                return;
+            }
             // Ignore a failure: the next leader fetches the sessions' tokens and detects the loss itself.
-            let _ = router.shard(&id).request(&id, Request::Requeue { token, reason }).await;
+            let _ = shard.request(&id, Request::Requeue { token, reason }).await;
         });
     }
 

@@ -149,7 +149,7 @@ impl Peers for FakePeers {
         self.note(PeerCall::Fetch(node, session.to_string(), slots));
     }
 
-    fn requeue(&self, token: Token, reason: UncertainReason) {
+    fn requeue(&self, token: Token, reason: UncertainReason, _: Option<Arc<str>>) {
         self.note(PeerCall::Requeue(token, reason));
     }
 

@@ -19,7 +19,7 @@ impl Peers for FakePeers {
         self.fetched.lock().unwrap().push((node, session.to_string(), slots));
     }
 
-    fn requeue(&self, token: Token, reason: UncertainReason) {
+    fn requeue(&self, token: Token, reason: UncertainReason, _: Option<Arc<str>>) {
         self.lost.lock().unwrap().push((token, reason));
     }
 
@@ -300,4 +300,20 @@ async fn slot_lent_by_a_peer_is_not_lent_to_a_third_node() {
     dispatcher.restore_in_flight(1, vec![], Instant::now());
     dispatcher.enqueue(1, ready("pay", "1/local", 2));
     assert_eq!(shard.names(), ["1/local"]);
+}
+
+/// Regression: a follower kept the first claim of a token, and ignored that of its real holder. As the next leader, it
+/// then declared the task lost.
+#[tokio::test(start_paused = true)]
+async fn task_that_another_worker_claimed_survives_a_leader_change() {
+    let (dispatcher, _) = dispatcher_with_peers();
+    let token = token("1/a", 1);
+    register_from_peer(&dispatcher, session("other", &[&token]));
+    register_from_peer(&dispatcher, session("w", &[&token]));
+    let shard = lead(&dispatcher, 1);
+    dispatcher.restore_in_flight(1, vec![held(&token, "w")], Instant::now());
+    dispatcher.unregister("other");
+    assert_eq!(shard.lost(), []);
+    dispatcher.unregister("w");
+    assert_eq!(shard.lost(), [(token, UncertainReason::Unregistered)]);
 }
