@@ -70,8 +70,8 @@ pub(crate) fn disk_full() -> Error {
 
 /// The error for a group in which the disks of a quorum are nearly full. The request had no effect.
 pub(crate) fn read_only() -> Error {
-    let message = "the disks of most replicas are nearly full, so only deletions are accepted; free up space, then \
-                   retry";
+    let message = "the disks of most replicas are nearly full, so only deletions and forced cancels are accepted; \
+                   free up space, then retry";
     Error::new(Code::Overloaded, message).with_details(json!({ "reason": "DISK_FULL" }))
 }
 

@@ -206,6 +206,12 @@ impl ClusterHealth {
         !voters.is_empty() && self.filter(voters, now, critical).len() > voters.len() / 2
     }
 
+    /// True if the disk of this node, or those of a quorum of `voters`, are at least full.
+    pub(crate) fn is_full(&self, voters: &BTreeSet<NodeId>, now: Instant) -> bool {
+        let full = |health: Option<NodeHealth>| health.is_some_and(|one| one.disk >= DiskLevel::Full);
+        full(Some(self.own())) || self.filter(voters, now, full).len() > voters.len() / 2
+    }
+
     /// Decides whether an execution may start here. Calls `voters` only if needed.
     pub(crate) fn start_policy(&self, voters: impl FnOnce() -> BTreeSet<NodeId>, now: Instant) -> StartPolicy {
         let Some(since) = self.with(|state| state.own.full_since) else { return StartPolicy::Accept };

@@ -244,3 +244,59 @@ async fn node_with_a_wrong_clock_gives_up_leadership_until_it_is_corrected() {
     }
     cluster.end().await;
 }
+
+const LOOP: &str = "{name: loop, version: 1.0.0, signals: {go: {}}, steps: [{id: a, continue_as_new: {input: {}}}]}";
+
+/// A node whose disk fills up to `percent` while the executions `a` and `b` continue as new without a wait.
+async fn node_with_loops(percent: u64) -> Cluster {
+    let cluster = Cluster::start(1, settings(1)).await;
+    let node = cluster.node(1);
+    deploy(node, LOOP).await;
+    for id in ["a", "b"] {
+        begin(node, start("loop", id, "{}")).await;
+    }
+    cluster.disk(1, percent);
+    for id in ["a", "b"] {
+        eventually("a refusal", async || node.signal(signal(id, false)).await.err().filter(is_disk)).await;
+    }
+    cluster
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn endless_loop_waits_on_a_full_disk_and_can_be_paused_and_cancelled() {
+    let cluster = node_with_loops(91).await;
+    let node = cluster.node(1);
+    let run = async || node.show("b", None).await.unwrap().summary.run;
+    let held = run().await;
+    assert_eq!(node.delete("b").await.unwrap_err().code, Code::ExecutionRunning);
+    assert_eq!(node.pause("a").await.unwrap().summary.status, "PAUSED");
+    node.resume("a").await.unwrap();
+    assert_eq!(node.cancel("a", "", false).await.unwrap().summary.status, "CANCELLED");
+    node.delete("a").await.unwrap();
+    assert_eq!(run().await, held);
+    cluster.disk(1, 10);
+    eventually("further runs", async || (run().await > held).then_some(())).await;
+    cluster.end().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn endless_loop_can_be_force_cancelled_and_deleted_on_a_critical_disk() {
+    let mut cluster = node_with_loops(96).await;
+    let (node, address) = (cluster.node(1), cluster.address(1));
+    assert_eq!(within(20, "a refusal", node.delete("a")).await.unwrap_err().code, Code::ExecutionRunning);
+    assert_eq!(node.cancel("a", "", true).await.unwrap().summary.status, "CANCELLED");
+    node.delete("a").await.unwrap();
+
+    cluster.stop(1).await;
+    cluster.restart(1, &address).await;
+    let node = cluster.node(1);
+    eventually("a read-only leader", async || (node.has_read_only_shards() && leads(node) == 1).then_some(())).await;
+    for action in [BatchAction::Cancel { reason: String::new(), force: true }, BatchAction::Delete] {
+        let filter = ListExecutions { workflow: Some("loop".to_owned()), ..ListExecutions::default() };
+        let batch = node.start_batch(StartBatch { filter, action, dry_run: false }).await.unwrap().batch_id.unwrap();
+        eventually("the batch", async || (node.batch(&batch).await.unwrap().done == 1).then_some(())).await;
+    }
+    assert_eq!(node.show("b", None).await.unwrap_err().code, Code::NotFound);
+    cluster.assert_equal().await;
+    cluster.end().await;
+}

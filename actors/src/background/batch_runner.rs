@@ -14,7 +14,6 @@ use std::time::Duration;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use orbit_raft::Environment;
-use orbit_wire::engine::batch_record::Action;
 use orbit_wire::engine::{BatchError, BatchRecord};
 use tokio::time::Instant;
 
@@ -96,7 +95,7 @@ async fn run_batch<E: Environment>(router: &Arc<Router<E>>, shard: &Shard<E>, ra
         if record.finished_at_ms.is_some() {
             return Ok(());
         }
-        if !matches!(record.action, Some(Action::Delete(_))) && shard.context.is_read_only() {
+        if !record.action.as_ref().is_some_and(batch::runs_while_read_only) && shard.context.is_read_only() {
             shard.context.until_writable().await;
             continue;
         }

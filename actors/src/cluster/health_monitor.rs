@@ -28,8 +28,8 @@ pub(super) async fn run<E: Environment>(cluster: Arc<Cluster<E>>, disk: DiskProb
         join_all(peers(&cluster, &topology).into_iter().map(|node| poll_peer(&cluster, node, sessions))).await;
     }
     loop {
-        tokio::time::sleep(INTERVAL).await;
         let health = &cluster.peers.health;
+        await_next_round::<E>(&disk, health).await;
         let topology = cluster.topology().unwrap_or_default();
         let ((), heard) = tokio::join!(measure_disk::<E>(&disk, health), poll_peers(&cluster, &topology));
         cluster.router.leaders.expire();
@@ -41,6 +41,17 @@ pub(super) async fn run<E: Environment>(cluster: Arc<Cluster<E>>, disk: DiskProb
         check_clock(&clocks, &cluster);
         update_read_only(&cluster);
     }
+}
+
+/// Waits for [`INTERVAL`]. A disk at the warning level is measured meanwhile, because one execution can take a small
+/// disk past all further levels within a second.
+async fn await_next_round<E: Environment>(disk: &DiskProbe, health: &ClusterHealth) {
+    let (began, parts) = (Instant::now(), if health.own().disk == DiskLevel::Warning { 10 } else { 1 });
+    for part in 1..parts {
+        tokio::time::sleep_until(began + INTERVAL * part / parts).await;
+        measure_disk::<E>(disk, health).await;
+    }
+    tokio::time::sleep_until(began + INTERVAL).await;
 }
 
 pub(crate) async fn measure_disk<E: Environment>(disk: &DiskProbe, health: &ClusterHealth) {

@@ -216,7 +216,7 @@ impl<E: Environment> Context<E> {
         self.expiries.notify_one();
     }
 
-    /// True if the shard accepts only deletions.
+    /// True if the shard accepts only deletions and forced cancels.
     pub(crate) fn is_read_only(&self) -> bool {
         *self.read_only.borrow()
     }
@@ -229,6 +229,11 @@ impl<E: Environment> Context<E> {
     pub(crate) async fn until_writable(&self) {
         // The wait cannot fail, because `self` owns the sender.
         let _ = self.read_only.subscribe().wait_for(|read_only| !read_only).await;
+    }
+
+    /// True if the disk of this node is full, or those of a quorum of the shard's voters.
+    pub(crate) fn is_disk_full(&self) -> bool {
+        self.health.is_full(&self.group.status().voters, Instant::now())
     }
 
     /// Refuses to start an execution if this node's disk is full. Call it before changing anything.

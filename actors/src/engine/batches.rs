@@ -110,7 +110,7 @@ impl<E: Environment> Engine<E> {
             shard.require_format(format::MIGRATIONS)?;
         }
         let (open, shard_now_ms) = shard.open_batches().await?;
-        if shard.is_read_only() && !matches!(request.action, Some(BatchAction::Delete)) {
+        if shard.is_read_only() && !batch::runs_while_read_only(&action) {
             return Err(read_only());
         }
         if open >= OPEN_MAX {

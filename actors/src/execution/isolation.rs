@@ -26,7 +26,8 @@ impl<E: Environment> ExecutionActorState<E> {
     pub(super) async fn decide_batch(&mut self, commit: &mut CommitBatch) -> bool {
         let (context, id) = (Arc::clone(&self.context), Arc::clone(&self.id));
         let is_unfinished = self.must_proceed();
-        if self.can_force_cancel() || (!is_unfinished && self.queue.starts_with(Input::is_removal) && !commit.flush) {
+        let may_remove = !is_unfinished || self.blocked;
+        if self.can_force_cancel() || (may_remove && self.queue.starts_with(Input::is_removal) && !commit.flush) {
             let end = || {
                 self.fill_without_rules(commit);
                 self.close(commit);

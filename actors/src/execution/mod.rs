@@ -35,6 +35,7 @@ mod close;
 mod commit_batch;
 mod decide;
 mod deferred;
+mod disk_space;
 mod effects;
 mod encode;
 mod failed_commit;
@@ -129,7 +130,7 @@ pub(crate) struct ExecutionActorState<E: Environment> {
     flush: Flush,
     /// The time of the scheduled attempt to continue a split decision whose commit failed.
     continues_at: Option<Instant>,
-    /// True while the actor waits for the shard to become writable.
+    /// True while the actor waits for disk space.
     blocked: bool,
     /// True if another node now leads the shard, or the shard has abandoned this actor.
     resigned: bool,
@@ -234,17 +235,6 @@ impl<E: Environment> ExecutionActorState<E> {
         }
     }
 
-    /// True if the actor must wait: a decision split over several commits cannot continue while the shard is read-only,
-    /// and no input may overtake it. Schedules an attempt to resume the decision once the shard is writable.
-    fn is_blocked(&mut self) -> bool {
-        let was = self.blocked;
-        self.blocked = self.must_proceed() && self.context.is_read_only();
-        if self.blocked && !was {
-            self.retry_later(vec![Input::Proceed]);
-        }
-        self.blocked
-    }
-
     /// Fills a commit batch, either by continuing a decision that was split over several commits or by handling queued
     /// inputs.
     fn fill_batch(&mut self, commit: &mut CommitBatch) {
@@ -300,19 +290,9 @@ impl<E: Environment> ExecutionActorState<E> {
     /// Finds a queued pause, or a cancel in a request or a message, for a run that has just begun. These are the only
     /// inputs that reach a workflow that never waits.
     fn take_interrupt(&mut self, commit: &mut CommitBatch) -> Option<Interrupt> {
-        let loaded = self.loaded.as_ref().filter(|loaded| loaded.begun)?;
+        self.loaded.as_ref().filter(|loaded| loaded.begun)?;
         let Some(envelope) = self.queue.take_first(Input::is_interrupt) else {
-            // Look for a cancel in a message. It stays queued, and has no effect when it is handled later.
-            return self.queue.find_map(|input| match input {
-                Input::Request(Request::Messages(batch)) => batch
-                    .messages
-                    .iter()
-                    .find_map(|(_, message)| {
-                        requested_cancel(&loaded.run, message).or_else(|| self.cancel_by_limit(commit, message))
-                    })
-                    .map(Interrupt::Cancel),
-                _ => None,
-            });
+            return self.cancel_in_messages(commit).map(Interrupt::Cancel);
         };
         commit.inputs += 1;
         commit.permits.extend(envelope.permit);
@@ -320,6 +300,17 @@ impl<E: Environment> ExecutionActorState<E> {
         Some(match envelope.input {
             Input::Request(Request::Cancel { reason, force }) => Interrupt::Cancel(Cancel { reason, force }),
             _ => Interrupt::Pause,
+        })
+    }
+
+    /// Finds a cancel in a queued message. The message stays queued, and has no effect when it is handled later.
+    fn cancel_in_messages(&self, commit: &mut CommitBatch) -> Option<Cancel> {
+        let run = &self.loaded.as_ref()?.run;
+        self.queue.find_map(|input| match input {
+            Input::Request(Request::Messages(batch)) => batch.messages.iter().find_map(|(_, message)| {
+                requested_cancel(run, message).or_else(|| self.cancel_by_limit(commit, message))
+            }),
+            _ => None,
         })
     }
 

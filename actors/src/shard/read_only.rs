@@ -2,6 +2,7 @@
 //!
 //! ```text
 //!   removals, heartbeats                 accepted: they free space or write nothing
+//!   forced cancels                       accepted: only a finished execution can be removed
 //!   starts, signals, cancels, …          rejected: the caller can retry or free space
 //!   results                              held briefly, then rejected: the worker logs the reason and resends
 //!   messages, timers, requeues           deferred: they would be lost or merely resent
@@ -38,7 +39,9 @@ pub(crate) enum ReadOnlyPolicy {
 pub(crate) fn policy_for(input: &Input) -> ReadOnlyPolicy {
     match input {
         Input::Request(request) => match request {
-            Request::Remove | Request::TaskHeartbeat { .. } => ReadOnlyPolicy::Accept,
+            Request::Remove | Request::Cancel { force: true, .. } | Request::TaskHeartbeat { .. } => {
+                ReadOnlyPolicy::Accept
+            }
             Request::Start(_) | Request::Signal(_) | Request::Cancel { .. } => ReadOnlyPolicy::Reject,
             Request::Pause | Request::Resume | Request::Redrive { .. } => ReadOnlyPolicy::Reject,
             Request::Migrate(_) | Request::Rerun(_) | Request::SignalByKey(_) => ReadOnlyPolicy::Reject,

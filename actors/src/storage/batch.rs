@@ -198,6 +198,11 @@ pub(crate) fn query_for(action: Option<&Action>, query: ExecutionQuery) -> Execu
     if matches!(action, Some(Action::Migrate(_))) { query.open_by_default() } else { query }
 }
 
+/// True for the actions that an operator needs to free disk space.
+pub(crate) fn runs_while_read_only(action: &Action) -> bool {
+    matches!(action, Action::Delete(_) | Action::Cancel(BatchCancel { force: true, .. }))
+}
+
 pub(crate) fn stored_action(action: Option<BatchAction>, migrate: Option<BatchMigrate>) -> Result<Action> {
     let missing = || Error::new(Code::InvalidRequest, "`version` is missing; name the version to migrate to");
     let Some(action) = action else { return migrate.map(Action::Migrate).ok_or_else(missing) };
