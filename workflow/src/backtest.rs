@@ -17,6 +17,7 @@ use std::sync::Arc;
 
 use crate::definition::Definition;
 use crate::event::Recorded;
+use crate::stop::is_stopped;
 
 mod compare;
 mod inputs;
@@ -57,6 +58,9 @@ pub fn backtest(
     if simulation.start()? {
         simulation.run();
         simulation.compare_end();
+    }
+    if is_stopped() {
+        return Err("the backtest takes too long; export the history, and backtest the file".to_owned());
     }
     Ok(simulation.report.differences)
 }

@@ -20,7 +20,7 @@
 //! - [`command`]: external commands and their results
 //! - [`replay`]: checks a recorded history by deciding it again
 //! - `migration`, `rerun`: continue a run under another definition, or in a new execution
-//! - `diff`, `preview`, `backtest`: show what a definition or a command would change
+//! - `diff`, `preview`, `backtest`: show what a definition or a command would change; `stop` ends them early
 //! - [`case`]: workflow tests with mocked tasks and simulated time
 
 #![warn(missing_docs, unreachable_pub)]
@@ -52,6 +52,7 @@ mod rerun;
 mod retry_after;
 mod rfc3339;
 pub mod state;
+mod stop;
 pub mod value;
 
 #[allow(deprecated)]

@@ -9,6 +9,7 @@ use crate::event::{
 };
 use crate::key::{self, Key};
 use crate::state::{Head, Work};
+use crate::stop::is_stopped;
 use crate::value::Payload;
 
 mod effects;
@@ -44,10 +45,10 @@ pub struct Preview {
 pub fn preview<C: Command>(mut run: Run, now_ms: u64, command: C) -> Result<(C::Answer, Preview), Refusal> {
     let before = run.state().head.clone();
     let (answer, batch) = run.handle(now_ms, command)?;
-    let (effects, pending, preview) = Default::default();
+    let (effects, pending) = Default::default();
+    let preview = Preview { head: before.clone(), ..Preview::default() };
     let mut trial = Trial { run, before, effects, pending, preview, shown_bytes: 0 };
     trial.follow(batch, false);
-    trial.preview.head = trial.run.state().head.clone();
     while !trial.preview.truncated
         && let Some(key) = trial.pending.pop_front()
     {
@@ -71,6 +72,14 @@ struct Trial {
 impl Trial {
     fn follow(&mut self, mut batch: Batch, is_later: bool) {
         loop {
+            if is_stopped() {
+                // Discard the batch, because the stop may have failed its expressions.
+                self.preview.truncated = true;
+                return;
+            }
+            if !is_later {
+                self.preview.head = self.run.state().head.clone();
+            }
             batch.events.into_iter().for_each(|recorded| self.note(recorded, is_later));
             let (head, before) = (&self.run.state().head, &self.before);
             self.preview.truncated =

@@ -11,6 +11,7 @@ use crate::definition::Definition;
 use crate::event::{Event, Recorded, Seq};
 use crate::key::Key;
 use crate::state::Execution;
+use crate::stop::is_stopped;
 
 /// The candidate may write twice the recorded history, plus this many events and bytes.
 const EXTRA_EVENTS_MAX: u64 = 10_000;
@@ -85,7 +86,10 @@ impl<'a> Simulation<'a> {
     /// Applies inputs until none is left, or the history cannot tell what happens next.
     pub(super) fn run(&mut self) {
         let mut is_certain = self.settle(self.state.head.seq);
-        while is_certain && let Some(((at_ms, seq, _), input)) = self.inputs.pop_first() {
+        while is_certain
+            && !is_stopped()
+            && let Some(((at_ms, seq, _), input)) = self.inputs.pop_first()
+        {
             if !self.is_relevant(&input) {
                 continue;
             }
@@ -106,7 +110,7 @@ impl<'a> Simulation<'a> {
             return true;
         }
         while let Some(event) = self.decide() {
-            if self.barrier.is_some() && couples_steps(&event) {
+            if is_stopped() || (self.barrier.is_some() && couples_steps(&event)) {
                 return false;
             }
             if self.exceeds_budget() {

@@ -188,6 +188,9 @@ impl Expression {
     ) -> Result<T, EvalError> {
         let (program, budget) = (&self.0.program, host.budget());
         let run = || {
+            if crate::stop::is_stopped() {
+                return Err(EvalError::new("the evaluation was stopped"));
+            }
             // Fail before the first node if the shared steps have run out.
             budget.steps(1)?;
             if program.nests_too_deep && budget.is_current() {
