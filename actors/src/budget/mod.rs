@@ -3,8 +3,10 @@
 //! - `background`: timers, messages, batch operations and retention
 //! - `bytes`: large requests and large commits
 //! - `decisions`, `worker_threads`: concurrent decisions, and the threads that they run on
+//! - `inputs`: documents being compiled, and webhook bodies being mapped
 //! - `parsing`: large JSON in requests
 //! - `reads`: reads of stored state
+//! - `trials`: backtests, previews and migration checks
 //!
 //! All shards use the same budgets, so a shard that cannot commit must not hold its share forever. A share of the
 //! `background` or `bytes` budget therefore expires after a time, and the work that held it continues outside the
@@ -13,13 +15,16 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::sync::{Semaphore, SemaphorePermit, oneshot};
+use orbit_raft::Environment;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, SemaphorePermit, oneshot};
 
 mod background;
 mod bytes;
 mod decisions;
+mod inputs;
 mod parsing;
 mod reads;
+mod trials;
 mod worker_threads;
 
 pub(crate) use background::BackgroundBudget;
@@ -34,8 +39,11 @@ pub(crate) use worker_threads::share_woken_task;
 pub(crate) struct Budgets {
     pub(crate) background: BackgroundBudget,
     pub(crate) bytes: ByteBudget,
+    pub(crate) compilations: inputs::InputBudget,
     pub(crate) decisions: DecisionBudget,
     pub(crate) reads: ReadBudget,
+    pub(crate) trials: trials::TrialBudget,
+    pub(crate) webhooks: inputs::InputBudget,
 }
 
 /// A share of a budget. It is returned when its last clone is dropped, or when it expires.
@@ -76,6 +84,18 @@ impl Pool {
 async fn with_permit<T>(permits: &Semaphore, work: impl FnOnce() -> T) -> T {
     let _permit = acquire(permits).await;
     work()
+}
+
+/// Runs a job on the blocking pool. It keeps its permit even if this future is dropped.
+async fn spawn_with_permit<E: Environment, T: Send + 'static>(
+    permit: OwnedSemaphorePermit,
+    job: impl FnOnce() -> T + Send + 'static,
+) -> Option<T> {
+    E::spawn_blocking(move || {
+        let _permit = permit;
+        job()
+    })
+    .await
 }
 
 async fn acquire(permits: &Semaphore) -> Option<SemaphorePermit<'_>> {

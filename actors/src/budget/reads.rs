@@ -9,19 +9,22 @@ use std::sync::Arc;
 use orbit_raft::Environment;
 use tokio::sync::Semaphore;
 
-use super::with_permit;
+use super::{spawn_with_permit, with_permit};
 
 /// Maximum concurrent reads for clients. Each can hold a response of several megabytes.
 const CLIENT_READS_MAX: usize = 32;
 const EXECUTION_READS_MAX: usize = 128;
 /// Maximum concurrent scans of many executions. Each can keep a core busy for a second.
 const SCANS_MAX: usize = 4;
+/// Maximum concurrent reads that evaluate expressions. Each can parse a payload into 150 MiB.
+const EVALUATIONS_MAX: usize = 4;
 
 /// Limits the threads that can wait for the disk. Clients and executions have separate limits, so that client reads do
 /// not delay executions.
 #[derive(Debug)]
 pub(crate) struct ReadBudget {
     clients: Semaphore,
+    evaluations: Semaphore,
     executions: Semaphore,
     scans: Arc<Semaphore>,
 }
@@ -30,6 +33,7 @@ impl Default for ReadBudget {
     fn default() -> Self {
         Self {
             clients: Semaphore::new(CLIENT_READS_MAX),
+            evaluations: Semaphore::new(EVALUATIONS_MAX),
             executions: Semaphore::new(EXECUTION_READS_MAX),
             scans: Arc::new(Semaphore::new(SCANS_MAX)),
         }
@@ -47,12 +51,12 @@ impl ReadBudget {
         &self,
         scan: impl FnOnce() -> T + Send + 'static,
     ) -> Option<T> {
-        let permit = Arc::clone(&self.scans).acquire_owned().await.ok()?;
-        E::spawn_blocking(move || {
-            let _permit = permit;
-            scan()
-        })
-        .await
+        spawn_with_permit::<E, T>(Arc::clone(&self.scans).acquire_owned().await.ok()?, scan).await
+    }
+
+    /// Runs a client's read that evaluates expressions.
+    pub(crate) async fn for_evaluation<T>(&self, read: impl FnOnce() -> T) -> T {
+        with_permit(&self.evaluations, read).await
     }
 
     /// Runs the reads that load or end an execution. Decisions, which load rows on demand, have their own budget.

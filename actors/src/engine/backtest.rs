@@ -12,7 +12,7 @@ use workflow::internal::BacktestDifference;
 use super::Engine;
 use super::migration_check::truncate_groups;
 use crate::api::query::ExecutionQuery;
-use crate::definitions::{compile_source, not_compiled};
+use crate::definitions::compile_source;
 use crate::error::{Code, Error, Result};
 use crate::routing::migration::Candidate;
 
@@ -22,8 +22,8 @@ const EXAMPLES_MAX: usize = 3;
 impl<E: Environment> Engine<E> {
     /// Compiles the document to backtest: the only one in `source`, or the only one of `workflow`.
     pub async fn compile_candidate(&self, source: String, format: Format, workflow: Option<&str>) -> Result<Candidate> {
-        let compiled = self.router()?.budgets.reads.for_scan::<E, _>(move || compile_source(&source, format)).await;
-        let documents = compiled.ok_or_else(not_compiled)??.into_iter().map(|one| one.compiled);
+        let compiled = self.compile_within_budget(source.len(), move || compile_source(&source, format)).await;
+        let documents = compiled??.into_iter().map(|one| one.compiled);
         let mut candidates = documents.filter(|one| workflow.is_none_or(|name| name == one.definition.name));
         let message = match (candidates.next(), candidates.next()) {
             (Some(only), None) => {

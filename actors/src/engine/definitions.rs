@@ -1,5 +1,7 @@
 //! Registers and reads workflow definitions.
 
+use std::sync::Arc;
+
 use orbit_raft::Environment;
 use orbit_wire::api as pb;
 use tokio::time::Instant;
@@ -7,6 +9,7 @@ use workflow::document::Format;
 
 use super::{Engine, warnings};
 use crate::api::{RegisteredWorkflow, StoredWorkflow, WorkflowSummary};
+use crate::definitions::not_compiled;
 use crate::error::Result;
 use crate::failure::read_only;
 use crate::routing::Router;
@@ -23,7 +26,20 @@ impl<E: Environment> Engine<E> {
         let warn = |definition: &workflow::definition::Definition| {
             warnings::registry_warnings(definition, &router.dispatcher, &router.definitions)
         };
+        // The compiled documents stay in memory until they are committed.
+        let _permit = router.budgets.compilations.acquire(source.len()).await;
         router.definitions.deploy(source.to_owned(), format, warn).await
+    }
+
+    /// Runs a job that compiles or validates a text of this size, once the node's budget has room for it.
+    #[doc(hidden)]
+    pub async fn compile_within_budget<T: Send + 'static>(
+        &self,
+        bytes: usize,
+        job: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<T> {
+        let budgets = Arc::clone(&self.router()?.budgets);
+        budgets.compilations.run::<E, T>(bytes, job).await.ok_or_else(not_compiled)
     }
 
     /// All registered workflows, by name, newest version first.

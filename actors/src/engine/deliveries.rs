@@ -115,7 +115,9 @@ impl<E: Environment> Engine<E> {
     ) -> Result<Outcome> {
         let (request, shared) = (request?, Arc::clone(webhook));
         delivery.delivery_id = Some(request.default_id.clone());
-        let mapped = E::spawn_blocking(move || shared.mapping()?.apply(&request)).await.ok_or_else(shutting_down)??;
+        // The job owns the request, so the parsed body is freed before the budget is.
+        let (bytes, map) = (request.body.len(), move || shared.mapping()?.apply(&request));
+        let mapped = self.router()?.budgets.webhooks.run::<E, _>(bytes, map).await.ok_or_else(shutting_down)??;
         let Some(mapped) = mapped else { return Ok(Outcome::Filtered) };
         let effect_id = webhook.effect_id(&mapped.id);
         delivery.delivery_id = Some(mapped.id);

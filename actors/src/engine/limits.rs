@@ -20,7 +20,7 @@ use super::definitions::check_writable;
 use crate::cluster::members;
 use crate::definitions::Definitions;
 use crate::error::{Code, Error, Result};
-use crate::failure::{of_storage, shutting_down};
+use crate::failure::of_storage;
 use crate::format;
 use crate::limit::settings::{self, refused};
 use crate::limit::{Catalog, KEY_BYTES_MAX, Limit, Target};
@@ -61,7 +61,7 @@ impl<E: Environment> Engine<E> {
         settings::check_name(&request.name)?;
         let (router, name, given) = (self.router()?, request.name.clone(), request.settings.clone());
         let parse = move || settings::parse(&given.unwrap_or_default()).map(|record| Limit::new(name, record));
-        let mut limit = E::spawn_blocking(parse).await.ok_or_else(shutting_down)??;
+        let mut limit = self.compile_within_budget(request.encoded_len(), parse).await??;
         check_scope(&limit, scope)?;
         let unused = unused_warning(&limit, &router.definitions).await?;
         let warnings = unused.into_iter().chain(override_warning(&limit.record)).collect();

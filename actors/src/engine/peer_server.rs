@@ -72,7 +72,13 @@ impl<E: Environment> Engine<E> {
             question::What::Await(question) => {
                 replica_of(&running, &question.execution_id)?.handle_forwarded_wait(from, question).await
             }
-            question::What::ReadShards(read) => running.router.serve_read(read).await.map(answer::What::ReadShards),
+            question::What::ReadShards(read) => {
+                running.router.serve_read(from, read).await.map(answer::What::ReadShards)
+            }
+            question::What::CancelRead(read_id) => {
+                running.router.read_cancellations.cancel(from, read_id);
+                Ok(answer::What::Done(Done {}))
+            }
             question::What::Elected(report) => {
                 running.router.leaders.observe(from, &report);
                 Ok(answer::What::Done(Done {}))

@@ -16,7 +16,7 @@ use workflow::command::{self, Run};
 
 use super::Engine;
 use crate::error::{Code, Error, Result};
-use crate::failure::{of_refusal, shutting_down};
+use crate::failure::of_refusal;
 use crate::format;
 use crate::routing::ShardClient;
 use crate::schedule::settings::{self, Desired};
@@ -194,13 +194,13 @@ impl<E: Environment> Engine<E> {
     /// Checks that the workflow exists and accepts the input, by beginning a run that is then discarded.
     async fn check_start(&self, id: &str, settings: &ScheduleSettings, input: &Bytes, now_ms: u64) -> Result<()> {
         let definition = self.definition_to_start(&settings.workflow, settings.version.as_deref(), None).await?;
-        let (id, input) = (id.to_owned(), input.clone());
+        let (id, bytes, input) = (id.to_owned(), input.len(), input.clone());
         let begin = move || {
             let (mut run, start) = (Run::new(definition, &*id), command::Start::with_input(settings::payload(&input)?));
             let begun = run.begin(now_ms, command::Start { schedule: Some((id, now_ms)), ..start });
             begun.map(drop).map_err(|refusal| of_refusal(&refusal))
         };
-        E::spawn_blocking(begin).await.ok_or_else(shutting_down)?
+        self.compile_within_budget(bytes, begin).await?
     }
 
     fn schedule_shard(&self, id: &str) -> Result<ShardClient<E>> {

@@ -12,7 +12,7 @@ use super::Engine;
 use super::definitions::check_writable;
 use crate::cluster::members;
 use crate::error::{Code, Error, Result};
-use crate::failure::{of_storage, shutting_down};
+use crate::failure::of_storage;
 use crate::format;
 use crate::routing::Router;
 use crate::storage::{table, webhooks};
@@ -27,7 +27,9 @@ const ATTEMPTS_MAX: usize = 100;
 impl<E: Environment> Engine<E> {
     /// Validates and normalizes all settings except those of the signature.
     pub async fn check_webhook_settings(&self, given: WebhookSettings) -> Result<WebhookSettings> {
-        let valid = E::spawn_blocking(move || settings::normalize(given)).await.ok_or_else(shutting_down)??;
+        let valid = self
+            .compile_within_budget(prost::Message::encoded_len(&given), move || settings::normalize(given))
+            .await??;
         let definition = self.router()?.definitions.resolve(&valid.workflow, valid.version.as_deref()).await?;
         settings::check_signal(&valid, &definition).map(|()| valid)
     }

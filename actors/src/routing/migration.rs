@@ -4,14 +4,13 @@
 use std::sync::Arc;
 
 use orbit_raft::Environment;
-use orbit_raft::internal::block_in_place;
 use orbit_raft::state_store::read::Reader;
 use orbit_wire::api as pb;
 use orbit_wire::engine::RunRecord;
 use serde::{Deserialize, Serialize};
 use workflow::command::{Cancel, Command, Run, SendSignal};
 use workflow::definition::Definition;
-use workflow::internal::{Effect, MigrationFinding, Preview, preview};
+use workflow::internal::{Effect, MigrationFinding, Preview, StopFlag, preview};
 use workflow::state::Execution;
 use workflow::value::Payload;
 
@@ -19,6 +18,7 @@ use super::query::definition_missing;
 use super::wire::DefinitionLookup;
 use super::{LocalReplica, ReadRegistry, ShardClient, ShardRead};
 use crate::api::Redrive;
+use crate::context::Context;
 use crate::error::{Code, Error, Result};
 use crate::execution::migrate::add_findings;
 use crate::execution::request::{Migrate, redrive_command};
@@ -116,12 +116,17 @@ impl CheckMigration {
         let Self { at_next_run, drop_compensations, .. } = *self;
         let definition = target_definition(replica, &self.definition_hash).await?;
         let request = Migrate { definition, at_next_run, drop_compensations, redrive: self.redrive.clone() };
-        let check = |run: Run, record: &RunRecord| {
+        let check = move |run: Run, record: &RunRecord, now_ms, stop: &StopFlag| {
             let mut response = request.precheck(&run, record.annotations.len(), record.next_version.as_deref());
             if request.at_next_run || !response.obstacles.is_empty() {
                 return Ok((response, Preview::default()));
             }
-            let previewed = preview(run, replica.now_ms(), request.command()?);
+            let command = request.command()?;
+            let previewed = stop.scope(|| preview(run, now_ms, command));
+            if stop.is_set() {
+                let message = "checking the migration takes too long; simplify the expressions of the target version";
+                return Err(Error::new(Code::InvalidRequest, message));
+            }
             let (mut check, mut preview) = previewed.map_err(|refusal| of_refusal(&refusal))?;
             let warnings = check.warnings.clone().into_iter().map(|MigrationFinding { step, message }| Effect {
                 kind: "warning",
@@ -141,12 +146,13 @@ impl CheckMigration {
             preview.effects.extend(warnings);
             Ok((response, preview))
         };
-        with_copy(replica, &self.id, check).await
+        run_trial(replica, &self.id, check).await
     }
 }
 
 impl ShardRead for CheckMigration {
     const NAME: &'static str = "execution.check_migration";
+    const IS_CANCELLABLE: bool = true;
     type Output = Proto<pb::MigrateExecutionResponse>;
 
     async fn run<E: Environment>(&self, replica: &LocalReplica<E>) -> Result<Self::Output> {
@@ -159,6 +165,7 @@ struct PreviewMigration(CheckMigration);
 
 impl ShardRead for PreviewMigration {
     const NAME: &'static str = "execution.preview_migration";
+    const IS_CANCELLABLE: bool = true;
     type Output = Result<Proto<pb::PreviewCommandResponse>, Proto<pb::MigrateExecutionResponse>>;
 
     async fn run<E: Environment>(&self, replica: &LocalReplica<E>) -> Result<Self::Output> {
@@ -184,6 +191,7 @@ pub(crate) enum PreviewAction {
 
 impl ShardRead for PreviewCommand {
     const NAME: &'static str = "execution.preview";
+    const IS_CANCELLABLE: bool = true;
     type Output = Proto<pb::PreviewCommandResponse>;
 
     async fn run<E: Environment>(&self, replica: &LocalReplica<E>) -> Result<Self::Output> {
@@ -199,12 +207,16 @@ impl ShardRead for PreviewCommand {
     }
 }
 
-async fn try_command<E: Environment>(replica: &LocalReplica<E>, id: &str, command: impl Command) -> Result<Preview> {
-    let run = |run, _: &RunRecord| match preview(run, replica.now_ms(), command) {
+async fn try_command<E: Environment>(
+    replica: &LocalReplica<E>,
+    id: &str,
+    command: impl Command + Send + 'static,
+) -> Result<Preview> {
+    let trial = |run, _: &RunRecord, now_ms, stop: &StopFlag| match stop.scope(|| preview(run, now_ms, command)) {
         Ok((_, preview)) => Ok(preview),
         Err(refusal) => Err(of_refusal(&refusal)),
     };
-    with_copy(replica, id, run).await
+    run_trial(replica, id, trial).await
 }
 
 /// A definition that the calling node has resolved. It may have been deployed too recently for this node to have it.
@@ -217,16 +229,31 @@ async fn target_definition<E: Environment>(replica: &LocalReplica<E>, hash: &str
     definitions.find(hash)
 }
 
-/// Passes a private copy of the newest run to `use_run`. All its rows come from one snapshot.
-async fn with_copy<E: Environment, T>(
+/// Passes a copy of the newest run and the current time to `trial`, within the budget for trials.
+async fn run_trial<E: Environment, T: Send + 'static>(
     replica: &LocalReplica<E>,
+    id: &str,
+    trial: impl FnOnce(Run, &RunRecord, u64, &StopFlag) -> Result<T> + Send + 'static,
+) -> Result<T> {
+    prepare_copy(replica, id).await?;
+    let (context, id) = (Arc::clone(&replica.local.context), id.to_owned());
+    let job =
+        move |stop: &StopFlag| with_copy(&context, &id, |run, record| trial(run, record, context.group.now_ms(), stop));
+    replica.router.budgets.trials.run::<E, T>(job).await
+}
+
+/// Brings the replica up to date. Refuses an execution that is set aside, because running its rules could hang or kill
+/// this node too.
+async fn prepare_copy<E: Environment>(replica: &LocalReplica<E>, id: &str) -> Result<()> {
+    replica.catch_up_on(id).await?.map_or(Ok(()), |reason| Err(Error::new(Code::Internal, reason)))
+}
+
+/// Passes a private copy of the newest run to `use_run`. All its rows come from one snapshot. It blocks.
+fn with_copy<E: Environment, T>(
+    context: &Context<E>,
     id: &str,
     use_run: impl FnOnce(Run, &RunRecord) -> Result<T>,
 ) -> Result<T> {
-    // Refuse an execution that is set aside, because running its rules could hang or kill this node too.
-    if let Some(reason) = replica.catch_up_on(id).await? {
-        return Err(Error::new(Code::Internal, reason));
-    }
     let load = |reader: &Reader<'_>| {
         let (number, record) = record_of(reader, id, None)?;
         if reader.get(&table::unfinished(id, number)).map_err(of_storage)?.is_some() {
@@ -234,17 +261,14 @@ async fn with_copy<E: Environment, T>(
         }
         Ok((record, RowSubset::whole_state(reader, id, number).map_err(of_storage)?))
     };
-    let work = || {
-        let (record, rows) = replica.group().read(load)?;
-        let definition = replica.router.definitions.by_hash(&record.definition_hash)?;
-        let definition = definition.ok_or_else(|| definition_missing(&record.workflow, &record.version))?;
-        let run = Run::asleep(definition, id, &rows, false).map_err(of_storage)?;
-        let run = run.ok_or_else(|| of_storage("the head of the run is missing"))?;
-        let run = run.with_key_seed(record.key_seed).with_revised_steps(annotations::revised_steps(&record));
-        let result = use_run(run, &record);
-        rows.failure().map_or(result, |failure| Err(of_storage(failure)))
-    };
-    replica.read_local(|| block_in_place(work)).await
+    let (record, rows) = context.group.read(load)?;
+    let definition = context.definitions.by_hash(&record.definition_hash)?;
+    let definition = definition.ok_or_else(|| definition_missing(&record.workflow, &record.version))?;
+    let run = Run::asleep(definition, id, &rows, false).map_err(of_storage)?;
+    let run = run.ok_or_else(|| of_storage("the head of the run is missing"))?;
+    let run = run.with_key_seed(record.key_seed).with_revised_steps(annotations::revised_steps(&record));
+    let result = use_run(run, &record);
+    rows.failure().map_or(result, |failure| Err(of_storage(failure)))
 }
 
 fn record_of(reader: &Reader<'_>, id: &str, run: Option<u32>) -> Result<(u32, RunRecord)> {

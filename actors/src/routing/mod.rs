@@ -3,6 +3,7 @@
 //! - `client`: [`ShardClient`], the interface to one shard; `reads`, `query`, `inspection` and `wait` add its reads
 //! - `replicas`: the replicas on this node; `leaders`: the leaders of the other shards
 //! - `shard_read`: runs a read on local replicas or on leaders; `stream`: serves live streams
+//! - `read_cancellation`: stops a forwarded read whose caller has left
 //! - `forward`: finds the leader and retries; `leader`: handles a request there; `wire`: its protobuf form
 //! - `epoch`: backup epochs and cuts; `schedules`: reads and writes of schedules
 //! - `list`: lists and counts over all shards; `limits`: the holders and waiters of limits; `topics`: keyed signals
@@ -39,6 +40,7 @@ mod list;
 pub(crate) mod migration;
 pub(crate) mod query;
 mod queues;
+mod read_cancellation;
 mod reads;
 mod registrations;
 mod replicas;
@@ -94,6 +96,7 @@ pub(crate) struct Router<E: Environment> {
     pub(crate) counters: Arc<RunCounters>,
     pub(crate) formats: Formats,
     pub(crate) leaders: leaders::LeaderTable,
+    pub(crate) read_cancellations: read_cancellation::ReadCancellations,
     replicas: replicas::OpenReplicas<E>,
     reads: ReadRegistry<E>,
     shard_count: u16,
@@ -125,6 +128,7 @@ impl<E: Environment> Router<E> {
             counters: Arc::clone(&services.counters),
             formats: services.formats.clone(),
             leaders: leaders::LeaderTable::new(shard_count),
+            read_cancellations: read_cancellation::ReadCancellations::default(),
             replicas: replicas::OpenReplicas::default(),
             reads,
             shard_count,

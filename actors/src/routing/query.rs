@@ -75,7 +75,7 @@ impl ShardRead for Evaluate {
 
     async fn run<E: Environment>(&self, replica: &LocalReplica<E>) -> Result<String> {
         let compile = || block_in_place(|| Expression::compile(&self.expression));
-        let expression = replica.read_local(compile).await.map_err(|error| {
+        let expression = replica.router.budgets.reads.for_evaluation(compile).await.map_err(|error| {
             Error::new(Code::ExpressionError, format!("{} (at character {})", error.message, error.offset + 1))
         })?;
         let select = |definition: &Definition| check_steps(definition, &expression).map(|()| expression.clone());
@@ -110,7 +110,7 @@ impl<E: Environment> LocalReplica<E> {
             (position(group, id)? == before).then_some(evaluation).transpose()
         };
         for _ in 0..ATTEMPTS_MAX {
-            if let Some(result) = self.read_local(attempt).await? {
+            if let Some(result) = self.router.budgets.reads.for_evaluation(attempt).await? {
                 return Ok(result);
             }
             tokio::task::yield_now().await;

@@ -15,6 +15,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::time::Instant;
 
+use super::read_cancellation::CancelOnDrop;
 use super::{LocalReplica, Router, ShardClient};
 use crate::budget::parse_within_budget;
 use crate::error::{Code, Error, Result};
@@ -30,6 +31,8 @@ const BYTES_MAX: usize = MESSAGE_BYTES_MAX / 4 * 3;
 pub(crate) trait ShardRead: Serialize + DeserializeOwned + Send + Sync + 'static {
     /// Identifies the read between nodes. It never changes.
     const NAME: &'static str;
+    /// True if the read can be so costly that stopping it on a peer is worth a call.
+    const IS_CANCELLABLE: bool = false;
     type Output: Serialize + DeserializeOwned + Send;
 
     fn run<E: Environment>(&self, replica: &LocalReplica<E>) -> impl Future<Output = Result<Self::Output>> + Send;
@@ -77,6 +80,7 @@ impl<E: Environment> ShardClient<E> {
     pub(crate) async fn read<R: ShardRead>(&self, read: R) -> Result<R::Output> {
         debug_assert!(self.router.reads.0.contains_key(R::NAME), "the read {} is not registered", R::NAME);
         let mut until = None;
+        let read_id = || R::IS_CANCELLABLE.then(|| self.router.read_cancellations.new_id());
         loop {
             if let Some(replica) = self.local() {
                 let output = read.run(&replica).await;
@@ -84,7 +88,8 @@ impl<E: Environment> ShardClient<E> {
                     return output;
                 }
             } else if let Some(leader) = self.leader()
-                && let Some(output) = self.router.forward_read(leader, R::NAME, encode(&read)?, &[self.id()]).await?
+                && let Some(output) =
+                    self.router.forward_read(leader, R::NAME, encode(&read)?, &[self.id()], read_id()).await?
             {
                 return decode_within_budget(output).await;
             }
@@ -127,7 +132,7 @@ impl<E: Environment> Router<E> {
             let arguments = if remote.is_empty() { Bytes::new() } else { encode(&read)? };
             let mut calls = Vec::new();
             for (node, shards) in &remote {
-                calls.push(self.forward_read(*node, R::NAME, arguments.clone(), shards));
+                calls.push(self.forward_read(*node, R::NAME, arguments.clone(), shards, None));
             }
             let (own, responses) = futures::try_join!(read_local_replicas(&read, &local), try_join_all(calls))?;
             match own {
@@ -169,17 +174,24 @@ impl<E: Environment> Router<E> {
         name: &str,
         arguments: Bytes,
         shards: &[ShardId],
+        read_id: Option<u64>,
     ) -> BoxFuture<'static, Result<Option<Bytes>>> {
         let first = self.shard_at(shards[0]);
-        let read =
-            ReadShards { name: name.to_owned(), arguments, shards: shards.iter().map(|id| (*id).into()).collect() };
+        let shards = shards.iter().map(|id| (*id).into()).collect();
+        let read = ReadShards { name: name.to_owned(), arguments, shards, read_id };
         Box::pin(async move {
             check_size(&read.arguments)?;
             let (peers, start) = (&first.router.peers, Instant::now());
+            let mut guard = CancelOnDrop { peers, node: leader, read_id };
             let response = match leader == peers.me {
-                true => first.router.serve_read(read).await.map(answer::What::ReadShards).map_err(RpcError::Fault),
+                true => {
+                    first.router.serve_read(leader, read).await.map(answer::What::ReadShards).map_err(RpcError::Fault)
+                }
                 false => first.call_leader(leader, question::What::ReadShards(read)).await,
             };
+            if !matches!(response, Err(RpcError::Unknown)) {
+                guard.disarm();
+            }
             match response {
                 Ok(answer::What::ReadShards(output)) => Ok(Some(output)),
                 Ok(_) => Err(unexpected_response()),
@@ -192,7 +204,7 @@ impl<E: Environment> Router<E> {
     }
 
     /// Runs a read that another node has forwarded.
-    pub(crate) async fn serve_read(self: &Arc<Self>, read: ReadShards) -> Result<Bytes> {
+    pub(crate) async fn serve_read(self: &Arc<Self>, from: NodeId, read: ReadShards) -> Result<Bytes> {
         let unknown =
             || Error::new(Code::ClusterFormat, "the node with this shard is too old for the request; upgrade it");
         let handler = self.reads.0.get(read.name.as_str()).ok_or_else(unknown)?;
@@ -202,6 +214,7 @@ impl<E: Environment> Router<E> {
         self.budgets.background.note_request();
         let output = tokio::select! {
             biased;
+            () = self.read_cancellations.cancelled(from, read.read_id) => Err(not_leader()),
             output = handler(read.arguments, &replicas) => output,
             // A long read must not keep the databases open at shutdown.
             _ = leadership.wait_for(|now| *now == Leadership::Stopped) => Err(shutting_down()),

@@ -10,6 +10,7 @@ use axum::extract::Request;
 use axum::response::Response;
 use futures::{TryStreamExt, stream};
 use http::{HeaderMap, Version};
+use tokio_util::sync::CancellationToken;
 use tracing::Instrument;
 
 use super::Handler;
@@ -42,6 +43,8 @@ pub(crate) struct Access {
     pub(crate) traceparent: Option<String>,
     /// True once the request's audit record is written, or if it needs none.
     audited: AtomicBool,
+    /// Cancelled when the caller of an audited request leaves. Other requests are simply dropped.
+    caller_left: CancellationToken,
 }
 
 impl fmt::Debug for Access {
@@ -73,8 +76,8 @@ impl AccessControl {
         let (control, traceparent) = (Arc::clone(self), traceparent(request.headers()));
         // Do not audit a refused callback: anyone could fill the log that way, and the path contains the token.
         let is_callback = spec.permission == Permission::CompletionToken;
-        let access =
-            Arc::new(Access { control, connection, login, is_callback, traceparent, audited: is_callback.into() });
+        let (audited, caller_left) = (is_callback.into(), CancellationToken::new());
+        let access = Arc::new(Access { control, connection, login, is_callback, traceparent, audited, caller_left });
         let allowed = if let Permission::Needs(right) = spec.permission { access.require(right) } else { Ok(()) };
         if spec.audit.is_none() {
             if let Err(error) = allowed {
@@ -89,6 +92,7 @@ impl AccessControl {
         if access.login.is_some() {
             request = request.map(|body| until_revoked(body, Arc::clone(&access)));
         }
+        let _connected = access.caller_left.clone().drop_guard();
         // Run a mutating request in its own Tokio task, so that its audit record is written even if the caller
         // disconnects.
         let change = async move {
@@ -197,6 +201,15 @@ impl Access {
             }
             _ => std::future::pending().await,
         }
+    }
+
+    /// Runs work that changes nothing, and stops it if the caller leaves. The request is still audited.
+    pub(crate) async fn while_connected<T>(
+        &self,
+        work: impl Future<Output = Result<T, impl Into<Error>>>,
+    ) -> Result<T> {
+        let result = self.caller_left.run_until_cancelled(work).await;
+        result.ok_or_else(|| Error::invalid("the caller disconnected; send the request again"))?.map_err(Into::into)
     }
 
     /// Writes the request's audit record, and returns `result`. If a handler never calls this, the request is still

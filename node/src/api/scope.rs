@@ -108,7 +108,8 @@ impl<E: Environment> Service<E> {
     pub(super) async fn with_visible_source(&self, mut stored: StoredWorkflow) -> StoredWorkflow {
         if !self.sees_all_workflows() {
             let source = stored.source.clone();
-            let compiled = E::spawn_blocking(move || document::compile(&source, Format::Yaml).ok()).await.flatten();
+            let compile = move || document::compile(&source, Format::Yaml).ok();
+            let compiled = self.engine().compile_within_budget(stored.source.len(), compile).await.ok().flatten();
             if !compiled.is_some_and(|all| all.iter().all(|one| self.sees(&one.definition.name))) {
                 stored.source.clone_from(&stored.normal_form);
             }
@@ -119,8 +120,8 @@ impl<E: Environment> Service<E> {
     pub(super) async fn check_documents(&self, source: &str, format: Format) -> Result<()> {
         let Some(client) = self.access().client() else { return Ok(()) };
         let source = source.to_owned();
-        let compiled = E::spawn_blocking(move || document::compile(&source, format)).await;
-        let compiled = compiled.ok_or_else(|| Error::new(Code::Internal, "the document could not be compiled"))?;
+        let compiled =
+            self.engine().compile_within_budget(source.len(), move || document::compile(&source, format)).await?;
         // Skip the check if the source does not compile: the engine will refuse it and list its errors.
         let checked = compiled.iter().flatten().try_for_each(|one| auth::deploy::check(client, &one.definition));
         checked.map_err(|what| self.access().forbidden(what))

@@ -1,6 +1,7 @@
 //! Backtests over stored histories.
 
 use super::*;
+use crate::process::eventually;
 
 #[test]
 fn backtest_pages_through_the_executions_of_its_workflow() {
@@ -34,4 +35,47 @@ fn backtest_pages_through_the_executions_of_its_workflow() {
         refused(&node, "backtests", body, code, reason);
     }
     assert_eq!(get(&node, "workflows/billing")["version"], "2.0.0");
+}
+
+/// A workflow that evaluates 10,000 costly expressions once the steps in `after` have ended.
+fn costly(version: &str, after: &str) -> String {
+    format!(
+        "name: costly
+version: {version}
+signals: {{go: {{}}}}
+steps:
+- {{id: wait, await: {{signal: go}}}}
+- id: all
+  after: [{after}]
+  for: {{each: range(10000), as: n}}
+  steps: [{{id: one, compute: 'range(100000).all(x, x + n >= 0)'}}]
+"
+    )
+}
+
+#[test]
+fn costly_trials_have_their_own_budget_and_stop_with_their_callers_on_another_node() {
+    let nodes = NodeProcess::cluster("ORBIT_CLUSTER_SHARDS=1 --cluster-replicas=1 --audit-file=audit");
+    nodes[0].cli("cluster replicas --wait --timeout 60s").unwrap();
+    let is_empty = |node: &&NodeProcess| get(node, "health")["remote_shards"] == json!([0]);
+    let node = eventually("a node without replicas", || nodes.iter().find(is_empty));
+    node.deploy(&costly("1.0.0", "wait"));
+    node.cli("start costly --id x --retry-for 60s").unwrap();
+    node.deploy(&costly("2.0.0", ""));
+    let callers = [
+        ("backtests", json!({"source": costly("2.0.0", "")})),
+        ("executions/x/preview", json!({"action": "signal", "signal": "go"})),
+        ("executions/x/migrate", json!({"version": "2.0.0", "dry_run": true})),
+        ("migrations/check", json!({"version": "2.0.0", "filter": {"workflow": "costly"}})),
+    ];
+    let call = |(path, body): (&str, Value)| Ask::new("POST", &format!("/v1/{path}")).json(&body.to_string());
+    let callers = callers.map(|caller| call(caller).only_send(node.http));
+    let cheap = || send(node, "executions/x/preview", &json!({"action": "cancel"})).status;
+    eventually("a full budget", || (cheap() == 429).then_some(()));
+    get(node, "problems");
+
+    drop(callers);
+    assert_eq!(cheap(), 200);
+    let audit = || std::fs::read_to_string(node.dir.path().join("audit")).unwrap();
+    eventually("four stopped requests", || (audit().matches("INVALID_REQUEST").count() == 4).then_some(()));
 }

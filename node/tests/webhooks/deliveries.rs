@@ -133,3 +133,17 @@ fn unusual_bodies_have_their_documented_results() {
     }
     assert_eq!(listed(&node, "a", "outcome").len(), 18);
 }
+
+/// One such body takes over 300 MiB once it is parsed.
+#[test]
+fn large_bodies_of_small_objects_wait_for_each_other() {
+    let node = node("");
+    create(&node, "large", json!({"scheme": "hmac", "hmac": {"header": "X-Proof"}, "payload": "{'n': size(body.a)}"}));
+    let body = format!(r#"{{"a": [{}]}}"#, [r#"{"a":1}"#].repeat(500_000).join(","));
+    let request = Ask::new("POST", "/hooks/large").header("x-proof", &hex::encode(sign(SECRET, &body))).json(&body);
+    let (send, before_mib) = (|| request.send(node.http).status, node.peak_mib());
+    let statuses = std::thread::scope(|scope| [send; 8].map(|send| scope.spawn(send)).map(|one| one.join().unwrap()));
+    assert!(statuses.contains(&200) && statuses.iter().all(|status| [200, 429].contains(status)), "{statuses:?}");
+    let added_mib = node.peak_mib() - before_mib;
+    assert!(added_mib < 800, "{added_mib} MiB");
+}

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use orbit_raft::Environment;
 use serde::{Deserialize, Serialize};
 use workflow::definition::Definition;
-use workflow::internal::{BacktestDifference, backtest};
+use workflow::internal::{BacktestDifference, StopFlag, backtest};
 
 use crate::error::{Code, Error, Result};
 use crate::failure::of_storage;
@@ -54,6 +54,7 @@ struct DifferenceFields {
 
 impl ShardRead for Backtest {
     const NAME: &'static str = "execution.backtest";
+    const IS_CANCELLABLE: bool = true;
     type Output = Vec<WireDifference>;
 
     async fn run<E: Environment>(&self, replica: &LocalReplica<E>) -> Result<Self::Output> {
@@ -61,14 +62,14 @@ impl ShardRead for Backtest {
         // Catch up only if the execution is missing. The list request that found the execution has already brought this
         // replica up to date, unless that request read a different replica.
         replica.read_immutable(|| group.read(|reader| reader.position(id.as_bytes())).map_err(of_storage)).await?;
-        let scan = move || {
+        let trial = move |stop: &StopFlag| {
             let history = group.read(|reader| whole_history(reader, &id))?.ok_or_else(too_large)?;
             let definition = definition.map_or_else(|| Definition::from_normal_form(&normal_form).map(Arc::new), Ok);
-            let differences = backtest(&definition.map_err(untested)?, &id, &history).map_err(untested)?;
+            let definition = definition.map_err(untested)?;
+            let differences = stop.scope(|| backtest(&definition, &id, &history)).map_err(untested)?;
             Ok(differences.into_iter().map(WireDifference).collect())
         };
-        let scanned = replica.router.budgets.reads.for_scan::<E, _>(scan).await;
-        scanned.ok_or_else(|| Error::new(Code::Internal, "the history could not be analyzed; see the node's log"))?
+        replica.router.budgets.trials.run::<E, _>(trial).await
     }
 }
 

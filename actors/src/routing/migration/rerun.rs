@@ -1,6 +1,7 @@
 //! Collects the parts of a finished execution that its rerun keeps.
 
 use orbit_raft::Environment;
+use orbit_raft::internal::block_in_place;
 use orbit_wire::engine::RunRecord;
 use serde::{Deserialize, Serialize};
 use workflow::command::{Run, Start};
@@ -8,7 +9,7 @@ use workflow::event::Recorded;
 use workflow::internal::plan_rerun;
 use workflow::value::Payload;
 
-use super::{target_definition, with_copy};
+use super::{prepare_copy, target_definition, with_copy};
 use crate::error::{Code, Error, Result};
 use crate::failure::of_refusal;
 use crate::routing::{LocalReplica, ShardRead};
@@ -63,6 +64,8 @@ impl ShardRead for PlanRerun {
                 repeated_steps: plan.repeated_steps,
             })
         };
-        with_copy(replica, &self.id, plan).await
+        prepare_copy(replica, &self.id).await?;
+        let read = || block_in_place(|| with_copy(&replica.local.context, &self.id, plan));
+        replica.router.budgets.reads.for_evaluation(read).await
     }
 }

@@ -1,11 +1,13 @@
 //! The body and the headers of an authenticated request, as expressions see them.
 
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 
 use axum::http::{HeaderMap, HeaderName, header};
 use orbit_actors::error::{Code, Error, Result};
 use orbit_actors::internal::{WebhookRequest, is_hidden_header};
 use ring::digest::{SHA256, digest};
+use serde_json::value::RawValue;
 use workflow::value::{Payload, Value};
 
 use super::signature::{Kind, Scheme, standard_header};
@@ -22,11 +24,13 @@ pub(super) fn parse(
     payload_bytes_max: usize,
 ) -> Result<WebhookRequest> {
     let body = json_body(scheme.kind, headers, bytes)?;
-    let member = |name: &str| body.shared_value().get(name).cloned();
+    // Read only the top level. The whole tree is far larger than its text, and is built within the engine's budget.
+    let members = || serde_json::from_str::<BTreeMap<String, &RawValue>>(body.as_str()).unwrap_or_default();
+    let has_members = |names: [&str; 2]| members().keys().filter(|key| names.contains(&key.as_str())).count() == 2;
     // Use only signed data. GitHub's delivery and event headers are not signed, so a replay could change them.
     let own_id = match scheme.kind {
         Kind::Standard => standard_header(headers, "id").ok().map(str::to_owned),
-        Kind::Stripe => member("id").and_then(|id| id.as_str().map(str::to_owned)),
+        Kind::Stripe => members().get("id").and_then(|id| serde_json::from_str(id.get()).ok()),
         Kind::GitHub | Kind::Hmac => None,
     };
     let default_id = match own_id.filter(|id| !id.is_empty()) {
@@ -34,8 +38,7 @@ pub(super) fn parse(
         id => hex::encode(digest(&SHA256, id.as_ref().map_or(bytes, String::as_bytes))),
     };
     let is_ping = scheme.kind == Kind::GitHub
-        && (headers.get("x-github-event").is_some_and(|event| event == "ping")
-            || member("zen").and(member("hook_id")).is_some());
+        && (headers.get("x-github-event").is_some_and(|event| event == "ping") || has_members(["zen", "hook_id"]));
     Ok(WebhookRequest { body, headers: visible_headers(scheme, headers), default_id, is_ping, payload_bytes_max })
 }
 

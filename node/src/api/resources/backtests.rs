@@ -8,7 +8,7 @@ use crate::access::audit::Change;
 use crate::api::validate::Bounds;
 use crate::api::{Registry, Service, filter};
 use crate::auth::Right;
-use crate::error::{Code, Error, Result};
+use crate::error::{Code, Result};
 use crate::operation::{Permission, Spec};
 
 const EXECUTIONS_PER_PAGE: Bounds = Bounds { default: 1_000, max: 1_000 };
@@ -38,11 +38,12 @@ async fn backtest<E: Environment>(
     query.filter.limit = EXECUTIONS_PER_PAGE.count("limit", request.limit.map(u64::from))? as usize;
     query.filter.cursor = request.cursor;
     let (engine, query) = (service.engine(), service.scoped_query(query).await?);
-    let candidate = engine.compile_candidate(request.source, format, query.filter.workflow.as_deref()).await?;
+    let compile = engine.compile_candidate(request.source, format, query.filter.workflow.as_deref());
+    let candidate = service.access().while_connected(compile).await?;
     let definition = &candidate.definition;
     let test = async {
         service.check_workflow(&definition.name)?;
-        engine.backtest(&candidate, query).await.map_err(Error::from)
+        service.access().while_connected(engine.backtest(&candidate, query)).await
     };
     let (workflow, version) = (Some(definition.name.clone()), Some(definition.version.to_string()));
     service.access().audit(&Change { workflow, version, ..Change::of(&BACKTEST) }, test.await)

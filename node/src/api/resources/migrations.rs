@@ -77,7 +77,9 @@ async fn migrate<E: Environment>(
     let migrate = async {
         service.check_execution(id).await?;
         target(&request.version, request.at.as_deref(), request.drop_compensations)?;
-        let response = service.engine().migrate(&request).await?;
+        let response = service.engine().migrate(&request);
+        let response =
+            if request.dry_run { service.access().while_connected(response).await? } else { response.await? };
         change.version = Some(response.version.clone());
         if request.dry_run { Ok(response) } else { unless_refused(response) }
     };
@@ -109,5 +111,6 @@ async fn check_page<E: Environment>(
         validate_ids(ids)?;
         service.check_batch_ids(ids).await?;
     }
-    Ok(service.engine().check_migration(service.scoped_query(query).await?, ids, &target).await?)
+    let query = service.scoped_query(query).await?;
+    service.access().while_connected(service.engine().check_migration(query, ids, &target)).await
 }

@@ -43,7 +43,8 @@ async fn preview<E: Environment>(
     let change = Change { version, signal, ..Change::of_execution(&PREVIEW, &request.execution_id) };
     let preview = async {
         let request = grpc::within_budget(request, |request| validated(&service, request)).await?;
-        service.engine().preview(&request).await?.map_err(|refused| migrations::not_migratable(&refused))
+        let outcome = service.access().while_connected(service.engine().preview(&request)).await?;
+        outcome.map_err(|refused| migrations::not_migratable(&refused))
     };
     audited(&service, change, preview).await
 }
