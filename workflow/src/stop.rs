@@ -1,7 +1,8 @@
 //! Stops a backtest or a preview from another thread.
 //!
 //! One decision can evaluate thousands of expressions, so a check between decisions is not enough. Once the flag is
-//! set, every further expression fails at once. The decision in progress is then wrong, and is discarded.
+//! set, every further expression or validation fails at once. The decision in progress is then wrong, and is
+//! discarded.
 //!
 //! The flag is passed in a thread-local variable, because the released types that lead to an expression cannot grow.
 

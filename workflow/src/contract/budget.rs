@@ -73,7 +73,7 @@ pub(super) struct Budget {
 
 impl Budget {
     pub(super) fn new(limits: Limits) -> Self {
-        Self { steps: limits.steps, nesting: 0 }
+        Self { steps: if crate::stop::is_stopped() { 0 } else { limits.steps }, nesting: 0 }
     }
 
     pub(super) fn steps_left(&self) -> u64 {
