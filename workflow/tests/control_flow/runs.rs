@@ -366,7 +366,7 @@ fn next_run_begins_without_an_attribute_that_became_faulty_after_the_root_closed
   early: {type: boolean, value: 'execution.started_at < 5000 ? true : input.text'}
   text: {type: string, value: input.text}
 steps:
-  - {id: a, task: work, compensate: {task: undo, always: true}}
+  - {id: a, task: t.a, compensate: {task: t.undo, always: true}}
   - {id: again, after: [a], continue_as_new: {input: {text: late}}}",
     );
     play.succeed("a", "1");
