@@ -1,6 +1,6 @@
 //! Checks how many bytes large payloads take up in storage and in responses.
 
-use orbit_actors::api::Fail;
+use orbit_actors::api::{Complete, Fail};
 
 use crate::support::{close, complete, deploy, end, json, log_entries, open, poll, register, settings, start};
 
@@ -84,4 +84,24 @@ async fn large_responses_fit_the_size_limit_and_paging_returns_every_item() {
         assert_eq!(events, state.last_seq);
         close(node).await;
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn parsed_inputs_count_towards_the_cache_of_executions() {
+    let dir = tempfile::tempdir().unwrap();
+    let node = open(dir.path(), settings(1)).await;
+    let step = "{id: s, task: work, repeat: {until: iteration == 2}, input: {n: '${size(input.items)}'}}";
+    deploy(&node, &format!("{{name: w, version: 1.0.0, tasks: {{work: {{version: 1.0.0}}}}, steps: [{step}]}}")).await;
+    let session = register(&node, "w", &["work"]).await;
+    // These 120 KB take about 10 MB once parsed.
+    let input = format!(r#"{{"items":[{}]}}"#, vec![r#"{"a":1}"#; 15_000].join(","));
+    for number in 0..8 {
+        node.start(start("w", &format!("e{number}"), &input)).await.unwrap();
+        // The second task is dispatched in the commit that parses the input, so the run stays in memory.
+        let (token, worker_session_id) = (poll(&node, &session).await.token, Some(session.worker_session_id.clone()));
+        let result = Complete { token, output: json("1"), worker_session_id, free_slots: 1 };
+        assert_eq!(node.complete(result).await.unwrap().tasks.unwrap().len(), 1);
+    }
+    assert!(node.awake_executions() <= 4, "{} are in memory", node.awake_executions());
+    close(node).await;
 }

@@ -27,5 +27,5 @@ pub use crate::retry_after::with_retry_after;
 pub use crate::rfc3339::parse_rfc3339_ms;
 pub use crate::state::references::RowDetail;
 pub use crate::stop::StopFlag;
-pub use crate::value::memory::estimated_bytes;
+pub use crate::value::memory::{estimated_bytes, measure_cached, note_cached};
 pub use crate::value::payload::WeakPayload;

@@ -12,6 +12,7 @@ use orbit_wire::engine::message::Body;
 use tokio::time::Instant;
 use workflow::command::Cancel;
 use workflow::definition::Definition;
+use workflow::internal::measure_cached;
 use workflow::state::RunStatus;
 
 use super::commit_batch::{CommitBatch, Ending};
@@ -47,8 +48,11 @@ impl<E: Environment> ExecutionActorState<E> {
                 let unfinished = if is_unfinished { Input::Proceed.kind() } else { 0 };
                 context.journal.record(&id, self.queue.fold(unfinished, |kinds, input| kinds | input.kind()))
             });
-            self.fill_batch(commit);
-            self.close(commit);
+            let cached_bytes = measure_cached(|| {
+                self.fill_batch(commit);
+                self.close(commit);
+            });
+            self.loaded.iter_mut().for_each(|loaded| loaded.cached_bytes += cached_bytes);
         };
         context.budgets.decisions.run(workflow, decide).await;
         self.queue.end_decision()

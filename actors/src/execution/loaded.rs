@@ -10,6 +10,7 @@ use workflow::command::{Run, Start};
 use workflow::decide::Limits;
 use workflow::internal::PayloadRef;
 use workflow::state::{Execution, ReadRows};
+use workflow::value::Payload;
 
 use crate::storage::index::{self, Index};
 use crate::storage::read::status;
@@ -75,8 +76,10 @@ pub(crate) struct LoadedRun {
     pub(crate) notes: RunNotes,
     /// Approximate number of claims that wait for a permit.
     pub(crate) waiting_claims: usize,
-    /// Approximate memory use of the run, in bytes.
+    /// Approximate memory of the rows that this copy of the run has written.
     pub(crate) bytes: usize,
+    /// Approximate memory of the rows that it has read, and of its parsed payloads.
+    pub(crate) cached_bytes: usize,
 }
 
 impl LoadedRun {
@@ -101,6 +104,7 @@ impl LoadedRun {
             notes: RunNotes::default(),
             waiting_claims: 0,
             bytes: 0,
+            cached_bytes: 0,
         }
     }
 
@@ -126,6 +130,7 @@ impl LoadedRun {
             notes: RunNotes { annotations: record.annotations, next_version: record.next_version, is_changed: false },
             waiting_claims: 0,
             bytes: 0,
+            cached_bytes: state.head.input.as_ref().map_or(0, Payload::len),
             run,
         }
     }

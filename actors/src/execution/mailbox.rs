@@ -143,7 +143,7 @@ pub(crate) enum ShardMsg {
     /// This node has gained or lost leadership.
     Leadership(Leadership),
     /// An execution has nothing to do.
-    Idle { actor: ActorId, handled: u64, bytes: usize, eviction: Eviction },
+    Idle { actor: ActorId, handled: u64, bytes: usize, cached_bytes: usize, eviction: Eviction },
     /// The dispatcher needs more rows of a queue.
     Refill(Queue),
     /// A periodic tick that makes the shard evict idle executions and look for slow decisions.

@@ -431,7 +431,8 @@ impl<E: Environment> ExecutionActorState<E> {
             Flush::No => Eviction::Later,
         };
         self.queue.shrink();
-        let rest = ShardMsg::Idle { actor: myself.get_id(), handled: self.handled, bytes, eviction };
+        let cached_bytes = self.loaded.as_ref().map_or(0, |loaded| loaded.cached_bytes);
+        let rest = ShardMsg::Idle { actor: myself.get_id(), handled: self.handled, bytes, cached_bytes, eviction };
         // Ignore a failed send: if the shard actor has stopped, its execution actors stop too.
         let _ = self.shard.cast(rest);
     }

@@ -137,7 +137,11 @@ impl<E: Environment> Actor for ShardActor<E> {
             ShardMsg::Deliver { id, envelope } => state.deliver(&myself, id, envelope).await?,
             ShardMsg::Leadership(Leadership::Leader { term }) => state.lead(&myself, term),
             ShardMsg::Leadership(_) => state.resign(),
-            ShardMsg::Idle { actor, handled, bytes, eviction } => state.mark_idle(actor, handled, bytes, eviction),
+            ShardMsg::Idle { actor, handled, bytes, cached_bytes, eviction } => {
+                // Let one run stay whatever it has read, or a large fan-out would parse its input for each result.
+                let cached_bytes = cached_bytes.min(state.resident_bytes_max.load(Ordering::Relaxed) / 2);
+                state.mark_idle(actor, handled, bytes + cached_bytes, eviction);
+            }
             ShardMsg::Refill(queue) => state.refill(&queue),
             ShardMsg::Sweep => {
                 state.sweep();

@@ -14,7 +14,7 @@ use orbit_raft::disk::KeyRange;
 use orbit_raft::state_store::read::Reader;
 use sha2::{Digest, Sha256};
 use workflow::event::{Recorded, Seq};
-use workflow::internal::{Envelope, HasPayloads, INLINE_BYTES_MAX, PayloadRef, WeakPayload};
+use workflow::internal::{Envelope, HasPayloads, INLINE_BYTES_MAX, PayloadRef, WeakPayload, note_cached};
 use workflow::state::RowError;
 use workflow::value::Payload;
 
@@ -76,6 +76,7 @@ impl PayloadCache {
         }
         let row = reader.get(&key(id, run, &reference.sha256));
         let payload = decode(reference, row.map_err(|error| RowError::Unreadable(error.to_string()))?.as_deref())?;
+        note_cached(payload.len());
         self.0.insert(*reference, WeakPayload::new(&payload));
         Ok(payload)
     }

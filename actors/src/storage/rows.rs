@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use orbit_raft::disk::KeyRange;
 use orbit_raft::state_store::read::Reader;
 use orbit_raft::{Environment, Group};
-use workflow::internal::{Envelope, PayloadRef, RowDetail};
+use workflow::internal::{Envelope, PayloadRef, RowDetail, note_cached};
 use workflow::state::{Head, ReadRows, RowError, RowKind, StoredRow};
 use workflow::value::Payload;
 
@@ -74,7 +74,7 @@ impl<E: Environment> ReadRows for RunRows<E> {
     fn get(&self, kind: RowKind, key: &[u8]) -> Result<Option<Vec<u8>>, RowError> {
         let key = table::run_state(&self.id, self.run, kind, key);
         let row = self.group.read(|reader| reader.get(&key)).map_err(unreadable)?;
-        Ok(row.map(Vec::from))
+        Ok(row.map(Vec::from).inspect(|row| note_cached(row.len())))
     }
 
     fn scan(&self, kind: RowKind, prefix: &[u8]) -> Result<Vec<StoredRow>, RowError> {
@@ -87,6 +87,7 @@ impl<E: Environment> ReadRows for RunRows<E> {
         let range = KeyRange::prefix(&table::run_state(&self.id, self.run, kind, prefix));
         let skip = table::run_state_prefix_len(&self.id);
         let visit = |key: &[u8], value: &[u8]| {
+            note_cached(value.len());
             visitor(&key[skip..], value);
             ControlFlow::Continue(())
         };

@@ -1,6 +1,8 @@
 //! Estimates the memory that a JSON text takes once it is parsed into a [`Value`](super::Value). That can be up to 70
 //! times the text's length.
 
+use std::cell::Cell;
+
 use super::text::{BLOCK_BYTES, is_plain};
 
 /// Memory of a map, including the first node of its B-tree.
@@ -39,6 +41,22 @@ pub fn estimated_bytes(text: &str) -> usize {
         }
     }
     bytes
+}
+
+thread_local! {
+    static CACHED_BYTES: Cell<usize> = const { Cell::new(0) };
+}
+
+/// Counts memory that a run keeps after the current decision, such as a loaded row or a parsed payload.
+pub fn note_cached(bytes: usize) {
+    CACHED_BYTES.set(CACHED_BYTES.get().wrapping_add(bytes));
+}
+
+/// Runs `work`, and returns the memory that it has [cached](note_cached) on this thread.
+pub fn measure_cached(work: impl FnOnce()) -> usize {
+    let before = CACHED_BYTES.get();
+    work();
+    CACHED_BYTES.get().wrapping_sub(before)
 }
 
 #[cfg(test)]

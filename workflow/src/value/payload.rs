@@ -176,7 +176,11 @@ impl Payload {
     /// The parsed value, cached and shared by all clones. Use it for payloads that are read repeatedly, such as an
     /// execution's input in a fan-out. The cache lives as long as the payload.
     pub fn shared_value(&self) -> Value {
-        self.0.value.get_or_init(|| self.value()).clone()
+        let parse = || {
+            super::memory::note_cached(self.estimated_bytes());
+            self.value()
+        };
+        self.0.value.get_or_init(parse).clone()
     }
 
     /// An upper estimate of the memory that the value takes, cached for all clones.
