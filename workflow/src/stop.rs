@@ -1,8 +1,8 @@
 //! Stops a backtest or a preview from another thread.
 //!
 //! One decision can evaluate thousands of expressions, so a check between decisions is not enough. Once the flag is
-//! set, every further expression or validation fails at once. The decision in progress is then wrong, and is
-//! discarded.
+//! set, every further expression or costly validation fails at once. The decision in progress is then wrong, and
+//! is discarded.
 //!
 //! The flag is passed in a thread-local variable, because the released types that lead to an expression cannot grow.
 
@@ -83,6 +83,14 @@ mod tests {
         let signal = SendSignal { name: "go".to_owned(), payload: Payload::stored("{}"), dedup_id: None };
         let shown = stopped(|| preview(run, 0, signal)).unwrap().1;
         assert_eq!((shown.truncated, shown.head.status, shown.effects.len()), (true, RunStatus::Running, 0));
+    }
+
+    #[test]
+    fn costly_validation_ends_after_a_stop() {
+        let definition = definition(&BODY.replace("go: {}", "go: {type: array, items: {type: integer}}"));
+        let payload = Payload::stored(&format!("{:?}", vec![1; 20_000]));
+        let is_valid = || definition.signals["go"].accept(payload.clone()).is_ok();
+        assert!(!stopped(is_valid) && is_valid());
     }
 
     #[test]

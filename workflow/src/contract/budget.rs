@@ -10,6 +10,9 @@ pub(super) const NESTING_MAX: usize = 50_000;
 #[allow(unexpected_cfgs, reason = "cargo-fuzz sets it")]
 pub(super) const SLOWDOWN: u64 = if cfg!(fuzzing) { 20 } else { 1 };
 
+/// The budget within a backtest or a preview that was stopped.
+const STEPS_AFTER_STOP: u64 = 10_000;
+
 /// Bytes of text that can be compared or copied for one budget step.
 const BYTES_PER_STEP: usize = 64;
 
@@ -73,7 +76,7 @@ pub(super) struct Budget {
 
 impl Budget {
     pub(super) fn new(limits: Limits) -> Self {
-        Self { steps: if crate::stop::is_stopped() { 0 } else { limits.steps }, nesting: 0 }
+        Self { steps: if crate::stop::is_stopped() { STEPS_AFTER_STOP } else { limits.steps }, nesting: 0 }
     }
 
     pub(super) fn steps_left(&self) -> u64 {
