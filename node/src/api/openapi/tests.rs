@@ -9,12 +9,13 @@ use super::*;
 use crate::api::{Registry, resources};
 
 /// Lists the differences between two OpenAPI documents that could break a client. Changed descriptions are allowed, and
-/// so are added operations, schemas, properties, responses and parameters, and values appended to an enum of a request
-/// body.
+/// so are added operations, schemas, properties, responses and parameters, and values appended to an enum that only
+/// requests have.
 fn breaks(path: &str, old: &Value, new: &Value, found: &mut Vec<String>) {
+    let is_in_request = ["Body/properties/", "/BatchFilter/", "/parameters/"].iter().any(|part| path.contains(part));
     let may_grow =
         ["/paths", "/schemas", "/properties", "/responses", "/parameters"].iter().any(|end| path.ends_with(end))
-            || (path.contains("Body/properties/") && path.ends_with("/enum"));
+            || (is_in_request && path.ends_with("/enum"));
     match (old, new) {
         (Value::Object(before), Value::Object(after)) => {
             for key in before.keys().chain(after.keys().filter(|key| !may_grow && !before.contains_key(*key))) {
