@@ -150,8 +150,13 @@ impl<E: Environment> ExecutionActorState<E> {
     pub(super) fn record_events(&mut self, commit: &mut CommitBatch, events: Vec<Recorded>) {
         let scheduled = scheduled(&events);
         commit.extend(events);
-        let Some(loaded) = self.loaded.as_mut().filter(|loaded| !loaded.unfinished) else { return };
-        if loaded.run.state().head.status == RunStatus::Continued {
+        let Some(loaded) = self.loaded.as_mut() else { return };
+        // Begin the next run even if the batch is full, so that the execution never looks finished. Only an input that
+        // is stored inline may need a commit of its own.
+        if loaded.run.state().head.status == RunStatus::Continued
+            && (!loaded.unfinished || loaded.run.uses_references())
+        {
+            loaded.unfinished = false;
             return self.next_run(commit);
         }
         for unit in scheduled {
