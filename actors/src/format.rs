@@ -205,8 +205,8 @@ pub(crate) fn incompatibility(who: &str, knows: &SupportedFormats, cluster: &Clu
     let version = if knows.version.is_empty() { "unknown" } else { &knows.version };
     if theirs < format {
         let message = format!(
-            "{who} (version {version}) supports formats up to {theirs}, but the cluster has format {format}: start it \
-             with version {} or a newer one",
+            "{who} (version {version}) supports formats up to {theirs}, but the cluster needs format {format}: start \
+             it with version {} or a newer one",
             since(cluster)
         );
         return Some(Error::new(Code::ClusterFormat, message));

@@ -14,7 +14,7 @@ use orbit_wire::node::Stall;
 use tokio::time::Instant;
 
 use super::outbox_lanes::visit_first_messages;
-use crate::context::{Attempt, Context, Reason, STALLS_MAX};
+use crate::context::{Attempt, Context, STALLS_MAX};
 use crate::error::Result;
 use crate::failure::of_storage;
 use crate::settings::millis;
@@ -41,7 +41,6 @@ pub(super) async fn run<E: Environment>(shard: Arc<Shard<E>>) {
 
 async fn watch<E: Environment>(context: &Context<E>) {
     let (timeout, mut first_seen) = (context.progress.stall_timeout, BTreeMap::new());
-    context.stalls.clear();
     loop {
         tokio::time::sleep(timeout / SCANS_PER_TIMEOUT).await;
         let mut due = Vec::new();
@@ -50,10 +49,11 @@ async fn watch<E: Environment>(context: &Context<E>) {
             tracing::error!(shard = context.shard, %error, "the search for stalled executions has failed");
         }
         let (earlier, mut stalled) = (std::mem::take(&mut first_seen), failing(context));
+        let hint = if context.is_disk_full() { ", and the disk is full" } else { "" };
         for DueWork { identity, execution_id, cause } in due {
             let since = earlier.get(&identity).copied().unwrap_or_else(Instant::now);
             first_seen.insert(identity, since);
-            stalled.extend((since.elapsed() >= timeout).then_some((execution_id, cause, since)));
+            stalled.extend((since.elapsed() >= timeout).then_some((execution_id, cause + hint, since)));
         }
         publish(context, stalled);
     }
@@ -61,12 +61,9 @@ async fn watch<E: Environment>(context: &Context<E>) {
 
 /// The executions with a known error, their causes and the times at which they began to fail.
 fn failing<E: Environment>(context: &Context<E>) -> Vec<(String, String, Instant)> {
-    let refused = context.set_aside.ids().into_iter().filter_map(|id| match context.set_aside.reason(&id)? {
-        Reason::CommitRefused { message, .. } => {
-            Some((id.to_string(), format!("its next event cannot be committed: {message}"), Instant::now()))
-        }
-        _ => None,
-    });
+    let refused = context.set_aside.ids().into_iter();
+    let refused = refused
+        .filter_map(|id| Some((id.to_string(), context.set_aside.reason(&id)?.refused_commit()?, Instant::now())));
     let lasting = context.stalls.lasting_failures(context.progress.stall_timeout).into_iter();
     let lasting = lasting.map(|(id, attempt, failures)| {
         let symptom = match attempt {

@@ -125,8 +125,8 @@ impl Rule {
                  output of `orbit history ID --output json` and report it; the execution can be cancelled with --force"
             }
             Self::Progress => {
-                "check the cluster's health and the leader's log; the execution continues once the cause is gone, and \
-                 can otherwise be cancelled with --force"
+                "no data is lost, and the work continues once the cause is gone; check the cluster's health, the \
+                 leader's log and `orbit show ID --explain`"
             }
             Self::Cause => "redrive the execution, or cancel it with --force and start it again; report it",
             Self::Ready | Self::Timers | Self::InFlight | Self::List => {

@@ -51,6 +51,13 @@ impl Reason {
         }
     }
 
+    /// A clause that describes the refused commit, if that is the reason.
+    pub(crate) fn refused_commit(&self) -> Option<String> {
+        let Self::CommitRefused { message, format, .. } = self else { return None };
+        let remedy = if *format < NEWEST { "; it is tried again after `orbit cluster raise`" } else { "" };
+        Some(format!("its next event cannot be committed: {message}{remedy}"))
+    }
+
     pub(crate) fn cause(&self) -> String {
         match self {
             Self::Slow => format!(
@@ -68,9 +75,8 @@ impl Reason {
             Self::KilledNode => "the execution is set aside because the shard leader's process died twice while \
                                  running its rules"
                 .to_owned(),
-            Self::CommitRefused { message, format, .. } => {
-                let remedy = if *format < NEWEST { "; it is tried again after `orbit cluster raise`" } else { "" };
-                format!("the execution is set aside because its next event cannot be committed: {message}{remedy}")
+            Self::CommitRefused { .. } => {
+                format!("the execution is set aside because {}", self.refused_commit().unwrap_or_default())
             }
         }
     }

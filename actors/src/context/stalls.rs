@@ -75,7 +75,7 @@ impl Stalls {
         }
     }
 
-    /// Forgets an execution that has ended.
+    /// Forgets an execution that has ended, or is no longer set aside.
     pub(crate) fn forget(&self, id: &str) {
         let mut state = self.lock();
         state.failures.remove(id);
@@ -96,6 +96,11 @@ impl Stalls {
 
     pub(crate) fn publish(&self, stalls: BTreeMap<String, Stall>) {
         self.lock().stalls = stalls;
+    }
+
+    /// Reports a stall ahead of the detector's next scan.
+    pub(crate) fn add(&self, stall: Stall) {
+        self.lock().stalls.insert(stall.execution_id.clone(), stall);
     }
 
     pub(crate) fn get(&self, id: &str) -> Option<Stall> {

@@ -10,6 +10,7 @@
 use std::sync::Arc;
 
 use orbit_raft::{Environment, Part, ProposeError};
+use orbit_wire::node::Stall;
 use prost::Message as _;
 use tokio::time::Instant;
 
@@ -100,6 +101,8 @@ impl<E: Environment> ExecutionActorState<E> {
         }
         let (code, message, format) = (error.code, error.message.clone(), self.context.formats.current());
         let reason = Reason::CommitRefused { code, message, format };
+        let (cause, since_ms) = (reason.refused_commit().unwrap_or_default(), self.context.group.now_ms());
+        self.context.stalls.add(Stall { execution_id: self.id.to_string(), cause, since_ms });
         if self.context.set_aside.insert(Arc::clone(&self.id), reason.clone()) {
             tracing::error!(execution = %self.id, "{}", reason.cause());
         }
@@ -116,6 +119,7 @@ impl<E: Environment> ExecutionActorState<E> {
         // A parent or a schedule has now been told that its start failed, and there is no execution to keep aside.
         if self.loaded.is_none() && matches!(set_aside.reason(&self.id), Some(Reason::CommitRefused { .. })) {
             set_aside.remove(&self.id);
+            stalls.forget(&self.id);
         }
     }
 

@@ -112,6 +112,7 @@ impl<E: Environment> ShardState<E> {
         for id in &recovered {
             tracing::info!(execution = %id, "an execution that was set aside makes progress again");
             if set_aside.remove(id).is_some_and(|reason| !reason.is_temporary()) {
+                self.context.stalls.forget(id);
                 // Repeat the inputs that were rejected meanwhile.
                 self.context.timers.restart();
                 let _ = myself.cast(ShardMsg::notify(Arc::clone(id), Input::Proceed, None));

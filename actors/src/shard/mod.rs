@@ -235,6 +235,8 @@ impl<E: Environment> ShardState<E> {
         self.leading = Some(LeaderState { term, since: Instant::now(), residents: Residents::default(), timers });
         tracing::info!(shard = self.context.shard, %term, "this node leads the shard");
         self.context.telemetry.metrics.count_leader_changes(self.context.shard, 1);
+        // Requests may have recorded failures while this node did not lead.
+        self.context.stalls.clear();
         containment::restore_culprits(&self.context);
         self.recover(myself, is_paused);
         self.leads.send_replace(true);

@@ -62,9 +62,10 @@ async fn signals_that_need_several_commits_wait_for_the_format_upgrade() {
     cluster.settings.knows = knows();
     restart(&mut cluster, scaled(40_000)).await;
     let node = cluster.node(1);
-    problem(node, "e", "internal_error").await;
+    let names_remedy = async || problem(node, "e", "internal_error").await.contains("cluster raise").then_some(());
+    eventually("the remedy", names_remedy).await;
     let state = node.show("e", None).await.unwrap();
-    assert_eq!(state.summary.run, 1, "an older node could not finish the next run's start");
+    assert_eq!((state.summary.run, state.summary.status), (1, "RUNNING"), "an older node can still cancel it");
     assert!(state.internal_error.unwrap().message.contains("orbit cluster raise"));
     eventually("the upgrade", async || node.upgrade_format(UpgradeMode::Do).await.ok()).await;
     assert_eq!(output(node, "e").await, "[0,1,2,3,4,5]");

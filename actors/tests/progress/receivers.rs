@@ -1,6 +1,7 @@
 //! An execution that cannot commit is reported, and holds up no other.
 
 use orbit_actors::api::Complete;
+use orbit_actors::engine::Settings;
 use orbit_actors::internal::ProgressOptions;
 use orbit_actors::recovery::Recovery;
 use orbit_raft::state_store::key::slot_of;
@@ -90,7 +91,7 @@ async fn quorum_recovery_keeps_overtaken_messages() {
     let (mut cluster, other) = overtaken(1).await;
     cluster.stop(1).await;
     Recovery::prepare(&cluster.path(1), Uuid::from_u128(7)).await.unwrap().commit().unwrap();
-    let node = open(&cluster.path(1), settings(1)).await;
+    let node = open(&cluster.path(1), Settings { node_name: "n1".to_owned(), ..settings(1) }).await;
     assert_all_arrive_once(&node, &other).await;
     close(node).await;
 }
@@ -134,7 +135,8 @@ async fn overdue_timer_and_refused_result_are_reported_until_their_cause_is_gone
     let task = poll(node, &register(node, "w", &["work"]).await).await;
     signal(node, "nap", "go", 0, 0).await;
     cluster.disk(1, 99);
-    assert!(problem(node, "nap", "stalled").await.starts_with("Stalled: the timer of naps"));
+    let message = problem(node, "nap", "stalled").await;
+    assert!(message.starts_with("Stalled: the timer of naps") && message.ends_with("the disk is full"), "{message}");
     assert!(node.explain("nap", None, |_| true).await.unwrap().message.starts_with("The execution is stalled"));
     let result = Complete { token: task.token.clone(), output: json("1"), ..Complete::default() };
     let resend = async { while node.complete(result.clone()).await.is_err() {} };

@@ -50,7 +50,7 @@ pub(crate) enum Error {
     BacktestDiffers(String),
     #[error("NOTHING_TESTED: no execution of {0} was tested; check the workflow name, and the filter or the files")]
     NothingTested(String),
-    #[error("FINDINGS: {findings}: the stored data is inconsistent; see the advice printed with each rule")]
+    #[error("FINDINGS: {findings}: the stored data is inconsistent, or work is stalled; see the advice of each rule")]
     Findings { findings: String },
     #[error("NO_HISTORY: {file} is not a history file: {why}; export one with `orbit history ID --output json`")]
     NoHistory { file: String, why: String },

@@ -175,7 +175,10 @@ impl<'a> Inspector<'a> {
             found.add(ProblemKind::Suspended, "A step is suspended", None, head.updated_at_ms);
         }
         if context.set_aside.contains(run.id) {
-            let message = "Set aside after an internal error or a slow decision";
+            let message = match context.stalls.get(run.id) {
+                Some(stall) => &format!("Set aside: {}", excerpt(&stall.cause)),
+                None => "Set aside after an internal error or a slow decision",
+            };
             found.add(ProblemKind::InternalError, message, Some(Code::Internal.as_str()), head.updated_at_ms);
         } else if let Some(stall) = context.stalls.get(run.id) {
             found.add(ProblemKind::Stalled, &format!("Stalled: {}", excerpt(&stall.cause)), None, stall.since_ms);

@@ -25,7 +25,7 @@ pub(crate) struct Problems {
 /// The next step for each kind of problem.
 const REMEDIES: [(&str, &str); 9] = [
     ("internal_error", "`orbit show ID` has the error, and `orbit cancel --force ID` ends the execution"),
-    ("stalled", "`orbit show ID` names the work; check `orbit cluster` and the log, and it continues once it can"),
+    ("stalled", "check `orbit cluster` and the log; the work continues once the cause is gone"),
     ("suspended", "fix the cause, then run `orbit redrive ID` or `orbit redrive --filter problem=suspended`"),
     ("no_worker", "start a worker for the task; `orbit queues` shows the backlog"),
     ("retrying", "fix the cause, and the next attempt continues; `orbit redrive ID --step KEY` starts it now"),
