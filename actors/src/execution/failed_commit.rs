@@ -139,7 +139,8 @@ impl<E: Environment> ExecutionActorState<E> {
             self.continues_at = Some(now + RETRY_DELAY);
             commit.retries.push(Input::Proceed);
         }
-        for envelope in self.queue.take_all(|_| true) {
+        // A forced cancel stays, because it overtakes the decision and may be the only way to end it.
+        for envelope in self.queue.take_all(|input| !input.is_forced_cancel()) {
             self.handled += 1;
             commit.retries.extend(envelope.input.for_retry().filter(|input| !matches!(input, Input::Proceed)));
             envelope.reject(error.clone());
