@@ -10,8 +10,8 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use orbit_raft::internal::{PartKind, block_in_place};
-use orbit_raft::{Environment, Group, Part};
+use orbit_raft::Part;
+use orbit_raft::internal::{GroupHandle, PartKind, block_in_place};
 use orbit_wire::engine::{DefinitionName, DefinitionRecord};
 use orbit_wire::store::Precondition;
 use orbit_wire::store::precondition::Check;
@@ -43,9 +43,10 @@ pub(crate) mod withdrawal;
 const TRIES: usize = 5;
 
 /// The definitions of the cluster as this node sees them.
-pub(crate) struct Definitions<E: Environment> {
-    meta: Group<E>,
-    peers: PeerClient<E>,
+#[derive(Clone)]
+pub(crate) struct Definitions {
+    meta: GroupHandle,
+    peers: PeerClient,
     compiled: Arc<Mutex<Cache>>,
     index: Arc<Mutex<Index>>,
     /// Memory of the summaries in the index.
@@ -54,28 +55,14 @@ pub(crate) struct Definitions<E: Environment> {
     read_index: shared_read::SharedRead,
 }
 
-impl<E: Environment> Clone for Definitions<E> {
-    fn clone(&self) -> Self {
-        Self {
-            meta: self.meta.clone(),
-            peers: self.peers.clone(),
-            compiled: Arc::clone(&self.compiled),
-            index: Arc::clone(&self.index),
-            summary_bytes: Arc::clone(&self.summary_bytes),
-            limits: Arc::clone(&self.limits),
-            read_index: self.read_index.clone(),
-        }
-    }
-}
-
-impl<E: Environment> fmt::Debug for Definitions<E> {
+impl fmt::Debug for Definitions {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Definitions")
     }
 }
 
-impl<E: Environment> Definitions<E> {
-    pub(crate) fn new(meta: Group<E>, peers: PeerClient<E>) -> Self {
+impl Definitions {
+    pub(crate) fn new(meta: GroupHandle, peers: PeerClient) -> Self {
         Self {
             meta,
             peers,
@@ -88,7 +75,7 @@ impl<E: Environment> Definitions<E> {
     }
 
     /// The metadata group.
-    pub(crate) fn meta(&self) -> &Group<E> {
+    pub(crate) fn meta(&self) -> &GroupHandle {
         &self.meta
     }
 
@@ -234,7 +221,12 @@ impl<E: Environment> Definitions<E> {
         format: Format,
         warnings: impl Fn(&Definition) -> Vec<String>,
     ) -> Result<Vec<RegisteredWorkflow>> {
-        let compiled = E::spawn_blocking(move || compile_source(&source, format)).await.ok_or_else(not_compiled)??;
+        let compiled = self
+            .meta()
+            .blocking_pool()
+            .run(move || compile_source(&source, format))
+            .await
+            .ok_or_else(not_compiled)??;
         for _ in 0..TRIES {
             if let Some(registered) = self.register(&compiled, &warnings).await? {
                 return Ok(registered);

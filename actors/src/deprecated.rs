@@ -7,7 +7,7 @@ use orbit_raft::{Environment, PeerAddress, RaftNode};
 use crate::api::query::ExecutionQuery;
 use crate::api::{ExecutionPage, ListExecutions, RunSummary};
 use crate::engine::open::EngineOptions;
-use crate::engine::{Engine, FormatUpgrade, UpgradeMode};
+use crate::engine::{Engine, EngineCore, FormatUpgrade, UpgradeMode};
 use crate::error::{Error, Result};
 use crate::health::NodeHealth;
 use crate::settings::Settings;
@@ -70,6 +70,13 @@ impl NodeHealth {
     }
 }
 
+impl EngineCore {
+    /// Serves the deprecated `runs` of `Engine` and of the node's `Service`.
+    pub async fn all_runs(&self, id: &str) -> Result<Vec<RunSummary>> {
+        Ok(self.shard(id)?.runs(id, 0, usize::MAX).await?.runs)
+    }
+}
+
 #[doc(hidden)]
 impl<E: Environment> Engine<E> {
     #[deprecated(since = "0.5.0", note = "use `health`")]
@@ -99,7 +106,7 @@ impl<E: Environment> Engine<E> {
 
     #[deprecated(since = "0.8.0", note = "use `runs_page`")]
     pub async fn runs(&self, id: &str) -> Result<Vec<RunSummary>> {
-        Ok(self.shard(id)?.runs(id, 0, usize::MAX).await?.runs)
+        self.all_runs(id).await
     }
 
     #[deprecated(since = "0.8.0", note = "use `open`")]

@@ -7,6 +7,7 @@ pub use crate::backup::store::{BackupFault, BackupSettings, BackupStore, DEFAULT
 pub use crate::cluster::PlacementOptions;
 pub use crate::cluster::availability::Outage;
 pub use crate::context::ProgressOptions;
+pub use crate::engine::EngineCore;
 pub use crate::engine::backtest::BacktestReport;
 pub use crate::engine::batches::{BATCH_IDS_MAX, BatchRequest, MigrationTarget};
 pub use crate::engine::limits::LIMITS_MAX;

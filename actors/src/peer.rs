@@ -9,9 +9,10 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use orbit_raft::failpoint::{self, Failpoint};
-use orbit_raft::network::{CallError, Caller};
+use orbit_raft::internal::{CallerHandle, GroupHandle};
+use orbit_raft::network::CallError;
 use orbit_raft::state_store::PartOutcome;
-use orbit_raft::{Applied, Environment, Group, Leadership, NodeId, Part, PeerAddress, ProposeError, ReadError};
+use orbit_raft::{Applied, Leadership, NodeId, Part, PeerAddress, ProposeError, ReadError};
 use orbit_wire::node::{Answer, Fault, Propose, Question, ReadIndex, Stall, answer, question};
 use prost::Message;
 use tokio::sync::watch;
@@ -25,8 +26,9 @@ use crate::health::ClusterHealth;
 const RETRY_INTERVAL: Duration = Duration::from_millis(25);
 
 /// Client for calls to other nodes. Clones share its state.
-pub(crate) struct PeerClient<E: Environment> {
-    caller: Caller<E>,
+#[derive(Clone)]
+pub(crate) struct PeerClient {
+    caller: CallerHandle,
     /// This node.
     pub(crate) me: NodeId,
     /// Time to keep retrying while there is no leader.
@@ -34,14 +36,7 @@ pub(crate) struct PeerClient<E: Environment> {
     pub(crate) health: ClusterHealth,
 }
 
-impl<E: Environment> Clone for PeerClient<E> {
-    fn clone(&self) -> Self {
-        let (caller, health) = (self.caller.clone(), self.health.clone());
-        Self { caller, me: self.me, leader_timeout: self.leader_timeout, health }
-    }
-}
-
-impl<E: Environment> fmt::Debug for PeerClient<E> {
+impl fmt::Debug for PeerClient {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("PeerClient").field("me", &self.me).finish_non_exhaustive()
     }
@@ -77,8 +72,8 @@ pub(crate) struct LeaderInfo {
     pub(crate) now_ms: Option<u64>,
 }
 
-impl<E: Environment> PeerClient<E> {
-    pub(crate) fn new(caller: Caller<E>, leader_timeout: Duration, health: ClusterHealth) -> Self {
+impl PeerClient {
+    pub(crate) fn new(caller: CallerHandle, leader_timeout: Duration, health: ClusterHealth) -> Self {
         Self { caller, me: health.me(), leader_timeout, health }
     }
 
@@ -104,7 +99,7 @@ impl<E: Environment> PeerClient<E> {
     /// Makes an idempotent call to a group's leader, and abandons it if the leader changes.
     pub(crate) async fn call_leader(
         &self,
-        group: &Group<E>,
+        group: &GroupHandle,
         leader: NodeId,
         what: question::What,
     ) -> Result<answer::What, RpcError> {
@@ -112,7 +107,7 @@ impl<E: Environment> PeerClient<E> {
     }
 
     /// Waits until the local replica has applied every write acknowledged before this call.
-    pub(crate) async fn read_index(&self, group: &Group<E>, query: Option<LeaderQuery<'_>>) -> Result<LeaderInfo> {
+    pub(crate) async fn read_index(&self, group: &GroupHandle, query: Option<LeaderQuery<'_>>) -> Result<LeaderInfo> {
         let until = Instant::now() + self.leader_timeout;
         loop {
             let local = match self.remote_leader(group).filter(|_| !failpoint::is_active(Failpoint::ReadWithoutAsking))
@@ -135,7 +130,7 @@ impl<E: Environment> PeerClient<E> {
     }
 
     /// Like [`Self::read_index`], but accepts the local state if the group has no leader.
-    pub(crate) async fn read_index_if_led(&self, group: &Group<E>) -> Result<()> {
+    pub(crate) async fn read_index_if_led(&self, group: &GroupHandle) -> Result<()> {
         match self.read_index(group, None).await {
             Err(error) if error.code != Code::NoLeader => Err(error),
             _ => Ok(()),
@@ -144,7 +139,7 @@ impl<E: Environment> PeerClient<E> {
 
     async fn read_index_of_leader(
         &self,
-        group: &Group<E>,
+        group: &GroupHandle,
         query: Option<LeaderQuery<'_>>,
         until: Instant,
     ) -> Result<Option<LeaderInfo>> {
@@ -175,7 +170,7 @@ impl<E: Environment> PeerClient<E> {
     }
 
     /// Commits parts through the group's leader. Returns for each part whether its preconditions held.
-    pub(crate) async fn propose(&self, group: &Group<E>, id: &str, parts: Vec<Part>) -> Result<Vec<bool>> {
+    pub(crate) async fn propose(&self, group: &GroupHandle, id: &str, parts: Vec<Part>) -> Result<Vec<bool>> {
         let until = Instant::now() + self.leader_timeout;
         loop {
             if let Some(applied) = local_outcome(id, group.propose(parts.clone()).await)? {
@@ -210,12 +205,12 @@ impl<E: Environment> PeerClient<E> {
     }
 
     /// The group's leader, if it is another node.
-    pub(crate) fn remote_leader(&self, group: &Group<E>) -> Option<NodeId> {
+    pub(crate) fn remote_leader(&self, group: &GroupHandle) -> Option<NodeId> {
         remote_leader(*group.leadership().borrow(), self.me)
     }
 
     /// Waits briefly for a leader change. Returns `NO_LEADER` after the deadline.
-    pub(crate) async fn wait_for_leader(&self, group: &Group<E>, until: Instant) -> Result<()> {
+    pub(crate) async fn wait_for_leader(&self, group: &GroupHandle, until: Instant) -> Result<()> {
         wait_for_leader(group.leadership(), until).await.map_err(|_| no_leader_of(group.id().get()))
     }
 

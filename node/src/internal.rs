@@ -3,8 +3,7 @@
 use std::sync::Arc;
 
 use axum::Router;
-use orbit_actors::engine::Engine;
-use orbit_raft::Environment;
+use orbit_actors::internal::EngineCore;
 use tokio::sync::watch;
 
 use crate::access::host_check::Names;
@@ -14,8 +13,8 @@ use crate::grpc::health::HealthPublisher;
 pub use crate::health::Lifecycle;
 
 /// The HTTP and gRPC routers of a simulated node. `name` is also its host name.
-pub fn routers<E: Environment>(
-    engine: Engine<E>,
+pub fn routers(
+    engine: EngineCore,
     name: &str,
     limits: Limits,
     lifecycle: watch::Receiver<Lifecycle>,

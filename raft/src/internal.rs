@@ -2,6 +2,10 @@
 
 pub use crate::backup::{GroupRebuild, RowChunk, export_rows};
 pub use crate::disk::blocking::block_in_place;
+pub use crate::handle::BlockingPool;
+pub use crate::handle::group::GroupHandle;
+pub use crate::handle::node::{CallerHandle, NodeHandle, start_production};
+pub use crate::handle::snapshot::{PendingSnapshot, SnapshotHandle};
 pub use crate::log_retention::ArchivePin;
 pub use crate::membership::MembershipChange;
 pub use crate::network::grpc::GrpcConnector;

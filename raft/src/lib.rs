@@ -20,7 +20,7 @@
 //! - `log_retention`: snapshot and purge policy;
 //! - `heartbeat` and `runtime`: batched heartbeats and timer coalescing;
 //! - [`group`]: the handle to one group; `membership`: its members;
-//! - [`node`]: all groups of a node;
+//! - [`node`]: all groups of a node; `handle`: nodes and groups as trait objects;
 //! - `registry` and `replica`: record, create and delete the replicas of a node;
 //! - [`settings`], `options` and [`production`]: tuning, and the production environment;
 //! - `quorum_recovery`: turns the surviving nodes into a cluster of their own;
@@ -49,6 +49,8 @@ pub mod failpoint;
 pub mod format_gate;
 pub mod group;
 mod group_watch;
+#[doc(hidden)]
+mod handle;
 mod heartbeat;
 pub mod identity;
 #[doc(hidden)]

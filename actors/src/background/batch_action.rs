@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::StreamExt;
-use orbit_raft::Environment;
 use orbit_wire::api as pb;
 use orbit_wire::engine::batch_record::Action;
 use orbit_wire::engine::{BatchError, BatchMigrate, BatchRecord};
@@ -38,8 +37,8 @@ type Refusal = Option<pb::MigrateExecutionResponse>;
 
 /// Applies the action to the stored chunk. Returns the number of successes, and the errors. `again` is true if a
 /// previous leader may have applied a part of the chunk.
-pub(super) async fn apply_chunk<E: Environment>(
-    router: &Arc<Router<E>>,
+pub(super) async fn apply_chunk(
+    router: &Arc<Router>,
     batch: &str,
     record: &BatchRecord,
     again: bool,
@@ -78,12 +77,7 @@ fn is_transient(error: &Error) -> bool {
 }
 
 /// True if this error, on a repeated action, means that an earlier attempt had already applied the action.
-async fn was_already_applied<E: Environment>(
-    shard: &ShardClient<E>,
-    command: &Command,
-    id: &str,
-    code: Code,
-) -> Result<bool> {
+async fn was_already_applied(shard: &ShardClient, command: &Command, id: &str, code: Code) -> Result<bool> {
     Ok(match (command, code) {
         (Command::Migrate(migrate), Code::NotRedrivable) => {
             shard.run_record(id, None).await?.definition_hash == migrate.definition.hash
@@ -95,8 +89,8 @@ async fn was_already_applied<E: Environment>(
 
 /// Applies the action to one execution, and retries transient errors with backoff. First raises the backup epoch of the
 /// execution's shard to `epoch`, so that a backup never has the action without the batch that caused it.
-async fn apply_with_retries<E: Environment>(
-    router: &Arc<Router<E>>,
+async fn apply_with_retries(
+    router: &Arc<Router>,
     command: &Command,
     id: &str,
     workflows: Option<&[String]>,
@@ -139,7 +133,7 @@ async fn apply_with_retries<E: Environment>(
     apply(again).await
 }
 
-async fn command<E: Environment>(router: &Router<E>, batch: &str, action: Option<&Action>) -> Result<Command> {
+async fn command(router: &Router, batch: &str, action: Option<&Action>) -> Result<Command> {
     let action = action.ok_or_else(|| Error::new(Code::Internal, "the batch was written by a newer release"))?;
     Ok(Command::Request(match action {
         Action::Cancel(cancel) => Request::Cancel { reason: cancel.reason.clone(), force: cancel.force },
@@ -170,11 +164,7 @@ async fn command<E: Environment>(router: &Router<E>, batch: &str, action: Option
 
 /// Builds the migration command. The target version is looked up again for each chunk, so that the batch migrates no
 /// further executions once that version is withdrawn.
-async fn migration<E: Environment>(
-    router: &Router<E>,
-    target: &BatchMigrate,
-    redrive: Option<Redrive>,
-) -> Result<Command> {
+async fn migration(router: &Router, target: &BatchMigrate, redrive: Option<Redrive>) -> Result<Command> {
     let definition = router.definitions.resolve_target(&target.workflow, &target.version).await?;
     let BatchMigrate { at_next_run, drop_compensations, .. } = *target;
     Ok(Command::Migrate(Migrate { definition, at_next_run, drop_compensations, redrive }))

@@ -13,7 +13,6 @@ use std::time::Duration;
 
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
-use orbit_raft::Environment;
 use orbit_wire::engine::{BatchError, BatchRecord};
 use tokio::time::Instant;
 
@@ -35,11 +34,11 @@ const ERRORS_MAX: usize = 100;
 const CANDIDATES_MAX: usize = 1_000;
 
 /// Runs the shard's batches whenever this node leads the shard. The engine aborts this task at shutdown.
-pub(super) async fn run<E: Environment>(router: Arc<Router<E>>, shard: Arc<Shard<E>>, rate: u32) {
+pub(super) async fn run(router: Arc<Router>, shard: Arc<Shard>, rate: u32) {
     shard.while_leader(|| run_batches(&router, &shard, rate)).await;
 }
 
-async fn run_batches<E: Environment>(router: &Arc<Router<E>>, shard: &Shard<E>, rate: u32) {
+async fn run_batches(router: &Arc<Router>, shard: &Shard, rate: u32) {
     let (mut under_way, mut ids) = (FuturesUnordered::new(), Vec::<String>::new());
     loop {
         match open_batches(shard) {
@@ -71,7 +70,7 @@ async fn run_batches<E: Environment>(router: &Arc<Router<E>>, shard: &Shard<E>, 
 }
 
 /// Batches that are not done, oldest first.
-fn open_batches<E: Environment>(shard: &Shard<E>) -> Result<Vec<String>> {
+fn open_batches(shard: &Shard) -> Result<Vec<String>> {
     let rows = shard.context.group.read(|reader| reader.range(&table::batches(), usize::MAX)).map_err(of_storage)?;
     let mut open = Vec::new();
     for (key, value) in rows {
@@ -86,7 +85,7 @@ fn open_batches<E: Environment>(shard: &Shard<E>) -> Result<Vec<String>> {
 }
 
 /// Runs a batch until it is done or stopped.
-async fn run_batch<E: Environment>(router: &Arc<Router<E>>, shard: &Shard<E>, rate: u32, id: &str) -> Result<()> {
+async fn run_batch(router: &Arc<Router>, shard: &Shard, rate: u32, id: &str) -> Result<()> {
     // Treat the first chunk as a retry: a previous leader may have applied part of it.
     let mut again = true;
     let mut candidates = IdPage::default();
@@ -141,7 +140,7 @@ async fn run_batch<E: Environment>(router: &Arc<Router<E>>, shard: &Shard<E>, ra
 }
 
 /// The shards that applied or refused the chunk's action.
-fn answering_shards<E: Environment>(router: &Router<E>, record: &BatchRecord, errors: &[BatchError]) -> BTreeSet<u16> {
+fn answering_shards(router: &Router, record: &BatchRecord, errors: &[BatchError]) -> BTreeSet<u16> {
     let is_unavailable =
         |error: &&BatchError| [Code::NoLeader, Code::OutcomeUnknown].iter().any(|code| code.as_str() == error.code);
     let unanswered: BTreeSet<_> = errors.iter().filter(is_unavailable).map(|error| &error.execution_id).collect();
@@ -149,12 +148,7 @@ fn answering_shards<E: Environment>(router: &Router<E>, record: &BatchRecord, er
 }
 
 /// Stores the counts of a batch that was stopped during a chunk.
-async fn save_final_counts<E: Environment>(
-    router: &Arc<Router<E>>,
-    shard: &Shard<E>,
-    id: &str,
-    counted: BatchRecord,
-) -> Result<()> {
+async fn save_final_counts(router: &Arc<Router>, shard: &Shard, id: &str, counted: BatchRecord) -> Result<()> {
     let (stored, record) = batch::read(&shard.context.group, id)?;
     let BatchRecord { done, failed, errors, .. } = counted;
     let record = BatchRecord { done, failed, errors, under_way: Vec::new(), ..record };
@@ -165,8 +159,8 @@ async fn save_final_counts<E: Environment>(
 ///
 /// A search of all shards can find more executions than fit in one chunk. The extra ones stay in `candidates`, and are
 /// checked against the filter again before a later chunk uses them.
-async fn next_chunk<E: Environment>(
-    router: &Arc<Router<E>>,
+async fn next_chunk(
+    router: &Arc<Router>,
     mut query: ExecutionQuery,
     candidates: &mut IdPage,
     record: &mut BatchRecord,

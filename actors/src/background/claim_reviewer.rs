@@ -14,7 +14,7 @@ use bytes::Bytes;
 use futures::future::join_all;
 use orbit_raft::disk::KeyRange;
 use orbit_raft::internal::PartKind;
-use orbit_raft::{Environment, Part, Write};
+use orbit_raft::{Part, Write};
 use orbit_wire::engine::{Claim, HeldRow, LimitRevision, Status};
 use workflow::command::Token;
 use workflow::event::UncertainReason;
@@ -33,7 +33,7 @@ const CHUNK_SIZE: usize = 128;
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Runs whenever this node leads the shard. The engine aborts this task at shutdown.
-pub(super) async fn run<E: Environment>(shard: Arc<Shard<E>>) {
+pub(super) async fn run(shard: Arc<Shard>) {
     let reviewer = Reviewer { shard };
     let work = || async {
         tokio::join!(reviewer.follow_limits(), reviewer.follow_claims());
@@ -41,11 +41,11 @@ pub(super) async fn run<E: Environment>(shard: Arc<Shard<E>>) {
     reviewer.shard.while_leader(work).await;
 }
 
-struct Reviewer<E: Environment> {
-    shard: Arc<Shard<E>>,
+struct Reviewer {
+    shard: Arc<Shard>,
 }
 
-impl<E: Environment> Reviewer<E> {
+impl Reviewer {
     async fn follow_limits(&self) {
         loop {
             match self.match_new_limits().await {

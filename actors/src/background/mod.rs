@@ -13,7 +13,6 @@
 
 use std::sync::Arc;
 
-use orbit_raft::Environment;
 use tokio::task::JoinHandle;
 
 use crate::routing::Router;
@@ -33,11 +32,7 @@ mod stall_detector;
 pub(crate) mod trace_exporter;
 
 /// Starts the loops of a replica. They run until they are aborted.
-pub(crate) fn spawn_for_replica<E: Environment>(
-    router: &Arc<Router<E>>,
-    shard: &Arc<Shard<E>>,
-    settings: &Settings,
-) -> Vec<JoinHandle<()>> {
+pub(crate) fn spawn_for_replica(router: &Arc<Router>, shard: &Arc<Shard>, settings: &Settings) -> Vec<JoinHandle<()>> {
     let mut tasks = vec![
         tokio::spawn(retention::run(Arc::clone(shard))),
         tokio::spawn(outbox_sender::run(Arc::clone(router), Arc::clone(shard))),
@@ -53,6 +48,6 @@ pub(crate) fn spawn_for_replica<E: Environment>(
 }
 
 /// Starts the loop of the metadata group. It runs until it is aborted.
-pub(crate) fn spawn_for_metadata<E: Environment>(router: &Arc<Router<E>>) -> JoinHandle<()> {
+pub(crate) fn spawn_for_metadata(router: &Arc<Router>) -> JoinHandle<()> {
     tokio::spawn(registration_pruner::run(Arc::clone(router)))
 }

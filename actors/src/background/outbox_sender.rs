@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
+use orbit_raft::Part;
 use orbit_raft::failpoint::{self, Failpoint};
 use orbit_raft::internal::PartKind;
-use orbit_raft::{Environment, Part};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
@@ -36,7 +36,7 @@ const DELETE_DELAY: Duration = Duration::from_millis(500);
 const DELETES_MAX: usize = 10_000;
 
 /// Sends the outbox whenever this node leads the shard. The engine aborts this task at shutdown.
-pub(super) async fn run<E: Environment>(router: Arc<Router<E>>, source: Arc<Shard<E>>) {
+pub(super) async fn run(router: Arc<Router>, source: Arc<Shard>) {
     let sender = OutboxSender { source, router };
     let work = || async {
         let undeleted = Undeleted::default();
@@ -45,12 +45,12 @@ pub(super) async fn run<E: Environment>(router: Arc<Router<E>>, source: Arc<Shar
     sender.source.while_leader(work).await;
 }
 
-struct OutboxSender<E: Environment> {
-    source: Arc<Shard<E>>,
-    router: Arc<Router<E>>,
+struct OutboxSender {
+    source: Arc<Shard>,
+    router: Arc<Router>,
 }
 
-impl<E: Environment> OutboxSender<E> {
+impl OutboxSender {
     async fn send_loop(&self, undeleted: &Undeleted) {
         let context = &self.source.context;
         let log = |error| tracing::error!(shard = context.shard, %error, "the outbox cannot be read");

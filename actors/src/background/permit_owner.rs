@@ -4,8 +4,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use orbit_raft::Environment;
-
 use crate::context::PermitRequests;
 use crate::error::{Code, Result};
 use crate::failure::not_leader;
@@ -17,11 +15,11 @@ const SLEEP_MAX: Duration = Duration::from_secs(30);
 const RETRY_DELAY: Duration = Duration::from_millis(200);
 
 /// Runs whenever this node leads the shard. The engine aborts this task at shutdown.
-pub(super) async fn run<E: Environment>(shard: Arc<Shard<E>>) {
+pub(super) async fn run(shard: Arc<Shard>) {
     shard.while_leader(|| serve(&shard)).await;
 }
 
-async fn serve<E: Environment>(shard: &Shard<E>) {
+async fn serve(shard: &Shard) {
     let (context, mut progress) = (&shard.context, Progress::default());
     loop {
         let wait = Duration::from_millis(progress.due_ms.saturating_sub(context.group.now_ms()));
@@ -47,7 +45,7 @@ async fn serve<E: Environment>(shard: &Shard<E>) {
     }
 }
 
-async fn commit<E: Environment>(shard: &Shard<E>, batches: &[PermitRequests], progress: Progress) -> Result<Progress> {
+async fn commit(shard: &Shard, batches: &[PermitRequests], progress: Progress) -> Result<Progress> {
     let context = &shard.context;
     let messages = batches.iter().flat_map(|batch| &batch.messages);
     let revisions = messages.filter_map(|(_, message)| permits::revision_of(message));

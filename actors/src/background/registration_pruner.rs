@@ -3,11 +3,9 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use orbit_raft::Environment;
-
 use crate::routing::Router;
 
-pub(super) async fn run<E: Environment>(router: Arc<Router<E>>) {
+pub(super) async fn run(router: Arc<Router>) {
     let mut unknown = BTreeSet::new();
     loop {
         tokio::time::sleep(router.dispatcher.session_timeout()).await;

@@ -12,7 +12,7 @@ use orbit_raft::disk::KeyRange;
 use orbit_raft::internal::PartKind;
 use orbit_raft::state_store::PartOutcome;
 use orbit_raft::state_store::read::Reader;
-use orbit_raft::{Environment, Part, Write};
+use orbit_raft::{Part, Write};
 use orbit_wire::engine::{ExpiryRow, ListRow, RunRecord, SignalRecord};
 use orbit_wire::store::precondition::Check;
 use orbit_wire::store::{Precondition, RowEquals};
@@ -45,11 +45,11 @@ const COMMIT_LAG_MS: u64 = 5_000;
 const BACKFILL_CHUNK_SIZE: usize = 100;
 
 /// Deletes expired data whenever this node leads the shard. The engine aborts this task at shutdown.
-pub(super) async fn run<E: Environment>(shard: Arc<Shard<E>>) {
+pub(super) async fn run(shard: Arc<Shard>) {
     shard.while_leader(|| retention_loop(&shard)).await;
 }
 
-async fn retention_loop<E: Environment>(shard: &Arc<Shard<E>>) {
+async fn retention_loop(shard: &Arc<Shard>) {
     while let Err(error) = backfill_indexes(shard).await {
         tracing::warn!(shard = shard.context.shard, %error, "failed to build the list indexes; retrying");
         tokio::time::sleep(IDLE).await;
@@ -85,7 +85,7 @@ async fn retention_loop<E: Environment>(shard: &Arc<Shard<E>>) {
 }
 
 /// The due time of the first expiry row at or after `from`, or `u64::MAX` if there is none.
-fn next_due_ms<E: Environment>(shard: &Shard<E>, from: &[u8]) -> Result<u64> {
+fn next_due_ms(shard: &Shard, from: &[u8]) -> Result<u64> {
     let all = expiry::due(u64::MAX);
     let range = KeyRange { from: from.to_vec(), to: all.to };
     let rows = shard.context.group.read(|reader| reader.range(&range, 1)).map_err(of_storage)?;
@@ -103,7 +103,7 @@ async fn sleep_until_due(due_in: Duration, commits: &Notify) {
 }
 
 /// Removes one chunk of expired data, starting at `from`. Returns the last key read if there may be more.
-async fn expire_chunk<E: Environment>(shard: &Arc<Shard<E>>, from: &[u8], now_ms: u64) -> Result<Option<Bytes>> {
+async fn expire_chunk(shard: &Arc<Shard>, from: &[u8], now_ms: u64) -> Result<Option<Bytes>> {
     let group = &shard.context.group;
     let range = KeyRange { from: from.to_vec(), ..expiry::due(now_ms) };
     if range.from >= range.to {
@@ -135,7 +135,7 @@ async fn expire_chunk<E: Environment>(shard: &Arc<Shard<E>>, from: &[u8], now_ms
 
 /// Removes the data that an expiry hint refers to, unless the hint is stale. Returns the writes to commit together with
 /// the hint's deletion.
-async fn expire<E: Environment>(shard: &Arc<Shard<E>>, key: &Bytes, value: &Bytes) -> Result<Vec<Write>> {
+async fn expire(shard: &Arc<Shard>, key: &Bytes, value: &Bytes) -> Result<Vec<Write>> {
     let subject = expiry::subject(key).ok_or_else(|| of_storage("an expiry key is corrupt"))?;
     let ExpiryRow { of_ms } = table::decode("expiry index", value).map_err(of_storage)?;
     match subject {
@@ -168,7 +168,7 @@ async fn expire<E: Environment>(shard: &Arc<Shard<E>>, key: &Bytes, value: &Byte
 // ---- index backfill
 
 /// Builds the search index of the shard, unless it is complete.
-async fn backfill_indexes<E: Environment>(shard: &Arc<Shard<E>>) -> Result<()> {
+async fn backfill_indexes(shard: &Arc<Shard>) -> Result<()> {
     let group = &shard.context.group;
     if group.read(|reader| reader.get(&search_index::complete_marker())).map_err(of_storage)?.is_some() {
         return Ok(());

@@ -4,7 +4,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use orbit_raft::Environment;
 use tokio::time::Instant;
 
 use crate::context::Context;
@@ -24,12 +23,12 @@ const RETRY_DELAY: Duration = Duration::from_millis(200);
 type Position = (u64, String);
 
 /// Runs whenever this node leads the shard. The engine aborts this task at shutdown.
-pub(super) async fn run<E: Environment>(router: Arc<Router<E>>, shard: Arc<Shard<E>>) {
+pub(super) async fn run(router: Arc<Router>, shard: Arc<Shard>) {
     let client = router.shard_at(shard.context.shard);
     shard.while_leader(|| follow_due_index(&client, &shard.context)).await;
 }
 
-async fn follow_due_index<E: Environment>(client: &ShardClient<E>, context: &Context<E>) {
+async fn follow_due_index(client: &ShardClient, context: &Context) {
     let (mut position, mut rescan_at) = (Position::default(), Instant::now() + RESCAN_INTERVAL);
     loop {
         position = position.min((context.due_schedules.take(), String::new()));
@@ -53,11 +52,7 @@ async fn follow_due_index<E: Environment>(client: &ShardClient<E>, context: &Con
 }
 
 /// Advances the first due schedules at or after `from`, and returns the position at which to continue.
-async fn advance_chunk<E: Environment>(
-    client: &ShardClient<E>,
-    context: &Context<E>,
-    from: &Position,
-) -> Result<Position> {
+async fn advance_chunk(client: &ShardClient, context: &Context, from: &Position) -> Result<Position> {
     let entries = context.group.read(|reader| schedule::due_from(reader, (from.0, &from.1), CHUNK_SIZE + 1))?;
     let (mut advanced, mut bytes, mut next) = (Vec::new(), 0, (u64::MAX, String::new()));
     let now_ms = context.group.now_ms();

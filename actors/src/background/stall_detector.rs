@@ -7,7 +7,6 @@ use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-use orbit_raft::Environment;
 use orbit_raft::state_store::read::Reader;
 use orbit_wire::engine::Message;
 use orbit_wire::node::Stall;
@@ -35,11 +34,11 @@ struct DueWork {
 }
 
 /// Runs whenever this node leads the shard. The engine aborts this task at shutdown.
-pub(super) async fn run<E: Environment>(shard: Arc<Shard<E>>) {
+pub(super) async fn run(shard: Arc<Shard>) {
     shard.while_leader(|| watch(&shard.context)).await;
 }
 
-async fn watch<E: Environment>(context: &Context<E>) {
+async fn watch(context: &Context) {
     let (timeout, mut first_seen) = (context.progress.stall_timeout, BTreeMap::new());
     loop {
         tokio::time::sleep(timeout / SCANS_PER_TIMEOUT).await;
@@ -60,7 +59,7 @@ async fn watch<E: Environment>(context: &Context<E>) {
 }
 
 /// The executions with a known error, their causes and the times at which they began to fail.
-fn failing<E: Environment>(context: &Context<E>) -> Vec<(String, String, Instant)> {
+fn failing(context: &Context) -> Vec<(String, String, Instant)> {
     let refused = context.set_aside.ids().into_iter();
     let refused = refused
         .filter_map(|id| Some((id.to_string(), context.set_aside.reason(&id)?.refused_commit()?, Instant::now())));
@@ -77,7 +76,7 @@ fn failing<E: Environment>(context: &Context<E>) -> Vec<(String, String, Instant
 }
 
 /// Publishes the first cause of each execution, and logs the stalls that are new.
-fn publish<E: Environment>(context: &Context<E>, stalled: Vec<(String, String, Instant)>) {
+fn publish(context: &Context, stalled: Vec<(String, String, Instant)>) {
     let (mut stalls, now_ms) = (BTreeMap::new(), context.group.now_ms());
     for (execution_id, cause, since) in stalled {
         if stalls.len() >= STALLS_MAX || stalls.contains_key(&execution_id) {
@@ -93,7 +92,7 @@ fn publish<E: Environment>(context: &Context<E>, stalled: Vec<(String, String, I
     context.stalls.publish(stalls);
 }
 
-fn find_due_work<E: Environment>(context: &Context<E>, reader: &Reader<'_>, due: &mut Vec<DueWork>) -> Result<()> {
+fn find_due_work(context: &Context, reader: &Reader<'_>, due: &mut Vec<DueWork>) -> Result<()> {
     find_split_decisions(reader, due).and(find_timers(context, reader, due)).and(find_messages(reader, due))
 }
 
@@ -108,7 +107,7 @@ fn find_split_decisions(reader: &Reader<'_>, due: &mut Vec<DueWork>) -> Result<(
 }
 
 /// Adds the oldest timer of each execution that has fired without an effect, and the next timer to fire.
-fn find_timers<E: Environment>(context: &Context<E>, reader: &Reader<'_>, due: &mut Vec<DueWork>) -> Result<()> {
+fn find_timers(context: &Context, reader: &Reader<'_>, due: &mut Vec<DueWork>) -> Result<()> {
     let (mut oldest, mut rows) = (BTreeMap::new(), 0);
     let scanned = reader.scan(&table::timers_before(context.group.now_ms()), |key, _| {
         let Some(timer) = Timer::from_key(key) else { return ControlFlow::Continue(()) };

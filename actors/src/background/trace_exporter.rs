@@ -8,8 +8,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use opentelemetry_sdk::trace::SpanData;
-use orbit_raft::internal::PartKind;
-use orbit_raft::{Environment, Group, LogId, Part};
+use orbit_raft::internal::{GroupHandle, PartKind};
+use orbit_raft::{LogId, Part};
 use tokio::time::Instant;
 
 use crate::context::Context;
@@ -28,7 +28,7 @@ const SEARCH_ENTRIES: u64 = 256;
 const FLUSH_TIME_MAX: Duration = Duration::from_secs(2);
 
 /// Exports the remaining spans of a shard at shutdown, unless another leader has taken over.
-pub(crate) async fn flush<E: Environment>(shard: &Shard<E>) {
+pub(crate) async fn flush(shard: &Shard) {
     let Context { group, telemetry, trace_progress: progress, .. } = &*shard.context;
     let exports = telemetry.tracing.is_some() && shard.is_leader() && !shard.context.pause.is_paused();
     if exports && let Ok(last) = applied(group) {
@@ -39,7 +39,7 @@ pub(crate) async fn flush<E: Environment>(shard: &Shard<E>) {
 }
 
 /// Exports spans whenever this node leads the shard. The task is dropped together with the engine.
-pub(crate) async fn run<E: Environment>(shard: Arc<Shard<E>>, tracing: Tracing) {
+pub(crate) async fn run(shard: Arc<Shard>, tracing: Tracing) {
     // Export nothing while a restored cluster is paused. It may be a restore drill, whose spans would be mixed into the
     // traces of the original cluster.
     shard.context.pause.ended().await;
@@ -55,15 +55,16 @@ pub(crate) async fn run<E: Environment>(shard: Arc<Shard<E>>, tracing: Tracing) 
     }
 }
 
-async fn blocking<E: Environment, T: Send + 'static>(job: impl FnOnce() -> Result<T> + Send + 'static) -> Result<T> {
-    E::spawn_blocking(job).await.unwrap_or_else(|| Err(Error::new(Code::Internal, "the trace exporter panicked")))
+async fn blocking<T: Send + 'static>(context: &Context, job: impl FnOnce() -> Result<T> + Send + 'static) -> Result<T> {
+    let result = context.group.blocking_pool().run(job).await;
+    result.unwrap_or_else(|| Err(Error::new(Code::Internal, "the trace exporter panicked")))
 }
 
-async fn follow<E: Environment>(context: &Context<E>, tracing: &Tracing) -> Result<()> {
+async fn follow(context: &Context, tracing: &Tracing) -> Result<()> {
     let group = context.group.clone();
     let runs = ActiveRuns::new(group.clone(), context.definitions.clone(), tracing.clone());
     let mut cursor =
-        blocking::<E, _>(move || Ok(Cursor { next: resume_index(&group)?, group, runs, needs_checkpoint: true }))
+        blocking(context, move || Ok(Cursor { next: resume_index(&group)?, group, runs, needs_checkpoint: true }))
             .await?;
     let mut end = 0;
     loop {
@@ -79,7 +80,7 @@ async fn follow<E: Environment>(context: &Context<E>, tracing: &Tracing) -> Resu
         let next_checkpoint = Instant::now() + tracing.interval;
         while cursor.next < end && Instant::now() < next_checkpoint {
             let spans;
-            (spans, cursor) = blocking::<E, _>(move || Ok((cursor.read(end)?, cursor))).await?;
+            (spans, cursor) = blocking(context, move || Ok((cursor.read(end)?, cursor))).await?;
             if !spans.is_empty() {
                 tracing.sink.export(spans).await;
             }
@@ -88,21 +89,21 @@ async fn follow<E: Environment>(context: &Context<E>, tracing: &Tracing) -> Resu
     }
 }
 
-fn applied<E: Environment>(group: &Group<E>) -> Result<LogId> {
+fn applied(group: &GroupHandle) -> Result<LogId> {
     let applied = group.read(|reader| reader.applied()).map_err(of_storage)?;
     Ok(applied.ok_or_else(|| of_storage("the leader has applied no entry"))?.log_id)
 }
 
-struct Cursor<E: Environment> {
-    group: Group<E>,
-    runs: ActiveRuns<E>,
+struct Cursor {
+    group: GroupHandle,
+    runs: ActiveRuns,
     /// The first unread log index.
     next: u64,
     /// True if entries other than checkpoints were read since the last checkpoint.
     needs_checkpoint: bool,
 }
 
-impl<E: Environment> Cursor<E> {
+impl Cursor {
     /// Reads until `end`, or until there are enough spans for an export.
     fn read(&mut self, end: u64) -> Result<Vec<SpanData>> {
         let mut spans = Vec::new();
@@ -128,7 +129,7 @@ impl<E: Environment> Cursor<E> {
 
 /// The log index at which the export resumes, taken from the last checkpoint. If there is no checkpoint, tracing was
 /// off until now, and the export starts at the first entry of the current term.
-fn resume_index<E: Environment>(group: &Group<E>) -> Result<u64> {
+fn resume_index(group: &GroupHandle) -> Result<u64> {
     let last = applied(group)?;
     let retained = group.status().purged.map_or(0, |purged| purged.index + 1);
     let (mut end, mut term_start, mut checkpoint) = (last.index + 1, last.index + 1, None);

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use futures::future::try_join_all;
 use futures::{StreamExt, stream};
-use orbit_raft::{Environment, Leadership};
+use orbit_raft::Leadership;
 use orbit_wire::engine::{BackupState, LogArchive, RestorePoint};
 use orbit_wire::node::{Upload, UploadLog, upload};
 use tokio::time::Instant;
@@ -29,7 +29,7 @@ const RETRY_DELAY: Duration = Duration::from_secs(5);
 const UPLOADS_MAX: usize = 4;
 
 /// Runs until the engine aborts it.
-pub(crate) async fn run<E: Environment>(backups: Arc<Backups<E>>) {
+pub(crate) async fn run(backups: Arc<Backups>) {
     let mut leadership = backups.meta().leadership();
     while let Ok(now) = leadership.wait_for(|now| matches!(now, Leadership::Leader { .. })).await.map(|now| *now) {
         let start = Instant::now();
@@ -49,8 +49,8 @@ pub(crate) async fn run<E: Environment>(backups: Arc<Backups<E>>) {
 }
 
 /// The coordinator's in-memory state for one leadership term. A new leader can continue without it.
-pub(super) struct Coordinator<'a, E: Environment> {
-    pub(super) backups: &'a Backups<E>,
+pub(super) struct Coordinator<'a> {
+    pub(super) backups: &'a Backups,
     pub(super) next_cut: Instant,
     /// No automatic backup starts before this time.
     pub(super) next_automatic: Instant,
@@ -59,7 +59,7 @@ pub(super) struct Coordinator<'a, E: Environment> {
     pub(super) job: JobProgress,
 }
 
-impl<E: Environment> Coordinator<'_, E> {
+impl Coordinator<'_> {
     async fn lead(mut self) {
         if let (Err(error), false) =
             (self.backups.formats.allows(format::BACKUPS), self.backups.settings.targets.is_empty())

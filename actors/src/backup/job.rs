@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use orbit_raft::{Environment, NodeId};
+use orbit_raft::NodeId;
 use orbit_wire::engine::{BackupImage, BackupJob, BackupManifest, GroupBackup, LogArchive, RestorePoint};
 use orbit_wire::node::{Upload, UploadRows, upload};
 use tokio::time::Instant;
@@ -49,7 +49,7 @@ impl JobProgress {
     }
 }
 
-impl<E: Environment> Coordinator<'_, E> {
+impl Coordinator<'_> {
     /// Takes the next step of the job, if there is one. Returns the time until another is due.
     pub(super) async fn advance_job(&mut self, state: &mut State) -> Result<Duration> {
         let Some(job) = &state.value.job else { return Ok(POLL) };

@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::future::{join_all, try_join_all};
-use orbit_raft::{Environment, Group, NodeId};
+use orbit_raft::NodeId;
+use orbit_raft::internal::GroupHandle;
 use orbit_wire::api as pb;
 use orbit_wire::engine::{BackupJob, BackupState, GroupBackup};
 use orbit_wire::node::{Upload, UploadAnswer, answer, question, upload};
@@ -35,19 +36,19 @@ const TRIES: usize = 10;
 
 pub(super) type State = Row<BackupState>;
 
-pub(crate) struct Backups<E: Environment> {
-    pub(super) router: Arc<Router<E>>,
+pub(crate) struct Backups {
+    pub(super) router: Arc<Router>,
     pub(crate) settings: BackupSettings,
     pub(super) formats: Formats,
     pub(super) random: RandomSource,
     cluster: String,
-    uploader: Uploader<E>,
+    uploader: Uploader,
     is_closed: watch::Sender<bool>,
 }
 
-impl<E: Environment> Backups<E> {
+impl Backups {
     pub(crate) fn new(
-        router: &Arc<Router<E>>,
+        router: &Arc<Router>,
         settings: BackupSettings,
         formats: Formats,
         random: RandomSource,
@@ -72,7 +73,7 @@ impl<E: Environment> Backups<E> {
         }
     }
 
-    pub(super) fn meta(&self) -> &Group<E> {
+    pub(super) fn meta(&self) -> &GroupHandle {
         self.router.definitions.meta()
     }
 

@@ -3,9 +3,7 @@
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use orbit_raft::internal::export_rows;
-use orbit_raft::state_store::BarrierSnapshot;
-use orbit_raft::{Environment, Group};
+use orbit_raft::internal::{GroupHandle, SnapshotHandle, export_rows};
 use orbit_wire::engine::BackupImage;
 use orbit_wire::node::{UploadAnswer, UploadLog, UploadRows};
 use tokio::sync::Mutex;
@@ -25,17 +23,17 @@ const IDLE_TIME_MAX: Duration = Duration::from_secs(120);
 const CATCH_UP_TIME_MAX: Duration = Duration::from_secs(5);
 
 /// Holds the image that this node is uploading. A cluster uploads one at a time.
-pub(super) struct Uploader<E: Environment>(Arc<Mutex<Option<ImageUpload<E>>>>);
+pub(super) struct Uploader(Arc<Mutex<Option<ImageUpload>>>);
 
-struct ImageUpload<E: Environment> {
-    snapshot: BarrierSnapshot<E::StateDisk>,
+struct ImageUpload {
+    snapshot: SnapshotHandle,
     /// The files written so far.
     image: BackupImage,
     next_key: Vec<u8>,
     used_at: Instant,
 }
 
-impl<E: Environment> Uploader<E> {
+impl Uploader {
     pub(super) fn new() -> Self {
         Self(Arc::default())
     }
@@ -48,8 +46,8 @@ impl<E: Environment> Uploader<E> {
     /// Uploads the next file of an image. The first request takes the snapshot.
     pub(super) async fn rows(
         &self,
-        peers: &PeerClient<E>,
-        group: &Group<E>,
+        peers: &PeerClient,
+        group: &GroupHandle,
         folder: &Folder<'_>,
         request: UploadRows,
     ) -> Result<UploadAnswer> {
@@ -64,7 +62,7 @@ impl<E: Environment> Uploader<E> {
             tokio::spawn(release_when_idle(Arc::downgrade(&self.0), request.upload));
         }
         let is_asked_for =
-            |upload: &&mut ImageUpload<E>| (upload.image.upload, upload.image.files) == (request.upload, request.file);
+            |upload: &&mut ImageUpload| (upload.image.upload, upload.image.files) == (request.upload, request.file);
         let unknown = || Error::new(Code::NotFound, "the node no longer has the snapshot that it was uploading");
         let upload = current.as_mut().filter(is_asked_for).ok_or_else(unknown)?;
         upload.used_at = Instant::now();
@@ -84,7 +82,7 @@ impl<E: Environment> Uploader<E> {
     }
 }
 
-async fn release_when_idle<E: Environment>(current: Weak<Mutex<Option<ImageUpload<E>>>>, number: u64) {
+async fn release_when_idle(current: Weak<Mutex<Option<ImageUpload>>>, number: u64) {
     loop {
         tokio::time::sleep(IDLE_TIME_MAX).await;
         let Some(current) = current.upgrade() else { return };
@@ -97,17 +95,13 @@ async fn release_when_idle<E: Environment>(current: Weak<Mutex<Option<ImageUploa
 }
 
 /// Uploads the first segment of a range of the log.
-pub(super) async fn log<E: Environment>(
-    group: &Group<E>,
-    folder: &Folder<'_>,
-    request: UploadLog,
-) -> Result<UploadAnswer> {
+pub(super) async fn log(group: &GroupHandle, folder: &Folder<'_>, request: UploadLog) -> Result<UploadAnswer> {
     let UploadLog { first, last } = request;
-    let applied = group.wait_for(|now| now.applied.is_some_and(|id| id.index >= last));
+    let applied = group.wait_for(Box::new(|now| now.applied.is_some_and(|id| id.index >= last)));
     let behind = || Error::new(Code::NoLeader, "the replica lags behind");
     tokio::time::timeout(CATCH_UP_TIME_MAX, applied).await.ok().flatten().ok_or_else(behind)?;
     let (number, group) = (group.id().get(), group.clone());
-    let exported = E::spawn_blocking(move || group.export_log(first..=last, FILE_BYTES_MAX as usize)).await;
+    let exported = group.blocking_pool().run(move || group.export_log(first..=last, FILE_BYTES_MAX as usize)).await;
     let exported = exported.ok_or_else(|| Error::new(Code::Internal, "reading the log failed"))?.map_err(of_storage)?;
     let purged =
         || BackupFault::Purged.error(format!("entry {first} of group {number} was purged before it was archived"));

@@ -15,7 +15,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use orbit_raft::Environment;
+use orbit_raft::internal::BlockingPool;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, SemaphorePermit, oneshot};
 
 mod background;
@@ -35,7 +35,7 @@ pub(crate) use reads::ReadBudget;
 pub(crate) use worker_threads::share_woken_task;
 
 /// The budgets of a node.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct Budgets {
     pub(crate) background: BackgroundBudget,
     pub(crate) bytes: ByteBudget,
@@ -44,6 +44,20 @@ pub(crate) struct Budgets {
     pub(crate) reads: ReadBudget,
     pub(crate) trials: trials::TrialBudget,
     pub(crate) webhooks: inputs::InputBudget,
+}
+
+impl Budgets {
+    pub(crate) fn new(pool: BlockingPool) -> Self {
+        Self {
+            background: BackgroundBudget::default(),
+            bytes: ByteBudget::default(),
+            compilations: inputs::InputBudget::new(pool),
+            decisions: DecisionBudget::default(),
+            reads: ReadBudget::new(pool),
+            trials: trials::TrialBudget::new(pool),
+            webhooks: inputs::InputBudget::new(pool),
+        }
+    }
 }
 
 /// A share of a budget. It is returned when its last clone is dropped, or when it expires.
@@ -87,11 +101,12 @@ async fn with_permit<T>(permits: &Semaphore, work: impl FnOnce() -> T) -> T {
 }
 
 /// Runs a job on the blocking pool. It keeps its permit even if this future is dropped.
-async fn spawn_with_permit<E: Environment, T: Send + 'static>(
+async fn spawn_with_permit<T: Send + 'static>(
+    pool: BlockingPool,
     permit: OwnedSemaphorePermit,
     job: impl FnOnce() -> T + Send + 'static,
 ) -> Option<T> {
-    E::spawn_blocking(move || {
+    pool.run(move || {
         let _permit = permit;
         job()
     })

@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use orbit_raft::Environment;
+use orbit_raft::internal::BlockingPool;
 use tokio::sync::Semaphore;
 
 use super::{spawn_with_permit, with_permit};
@@ -23,35 +23,32 @@ const EVALUATIONS_MAX: usize = 4;
 /// not delay executions.
 #[derive(Debug)]
 pub(crate) struct ReadBudget {
+    pool: BlockingPool,
     clients: Semaphore,
     evaluations: Semaphore,
     executions: Semaphore,
     scans: Arc<Semaphore>,
 }
 
-impl Default for ReadBudget {
-    fn default() -> Self {
+impl ReadBudget {
+    pub(super) fn new(pool: BlockingPool) -> Self {
         Self {
+            pool,
             clients: Semaphore::new(CLIENT_READS_MAX),
             evaluations: Semaphore::new(EVALUATIONS_MAX),
             executions: Semaphore::new(EXECUTION_READS_MAX),
             scans: Arc::new(Semaphore::new(SCANS_MAX)),
         }
     }
-}
 
-impl ReadBudget {
     /// Runs the reads that answer a client.
     pub(crate) async fn for_client<T>(&self, read: impl FnOnce() -> T) -> T {
         with_permit(&self.clients, read).await
     }
 
     /// Runs a long read on the blocking pool. It keeps its permit even if the client leaves.
-    pub(crate) async fn for_scan<E: Environment, T: Send + 'static>(
-        &self,
-        scan: impl FnOnce() -> T + Send + 'static,
-    ) -> Option<T> {
-        spawn_with_permit::<E, T>(Arc::clone(&self.scans).acquire_owned().await.ok()?, scan).await
+    pub(crate) async fn for_scan<T: Send + 'static>(&self, scan: impl FnOnce() -> T + Send + 'static) -> Option<T> {
+        spawn_with_permit(self.pool, Arc::clone(&self.scans).acquire_owned().await.ok()?, scan).await
     }
 
     /// Runs a client's read that evaluates expressions.

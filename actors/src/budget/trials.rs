@@ -7,7 +7,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use orbit_raft::Environment;
+use orbit_raft::internal::BlockingPool;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 use workflow::internal::StopFlag;
@@ -22,12 +22,9 @@ const WAIT_MAX: Duration = Duration::from_secs(3);
 const DURATION_MAX: Duration = Duration::from_secs(10);
 
 #[derive(Debug)]
-pub(crate) struct TrialBudget(Arc<Semaphore>);
-
-impl Default for TrialBudget {
-    fn default() -> Self {
-        Self(Arc::new(Semaphore::new(TRIALS_MAX)))
-    }
+pub(crate) struct TrialBudget {
+    pool: BlockingPool,
+    permits: Arc<Semaphore>,
 }
 
 struct StopOnDrop(StopFlag);
@@ -39,18 +36,22 @@ impl Drop for StopOnDrop {
 }
 
 impl TrialBudget {
+    pub(super) fn new(pool: BlockingPool) -> Self {
+        Self { pool, permits: Arc::new(Semaphore::new(TRIALS_MAX)) }
+    }
+
     /// Runs a trial on the blocking pool. Its flag is set when its time is up, or when this future is dropped.
-    pub(crate) async fn run<E: Environment, T: Send + 'static>(
+    pub(crate) async fn run<T: Send + 'static>(
         &self,
         trial: impl FnOnce(&StopFlag) -> Result<T> + Send + 'static,
     ) -> Result<T> {
-        let Ok(Ok(permit)) = timeout(WAIT_MAX, Arc::clone(&self.0).acquire_owned()).await else {
+        let Ok(Ok(permit)) = timeout(WAIT_MAX, Arc::clone(&self.permits).acquire_owned()).await else {
             let message = "too many backtests, previews and migration checks are running; retry later";
             return Err(Error::new(Code::Overloaded, message));
         };
         let flag = StopFlag::default();
         let guard = StopOnDrop(flag.clone());
-        let mut job = pin!(spawn_with_permit::<E, _>(permit, move || trial(&flag)));
+        let mut job = pin!(spawn_with_permit(self.pool, permit, move || trial(&flag)));
         let in_time = timeout(DURATION_MAX, &mut job).await;
         drop(guard);
         let result = if let Ok(result) = in_time { result } else { job.await };
@@ -67,8 +68,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn trial_is_stopped_when_its_time_is_up_and_returns_its_result() {
-        let budget = TrialBudget::default();
-        let mut trial = pin!(budget.run::<Production, _>(|flag| {
+        let budget = TrialBudget::new(BlockingPool::of::<Production>());
+        let mut trial = pin!(budget.run(|flag| {
             while !flag.is_set() {
                 std::thread::yield_now();
             }

@@ -14,7 +14,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use orbit_raft::{Environment, Group, NodeId, PeerAddress, SupportedFormats};
+use orbit_raft::internal::GroupHandle;
+use orbit_raft::{NodeId, PeerAddress, SupportedFormats};
 use orbit_wire::engine::NodeRecord;
 use orbit_wire::node::{Join, Membership, answer, membership, question};
 use tokio::time::Instant;
@@ -32,7 +33,7 @@ const WARN_AFTER: Duration = Duration::from_secs(5);
 const ANSWER_WAIT: Duration = Duration::from_secs(7);
 
 /// Syncs this node with the cluster metadata whenever a metadata entry is applied, until the engine aborts this task.
-pub(super) async fn run<E: Environment>(cluster: Arc<Cluster<E>>, meta: Group<E>) {
+pub(super) async fn run(cluster: Arc<Cluster>, meta: GroupHandle) {
     let (mut said, mut confirmed, mut silent_since) = (None, false, None);
     loop {
         let applied = meta.status().applied;
@@ -59,7 +60,7 @@ pub(super) async fn run<E: Environment>(cluster: Arc<Cluster<E>>, meta: Group<E>
     }
 }
 
-impl<E: Environment> Cluster<E> {
+impl Cluster {
     /// Applies the stored format and peer addresses, and announces this node if needed. `confirmed` is true if an
     /// announcement has succeeded since this node started.
     async fn sync_metadata(&self, confirmed: bool) -> Result<()> {

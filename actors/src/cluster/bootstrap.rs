@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use orbit_raft::internal::PartKind;
-use orbit_raft::{Environment, Group, GroupId, Leadership, NodeId, Part, PeerAddress, RaftNode, SupportedFormats};
+use orbit_raft::internal::{GroupHandle, NodeHandle, PartKind};
+use orbit_raft::{GroupId, Leadership, NodeId, Part, PeerAddress, SupportedFormats};
 use orbit_wire::engine::{ClusterRecord, NodeRecord, PlacementPolicy};
 use orbit_wire::store::Precondition;
 use orbit_wire::store::precondition::Check;
@@ -24,20 +24,20 @@ pub(crate) const SHARDS_MAX: u16 = 1_024;
 
 /// The open metadata group, and the number of shards in the cluster.
 #[derive(Debug)]
-pub(crate) struct Groups<E: Environment> {
-    pub(crate) meta: Group<E>,
+pub(crate) struct Groups {
+    pub(crate) meta: GroupHandle,
     pub(crate) shard_count: u16,
 }
 
 /// Opens the metadata group. `create` bootstraps a single-node cluster if there is none, which also opens the shards.
 /// The first node resumes an interrupted bootstrap even without `create`.
-pub(crate) async fn open<E: Environment>(
-    node: &RaftNode<E>,
+pub(crate) async fn open(
+    node: &NodeHandle,
     settings: &Settings,
     options: &PlacementOptions,
     formats: &Formats,
     create: Option<PeerAddress>,
-) -> Result<Groups<E>> {
+) -> Result<Groups> {
     if settings.shards == 0 || settings.shards > SHARDS_MAX {
         let message = format!("a cluster must have 1 to {SHARDS_MAX} shards, not {}", settings.shards);
         return Err(Error::new(Code::InvalidRequest, message));
@@ -82,7 +82,7 @@ pub(crate) async fn open<E: Environment>(
 
 /// True if the bootstrap may be incomplete: this is the first node, and no other node has joined yet. Nodes can join
 /// only after the bootstrap is complete.
-async fn is_bootstrapping<E: Environment>(node: &RaftNode<E>, meta: &Group<E>) -> Result<bool> {
+async fn is_bootstrapping(node: &NodeHandle, meta: &GroupHandle) -> Result<bool> {
     if node.identity().node != FIRST_NODE {
         return Ok(false);
     }
@@ -92,7 +92,7 @@ async fn is_bootstrapping<E: Environment>(node: &RaftNode<E>, meta: &Group<E>) -
 }
 
 /// Checks the format and owner of the data before anything is sent or written.
-fn validate_data<E: Environment>(node: &RaftNode<E>, settings: &Settings) -> Result<()> {
+fn validate_data(node: &NodeHandle, settings: &Settings) -> Result<()> {
     let (me, id) = (node.identity().node, GroupId::new(META).ok_or_else(|| of_storage("no such group"))?);
     let get = |key: Vec<u8>| node.read(id, |reader| reader.get(&key)).map_err(of_storage);
     let Some(record) = format::stored(get(table::cluster())?, &settings.knows)? else { return Ok(()) };
@@ -124,17 +124,13 @@ fn check_shard_count(settings: &Settings, record: &ClusterRecord) -> Result<()> 
     Err(Error::new(Code::InvalidRequest, message))
 }
 
-async fn open_group<E: Environment>(node: &RaftNode<E>, number: u16) -> Result<Group<E>> {
+async fn open_group(node: &NodeHandle, number: u16) -> Result<GroupHandle> {
     let id = GroupId::new(number).ok_or_else(|| of_storage("no such group"))?;
     node.open_group(id).await.map_err(of_storage)
 }
 
 /// On the bootstrapping node, initializes a new Raft group with this node as its only member.
-async fn initialize_group<E: Environment>(
-    node: &RaftNode<E>,
-    group: &Group<E>,
-    create: Option<&PeerAddress>,
-) -> Result<()> {
+async fn initialize_group(node: &NodeHandle, group: &GroupHandle, create: Option<&PeerAddress>) -> Result<()> {
     if let Some(address) = create
         && !group.is_initialized().await.map_err(of_storage)?
     {
@@ -145,8 +141,8 @@ async fn initialize_group<E: Environment>(
 }
 
 /// Reads the cluster record, creating it together with the placement if it is missing.
-async fn ensure_record<E: Environment>(
-    meta: &Group<E>,
+async fn ensure_record(
+    meta: &GroupHandle,
     me: NodeId,
     settings: &Settings,
     options: &PlacementOptions,
@@ -178,9 +174,9 @@ async fn ensure_record<E: Environment>(
 }
 
 /// Writes the first node's row if it is missing, as in data from an older release.
-async fn register_first_node<E: Environment>(
-    node: &RaftNode<E>,
-    meta: &Group<E>,
+async fn register_first_node(
+    node: &NodeHandle,
+    meta: &GroupHandle,
     settings: &Settings,
     address: &PeerAddress,
 ) -> Result<()> {
@@ -213,23 +209,19 @@ async fn register_first_node<E: Environment>(
 ///
 /// A replica that has not reached the join may lack the placement rows of an upgraded cluster, and the node would then
 /// create every shard. Rows that are first written after the join list the node for every shard.
-async fn wait_for_record<E: Environment>(
-    meta: &Group<E>,
-    me: NodeId,
-    knows: &SupportedFormats,
-) -> Result<ClusterRecord> {
+async fn wait_for_record(meta: &GroupHandle, me: NodeId, knows: &SupportedFormats) -> Result<ClusterRecord> {
     loop {
         let applied = meta.status().applied;
         let own_row = meta.read(|reader| reader.get(&table::node(me.0))).map_err(of_storage)?;
         if let Some(record) = read(meta, knows)?.filter(|_| me == FIRST_NODE || own_row.is_some()) {
             return Ok(record);
         }
-        let more = meta.wait_for(|now| now.applied != applied).await;
+        let more = meta.wait_for(Box::new(|now| now.applied != applied)).await;
         more.ok_or_else(|| Error::new(Code::NoLeader, "the metadata group has stopped"))?;
     }
 }
 
 /// The cluster record in this replica. Fails if its format is unsupported.
-pub(crate) fn read<E: Environment>(meta: &Group<E>, knows: &SupportedFormats) -> Result<Option<ClusterRecord>> {
+pub(crate) fn read(meta: &GroupHandle, knows: &SupportedFormats) -> Result<Option<ClusterRecord>> {
     format::stored(meta.read(|reader| reader.get(&table::cluster())).map_err(of_storage)?, knows)
 }

@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use orbit_raft::clock::JUMP_MAX;
-use orbit_raft::{Environment, GroupId, Leadership, NodeId, PeerClocks, Term};
+use orbit_raft::internal::BlockingPool;
+use orbit_raft::{GroupId, Leadership, NodeId, PeerClocks, Term};
 use orbit_wire::node::{self, LedGroup, StandingAnswer, answer, question};
 use tokio::time::Instant;
 
@@ -21,17 +22,17 @@ const INTERVAL: Duration = Duration::from_secs(1);
 const ANSWER_WAIT: Duration = Duration::from_millis(500);
 
 /// Runs a round of health checks every `INTERVAL`, until the engine aborts this task.
-pub(super) async fn run<E: Environment>(cluster: Arc<Cluster<E>>, disk: DiskProbe, clocks: PeerClocks) {
+pub(super) async fn run(cluster: Arc<Cluster>, disk: DiskProbe, clocks: PeerClocks) {
     // Find the leaders of remote shards at once. Ignore silent peers, because nodes often start together.
     if let Some(topology) = cluster.topology().ok().filter(|topology| topology.policy.is_some()) {
         let sessions = cluster.router.workers.live_sessions_hash();
         join_all(peers(&cluster, &topology).into_iter().map(|node| poll_peer(&cluster, node, sessions))).await;
     }
     loop {
-        let health = &cluster.peers.health;
-        await_next_round::<E>(&disk, health).await;
+        let (health, pool) = (&cluster.peers.health, cluster.meta().blocking_pool());
+        await_next_round(pool, &disk, health).await;
         let topology = cluster.topology().unwrap_or_default();
-        let ((), heard) = tokio::join!(measure_disk::<E>(&disk, health), poll_peers(&cluster, &topology));
+        let ((), heard) = tokio::join!(measure_disk(pool, &disk, health), poll_peers(&cluster, &topology));
         cluster.router.leaders.expire();
         update_dead_nodes(&cluster, &heard);
         check_reachability(&cluster, &heard);
@@ -45,19 +46,19 @@ pub(super) async fn run<E: Environment>(cluster: Arc<Cluster<E>>, disk: DiskProb
 
 /// Waits for [`INTERVAL`]. A disk at the warning level is measured meanwhile, because one execution can take a small
 /// disk past all further levels within a second.
-async fn await_next_round<E: Environment>(disk: &DiskProbe, health: &ClusterHealth) {
+async fn await_next_round(pool: BlockingPool, disk: &DiskProbe, health: &ClusterHealth) {
     let (began, parts) = (Instant::now(), if health.own().disk == DiskLevel::Warning { 10 } else { 1 });
     for part in 1..parts {
         tokio::time::sleep_until(began + INTERVAL * part / parts).await;
-        measure_disk::<E>(disk, health).await;
+        measure_disk(pool, disk, health).await;
     }
     tokio::time::sleep_until(began + INTERVAL).await;
 }
 
-pub(crate) async fn measure_disk<E: Environment>(disk: &DiskProbe, health: &ClusterHealth) {
+pub(crate) async fn measure_disk(pool: BlockingPool, disk: &DiskProbe, health: &ClusterHealth) {
     let probe = disk.0.clone();
     // Probe on a blocking thread, so that a hung file system cannot block a runtime thread.
-    let space = match E::spawn_blocking(move || probe()).await {
+    let space = match pool.run(move || probe()).await {
         Some(Ok(space)) => space,
         Some(Err(error)) => return tracing::warn!(%error, "failed to read disk usage"),
         None => return,
@@ -89,14 +90,14 @@ pub(crate) async fn measure_disk<E: Environment>(disk: &DiskProbe, health: &Clus
 }
 
 /// The other nodes, including those that have an id but are not group members yet.
-fn peers<E: Environment>(cluster: &Cluster<E>, topology: &Topology) -> BTreeSet<NodeId> {
+fn peers(cluster: &Cluster, topology: &Topology) -> BTreeSet<NodeId> {
     let mut nodes = cluster.involved_nodes(topology);
     nodes.remove(&cluster.peers.me);
     nodes
 }
 
 /// Records and returns the status of each peer that responds.
-async fn poll_peers<E: Environment>(cluster: &Cluster<E>, topology: &Topology) -> Vec<StandingAnswer> {
+async fn poll_peers(cluster: &Cluster, topology: &Topology) -> Vec<StandingAnswer> {
     let (others, sessions) = (peers(cluster, topology), cluster.router.workers.live_sessions_hash());
     cluster.peers.health.prune(&others, Instant::now());
     let asked = others.into_iter().map(|node| async move {
@@ -110,7 +111,7 @@ async fn poll_peers<E: Environment>(cluster: &Cluster<E>, topology: &Topology) -
 }
 
 /// Polls one peer. The poll also keeps this node's worker sessions alive there, of which `sessions` is the hash.
-async fn poll_peer<E: Environment>(cluster: &Cluster<E>, node: NodeId, sessions: u64) -> Option<StandingAnswer> {
+async fn poll_peer(cluster: &Cluster, node: NodeId, sessions: u64) -> Option<StandingAnswer> {
     let poll = node::Standing { live_sessions: Some(sessions), ..node::Standing::default() };
     let asked = cluster.peers.call(node, question::What::Standing(poll));
     let Ok(Ok(answer::What::Standing(mut standing))) = tokio::time::timeout(ANSWER_WAIT, asked).await else {
@@ -124,7 +125,7 @@ async fn poll_peer<E: Environment>(cluster: &Cluster<E>, node: NodeId, sessions:
 
 /// Finds the nodes that a majority of the metadata voters reports as long silent. One broken link thus replaces no
 /// node, and the delay does not restart with a new metadata leader.
-fn update_dead_nodes<E: Environment>(cluster: &Cluster<E>, heard: &[StandingAnswer]) {
+fn update_dead_nodes(cluster: &Cluster, heard: &[StandingAnswer]) {
     let (voters, own) = (cluster.meta().status().voters, cluster.long_silent_peers());
     let reports = heard.iter().map(|one| (NodeId(one.node_id), &one.long_silent)).chain([(cluster.peers.me, &own)]);
     let mut votes = BTreeMap::<NodeId, usize>::new();
@@ -142,7 +143,7 @@ fn reaches(standing: &StandingAnswer, node: NodeId) -> bool {
 
 /// Detects one-way connectivity. Behind a firewall that blocks inbound calls, a leader keeps its followers, but
 /// requests forwarded to it never arrive.
-fn check_reachability<E: Environment>(cluster: &Cluster<E>, heard: &[StandingAnswer]) {
+fn check_reachability(cluster: &Cluster, heard: &[StandingAnswer]) {
     let by = heard.iter().filter(|standing| reaches(standing, cluster.peers.me)).count();
     // Record the result only if the responding peers form a quorum. If they do not, this node must remain eligible to
     // lead even if none of them can reach it.
@@ -153,7 +154,7 @@ fn check_reachability<E: Environment>(cluster: &Cluster<E>, heard: &[StandingAns
 
 /// Learns the current leaders from status responses. Without this, a deposed leader would never step down if the new
 /// leader cannot reach it.
-async fn learn_leaders<E: Environment>(cluster: &Cluster<E>, heard: &[StandingAnswer]) {
+async fn learn_leaders(cluster: &Cluster, heard: &[StandingAnswer]) {
     let leads = heard.iter().flat_map(|standing| standing.leads.iter().map(|led| (NodeId(standing.node_id), led)));
     let told = leads.filter_map(|(node, led)| {
         let (group, term) = (cluster.local_group(u16::try_from(led.group).ok()?)?, Term(led.term));
@@ -164,7 +165,7 @@ async fn learn_leaders<E: Environment>(cluster: &Cluster<E>, heard: &[StandingAn
 }
 
 /// Determines which groups have a quorum and which moves have failed. Logs each change of a partial outage.
-fn update_availability<E: Environment>(cluster: &Cluster<E>, topology: &Topology, heard: &[StandingAnswer]) {
+fn update_availability(cluster: &Cluster, topology: &Topology, heard: &[StandingAnswer]) {
     let now = Instant::now();
     let live: BTreeSet<_> = cluster.peers.health.live_peers(now).into_iter().chain([cluster.peers.me]).collect();
     let voter_sets = |group: GroupId| {
@@ -194,7 +195,7 @@ fn update_availability<E: Environment>(cluster: &Cluster<E>, topology: &Topology
 }
 
 /// Determines whether this node can serve any request, and logs changes.
-fn update_cut_off<E: Environment>(cluster: &Cluster<E>, removed: bool) {
+fn update_cut_off(cluster: &Cluster, removed: bool) {
     let Availability { outage, is_total_outage, .. } = cluster.availability.borrow().clone();
     let unreached = cluster.peers.health.own().unreached;
     let cut_off = match (removed, outage.filter(|_| is_total_outage)) {
@@ -224,7 +225,7 @@ fn update_cut_off<E: Environment>(cluster: &Cluster<E>, removed: bool) {
 }
 
 /// Compares this node's clock with those of its peers.
-fn check_clock<E: Environment>(clocks: &PeerClocks, cluster: &Cluster<E>) {
+fn check_clock(clocks: &PeerClocks, cluster: &Cluster) {
     let peers = cluster.meta().members().len().saturating_sub(1);
     let ahead_us = clocks.judge(peers).ahead_us();
     let (before, now) = cluster.peers.health.record_clock(ahead_us);
@@ -241,7 +242,7 @@ fn check_clock<E: Environment>(clocks: &PeerClocks, cluster: &Cluster<E>) {
 }
 
 /// Updates each shard's read-only flag from the disk levels of its voters.
-fn update_read_only<E: Environment>(cluster: &Cluster<E>) {
+fn update_read_only(cluster: &Cluster) {
     for shard in cluster.router.local_shards() {
         let voters = shard.context.group.status().voters;
         let read_only = cluster.peers.health.is_read_only(&voters, Instant::now());
@@ -283,7 +284,7 @@ pub(super) fn decode_health(standing: &StandingAnswer) -> NodeHealth {
     }
 }
 
-impl<E: Environment> Cluster<E> {
+impl Cluster {
     /// Peers that responded recently.
     pub(super) fn reachable_peers(&self) -> Vec<u64> {
         self.peers.health.live_peers(Instant::now()).into_iter().map(|node| node.0).collect()
@@ -311,7 +312,7 @@ impl<E: Environment> Cluster<E> {
     }
 }
 
-impl<E: Environment> Cluster<E> {
+impl Cluster {
     pub(super) fn health_of(&self, node: NodeId) -> Option<NodeHealth> {
         self.peers.health.of(node, Instant::now())
     }

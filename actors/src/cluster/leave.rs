@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use orbit_raft::{Environment, NodeId};
+use orbit_raft::NodeId;
 use tokio::time::Instant;
 
 use super::planner::{self, GroupView, group_name};
@@ -14,8 +14,8 @@ use crate::storage::placement::generation_on;
 const LEAVE_WAIT: Duration = Duration::from_secs(20);
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
-impl<E: Environment> Cluster<E> {
-    /// Implements `Engine::leave`.
+impl Cluster {
+    /// Implements `EngineCore::leave`.
     pub(crate) async fn leave(&self, node: u64, lost: bool) -> Result<()> {
         let node = NodeId(node);
         self.begin_leave(node, lost).await?;

@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use orbit_raft::internal::PartKind;
+use orbit_raft::internal::{GroupHandle, PartKind};
 use orbit_raft::state_store::read::Reader;
-use orbit_raft::{Environment, Group, NodeId, Part, SupportedFormats};
+use orbit_raft::{NodeId, Part, SupportedFormats};
 use orbit_wire::engine::NodeRecord;
 use orbit_wire::store::precondition::Check;
 use orbit_wire::store::{Precondition, RowEquals};
@@ -55,7 +55,7 @@ impl JoinRequest {
 }
 
 /// All nodes, according to this replica.
-pub(crate) fn nodes<E: Environment>(meta: &Group<E>) -> Result<Nodes> {
+pub(crate) fn nodes(meta: &GroupHandle) -> Result<Nodes> {
     meta.read(read_nodes)
 }
 
@@ -96,9 +96,9 @@ pub(crate) fn preferred_leader(group: u16, voters: &BTreeSet<NodeId>) -> Option<
 ///
 /// # Errors
 /// `CLUSTER_FORMAT`: the node is too old; `INVALID_REQUEST`: it has left; `NO_LEADER`, `OUTCOME_UNKNOWN`: retryable.
-pub(crate) async fn admit<E: Environment>(
-    peers: &PeerClient<E>,
-    meta: &Group<E>,
+pub(crate) async fn admit(
+    peers: &PeerClient,
+    meta: &GroupHandle,
     request: &JoinRequest,
     knows: &SupportedFormats,
 ) -> Result<NodeId> {
@@ -123,12 +123,7 @@ pub(crate) async fn admit<E: Environment>(
 }
 
 /// Stores the zone that a member has announced. The placer waits for this row, even if the zone is empty.
-pub(super) async fn set_zone<E: Environment>(
-    peers: &PeerClient<E>,
-    meta: &Group<E>,
-    node: NodeId,
-    zone: &str,
-) -> Result<()> {
+pub(super) async fn set_zone(peers: &PeerClient, meta: &GroupHandle, node: NodeId, zone: &str) -> Result<()> {
     if meta.read(|reader| placement::zone(reader, node))?.as_deref() == Some(zone) {
         return Ok(());
     }
@@ -145,7 +140,7 @@ enum JoinPlan {
     Write(NodeId, Check, Box<NodeRecord>),
 }
 
-fn plan_join<E: Environment>(nodes: &Nodes, meta: &Group<E>, request: &JoinRequest) -> Result<JoinPlan> {
+fn plan_join(nodes: &Nodes, meta: &GroupHandle, request: &JoinRequest) -> Result<JoinPlan> {
     let same = |(_, record): &(&NodeId, &NodeRecord)| record.incarnation == request.incarnation;
     if let Some((node, record)) = nodes.iter().find(same) {
         // A leaving node may still have replicas, and so may update its row.
@@ -182,12 +177,7 @@ fn plan_join<E: Environment>(nodes: &Nodes, meta: &Group<E>, request: &JoinReque
 }
 
 /// Marks a node as permanently left. Returns false if the node list has changed since `nodes` was read.
-pub(crate) async fn mark_left<E: Environment>(
-    peers: &PeerClient<E>,
-    meta: &Group<E>,
-    nodes: &Nodes,
-    node: NodeId,
-) -> Result<bool> {
+pub(crate) async fn mark_left(peers: &PeerClient, meta: &GroupHandle, nodes: &Nodes, node: NodeId) -> Result<bool> {
     let unknown = || Error::new(Code::NotFound, format!("there is no node {node}; `orbit cluster` lists them"));
     let mut record = nodes.get(&node).cloned().ok_or_else(unknown)?;
     record.left_at_ms = Some(meta.now_ms());
@@ -203,9 +193,9 @@ pub(crate) fn unchanged(nodes: &Nodes) -> Vec<Check> {
     as_read.chain(std::iter::once(nobody_new)).collect()
 }
 
-async fn write<E: Environment>(
-    peers: &PeerClient<E>,
-    meta: &Group<E>,
+async fn write(
+    peers: &PeerClient,
+    meta: &GroupHandle,
     checks: Vec<Check>,
     node: NodeId,
     record: &NodeRecord,

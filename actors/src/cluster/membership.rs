@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use orbit_raft::failpoint::{self, Failpoint};
-use orbit_raft::{Environment, Group, Leadership, NodeId, SupportedFormats};
+use orbit_raft::internal::GroupHandle;
+use orbit_raft::{Leadership, NodeId, SupportedFormats};
 use orbit_wire::engine::NodeRecord;
 use orbit_wire::node::{self, answer, membership, question};
 use tokio::time::Instant;
@@ -21,7 +22,7 @@ use crate::id::ShardId;
 /// Timeout for a leadership transfer or a peer probe.
 pub(super) const MOVE_WAIT: Duration = Duration::from_millis(500);
 
-impl<E: Environment> Cluster<E> {
+impl Cluster {
     /// Handles a request that needs no peer handshake.
     pub(crate) async fn handle_non_member(&self, question: question::What) -> Result<answer::What> {
         match question {
@@ -105,7 +106,7 @@ impl<E: Environment> Cluster<E> {
         Ok(())
     }
 
-    /// Implements `Engine::nodes`.
+    /// Implements `EngineCore::nodes`.
     pub(crate) async fn nodes(&self) -> Result<Vec<NodeSummary>> {
         let meta = self.meta();
         self.peers.read_index_if_led(meta).await?;
@@ -156,7 +157,7 @@ impl<E: Environment> Cluster<E> {
         }
     }
 
-    /// Implements `Engine::give_leaderships_away`.
+    /// Implements `EngineCore::give_leaderships_away`.
     pub(crate) async fn give_leaderships_away(&self, within: Duration) {
         let until = Instant::now() + within;
         self.peers.health.drain();
@@ -166,7 +167,7 @@ impl<E: Environment> Cluster<E> {
     }
 }
 
-impl<E: Environment> Cluster<E> {
+impl Cluster {
     /// True if a node has left and is no longer a member of any group.
     pub(crate) fn is_removed(&self, node: NodeId) -> Result<bool> {
         // Check the metadata group first, so that health probes from members never wait for a disk read.
@@ -180,14 +181,14 @@ impl<E: Environment> Cluster<E> {
 
     /// The leader of a shard, as known to this node.
     pub(crate) fn leader_of(&self, shard: ShardId) -> Option<NodeId> {
-        match self.local_group(shard + 1).filter(Group::is_voter) {
+        match self.local_group(shard + 1).filter(|group| group.is_voter()) {
             Some(group) => group.status().leader,
             None => self.router.shard_at(shard).leader(),
         }
     }
 }
 
-async fn step_down<E: Environment>(group: &Group<E>, health: &ClusterHealth, until: Instant) {
+async fn step_down(group: &GroupHandle, health: &ClusterHealth, until: Instant) {
     let me = health.me();
     let mut leadership = group.leadership();
     loop {

@@ -13,7 +13,8 @@
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 
-use orbit_raft::{Environment, Group, Identity, NodeId, PeerClocks};
+use orbit_raft::internal::GroupHandle;
+use orbit_raft::{Identity, NodeId, PeerClocks};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
@@ -48,9 +49,9 @@ pub(crate) mod upgrade;
 pub use placement::PlacementOptions;
 
 /// The cluster-control state of this node, shared by its control loops.
-pub(crate) struct Cluster<E: Environment> {
-    router: Arc<Router<E>>,
-    peers: PeerClient<E>,
+pub(crate) struct Cluster {
+    router: Arc<Router>,
+    peers: PeerClient,
     settings: Settings,
     options: PlacementOptions,
     identity: Identity,
@@ -69,9 +70,9 @@ pub(crate) struct Cluster<E: Environment> {
     pub(crate) incompatible: watch::Sender<Option<Error>>,
 }
 
-impl<E: Environment> Cluster<E> {
+impl Cluster {
     pub(crate) fn new(
-        router: Arc<Router<E>>,
+        router: Arc<Router>,
         settings: Settings,
         options: PlacementOptions,
         identity: Identity,
@@ -107,17 +108,17 @@ impl<E: Environment> Cluster<E> {
     }
 
     /// Starts the control loop of one replica, which runs until it is aborted.
-    pub(crate) fn spawn_for_replica(self: &Arc<Self>, group: Group<E>) -> JoinHandle<()> {
+    pub(crate) fn spawn_for_replica(self: &Arc<Self>, group: GroupHandle) -> JoinHandle<()> {
         tokio::spawn(rebalancer::run(Arc::clone(self), group))
     }
 
     /// The Raft groups on this node, the metadata group first.
-    pub(crate) fn groups(&self) -> Vec<Group<E>> {
+    pub(crate) fn groups(&self) -> Vec<GroupHandle> {
         let shards = self.router.local_shards().into_iter().map(|shard| shard.context.group.clone());
         std::iter::once(self.meta().clone()).chain(shards).collect()
     }
 
-    fn meta(&self) -> &Group<E> {
+    fn meta(&self) -> &GroupHandle {
         self.router.definitions.meta()
     }
 }

@@ -6,8 +6,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use orbit_raft::internal::PartKind;
-use orbit_raft::{Environment, Leadership, NodeId, Part};
+use orbit_raft::internal::{BlockingPool, PartKind};
+use orbit_raft::{Leadership, NodeId, Part};
 use orbit_wire::engine::PlacementPolicy;
 use orbit_wire::store::Precondition;
 use tokio::time::Instant;
@@ -75,7 +75,7 @@ impl JoinWindow {
 }
 
 /// Updates the placement whenever this node leads the metadata group, until the engine aborts this task.
-pub(super) async fn run<E: Environment>(cluster: Arc<Cluster<E>>) {
+pub(super) async fn run(cluster: Arc<Cluster>) {
     let (meta, mut settled) = (cluster.meta(), None);
     let mut joins = JoinWindow { arrivals: 0, until: Instant::now() };
     let mut leadership = meta.leadership();
@@ -92,8 +92,8 @@ pub(super) async fn run<E: Environment>(cluster: Arc<Cluster<E>>) {
 }
 
 /// The topology with the placer's result. The placer runs on a blocking thread, so that it never delays heartbeats.
-pub(super) async fn placed<E: Environment>(topology: &Topology, input: Input) -> Result<Topology> {
-    let (policy, rows) = E::spawn_blocking(move || placer::place(&input)).await.ok_or_else(shutting_down)?;
+pub(super) async fn placed(pool: BlockingPool, topology: &Topology, input: Input) -> Result<Topology> {
+    let (policy, rows) = pool.run(move || placer::place(&input)).await.ok_or_else(shutting_down)?;
     let mut placed = topology.clone();
     (placed.policy, placed.rows) = (Some(policy), rows);
     Ok(placed)
@@ -106,13 +106,14 @@ fn part_if_unchanged(topology: &Topology) -> Part {
     Part { kind: PartKind::Placement.into(), preconditions, ..Part::default() }
 }
 
-impl<E: Environment> Cluster<E> {
+impl Cluster {
     /// Runs the placer, unless its input equals `settled`, the last input for which it changed nothing.
     async fn update_placement(&self, settled: &mut Option<Input>) -> Result<()> {
         let old = self.topology()?;
         let input = self.placer_input(&old, &BTreeSet::new(), |group| self.majorities(&old, group));
         let Some(input) = input.filter(|input| settled.as_ref() != Some(input)) else { return Ok(()) };
-        let (new, mut part) = (placed::<E>(&old, input.clone()).await?, part_if_unchanged(&old));
+        let (new, mut part) =
+            (placed(self.meta().blocking_pool(), &old, input.clone()).await?, part_if_unchanged(&old));
         for (shard, (old, new)) in (0..).zip(old.rows.iter().zip(&new.rows)).filter(|(_, (old, new))| old != new) {
             part.preconditions.push(placement::row_is(shard, old));
             part.writes.push(placement::put_row(shard, new));
@@ -173,7 +174,7 @@ impl<E: Environment> Cluster<E> {
         }
     }
 
-    /// Implements `Engine::set_replicas`.
+    /// Implements `EngineCore::set_replicas`.
     pub(crate) async fn set_replicas(&self, replicas: u32) -> Result<()> {
         check_replica_count(replicas)?;
         let meta = self.meta();
@@ -206,7 +207,12 @@ impl<E: Environment> Cluster<E> {
         first.policy = Some(PlacementPolicy { replicas, metadata_voters });
         first.rows = placement::first_rows(self.router.shard_count(), &topology.present);
         let input = self.placer_input(&first, &BTreeSet::new(), |group| self.majorities(topology, group));
-        let first = placed::<E>(&first, input.filter(|input| !input.nodes.is_empty()).ok_or_else(no_rows)?).await?;
+        let first = placed(
+            self.meta().blocking_pool(),
+            &first,
+            input.filter(|input| !input.nodes.is_empty()).ok_or_else(no_rows)?,
+        )
+        .await?;
         Ok(placement::put_all(&first.policy.ok_or_else(no_rows)?, &first.rows))
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use orbit_raft::{Environment, NodeId};
+use orbit_raft::NodeId;
 use orbit_wire::api::{ClusterPlacement, NodePlacement, ShardReplica, ShardReplicas};
 use tokio::time::Instant;
 
@@ -30,8 +30,8 @@ pub(crate) struct ShardCounts {
     pub(crate) zone_dependent: u64,
 }
 
-impl<E: Environment> Cluster<E> {
-    /// Implements `Engine::placement`.
+impl Cluster {
+    /// Implements `EngineCore::placement`.
     pub(crate) async fn placement(&self) -> Result<ClusterPlacement> {
         self.peers.read_index_if_led(self.meta()).await?;
         let stored = self.topology()?;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures::future::join_all;
-use orbit_raft::{Environment, Leadership, NodeId};
+use orbit_raft::{Leadership, NodeId};
 use orbit_wire::node::{self, GroupMembers, GroupsAnswer, answer, question};
 use tokio::time::Instant;
 
@@ -37,8 +37,8 @@ impl ClusterView {
     }
 }
 
-impl<E: Environment> Cluster<E> {
-    /// Implements `Engine::plan`.
+impl Cluster {
+    /// Implements `EngineCore::plan`.
     pub(crate) async fn plan(&self, without: Option<u64>, lost: bool) -> Result<ClusterPlan> {
         let meta = self.meta();
         self.peers.read_index_if_led(meta).await?;
@@ -81,13 +81,13 @@ impl<E: Environment> Cluster<E> {
         let Some(input) = self.placer_input(topology, &gathered.answered, majorities) else {
             return Ok(topology.clone());
         };
-        let placed = placement::placed::<E>(topology, input).await?;
+        let placed = placement::placed(self.meta().blocking_pool(), topology, input).await?;
         gathered.views.iter_mut().for_each(|view| view.target = placed.target(view.group));
         Ok(placed)
     }
 }
 
-impl<E: Environment> Cluster<E> {
+impl Cluster {
     /// Reports the membership and replication progress of the groups that this node leads.
     pub(crate) fn groups_led(&self) -> GroupsAnswer {
         let (mut groups, me) = (Vec::new(), self.peers.me);

@@ -10,8 +10,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use orbit_raft::NodeId;
 use orbit_raft::failpoint::named;
-use orbit_raft::{Environment, Group, NodeId};
+use orbit_raft::internal::GroupHandle;
 
 use super::members::{self, preferred_leader};
 
@@ -91,7 +92,7 @@ pub(crate) struct Step {
 }
 
 impl GroupView {
-    pub(crate) fn of<E: Environment>(group: &Group<E>) -> Self {
+    pub(crate) fn of(group: &GroupHandle) -> Self {
         let status = group.status();
         Self {
             group: group.id().get(),

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures::future::try_join_all;
-use orbit_raft::{Environment, NodeId};
+use orbit_raft::NodeId;
 
 use super::topology::Topology;
 use super::{Cluster, placement};
@@ -18,7 +18,7 @@ use crate::error::{Code, Error, Result};
 /// Time after its start for which a node expects its first replicas. The metadata leader may decide to give it none.
 const ASSIGNMENT_WAIT: Duration = Duration::from_secs(30);
 
-impl<E: Environment> Cluster<E> {
+impl Cluster {
     /// Waits until this node has applied every acknowledged write, except in groups that are stalled.
     pub(crate) async fn catch_up_where_possible(&self) -> Result<()> {
         let missing = || Error::new(Code::NoLeader, "this node has not received its replicas yet");
@@ -54,7 +54,7 @@ impl<E: Environment> Cluster<E> {
         }
         let input = self.placer_input(topology, &BTreeSet::from([me]), |group| self.majorities(topology, group));
         let Some(input) = input else { return Ok(assigned) };
-        Ok(assigned_groups(&placement::placed::<E>(topology, input).await?, me))
+        Ok(assigned_groups(&placement::placed(self.meta().blocking_pool(), topology, input).await?, me))
     }
 }
 

@@ -12,8 +12,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use orbit_raft::failpoint::named;
-use orbit_raft::internal::{MembershipChange, PartKind};
-use orbit_raft::{Environment, Group, Leadership, MembershipError, NodeId, Part, PeerAddress, Term};
+use orbit_raft::internal::{GroupHandle, MembershipChange, PartKind};
+use orbit_raft::{Leadership, MembershipError, NodeId, Part, PeerAddress, Term};
 use orbit_wire::engine::{Replica, ShardPlacement};
 use orbit_wire::node::{self, answer, question};
 use tokio::time::Instant;
@@ -46,7 +46,7 @@ const PROBE_TIMEOUT: Duration = Duration::from_millis(300);
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Reconciles the group every `INTERVAL`, until the engine aborts this task.
-pub(super) async fn run<E: Environment>(cluster: Arc<Cluster<E>>, group: Group<E>) {
+pub(super) async fn run(cluster: Arc<Cluster>, group: GroupHandle) {
     let mut rebalancer = Rebalancer {
         group,
         leads_since: None,
@@ -70,8 +70,8 @@ fn is_retired(replica: &Replica, members: &BTreeMap<NodeId, u32>) -> bool {
     !members.contains_key(&NodeId(replica.node)) || named::is_active(named::REPLICA_DELETED_EARLY)
 }
 
-struct Rebalancer<E: Environment> {
-    group: Group<E>,
+struct Rebalancer {
+    group: GroupHandle,
     leads_since: Option<Instant>,
     transfer_at: Instant,
     /// Start of the current period without a live leader.
@@ -82,9 +82,9 @@ struct Rebalancer<E: Environment> {
     warned_at: Option<Instant>,
 }
 
-impl<E: Environment> Rebalancer<E> {
+impl Rebalancer {
     /// Returns true if it has changed the group's membership or row.
-    async fn reconcile(&mut self, cluster: &Cluster<E>) -> Result<bool> {
+    async fn reconcile(&mut self, cluster: &Cluster) -> Result<bool> {
         let stands = self.stands_for_election(cluster);
         self.group.stand_for_election(stands);
         // `is_elected` is already true while the elected node still waits for its peers to confirm its clock.
@@ -134,7 +134,7 @@ impl<E: Environment> Rebalancer<E> {
         }
     }
 
-    fn next_move_delay(&self, cluster: &Cluster<E>) -> Duration {
+    fn next_move_delay(&self, cluster: &Cluster) -> Duration {
         let members = self.group.generations();
         let lacks_nodes = |topology: Arc<Topology>| topology.present.iter().any(|node| !members.contains_key(node));
         let is_joining = self.group.id().get() == 0 && cluster.topology().is_ok_and(lacks_nodes);
@@ -142,7 +142,7 @@ impl<E: Environment> Rebalancer<E> {
     }
 
     /// The planner's input. It has the health of only the group's current and future members.
-    fn view(&self, cluster: &Cluster<E>, topology: &Topology) -> (GroupView, NodeSets) {
+    fn view(&self, cluster: &Cluster, topology: &Topology) -> (GroupView, NodeSets) {
         let group = self.group.id().get();
         let view = GroupView {
             leader: Some(cluster.peers.me),
@@ -158,7 +158,7 @@ impl<E: Environment> Rebalancer<E> {
     }
 
     /// Plans again from the current metadata, and performs the next membership change.
-    async fn change_members(&mut self, cluster: &Cluster<E>, term: Term) -> Result<bool> {
+    async fn change_members(&mut self, cluster: &Cluster, term: Term) -> Result<bool> {
         // Without placement rows, a leaving node may already be out of the metadata group, and cannot catch up.
         let known = cluster.topology()?;
         if known.policy.is_some() || known.present.contains(&cluster.peers.me) {
@@ -186,13 +186,7 @@ impl<E: Environment> Rebalancer<E> {
         Ok(self.await_change(self.group.change_membership_in(term, change)).await.is_some())
     }
 
-    async fn change_voters(
-        &mut self,
-        cluster: &Cluster<E>,
-        term: Term,
-        view: &GroupView,
-        node_sets: &NodeSets,
-    ) -> bool {
+    async fn change_voters(&mut self, cluster: &Cluster, term: Term, view: &GroupView, node_sets: &NodeSets) -> bool {
         // Probe the nodes before changing voters, because a change that loses the quorum cannot be reverted.
         let nodes = &view.voters() | &view.wanted(node_sets);
         let answering = cluster.probe(nodes.iter().copied(), PROBE_TIMEOUT).await;
@@ -215,7 +209,7 @@ impl<E: Environment> Rebalancer<E> {
     }
 
     /// Drops the retiring replicas that the committed membership lacks from the row. Their nodes then delete them.
-    async fn drop_retired(&self, cluster: &Cluster<E>, term: Term) -> Result<bool> {
+    async fn drop_retired(&self, cluster: &Cluster, term: Term) -> Result<bool> {
         // Read the row first. The leadership is confirmed afterwards, so any later leader sees at least this row.
         cluster.peers.read_index(cluster.meta(), None).await?;
         let (topology, group) = (cluster.topology()?, self.group.id().get());
@@ -250,7 +244,7 @@ impl<E: Environment> Rebalancer<E> {
         true
     }
 
-    fn stands_for_election(&mut self, cluster: &Cluster<E>) -> bool {
+    fn stands_for_election(&mut self, cluster: &Cluster) -> bool {
         let (health, status, now) = (&cluster.peers.health, self.group.status(), Instant::now());
         let lives = |leader| leader == cluster.peers.me || health.of(leader, now).is_some();
         self.leaderless_since = match status.leader.is_some_and(lives) {
@@ -265,7 +259,7 @@ impl<E: Environment> Rebalancer<E> {
     }
 
     /// Tries one healthy voter per call as the new leader, starting with the target leader.
-    async fn step_down(&mut self, cluster: &Cluster<E>) {
+    async fn step_down(&mut self, cluster: &Cluster) {
         let target = cluster.topology().ok().and_then(|topology| topology.target(self.group.id().get()));
         let (view, now) = (GroupView { target, ..GroupView::of(&self.group) }, Instant::now());
         let voters = view.voters();
@@ -292,7 +286,7 @@ impl<E: Environment> Rebalancer<E> {
         None
     }
 
-    async fn transfer_if_healthy(&mut self, cluster: &Cluster<E>, to: NodeId) {
+    async fn transfer_if_healthy(&mut self, cluster: &Cluster, to: NodeId) {
         let question = question::What::Standing(node::Standing::default());
         let answer = tokio::time::timeout(PROBE_TIMEOUT, cluster.peers.call(to, question)).await;
         if let Ok(Ok(answer::What::Standing(standing))) = answer

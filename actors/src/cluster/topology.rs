@@ -3,8 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, PoisonError};
 
+use orbit_raft::NodeId;
+use orbit_raft::internal::GroupHandle;
 use orbit_raft::state_store::read::{AppliedState, Reader};
-use orbit_raft::{Environment, Group, NodeId};
 use orbit_wire::engine::{PlacementPolicy, ShardPlacement};
 use orbit_wire::node::Voters;
 
@@ -64,7 +65,7 @@ impl Topology {
     }
 }
 
-impl<E: Environment> Cluster<E> {
+impl Cluster {
     /// The topology in the local metadata replica. It is decoded at most once per applied entry.
     pub(super) fn topology(&self) -> Result<Arc<Topology>> {
         let cache = || self.topology.lock().unwrap_or_else(PoisonError::into_inner);
@@ -80,7 +81,7 @@ impl<E: Environment> Cluster<E> {
     }
 
     /// This node's replica of a group.
-    pub(super) fn local_group(&self, group: u16) -> Option<Group<E>> {
+    pub(super) fn local_group(&self, group: u16) -> Option<GroupHandle> {
         match group.checked_sub(1) {
             Some(shard) => self.router.local_shard(shard).map(|shard| shard.context.group.clone()),
             None => Some(self.meta().clone()),

@@ -12,7 +12,8 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-use orbit_raft::{Environment, Group, Leadership, NodeId};
+use orbit_raft::internal::GroupHandle;
+use orbit_raft::{Leadership, NodeId};
 use orbit_wire::node::{self, answer, question};
 use tokio::time::Instant;
 
@@ -76,8 +77,8 @@ fn refused<T>(message: String) -> Result<T> {
     Err(Error::new(Code::InvalidRequest, message))
 }
 
-impl<E: Environment> Cluster<E> {
-    /// Implements `Engine::transfer`.
+impl Cluster {
+    /// Implements `EngineCore::transfer`.
     pub(crate) async fn transfer(&self, shard: Option<u32>, to: u64, hold: Duration) -> Result<Transferred> {
         if hold > HOLD_MAX {
             return refused(format!("leadership can be held for at most {} ms", millis(HOLD_MAX)));
@@ -91,7 +92,7 @@ impl<E: Environment> Cluster<E> {
         let client = shard.map(|number| self.router.shard_at(number as u16));
         let id = client.as_ref().map_or(0, |client| client.id() + 1);
         let leadership = || client.as_ref().map_or_else(|| self.meta().leadership(), |client| client.leadership());
-        let is_led_here = |group: &Group<E>| matches!(*group.leadership().borrow(), Leadership::Leader { .. });
+        let is_led_here = |group: &GroupHandle| matches!(*group.leadership().borrow(), Leadership::Leader { .. });
         let question = node::Transfer { group: u32::from(id), to, hold_ms: millis(hold) };
         let until = Instant::now() + self.peers.leader_timeout();
         loop {
@@ -135,9 +136,9 @@ fn transferred(question: &node::Transfer, from: NodeId) -> Transferred {
     Transferred { shard, from: from.0, to: question.to, hold_ms: question.hold_ms }
 }
 
-impl<E: Environment> Cluster<E> {
+impl Cluster {
     /// On the leader, transfers leadership. On the target, records the hold.
-    pub(crate) async fn handle_transfer(&self, group: &Group<E>, question: node::Transfer) -> Result<node::Done> {
+    pub(crate) async fn handle_transfer(&self, group: &GroupHandle, question: node::Transfer) -> Result<node::Done> {
         let to_this = NodeId(question.to) == self.peers.me;
         if !to_this || matches!(*group.leadership().borrow(), Leadership::Leader { .. }) {
             return self.transfer_as_leader(group, question).await.map(|_| node::Done {});
@@ -146,7 +147,7 @@ impl<E: Environment> Cluster<E> {
     }
 
     /// Records a hold for a leadership that this node has or is about to get.
-    fn hold_leadership(&self, group: &Group<E>, question: node::Transfer) -> Result<()> {
+    fn hold_leadership(&self, group: &GroupHandle, question: node::Transfer) -> Result<()> {
         if !self.peers.health.own().is_healthy() {
             let me = self.peers.me;
             return refused(format!(
@@ -159,7 +160,7 @@ impl<E: Environment> Cluster<E> {
     }
 
     /// Transfers the leadership of a group that this node leads to another voter. Returns the previous leader.
-    async fn transfer_as_leader(&self, group: &Group<E>, question: node::Transfer) -> Result<NodeId> {
+    async fn transfer_as_leader(&self, group: &GroupHandle, question: node::Transfer) -> Result<NodeId> {
         let (me, to) = (self.peers.me, NodeId(question.to));
         if !members::present(&members::nodes(self.meta())?).contains_key(&to) {
             let voters: Vec<_> = group.status().voters.into_iter().map(|node| node.0).collect();
@@ -185,7 +186,7 @@ impl<E: Environment> Cluster<E> {
         tracing::info!(group = %group.id(), %to, hold_ms = question.hold_ms, "manual leadership transfer");
         // The result is ignored: a successful transfer is observed as a leadership change.
         let _ = group.transfer_leadership(to).await;
-        let known = group.wait_for(|now| now.leader.is_some_and(|leader| leader != me));
+        let known = group.wait_for(Box::new(|now| now.leader.is_some_and(|leader| leader != me)));
         match tokio::time::timeout(TRANSFER_TIMEOUT, known).await {
             Ok(Some(status)) if status.leader == Some(to) => Ok(me),
             _ => {

@@ -2,7 +2,7 @@
 
 use orbit_raft::failpoint::{self, Failpoint};
 use orbit_raft::internal::PartKind;
-use orbit_raft::{Environment, Part, SupportedFormats};
+use orbit_raft::{Part, SupportedFormats};
 use orbit_wire::engine::ClusterRecord;
 use orbit_wire::node::{Standing, StandingAnswer, answer, question};
 use orbit_wire::store::precondition::Check;
@@ -36,8 +36,8 @@ pub enum UpgradeMode {
     Try,
 }
 
-impl<E: Environment> Cluster<E> {
-    /// Implements `Engine::upgrade_format`.
+impl Cluster {
+    /// Implements `EngineCore::upgrade_format`.
     pub(crate) async fn upgrade_format(&self, mode: UpgradeMode) -> Result<FormatUpgrade> {
         let knows = &self.settings.knows;
         let meta = self.meta();

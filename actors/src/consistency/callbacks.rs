@@ -9,7 +9,6 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use orbit_raft::Environment;
 use orbit_raft::disk::KeyRange;
 use orbit_raft::state_store::key::position;
 use orbit_raft::state_store::read::Reader;
@@ -160,11 +159,7 @@ impl CallbackCheck {
     }
 
     /// Looks up the other side of each link of the last chunk.
-    pub(crate) async fn check_links<E: Environment>(
-        &mut self,
-        router: Arc<Router<E>>,
-        findings: &mut Findings,
-    ) -> Result<()> {
+    pub(crate) async fn check_links(&mut self, router: Arc<Router>, findings: &mut Findings) -> Result<()> {
         let mut by_shards = BTreeMap::<[ShardId; 2], Vec<Link>>::new();
         for link in self.links.drain(..) {
             by_shards
@@ -200,7 +195,7 @@ impl ShardRead for FindCounterparts {
     const NAME: &'static str = "check.callbacks";
     type Output = Vec<bool>;
 
-    async fn run<E: Environment>(&self, replica: &LocalReplica<E>) -> Result<Vec<bool>> {
+    async fn run(&self, replica: &LocalReplica) -> Result<Vec<bool>> {
         let find = |reader: &Reader<'_>, (key, address): &(Option<Bytes>, String)| {
             Ok(key.as_ref().map_or(Ok(None), |key| get(reader, key))?.is_some() || is_sending_to(reader, address)?)
         };

@@ -15,8 +15,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::future::join_all;
-use orbit_raft::state_store::{BarrierSnapshot, LogBarrier};
-use orbit_raft::{Environment, Group, NodeId};
+use orbit_raft::NodeId;
+use orbit_raft::internal::{GroupHandle, SnapshotHandle};
+use orbit_raft::state_store::LogBarrier;
 use orbit_wire::engine::NodeRecord;
 use orbit_wire::node::{HashReplica, ReplicaAnswer, WatchReplica, answer, question};
 use serde::{Deserialize, Serialize};
@@ -72,25 +73,25 @@ impl ShardRead for CheckShard {
     const NAME: &'static str = "check.shard";
     type Output = ShardReport;
 
-    async fn run<E: Environment>(&self, replica: &LocalReplica<E>) -> Result<ShardReport> {
+    async fn run(&self, replica: &LocalReplica) -> Result<ShardReport> {
         Checker::new(&replica.router, replica.local.context.random).check_replica(replica.id()).await.map(ShardReport)
     }
 }
 
 /// Runs the consistency checks that this node is asked for, one at a time.
-pub(crate) struct Checker<E: Environment> {
+pub(crate) struct Checker {
     /// A weak reference, so that a long check does not delay shutdown.
-    router: Weak<Router<E>>,
+    router: Weak<Router>,
     random: RandomSource,
     in_progress: tokio::sync::Mutex<()>,
 }
 
-impl<E: Environment> Checker<E> {
-    pub(crate) fn new(router: &Arc<Router<E>>, random: RandomSource) -> Self {
+impl Checker {
+    pub(crate) fn new(router: &Arc<Router>, random: RandomSource) -> Self {
         Self { router: Arc::downgrade(router), random, in_progress: tokio::sync::Mutex::default() }
     }
 
-    fn router(&self) -> Result<Arc<Router<E>>> {
+    fn router(&self) -> Result<Arc<Router>> {
         self.router.upgrade().ok_or_else(shutting_down)
     }
 
@@ -143,7 +144,7 @@ impl<E: Environment> Checker<E> {
         let index = moment.at().index;
         let (rows, hash) = replica_hash::hash(&moment).await?;
         let group = self.router()?.local_replica(number)?.group().clone();
-        for lost in group.lost_writes(&moment).await.map_err(of_storage)? {
+        for lost in moment.lost_writes().await.map_err(of_storage)? {
             let (id, place) = (String::from_utf8_lossy(&lost.execution_id), format!("log entry {}", lost.index));
             walk.findings.add(Rule::LostWrite, Scope::id(&id), place, "its events are missing", "all applied events");
         }
@@ -188,7 +189,7 @@ impl<E: Environment> Checker<E> {
         })
     }
 
-    fn shard_at(&self, number: u16) -> Result<ShardClient<E>> {
+    fn shard_at(&self, number: u16) -> Result<ShardClient> {
         Ok(self.router()?.shard_at(number))
     }
 
@@ -199,7 +200,7 @@ impl<E: Environment> Checker<E> {
         number: u16,
         mark: &LogBarrier,
         nodes: &BTreeMap<NodeId, NodeRecord>,
-    ) -> Result<(BarrierSnapshot<E::StateDisk>, Vec<PeerReplica>)> {
+    ) -> Result<(SnapshotHandle, Vec<PeerReplica>)> {
         let router = self.router()?;
         let group = &router.local_replica(number)?.group().clone();
         let watched = group.watch(mark).map_err(|error| Error::new(Code::Overloaded, error.to_string()))?;
@@ -212,13 +213,13 @@ impl<E: Environment> Checker<E> {
             _ => {}
         }
         drop(router);
-        let moment = tokio::time::timeout(BARRIER_WAIT, watched.taken()).await;
+        let moment = tokio::time::timeout(BARRIER_WAIT, watched).await;
         let behind = |_| Error::new(Code::NoLeader, "this node lags too far behind to check; use another node");
         Ok((moment.map_err(behind)?.ok_or_else(|| of_storage("failed to take a snapshot of the replica"))?, others))
     }
 
     /// Scans one chunk and runs its cross-shard checks. Returns true if there is more.
-    async fn scan_chunk(&self, moment: &BarrierSnapshot<E::StateDisk>, walk: &mut Scan) -> Result<bool> {
+    async fn scan_chunk(&self, moment: &SnapshotHandle, walk: &mut Scan) -> Result<bool> {
         let definitions = self.router()?.definitions.clone();
         let mut so_far = std::mem::replace(walk, Scan::new((0, 1)));
         let (so_far, more) = moment
@@ -353,7 +354,7 @@ impl<E: Environment> Checker<E> {
 
 /// Reads the receivers' watermarks for the messages of a shard. Those of slots come first, because they are valid for
 /// an execution only until it has its own.
-async fn read_watermarks<E: Environment>(router: &Arc<Router<E>>, source: u16) -> Result<MessageCheck> {
+async fn read_watermarks(router: &Arc<Router>, source: u16) -> Result<MessageCheck> {
     let watermarks = router.scatter(Watermarks { source }).await?.into_iter().flatten().collect();
     let mut check = MessageCheck { source, watermarks, ..MessageCheck::default() };
     if router.shard_at(source).require_format(format::RECEIVER_WATERMARKS).is_ok() {
@@ -363,11 +364,11 @@ async fn read_watermarks<E: Environment>(router: &Arc<Router<E>>, source: u16) -
 }
 
 /// Asks a peer to watch for a log barrier.
-async fn watch<E: Environment>(
-    router: &Router<E>,
+async fn watch(
+    router: &Router,
     node: NodeId,
     record: &NodeRecord,
-    group: &Group<E>,
+    group: &GroupHandle,
     mark: &LogBarrier,
 ) -> PeerReplica {
     let question = WatchReplica { group: u32::from(group.id().get()), mark: mark.to_bytes() };

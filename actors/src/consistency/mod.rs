@@ -11,7 +11,7 @@
 //!
 //! A missing row means lost work. An extra row means wasted work at every start. Nothing here repairs data.
 
-use orbit_raft::{Environment, Group};
+use orbit_raft::internal::GroupHandle;
 
 use crate::api::{CHECK_RULES, Finding};
 use crate::definitions::Definitions;
@@ -42,7 +42,7 @@ const LISTED_MAX: usize = 50;
 /// Maximum length of each text in a finding.
 const TEXT_BYTES_MAX: usize = 400;
 
-pub(crate) fn register<E: Environment>(registry: &mut ReadRegistry<E>) {
+pub(crate) fn register(registry: &mut ReadRegistry) {
     registry.add::<checker::CheckShard>();
     registry.add::<reads::AppliedIndex>();
     registry.add::<reads::FilterUnits>();
@@ -233,11 +233,7 @@ fn truncated(mut text: String) -> String {
 ///
 /// # Errors
 /// `STORAGE_ERROR`: the disk cannot be read.
-pub(crate) fn check<E: Environment>(
-    group: &Group<E>,
-    shard: (u16, u16),
-    definitions: &Definitions<E>,
-) -> Result<Vec<String>> {
+pub(crate) fn check(group: &GroupHandle, shard: (u16, u16), definitions: &Definitions) -> Result<Vec<String>> {
     group.read(|reader| {
         let mut walk = Scan::new(shard);
         while walk.next_chunk(reader, definitions)? {

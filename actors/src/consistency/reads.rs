@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use futures::future::try_join_all;
-use orbit_raft::Environment;
 use orbit_raft::state_store::read::Reader;
 use serde::{Deserialize, Serialize};
 
@@ -23,7 +22,7 @@ impl ShardRead for AppliedIndex {
     const NAME: &'static str = "check.applied_index";
     type Output = u64;
 
-    async fn run<E: Environment>(&self, replica: &LocalReplica<E>) -> Result<u64> {
+    async fn run(&self, replica: &LocalReplica) -> Result<u64> {
         let applied = replica.read_current_rows(|reader| reader.applied().map_err(of_storage)).await?;
         Ok(applied.map_or(0, |applied| applied.log_id.index))
     }
@@ -39,7 +38,7 @@ impl ScatterRead for Watermarks {
     const NAME: &'static str = "check.watermarks";
     type Output = BTreeMap<u16, MessageNumber>;
 
-    async fn run<E: Environment>(&self, replicas: &[LocalReplica<E>]) -> Result<Self::Output> {
+    async fn run(&self, replicas: &[LocalReplica]) -> Result<Self::Output> {
         try_join_all(replicas.iter().map(LocalReplica::up_to_date)).await?;
         let mut watermarks = BTreeMap::new();
         for replica in replicas {
@@ -59,7 +58,7 @@ impl ScatterRead for SeparateWatermarks {
     const NAME: &'static str = "check.receiver_watermarks";
     type Output = Vec<(Vec<u8>, MessageNumber)>;
 
-    async fn run<E: Environment>(&self, replicas: &[LocalReplica<E>]) -> Result<Self::Output> {
+    async fn run(&self, replicas: &[LocalReplica]) -> Result<Self::Output> {
         let read = |reader: &Reader<'_>| receiver_watermarks::read(reader, self.source);
         let found = try_join_all(replicas.iter().map(|replica| replica.read_current_rows(read))).await?;
         Ok(found.into_iter().flatten().collect())
@@ -106,7 +105,7 @@ impl ShardRead for FilterUnits {
     const NAME: &'static str = "check.units";
     type Output = Vec<WaitingUnit>;
 
-    async fn run<E: Environment>(&self, replica: &LocalReplica<E>) -> Result<Self::Output> {
+    async fn run(&self, replica: &LocalReplica) -> Result<Self::Output> {
         replica.read_current_rows(|reader| try_filter(&self.units, |unit| self.condition.holds(unit, reader))).await
     }
 }
@@ -121,7 +120,7 @@ impl ShardRead for ExistingKeys {
     const NAME: &'static str = "check.existing_keys";
     type Output = Vec<Bytes>;
 
-    async fn run<E: Environment>(&self, replica: &LocalReplica<E>) -> Result<Self::Output> {
+    async fn run(&self, replica: &LocalReplica) -> Result<Self::Output> {
         let exists = |reader: &Reader<'_>, key: &Bytes| Ok(reader.get(key).map_err(of_storage)?.is_some());
         replica.read_current_rows(|reader| try_filter(&self.keys, |key| exists(reader, key))).await
     }

@@ -7,9 +7,8 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
-use orbit_raft::disk::StateDisk;
-use orbit_raft::state_store::{BarrierSnapshot, BarrierWatch, Hashing, LogBarrier};
-use orbit_raft::{Environment, Group};
+use orbit_raft::internal::{GroupHandle, PendingSnapshot, SnapshotHandle};
+use orbit_raft::state_store::{Hashing, LogBarrier};
 use orbit_wire::node::ReplicaAnswer;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
@@ -50,7 +49,7 @@ struct HashProgress {
 
 impl Replicas {
     /// Starts a task that waits until the log barrier is applied and hashes the replica at that index.
-    pub(crate) fn watch<E: Environment>(&self, group: &Group<E>, mark: &[u8]) -> Result<ReplicaAnswer> {
+    pub(crate) fn watch(&self, group: &GroupHandle, mark: &[u8]) -> Result<ReplicaAnswer> {
         let mark =
             LogBarrier::from_bytes(mark).ok_or_else(|| Error::new(Code::InvalidRequest, "invalid log barrier"))?;
         let overloaded = || Error::new(Code::Overloaded, "too many replica checks are running; retry later");
@@ -73,7 +72,7 @@ impl Replicas {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).clear();
     }
 
-    pub(crate) fn progress<E: Environment>(&self, group: &Group<E>, mark: &[u8]) -> Result<ReplicaAnswer> {
+    pub(crate) fn progress(&self, group: &GroupHandle, mark: &[u8]) -> Result<ReplicaAnswer> {
         let known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let unknown = || Error::new(Code::NotFound, "unknown replica check; the node may have restarted");
         let replica = known.get(mark).ok_or_else(unknown)?;
@@ -91,12 +90,12 @@ impl Replicas {
     }
 }
 
-fn applied<E: Environment>(group: &Group<E>) -> u64 {
+fn applied(group: &GroupHandle) -> u64 {
     group.status().applied.map_or(0, |id| id.index)
 }
 
-async fn hold_and_hash<D: StateDisk>(watched: BarrierWatch<D>, told: watch::Sender<HashProgress>) {
-    let Ok(Some(moment)) = tokio::time::timeout(BARRIER_WAIT, watched.taken()).await else { return };
+async fn hold_and_hash(watched: PendingSnapshot, told: watch::Sender<HashProgress>) {
+    let Ok(Some(moment)) = tokio::time::timeout(BARRIER_WAIT, watched).await else { return };
     told.send_modify(|hashed| hashed.index = Some(moment.at().index));
     match hash(&moment).await {
         Ok(hash) => told.send_modify(|hashed| hashed.hash = Some(hash)),
@@ -105,7 +104,7 @@ async fn hold_and_hash<D: StateDisk>(watched: BarrierWatch<D>, told: watch::Send
 }
 
 /// The row count and hash of a snapshot, read in chunks.
-pub(super) async fn hash<D: StateDisk>(moment: &BarrierSnapshot<D>) -> Result<(u64, u128)> {
+pub(super) async fn hash(moment: &SnapshotHandle) -> Result<(u64, u128)> {
     let mut hashing = Hashing::default();
     loop {
         let piece = moment.read(move |reader| {

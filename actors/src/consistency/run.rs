@@ -4,7 +4,6 @@
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-use orbit_raft::Environment;
 use orbit_raft::state_store::key;
 use orbit_raft::state_store::read::Reader;
 use orbit_wire::engine::RunRecord;
@@ -39,9 +38,9 @@ pub(super) struct RunCheck {
 }
 
 /// Checks a run. `seq` is the stored history position, given only for the newest run.
-pub(super) fn check<E: Environment>(
+pub(super) fn check(
     reader: &Reader<'_>,
-    definitions: &Definitions<E>,
+    definitions: &Definitions,
     id: &Arc<str>,
     run: u32,
     seq: Option<u64>,

@@ -3,7 +3,6 @@
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-use orbit_raft::Environment;
 use orbit_raft::disk::KeyRange;
 use orbit_raft::state_store::key::{Table, ordered};
 use orbit_raft::state_store::read::Reader;
@@ -90,11 +89,7 @@ impl Scan {
     ///
     /// # Errors
     /// The disk cannot be read. Undecodable rows are findings instead.
-    pub(crate) fn next_chunk<E: Environment>(
-        &mut self,
-        reader: &Reader<'_>,
-        definitions: &Definitions<E>,
-    ) -> Result<bool> {
+    pub(crate) fn next_chunk(&mut self, reader: &Reader<'_>, definitions: &Definitions) -> Result<bool> {
         self.stage = match std::mem::replace(&mut self.stage, Stage::Done) {
             Stage::Executions(from) => match self.scan_executions(reader, definitions, from)? {
                 Some(from) => Stage::Executions(from),
@@ -132,10 +127,10 @@ impl Scan {
         Ok(!matches!(self.stage, Stage::Done))
     }
 
-    fn scan_executions<E: Environment>(
+    fn scan_executions(
         &mut self,
         reader: &Reader<'_>,
-        definitions: &Definitions<E>,
+        definitions: &Definitions,
         from: Vec<u8>,
     ) -> Result<Option<Vec<u8>>> {
         let range = KeyRange { from, to: KeyRange::prefix(&ordered(Table::POSITION, &[])).to };
@@ -168,12 +163,7 @@ impl Scan {
         Ok(next)
     }
 
-    fn execution<E: Environment>(
-        &mut self,
-        reader: &Reader<'_>,
-        definitions: &Definitions<E>,
-        id: &Arc<str>,
-    ) -> Result<()> {
+    fn execution(&mut self, reader: &Reader<'_>, definitions: &Definitions, id: &Arc<str>) -> Result<()> {
         self.executions += 1;
         let (here, shards) = self.shard;
         let belongs = shard_of(id, shards);

@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 
 use futures::future::BoxFuture;
-use orbit_raft::{Environment, Group};
+use orbit_raft::internal::GroupHandle;
 use tokio::sync::{Notify, Semaphore, watch};
 use tokio::time::Instant;
 
@@ -84,9 +84,9 @@ pub(crate) struct RunCounters {
 }
 
 /// Node-wide services that every shard uses.
-pub(crate) struct Services<E: Environment> {
+pub(crate) struct Services {
     pub(crate) dispatcher: Dispatcher,
-    pub(crate) definitions: Definitions<E>,
+    pub(crate) definitions: Definitions,
     pub(crate) remote_sessions: Arc<dyn RemoteSessions>,
     pub(crate) telemetry: Arc<Telemetry>,
     pub(crate) health: ClusterHealth,
@@ -99,13 +99,13 @@ pub(crate) struct Services<E: Environment> {
 }
 
 /// State that a shard shares with its executions.
-pub(crate) struct Context<E: Environment> {
+pub(crate) struct Context {
     pub(crate) shard: ShardId,
     /// Total number of shards.
     pub(crate) shards: u16,
-    pub(crate) group: Group<E>,
+    pub(crate) group: GroupHandle,
     pub(crate) dispatcher: Dispatcher,
-    pub(crate) definitions: Definitions<E>,
+    pub(crate) definitions: Definitions,
     pub(crate) remote_sessions: Arc<dyn RemoteSessions>,
     pub(crate) formats: Formats,
     /// The node's work budgets, shared by all its shards.
@@ -153,17 +153,17 @@ pub(crate) struct Context<E: Environment> {
     resident: AtomicU64,
 }
 
-impl<E: Environment> fmt::Debug for Context<E> {
+impl fmt::Debug for Context {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Context").field("shard", &self.shard).finish_non_exhaustive()
     }
 }
 
-impl<E: Environment> Context<E> {
+impl Context {
     pub(crate) fn new(
         (shard, shards): (ShardId, u16),
-        group: Group<E>,
-        services: &Services<E>,
+        group: GroupHandle,
+        services: &Services,
         settings: &Settings,
     ) -> Self {
         // Initialize the counter to zero, so that Prometheus's `increase` sees the first leader change.

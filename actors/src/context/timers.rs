@@ -11,7 +11,7 @@ use std::ops::ControlFlow;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use orbit_raft::disk::KeyRange;
-use orbit_raft::{Environment, Group};
+use orbit_raft::internal::GroupHandle;
 use tokio::sync::{Notify, Semaphore};
 
 use super::short_timers::ShortTimers;
@@ -211,7 +211,7 @@ impl Timers {
     }
 
     /// Takes up to `limit` due timers. Returns `None` if the timers were restarted meanwhile.
-    pub(crate) fn take_due<E: Environment>(&self, group: &Group<E>, now_ms: u64, limit: usize) -> Option<Vec<Timer>> {
+    pub(crate) fn take_due(&self, group: &GroupHandle, now_ms: u64, limit: usize) -> Option<Vec<Timer>> {
         self.take_due_from(now_ms, limit, |range, limit, stored| {
             let visit = |key: &[u8], _: &[u8]| {
                 stored.extend(Timer::from_key(key));

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::sync::{Arc, MutexGuard, OnceLock, PoisonError};
 
-use orbit_raft::{Environment, LogId};
+use orbit_raft::LogId;
 use orbit_wire::engine::{DefinitionName, DefinitionRecord};
 use orbit_wire::store::write::Op;
 use semver::Version;
@@ -59,7 +59,7 @@ impl Index {
     }
 }
 
-impl<E: Environment> Definitions<E> {
+impl Definitions {
     /// The index, with everything that this node's replica has applied.
     pub(super) fn index(&self) -> Result<MutexGuard<'_, Index>> {
         let applied = self.meta.read(|reader| reader.applied()).map_err(of_storage)?.map(|applied| applied.log_id);

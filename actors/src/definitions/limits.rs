@@ -2,14 +2,12 @@
 
 use std::sync::{Arc, PoisonError};
 
-use orbit_raft::Environment;
-
 use super::Definitions;
 use crate::error::Result;
 use crate::limit::Catalog;
 use crate::storage::limits;
 
-impl<E: Environment> Definitions<E> {
+impl Definitions {
     /// The limits in the local replica. It reads one row unless they have changed.
     pub(crate) fn limits(&self) -> Result<Arc<Catalog>> {
         self.meta.read(|reader| {

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use orbit_raft::Environment;
 use orbit_raft::internal::block_in_place;
 use orbit_wire::api as pb;
 use prost::Message;
@@ -20,7 +19,7 @@ use crate::storage::read::ANSWER_BYTES_MAX;
 /// another would gain nothing.
 const SUMMARY_BYTES_MAX: usize = 32 << 20;
 
-impl<E: Environment> Definitions<E> {
+impl Definitions {
     /// The names of all workflows, in order.
     pub(crate) async fn names(&self) -> Result<Vec<String>> {
         self.catch_up().await?;

@@ -3,8 +3,8 @@
 
 use std::sync::Arc;
 
+use orbit_raft::Part;
 use orbit_raft::internal::PartKind;
-use orbit_raft::{Environment, Part};
 use orbit_wire::engine::DefinitionRecord;
 use semver::Version;
 use serde_json::json;
@@ -21,7 +21,7 @@ pub(crate) const LATEST: &str = "latest";
 /// The `reason` in the details of the error for a withdrawn version.
 const WITHDRAWN: &str = "WITHDRAWN";
 
-impl<E: Environment> Definitions<E> {
+impl Definitions {
     /// The definition to migrate to: a version or `latest`. The read is linearizable.
     pub(crate) async fn resolve_target(&self, name: &str, version: &str) -> Result<Arc<Definition>> {
         self.catch_up().await?;

@@ -4,12 +4,11 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use orbit_raft::Environment;
 use orbit_wire::api as pb;
 use workflow::document::Format;
 use workflow::internal::BacktestDifference;
 
-use super::Engine;
+use super::EngineCore;
 use super::migration_check::truncate_groups;
 use crate::api::query::ExecutionQuery;
 use crate::definitions::compile_source;
@@ -18,8 +17,7 @@ use crate::routing::migration::Candidate;
 
 const EXAMPLES_MAX: usize = 3;
 
-#[doc(hidden)]
-impl<E: Environment> Engine<E> {
+impl EngineCore {
     /// Compiles the document to backtest: the only one in `source`, or the only one of `workflow`.
     pub async fn compile_candidate(&self, source: String, format: Format, workflow: Option<&str>) -> Result<Candidate> {
         let compiled = self.compile_within_budget(source.len(), move || compile_source(&source, format)).await;

@@ -4,59 +4,52 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use opentelemetry::metrics::Meter;
-use orbit_raft::Environment;
 use orbit_wire::api as pb;
 use orbit_wire::engine::{BackupState, RestoreRecord};
 
-use super::Engine;
+use super::EngineCore;
 use crate::backup::catalog::Catalog;
 use crate::backup::service::Backups;
 use crate::backup::store::{BackupSettings, DEFAULT_TARGET};
 use crate::error::Result;
 use crate::storage::backup::{self, Pending};
 
-impl<E: Environment> Engine<E> {
-    fn backups(&self) -> Result<Arc<Backups<E>>> {
+impl EngineCore {
+    fn backups(&self) -> Result<Arc<Backups>> {
         Ok(Arc::clone(&self.running()?.backups))
     }
 
     /// The node's backup targets and settings.
-    #[doc(hidden)]
     pub fn backup_settings(&self) -> Result<BackupSettings> {
         Ok(self.backups()?.settings.clone())
     }
 
     /// Starts a backup, or returns the one that is already running. The backup will contain every write acknowledged
     /// before this call.
-    #[doc(hidden)]
     pub async fn create_backup(&self, target: &str) -> Result<pb::Backup> {
         let backups = self.backups()?;
         backups.until_closed(backups.create(target)).await
     }
 
     /// The backups in a target, newest first.
-    #[doc(hidden)]
     pub async fn list_backups(&self, target: &str) -> Result<pb::ListBackupsResponse> {
         let backups = self.backups()?;
         backups.until_closed(backups.list(target)).await
     }
 
     /// One backup, with its progress while it runs.
-    #[doc(hidden)]
     pub async fn show_backup(&self, target: &str, id: &str) -> Result<pb::Backup> {
         let backups = self.backups()?;
         backups.until_closed(backups.show(target, id)).await
     }
 
     /// Reads all files of a backup, and reports the missing and damaged ones.
-    #[doc(hidden)]
     pub async fn verify_backup(&self, target: &str, id: &str) -> Result<pb::VerifyBackupResponse> {
         let backups = self.backups()?;
         backups.until_closed(Catalog(backups.settings.target(target)?).verify(id)).await
     }
 
     /// Deletes the backups that are not needed to restore any time within `retention`. Returns their ids.
-    #[doc(hidden)]
     pub async fn prune_backups(&self, target: &str, retention: Option<Duration>, dry_run: bool) -> Result<Vec<String>> {
         let backups = self.backups()?;
         backups.until_closed(backups.prune(target, retention, dry_run)).await
@@ -70,7 +63,6 @@ impl<E: Environment> Engine<E> {
     }
 
     /// The backup that this cluster was restored from, if any.
-    #[doc(hidden)]
     pub async fn restored_from(&self) -> Result<Option<RestoreRecord>> {
         let router = self.router()?;
         router.peers.read_index(router.definitions.meta(), None).await?;
@@ -80,7 +72,6 @@ impl<E: Environment> Engine<E> {
 
     /// Ends the pause of a restored cluster, and reports the work that was waiting. With `dry_run`, the cluster stays
     /// paused.
-    #[doc(hidden)]
     pub async fn resume_cluster(&self, dry_run: bool) -> Result<pb::ResumeClusterResponse> {
         let router = self.router()?;
         let meta = router.definitions.meta();
@@ -136,7 +127,7 @@ const GAUGES: [Gauge; 5] = [
 
 /// Registers the backup gauges. Every node with a default backup target reports them, so that alerts work without a
 /// leader.
-pub(super) fn observe<E: Environment>(meter: &Meter, backups: &Arc<Backups<E>>) {
+pub(super) fn observe(meter: &Meter, backups: &Arc<Backups>) {
     for (name, unit, description, value) in
         GAUGES.into_iter().filter(|_| backups.settings.targets.contains_key(DEFAULT_TARGET))
     {

@@ -3,12 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use orbit_raft::Environment;
 use orbit_wire::api as pb;
 use orbit_wire::engine::{BatchMigrate, BatchRecord};
 use workflow::definition::Definition;
 
-use super::Engine;
+use super::EngineCore;
 use super::commands::valid_name;
 use crate::api::query::{ExecutionQuery, ProblemKind};
 use crate::api::{BatchAction, BatchStarted, BatchState, ListExecutions, Redrive, StartBatch};
@@ -65,7 +64,7 @@ impl BatchRequest {
     }
 }
 
-impl<E: Environment> Engine<E> {
+impl EngineCore {
     /// Starts an action on all existing executions that match a filter. With `dry_run`, the executions are only
     /// counted.
     ///
@@ -77,8 +76,7 @@ impl<E: Environment> Engine<E> {
         Ok(BatchStarted { batch_id, total, at_least })
     }
 
-    /// Like [`Self::start_batch`], with the newer options. Not part of the public API.
-    #[doc(hidden)]
+    /// Like [`Self::start_batch`], with the newer options.
     pub async fn submit_batch(&self, mut request: BatchRequest) -> Result<pb::StartBatchResponse> {
         (request.query.filter.limit, request.query.filter.cursor) = (0, None);
         if !request.query.has_filter() && request.execution_ids.is_none() {
@@ -181,15 +179,12 @@ impl<E: Environment> Engine<E> {
         Ok((ids, total, at_least))
     }
 
-    /// The workflows of those `ids` that exist, each with its first id. Not part of the public API.
-    #[doc(hidden)]
+    /// The workflows of those `ids` that exist, each with its first id.
     pub async fn workflows_of(&self, ids: Vec<String>) -> Result<BTreeMap<String, String>> {
         self.router()?.workflows_of(ids).await
     }
 
     /// The newest batches whose ids are below `before`. With a `scope`, only those that are limited to these workflows.
-    /// Not part of the public API.
-    #[doc(hidden)]
     pub async fn batches(
         &self,
         before: Option<String>,
@@ -199,8 +194,7 @@ impl<E: Environment> Engine<E> {
         self.router()?.batches(before, limit, scope).await
     }
 
-    /// Like [`Self::batch`], with the newer fields. Not part of the public API.
-    #[doc(hidden)]
+    /// Like [`Self::batch`], with the newer fields.
     pub async fn batch_details(&self, id: &str) -> Result<BatchDetails> {
         Ok(BatchDetails::new(id, self.shard(id)?.batch(id).await?.1))
     }

@@ -3,16 +3,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use orbit_raft::Environment;
 use orbit_wire::api::ClusterPlacement;
 
-use super::Engine;
+use super::EngineCore;
 use crate::api::{CheckReport, ClusterPlan, NodeSummary, Transferred};
 use crate::cluster::upgrade::{FormatUpgrade, UpgradeMode};
 use crate::detach::detached;
 use crate::error::Result;
 
-impl<E: Environment> Engine<E> {
+impl EngineCore {
     /// Lists all nodes, ordered by id. Without a leader, this returns the local view, because operators need the list
     /// most during an outage.
     ///
@@ -31,17 +30,15 @@ impl<E: Environment> Engine<E> {
         self.running()?.cluster.plan(without, lost).await
     }
 
-    /// The replicas of each shard and node. Not part of the public API.
-    #[doc(hidden)]
+    /// The replicas of each shard and node.
     pub async fn placement(&self) -> Result<ClusterPlacement> {
         self.running()?.cluster.placement().await
     }
 
-    /// Sets the number of replicas per shard, and returns before they have moved. Not part of the public API.
+    /// Sets the number of replicas per shard, and returns before they have moved.
     ///
     /// # Errors
     /// `INVALID_REQUEST` unless the number is 1, 3 or 5; `CLUSTER_FORMAT`; `NO_LEADER`; `OUTCOME_UNKNOWN`.
-    #[doc(hidden)]
     pub async fn set_replicas(&self, replicas: u32) -> Result<ClusterPlacement> {
         let cluster = Arc::clone(&self.running()?.cluster);
         detached(async move { cluster.set_replicas(replicas).await }).await?;

@@ -3,11 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use orbit_raft::Environment;
 use tokio::time::Instant;
 use workflow::value::Value;
 
-use super::Engine;
+use super::EngineCore;
 use crate::api::{ExecutionState, QueryAnswer, Redrive, SIGNAL_NAME_BYTES_MAX, SendSignal, Signalled};
 use crate::error::{Code, Error, Result};
 use crate::execution::request::{Signal, Start};
@@ -17,7 +16,7 @@ use crate::id::{valid_id, valid_new_id};
 use crate::routing::query::{Query, QueryResult};
 use crate::routing::wait::WaitCondition;
 
-impl<E: Environment> Engine<E> {
+impl EngineCore {
     /// Signals an execution. With `start`, a missing execution is started in the same commit.
     ///
     /// # Errors

@@ -1,10 +1,9 @@
 //! Operations on tasks that an outside system completes.
 
-use orbit_raft::Environment;
 use workflow::command::Token;
 use workflow::value::Payload;
 
-use super::Engine;
+use super::EngineCore;
 use super::workers::{parse, task_error};
 use crate::api::{Fail, ResultAnswer};
 use crate::error::{Code, Error, Result};
@@ -14,9 +13,8 @@ use crate::failure::unexpected_response;
 use crate::format;
 use crate::storage::completions::CompletionToken;
 
-impl<E: Environment> Engine<E> {
+impl EngineCore {
     /// Returns the completion token of a running task, and creates it if the attempt has none.
-    #[doc(hidden)]
     pub async fn completion_token(&self, token: &str) -> Result<String> {
         let token = self.deferrable(token)?.ok_or_else(|| Error::new(Code::NotFound, "unknown task token"))?;
         let id = token.execution_id.clone();
@@ -27,19 +25,16 @@ impl<E: Environment> Engine<E> {
     }
 
     /// Reports that a task was handed to an outside system.
-    #[doc(hidden)]
     pub async fn defer(&self, token: &str) -> Result<ResultAnswer> {
         self.router()?.send_result(self.deferrable(token)?, None, 0, |token, _| Request::Defer(token)).await
     }
 
     /// Completes a task by its completion token.
-    #[doc(hidden)]
     pub async fn complete_deferred(&self, token: &str, output: Payload) -> Result<ResultAnswer> {
         self.send_callback(token, TaskOutcome::Success(output)).await
     }
 
     /// Fails a task by its completion token.
-    #[doc(hidden)]
     pub async fn fail_deferred(&self, request: Fail) -> Result<ResultAnswer> {
         let outcome = TaskOutcome::Failure { error: task_error(&request)?, unknown: request.unknown };
         self.send_callback(&request.token, outcome).await

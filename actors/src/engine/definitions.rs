@@ -2,19 +2,18 @@
 
 use std::sync::Arc;
 
-use orbit_raft::Environment;
 use orbit_wire::api as pb;
 use tokio::time::Instant;
 use workflow::document::Format;
 
-use super::{Engine, warnings};
+use super::{EngineCore, warnings};
 use crate::api::{RegisteredWorkflow, StoredWorkflow, WorkflowSummary};
 use crate::definitions::not_compiled;
 use crate::error::Result;
 use crate::failure::read_only;
 use crate::routing::Router;
 
-impl<E: Environment> Engine<E> {
+impl EngineCore {
     /// Registers all documents in `source` atomically: if one fails, none is registered.
     ///
     /// # Errors
@@ -32,14 +31,13 @@ impl<E: Environment> Engine<E> {
     }
 
     /// Runs a job that compiles or validates a text of this size, once the node's budget has room for it.
-    #[doc(hidden)]
     pub async fn compile_within_budget<T: Send + 'static>(
         &self,
         bytes: usize,
         job: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T> {
         let budgets = Arc::clone(&self.router()?.budgets);
-        budgets.compilations.run::<E, T>(bytes, job).await.ok_or_else(not_compiled)
+        budgets.compilations.run(bytes, job).await.ok_or_else(not_compiled)
     }
 
     /// All registered workflows, by name, newest version first.
@@ -64,7 +62,7 @@ impl<E: Environment> Engine<E> {
 }
 
 /// Refuses to write a definition while the disks of the metadata group are nearly full.
-pub(super) fn check_writable<E: Environment>(router: &Router<E>) -> Result<()> {
+pub(super) fn check_writable(router: &Router) -> Result<()> {
     let voters = router.definitions.meta().status().voters;
     if router.peers.health.is_read_only(&voters, Instant::now()) { Err(read_only()) } else { Ok(()) }
 }

@@ -9,11 +9,10 @@
 
 use std::sync::Arc;
 
-use orbit_raft::Environment;
 use orbit_wire::api::{SignalByKeyRequest, WebhookDelivery};
 use workflow::value::Payload;
 
-use super::Engine;
+use super::EngineCore;
 use crate::api::{SendSignal, StartExecution};
 use crate::error::{Code, Error, Result};
 use crate::failure::shutting_down;
@@ -49,8 +48,7 @@ impl Outcome {
     }
 }
 
-#[doc(hidden)]
-impl<E: Environment> Engine<E> {
+impl EngineCore {
     /// Finds a webhook and runs `verify` on it, passing the current time. The result reflects every acknowledged
     /// change. A request that passes verification on the local replica gets its own quorum read; other requests share a
     /// rate-limited one.
@@ -117,7 +115,7 @@ impl<E: Environment> Engine<E> {
         delivery.delivery_id = Some(request.default_id.clone());
         // The job owns the request, so the parsed body is freed before the budget is.
         let (bytes, map) = (request.body.len(), move || shared.mapping()?.apply(&request));
-        let mapped = self.router()?.budgets.webhooks.run::<E, _>(bytes, map).await.ok_or_else(shutting_down)??;
+        let mapped = self.router()?.budgets.webhooks.run(bytes, map).await.ok_or_else(shutting_down)??;
         let Some(mapped) = mapped else { return Ok(Outcome::Filtered) };
         let effect_id = webhook.effect_id(&mapped.id);
         delivery.delivery_id = Some(mapped.id);

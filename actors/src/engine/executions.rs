@@ -3,12 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use orbit_raft::Environment;
 use orbit_wire::api as pb;
 use tokio::time::Instant;
 use workflow::value::Payload;
 
-use super::Engine;
+use super::EngineCore;
 use crate::api::query::{ExecutionQuery, ExplainedPage, GroupBy};
 use crate::api::{
     ExecutionPage, ExecutionState, HistoryPage, ListExecutions, RunPage, StartExecution, Started, UnitPage,
@@ -26,7 +25,7 @@ use crate::storage::read::{Page, fit_runs};
 /// A wait confirms the leadership after this long at the latest, so that a node without a quorum fails it early.
 const UNCONFIRMED_WAIT_MAX: Duration = Duration::from_secs(1);
 
-impl<E: Environment> Engine<E> {
+impl EngineCore {
     /// Starts an execution. Idempotent if the request has an id.
     ///
     /// # Errors
@@ -36,8 +35,7 @@ impl<E: Environment> Engine<E> {
         self.start_with(request, None).await
     }
 
-    /// Creates an execution whose first step waits until `time`. Not part of the public API.
-    #[doc(hidden)]
+    /// Creates an execution whose first step waits until `time`.
     pub async fn start_delayed(&self, request: StartExecution, time: StartTime) -> Result<Started> {
         if time.at_ms(self.router()?.now_ms()) > TIME_MAX_MS {
             return Err(Error::new(
@@ -48,8 +46,7 @@ impl<E: Environment> Engine<E> {
         self.start_with(request, Some(time)).await
     }
 
-    /// The start time of a delayed execution that still waits for it. Not part of the public API.
-    #[doc(hidden)]
+    /// The start time of a delayed execution that still waits for it.
     pub async fn delayed_until(&self, state: &ExecutionState) -> Result<Option<u64>> {
         let id = &state.summary.execution_id;
         let may_wait = state.summary.run == 1 && state.summary.finished_at_ms.is_none() && state.units.is_empty();
@@ -75,7 +72,7 @@ impl<E: Environment> Engine<E> {
     }
 
     /// Generates an id that sorts by creation time.
-    pub(super) fn new_id(&self, router: &Router<E>) -> String {
+    pub(super) fn new_id(&self, router: &Router) -> String {
         let now_ms = router.now_ms();
         let dice = (self.0.random.0)();
         let mut random = [0; 10];
@@ -91,20 +88,17 @@ impl<E: Environment> Engine<E> {
         self.search(&request.into()).await
     }
 
-    /// A page of the executions that match a query, newest first. Not part of the public API.
-    #[doc(hidden)]
+    /// A page of the executions that match a query, newest first.
     pub async fn search(&self, query: &ExecutionQuery) -> Result<ExecutionPage> {
         self.search_explained(query).await.map(ExplainedPage::into_summaries)
     }
 
-    /// Like [`Self::search`], with the problems that the query asks for. Not part of the public API.
-    #[doc(hidden)]
+    /// Like [`Self::search`], with the problems that the query asks for.
     pub async fn search_explained(&self, query: &ExecutionQuery) -> Result<ExplainedPage> {
         self.router()?.list(query).await
     }
 
-    /// Counts the matches of a query, in total and per group. Not part of the public API.
-    #[doc(hidden)]
+    /// Counts the matches of a query, in total and per group.
     pub async fn count_groups(&self, query: &ExecutionQuery, by: GroupBy) -> Result<pb::CountExecutionsResponse> {
         if by.is_empty() {
             let (count, at_least) = self.count_matching(query).await?;
@@ -113,8 +107,7 @@ impl<E: Environment> Engine<E> {
         self.router()?.count_groups(query, by).await
     }
 
-    /// Counts the unfinished executions of a workflow version at each step. Not part of the public API.
-    #[doc(hidden)]
+    /// Counts the unfinished executions of a workflow version at each step.
     pub async fn count_steps(&self, workflow: String, version: String) -> Result<pb::CountStepsResponse> {
         let router = self.router()?;
         router.definitions.resolve(&workflow, Some(&version)).await?;
@@ -122,8 +115,7 @@ impl<E: Environment> Engine<E> {
         router.count_steps(filter.into()).await
     }
 
-    /// Counts the problems of the matches of a query. Not part of the public API.
-    #[doc(hidden)]
+    /// Counts the problems of the matches of a query.
     pub async fn problems(
         &self,
         query: ExecutionQuery,
@@ -140,8 +132,7 @@ impl<E: Environment> Engine<E> {
         self.count_matching(&request.into()).await
     }
 
-    /// The number of executions that match a query, and whether it is only a lower bound. Not part of the public API.
-    #[doc(hidden)]
+    /// The number of executions that match a query, and whether it is only a lower bound.
     pub async fn count_matching(&self, query: &ExecutionQuery) -> Result<(u64, bool)> {
         self.router()?.count(query).await
     }

@@ -2,11 +2,10 @@
 
 use std::time::Duration;
 
-use orbit_raft::Environment;
 use orbit_wire::api as pb;
 use tokio::time::{Instant, timeout_at};
 
-use super::Engine;
+use super::EngineCore;
 use crate::api::HistoryPage;
 use crate::error::Result;
 use crate::limit::Target;
@@ -18,9 +17,8 @@ const DEPTH_MAX: usize = 32;
 /// Maximum time to follow children, so that a shard without a leader does not hide the parent's explanation.
 const ROOT_CAUSE_TIMEOUT: Duration = Duration::from_secs(3);
 
-impl<E: Environment> Engine<E> {
+impl EngineCore {
     /// Explains a run. It follows a child only if `may_read` accepts the child's workflow.
-    #[doc(hidden)]
     pub async fn explain(
         &self,
         id: &str,
@@ -61,13 +59,11 @@ impl<E: Environment> Engine<E> {
     }
 
     /// Like [`Self::trace_id`], but also on a node without a replica of the shard.
-    #[doc(hidden)]
     pub async fn find_trace_id(&self, id: &str, run: u32) -> Result<Option<String>> {
         Ok(self.shard(id)?.find_sampled_trace(id, run).await?.map(|trace| trace.to_string()))
     }
 
     /// A page of units without their payloads.
-    #[doc(hidden)]
     pub async fn search_units(&self, request: &pb::SearchUnitsRequest) -> Result<pb::SearchUnitsResponse> {
         let mut page = self.shard(&request.execution_id)?.search_units(request).await?;
         let waits = page.units.iter_mut().filter_map(limit_wait).collect();
@@ -76,7 +72,6 @@ impl<E: Environment> Engine<E> {
     }
 
     /// One unit with its payloads.
-    #[doc(hidden)]
     pub async fn unit(&self, request: &pb::GetUnitRequest) -> Result<pb::Unit> {
         let mut unit = self.shard(&request.execution_id)?.unit(request).await?;
         let waits = unit.summary.iter_mut().filter_map(limit_wait).collect();
@@ -85,7 +80,6 @@ impl<E: Environment> Engine<E> {
     }
 
     /// A page of events. With `omit_payloads`, mandatory payload fields are null or empty.
-    #[doc(hidden)]
     pub async fn filtered_history(&self, request: &pb::GetHistoryRequest) -> Result<HistoryPage> {
         let filter = EventFilter { unit: request.unit.clone(), omit_payloads: request.omit_payloads };
         let (id, from, limit) = (&request.execution_id, request.from.unwrap_or(1), request.limit() as usize);
@@ -93,7 +87,6 @@ impl<E: Environment> Engine<E> {
     }
 
     /// Evaluates a bare expression as if it were a query, and returns its value as JSON.
-    #[doc(hidden)]
     pub async fn evaluate(&self, id: &str, expression: &str) -> Result<String> {
         self.shard(id)?.read(Evaluate { id: id.into(), expression: expression.into() }).await
     }

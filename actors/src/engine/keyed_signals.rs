@@ -3,14 +3,13 @@
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
-use orbit_raft::Environment;
 use orbit_wire::api as pb;
 use workflow::command::Refusal;
 use workflow::definition::Definition;
 use workflow::internal::{CORRELATION_KEY_BYTES_MAX, is_keyed_signal};
 use workflow::value::Payload;
 
-use super::Engine;
+use super::EngineCore;
 use super::commands::valid_name;
 use crate::budget::parse_within_budget;
 use crate::correlation::KeyedSignal;
@@ -27,9 +26,8 @@ const TTL_MS: RangeInclusive<u64> = 1_000..=90 * DAY_MS;
 const DEFAULT_LIMIT: u32 = 100;
 const LIMIT_MAX: u32 = 1_000;
 
-impl<E: Environment> Engine<E> {
+impl EngineCore {
     /// Commits a signal for the wait that has its key, or will have it.
-    #[doc(hidden)]
     pub async fn signal_by_key(&self, request: &pb::SignalByKeyRequest) -> Result<pb::SignalByKeyResponse> {
         let (router, signal) =
             (self.router()?, parse_within_budget(request.payload.len(), || validate(request)).await?);
@@ -48,7 +46,6 @@ impl<E: Environment> Engine<E> {
     }
 
     /// The undelivered signals of a workflow, or all signals and waits of one key.
-    #[doc(hidden)]
     pub async fn keyed_signals(&self, request: &pb::ListKeyedSignalsRequest) -> Result<pb::ListKeyedSignalsResponse> {
         let (router, workflow) = (self.router()?, &request.workflow);
         let limit = Some(request.limit.unwrap_or(DEFAULT_LIMIT)).filter(|limit| (1..=LIMIT_MAX).contains(limit));
@@ -76,7 +73,7 @@ fn validate(request: &pb::SignalByKeyRequest) -> Result<KeyedSignal> {
 }
 
 /// Checks that some version of the workflow awaits the signal by key, and accepts its payload.
-async fn check_versions<E: Environment>(definitions: &Definitions<E>, signal: &KeyedSignal) -> Result<()> {
+async fn check_versions(definitions: &Definitions, signal: &KeyedSignal) -> Result<()> {
     let KeyedSignal { workflow, name, payload, .. } = signal;
     let latest = definitions.resolve_locally(workflow, None);
     let is_valid = || latest.and_then(|latest| check(&latest, name, payload)).is_ok();

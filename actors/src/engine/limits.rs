@@ -9,13 +9,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::{join, join_all};
-use orbit_raft::Environment;
 use orbit_wire::api as pb;
 use orbit_wire::engine::LimitRecord;
 use orbit_wire::node::question;
 use prost::Message;
 
-use super::Engine;
+use super::EngineCore;
 use super::definitions::check_writable;
 use crate::cluster::members;
 use crate::definitions::Definitions;
@@ -39,8 +38,7 @@ const ANNOUNCE_TIMEOUT: Duration = Duration::from_secs(1);
 /// Returns true if the caller may access the limits of a workflow. `None` stands for task limits.
 type Scope<'a> = dyn Fn(Option<&str>) -> bool + Sync + 'a;
 
-#[doc(hidden)]
-impl<E: Environment> Engine<E> {
+impl EngineCore {
     pub async fn set_limit(&self, request: &pb::SetLimitRequest) -> Result<pb::SetLimitResponse> {
         self.set_limit_in(request, &|_| true).await
     }
@@ -130,7 +128,7 @@ impl<E: Environment> Engine<E> {
 }
 
 /// Reads the limits linearizably.
-async fn current<E: Environment>(router: &Router<E>) -> Result<Arc<Catalog>> {
+async fn current(router: &Router) -> Result<Arc<Catalog>> {
     router.definitions.catch_up().await?;
     router.definitions.limits()
 }
@@ -152,12 +150,7 @@ fn next_record(new: LimitRecord, old: Option<&LimitRecord>, revision: u64, now_m
 }
 
 /// Writes or deletes a limit. Returns false if the limits are no longer at `revision`.
-async fn commit<E: Environment>(
-    router: &Router<E>,
-    revision: u64,
-    name: &str,
-    record: Option<&LimitRecord>,
-) -> Result<bool> {
+async fn commit(router: &Router, revision: u64, name: &str, record: Option<&LimitRecord>) -> Result<bool> {
     let parts = vec![limits::change_part(revision, name, record)];
     match router.peers.propose(router.definitions.meta(), "", parts).await {
         Ok(applied) if applied.contains(&false) => Ok(false),
@@ -173,7 +166,7 @@ async fn commit<E: Environment>(
 }
 
 /// Waits until the reachable nodes have a revision, so that it applies to work that starts after the response.
-async fn announce<E: Environment>(router: &Router<E>, revision: u64) {
+async fn announce(router: &Router, revision: u64) {
     let (peers, mut calls) = (&router.peers, Vec::new());
     for node in members::present(&members::nodes(router.definitions.meta()).unwrap_or_default()).into_keys() {
         if node != peers.me && !peers.health.is_silent(node) {
@@ -231,7 +224,7 @@ fn override_warning(record: &LimitRecord) -> Option<String> {
 }
 
 /// A warning about a limit that applies to no registered workflow.
-async fn unused_warning<E: Environment>(limit: &Limit, definitions: &Definitions<E>) -> Result<Option<String>> {
+async fn unused_warning(limit: &Limit, definitions: &Definitions) -> Result<Option<String>> {
     let is_used = if limit.record.task.is_some() {
         definitions.catch_up().await?;
         definitions.any_version(|summary| summary.used_tasks().any(|task| limit.applies_to(Target::Task(task)))).await?

@@ -1,20 +1,18 @@
 //! Migrates one execution, and previews commands. The caller validates the requests.
 
 use bytes::Bytes;
-use orbit_raft::Environment;
 use orbit_wire::api as pb;
 use workflow::value::Payload;
 
-use super::Engine;
+use super::EngineCore;
 use crate::api::Redrive;
 use crate::error::{Code, Error, Result};
 use crate::execution::request::{Migrate, redrive_command};
 use crate::routing::migration::PreviewAction;
 use crate::storage::annotations;
 
-impl<E: Environment> Engine<E> {
+impl EngineCore {
     /// Migrates an execution. A refusal is a response with obstacles.
-    #[doc(hidden)]
     pub async fn migrate(&self, request: &pb::MigrateExecutionRequest) -> Result<pb::MigrateExecutionResponse> {
         let id = &request.execution_id;
         let migrate = self.migration_to(id, &request.version, request.drop_compensations, None).await?;
@@ -24,7 +22,6 @@ impl<E: Environment> Engine<E> {
     }
 
     /// Migrates and redrives an execution in one commit, or does neither.
-    #[doc(hidden)]
     pub async fn migrate_and_redrive(
         &self,
         redrive: &Redrive,
@@ -55,7 +52,6 @@ impl<E: Environment> Engine<E> {
     }
 
     /// Says what a command would do. The inner error is the refusal of the migration before a redrive.
-    #[doc(hidden)]
     pub async fn preview(
         &self,
         request: &pb::PreviewCommandRequest,
@@ -79,7 +75,6 @@ impl<E: Environment> Engine<E> {
     }
 
     /// The annotations of a run, oldest first.
-    #[doc(hidden)]
     pub async fn annotations(&self, id: &str, run: u32) -> Result<Vec<pb::Annotation>> {
         Ok(annotations::public(&self.shard(id)?.run_record(id, Some(run)).await?))
     }

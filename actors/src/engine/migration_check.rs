@@ -3,10 +3,9 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use orbit_raft::Environment;
 use orbit_wire::api as pb;
 
-use super::Engine;
+use super::EngineCore;
 use super::batches::{MigrationTarget, distinct_ids};
 use crate::api::query::{ExecutionQuery, IdPage};
 use crate::error::{Code, Error, Result};
@@ -17,8 +16,7 @@ const PAGE_SIZE: usize = 1_000;
 const CONCURRENT_CHECKS: usize = 4;
 const EXAMPLES_MAX: usize = 5;
 
-#[doc(hidden)]
-impl<E: Environment> Engine<E> {
+impl EngineCore {
     /// Checks the page at the query's cursor. It selects executions as a batch with the same query and ids does.
     pub async fn check_migration(
         &self,

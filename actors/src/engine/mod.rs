@@ -7,12 +7,14 @@
 //! - `status`, `telemetry`, `ownership`: health, trace ids and lookups for access control
 //! - `open`: start-up; shutdown is in this file; `replica_manager`: creates and deletes replicas
 //! - `peer_server`: passes requests from other nodes to the layers below
+//! - `typed`: the released handle, which names its environment
 
 use std::fmt;
 use std::sync::{Arc, PoisonError, RwLock};
 
+use orbit_raft::Identity;
+use orbit_raft::internal::BlockingPool;
 use orbit_raft::node::StillOpen;
-use orbit_raft::{Environment, Identity};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
@@ -49,11 +51,13 @@ pub(crate) mod schedules;
 mod status;
 pub(crate) mod stream;
 mod telemetry;
+mod typed;
 mod versions;
 mod warnings;
 mod webhooks;
 mod workers;
 
+pub use self::typed::Engine;
 pub use crate::cluster::upgrade::{FormatUpgrade, UpgradeMode};
 #[doc(hidden)]
 #[allow(deprecated)]
@@ -69,15 +73,18 @@ pub mod membership {
 }
 
 /// The handle to a node's workflow engine. A clone is another handle to the same engine.
-pub struct Engine<E: Environment>(Arc<Inner<E>>);
+#[doc(hidden)]
+#[derive(Clone)]
+pub struct EngineCore(Arc<Inner>);
 
-struct Inner<E: Environment> {
-    replica_manager: replica_manager::SharedManager<E>,
+struct Inner {
+    replica_manager: replica_manager::SharedManager,
     /// `None` once the engine is shut down.
-    running: RwLock<Option<Arc<Running<E>>>>,
+    running: RwLock<Option<Arc<Running>>>,
     random: RandomSource,
-    checker: Checker<E>,
+    checker: Checker,
     identity: Identity,
+    pool: BlockingPool,
     ready: watch::Sender<bool>,
     /// Set once the cluster format is too new for this version.
     incompatible: watch::Sender<Option<Error>>,
@@ -86,35 +93,29 @@ struct Inner<E: Environment> {
 }
 
 /// The state that is dropped when the engine shuts down.
-struct Running<E: Environment> {
-    router: Arc<Router<E>>,
-    cluster: Arc<Cluster<E>>,
-    backups: Arc<Backups<E>>,
+struct Running {
+    router: Arc<Router>,
+    cluster: Arc<Cluster>,
+    backups: Arc<Backups>,
     /// Hashes of local replicas for the consistency checks of other nodes.
     replicas: Replicas,
     /// The background tasks that belong to no replica.
     tasks: Vec<JoinHandle<()>>,
 }
 
-impl<E: Environment> Drop for Running<E> {
+impl Drop for Running {
     fn drop(&mut self) {
         self.tasks.iter().for_each(JoinHandle::abort);
     }
 }
 
-impl<E: Environment> Clone for Engine<E> {
-    fn clone(&self) -> Self {
-        Self(Arc::clone(&self.0))
-    }
-}
-
-impl<E: Environment> fmt::Debug for Engine<E> {
+impl fmt::Debug for EngineCore {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Engine")
     }
 }
 
-impl<E: Environment> Engine<E> {
+impl EngineCore {
     /// A flag that becomes true once every shard has a leader, not counting shards that have long been without a
     /// quorum. Reads and writes that arrive earlier wait.
     pub fn ready(&self) -> watch::Receiver<bool> {
@@ -162,17 +163,22 @@ impl<E: Environment> Engine<E> {
         manager.stop().await.shutdown().await
     }
 
-    fn running(&self) -> Result<Arc<Running<E>>> {
+    /// The pool for blocking work.
+    pub fn blocking_pool(&self) -> BlockingPool {
+        self.0.pool
+    }
+
+    fn running(&self) -> Result<Arc<Running>> {
         let running = self.0.running.read().unwrap_or_else(PoisonError::into_inner).clone();
         running.ok_or_else(shutting_down)
     }
 
-    fn router(&self) -> Result<Arc<Router<E>>> {
+    fn router(&self) -> Result<Arc<Router>> {
         Ok(Arc::clone(&self.running()?.router))
     }
 
     /// The shard of an execution or batch, after validating its id.
-    pub(crate) fn shard(&self, id: &str) -> Result<ShardClient<E>> {
+    pub(crate) fn shard(&self, id: &str) -> Result<ShardClient> {
         let router = &self.running()?.router;
         router.budgets.background.note_request();
         Ok(router.shard(&valid_id(id.to_owned())?))

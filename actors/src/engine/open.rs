@@ -4,17 +4,19 @@ use std::path::PathBuf;
 use std::sync::{Arc, RwLock};
 use std::time::Duration;
 
-use orbit_raft::internal::ArchivePin;
-use orbit_raft::{Environment, PeerAddress, RaftNode};
+use futures::future::BoxFuture;
+use orbit_raft::PeerAddress;
+use orbit_raft::internal::{ArchivePin, NodeHandle};
 use tokio::sync::{Mutex, watch};
 
 use super::peer_server::PeerServer;
 use super::replica_manager::{ReplicaManager, ReplicaParts};
-use super::{Engine, Inner, Running};
+use super::{EngineCore, Inner, Running};
 use crate::background;
 use crate::backup::coordinator;
 use crate::backup::service::Backups;
 use crate::backup::store::BackupSettings;
+use crate::budget::Budgets;
 use crate::cluster::availability::Availability;
 use crate::cluster::{Cluster, PlacementOptions, bootstrap, health_monitor};
 use crate::consistency::{self, Checker, Replicas};
@@ -53,29 +55,31 @@ pub struct EngineOptions {
     pub progress: ProgressOptions,
 }
 
-impl<E: Environment> Engine<E> {
+impl EngineCore {
     /// Opens the metadata group and the shards. If there is no cluster, `create` bootstraps a single-node cluster with
     /// that peer address.
     ///
-    /// # Errors
-    /// The groups do not open, or there is no cluster.
-    pub async fn open(node: RaftNode<E>, settings: Settings, create: Option<PeerAddress>) -> Result<Self> {
-        Self::open_with(node, settings, create, EngineOptions::default()).await
+    /// The future is boxed, because an `async fn` is compiled in every crate that awaits it, with all that it spawns.
+    pub fn open(
+        node: NodeHandle,
+        settings: Settings,
+        create: Option<PeerAddress>,
+        options: EngineOptions,
+    ) -> BoxFuture<'static, Result<Self>> {
+        Box::pin(Self::start_up(node, settings, create, options))
     }
 
-    /// Like [`Engine::open`], with options. Not part of the public API.
-    #[doc(hidden)]
-    pub async fn open_with(
-        node: RaftNode<E>,
+    async fn start_up(
+        node: NodeHandle,
         settings: Settings,
         create: Option<PeerAddress>,
         EngineOptions { tracing, cache_bytes, data_dir, backup, placement, progress }: EngineOptions,
     ) -> Result<Self> {
         let telemetry = Arc::new(Telemetry::new(node.instruments().clone(), tracing));
-        let (identity, stale) = (*node.identity(), node.stale());
+        let (identity, stale, pool) = (*node.identity(), node.stale(), node.blocking_pool());
         let health = ClusterHealth::new(identity.node, settings.disk_limits);
         // Measure the disk usage before accepting requests or leadership.
-        health_monitor::measure_disk::<E>(&settings.disk, &health).await;
+        health_monitor::measure_disk(pool, &settings.disk, &health).await;
         node.set_archive_pin(archive_pin(health.clone()));
         let peers = PeerClient::new(node.caller(), settings.leader_timeout, health);
         let (clocks, formats) = (node.peer_clocks(), Formats::new());
@@ -117,7 +121,7 @@ impl<E: Environment> Engine<E> {
             tasks.push(tokio::spawn(ReplicaManager::run(Arc::clone(&replica_manager), meta)));
             let running = Running { router, cluster, backups, replicas: Replicas::default(), tasks };
             let running = RwLock::new(Some(Arc::new(running)));
-            Inner { replica_manager, running, random, checker, identity, ready, incompatible, stale }
+            Inner { replica_manager, running, random, checker, identity, pool, ready, incompatible, stale }
         })))
     }
 }
@@ -128,15 +132,15 @@ fn archive_pin(health: ClusterHealth) -> ArchivePin {
     Arc::new(move |reader| backup::pin(reader).ok().flatten().filter(|_| health.own().disk < DiskLevel::Full))
 }
 
-fn build_router<E: Environment>(
-    peers: PeerClient<E>,
-    groups: bootstrap::Groups<E>,
+fn build_router(
+    peers: PeerClient,
+    groups: bootstrap::Groups,
     telemetry: Arc<Telemetry>,
     journal: CrashJournal,
     progress: ProgressOptions,
     formats: &Formats,
     settings: &Settings,
-) -> Result<(Arc<Router<E>>, Services<E>)> {
+) -> Result<(Arc<Router>, Services)> {
     let pause = ClusterPause::new(groups.meta.read(backup::restore)?.value.paused);
     if pause.is_paused() {
         tracing::warn!("the cluster was restored and is paused; check it, then run `orbit cluster resume`");
@@ -150,12 +154,12 @@ fn build_router<E: Environment>(
     let workers = WorkerDirectory::new(peers.clone(), dispatcher.clone(), groups.meta.clone());
     let services = Services {
         dispatcher,
+        budgets: Arc::new(Budgets::new(groups.meta.blocking_pool())),
         definitions: Definitions::new(groups.meta, peers.clone()),
         remote_sessions: Arc::clone(&workers) as _,
         telemetry,
         health: peers.health.clone(),
         formats: formats.clone(),
-        budgets: Arc::default(),
         journal: Arc::new(journal),
         pause,
         counters: Arc::default(),
@@ -167,11 +171,7 @@ fn build_router<E: Environment>(
 }
 
 /// Sets `ready` once every shard either has a leader or has long been without a quorum.
-async fn become_ready<E: Environment>(
-    router: Arc<Router<E>>,
-    availability: watch::Receiver<Availability>,
-    ready: watch::Sender<bool>,
-) {
+async fn become_ready(router: Arc<Router>, availability: watch::Receiver<Availability>, ready: watch::Sender<bool>) {
     for shard in 0..router.shard_count() {
         let is_stalled = || availability.borrow().stalled.iter().any(|group| group.get() == shard + 1);
         while router.shard_at(shard).leader().is_none() && !is_stalled() {

@@ -1,14 +1,13 @@
 //! Looks up the workflow or worker that a resource belongs to, for access control.
 
-use orbit_raft::Environment;
 use workflow::command::Token;
 
-use super::Engine;
+use super::EngineCore;
 use crate::api::Register;
 use crate::error::Result;
 use crate::id::is_id;
 
-impl<E: Environment> Engine<E> {
+impl EngineCore {
     /// The workflow of an execution.
     ///
     /// # Errors

@@ -5,16 +5,17 @@ use std::sync::{Arc, Weak};
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use futures::{FutureExt, TryFutureExt};
+use orbit_raft::internal::GroupHandle;
 use orbit_raft::network::CallHandler;
 use orbit_raft::state_store::PartOutcome;
-use orbit_raft::{Environment, Group, NodeId, Term};
+use orbit_raft::{NodeId, Term};
 use orbit_wire::node::{
     Answer, Done, HashReplica, Propose, ProposeAnswer, Question, ReadIndex, ReadIndexAnswer, StandingAnswer,
     WatchReplica, answer, question,
 };
 use prost::Message;
 
-use super::{Engine, Inner, Running};
+use super::{EngineCore, Inner, Running};
 use crate::error::{Code, Error, Result};
 use crate::failure::{not_leader, of_proposal, of_read, shutting_down};
 use crate::peer;
@@ -22,11 +23,11 @@ use crate::routing::LocalReplica;
 use crate::shard::Shard;
 
 /// Serves requests until the engine is dropped.
-pub(super) struct PeerServer<E: Environment>(pub(super) Weak<Inner<E>>);
+pub(super) struct PeerServer(pub(super) Weak<Inner>);
 
-impl<E: Environment> CallHandler for PeerServer<E> {
+impl CallHandler for PeerServer {
     fn call(&self, from: NodeId, question: Bytes) -> BoxFuture<'static, Bytes> {
-        let engine = self.0.upgrade().map(Engine);
+        let engine = self.0.upgrade().map(EngineCore);
         async move {
             let answered =
                 async { engine.ok_or_else(shutting_down)?.handle_peer_call(from, decode_question(question)?).await };
@@ -36,7 +37,7 @@ impl<E: Environment> CallHandler for PeerServer<E> {
     }
 
     fn introduce(&self, question: Bytes) -> BoxFuture<'static, Bytes> {
-        let engine = self.0.upgrade().map(Engine);
+        let engine = self.0.upgrade().map(EngineCore);
         async move {
             let answered = async {
                 engine.ok_or_else(shutting_down)?.running()?.cluster.handle_non_member(decode_question(question)?).await
@@ -57,7 +58,7 @@ fn encode_answer(answer: Result<answer::What>) -> Bytes {
     Answer { what: Some(what) }.encode_to_vec().into()
 }
 
-impl<E: Environment> Engine<E> {
+impl EngineCore {
     async fn handle_peer_call(&self, from: NodeId, question: question::What) -> Result<answer::What> {
         let running = self.running()?;
         match question {
@@ -118,11 +119,7 @@ impl<E: Environment> Engine<E> {
     }
 }
 
-async fn read_index<E: Environment>(
-    running: &Running<E>,
-    from: NodeId,
-    question: ReadIndex,
-) -> Result<ReadIndexAnswer> {
+async fn read_index(running: &Running, from: NodeId, question: ReadIndex) -> Result<ReadIndexAnswer> {
     let group = group(running, question.group)?;
     let index = group.read_index_for(from, question.term.map(Term)).map_err(|error| of_read(&error)).await?;
     let mut answer = ReadIndexAnswer { index, now_ms: Some(group.now_ms()), ..ReadIndexAnswer::default() };
@@ -138,7 +135,7 @@ async fn read_index<E: Environment>(
     Ok(answer)
 }
 
-async fn propose<E: Environment>(running: &Running<E>, question: Propose) -> Result<ProposeAnswer> {
+async fn propose(running: &Running, question: Propose) -> Result<ProposeAnswer> {
     let group = group(running, question.group)?;
     let applied = match shard_of_group(running, &group) {
         Some(shard) => shard.propose_and_wake(question.parts).await,
@@ -148,18 +145,18 @@ async fn propose<E: Environment>(running: &Running<E>, question: Propose) -> Res
     Ok(ProposeAnswer { applied: applied.outcomes.iter().map(|one| *one == PartOutcome::Applied).collect() })
 }
 
-fn replica_of<E: Environment>(running: &Running<E>, id: &str) -> Result<LocalReplica<E>> {
+fn replica_of(running: &Running, id: &str) -> Result<LocalReplica> {
     running.router.local_replica(running.router.shard(id).id())
 }
 
 /// A group on this node. If it has moved away, the error makes the caller look for the leader again.
-fn group<E: Environment>(running: &Running<E>, number: u32) -> Result<Group<E>> {
+fn group(running: &Running, number: u32) -> Result<GroupHandle> {
     match u16::try_from(number).map_err(|_| not_leader())?.checked_sub(1) {
         Some(shard) => Ok(running.router.local_replica(shard)?.group().clone()),
         None => Ok(running.router.definitions.meta().clone()),
     }
 }
 
-fn shard_of_group<E: Environment>(running: &Running<E>, group: &Group<E>) -> Option<Arc<Shard<E>>> {
+fn shard_of_group(running: &Running, group: &GroupHandle) -> Option<Arc<Shard>> {
     running.router.local_shard(group.id().get().checked_sub(1)?)
 }

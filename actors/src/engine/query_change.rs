@@ -3,11 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use orbit_raft::Environment;
 use serde::Serialize;
 use tokio::time::Instant;
 
-use super::Engine;
+use super::EngineCore;
 use super::commands::answer;
 use crate::api::QueryAnswer;
 use crate::error::Result;
@@ -29,9 +28,8 @@ pub struct QueryChange {
     pub finished: bool,
 }
 
-impl<E: Environment> Engine<E> {
+impl EngineCore {
     /// Evaluates a query until its digest differs from `from`, the execution has finished or `timeout` has passed.
-    #[doc(hidden)]
     pub async fn query_change(&self, id: &str, query: &str, from: &str, timeout: Duration) -> Result<QueryChange> {
         let until = Instant::now() + timeout;
         let key: Arc<str> = Arc::from(id);

@@ -9,8 +9,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use futures::future::join_all;
-use orbit_raft::internal::ReplicaRecord;
-use orbit_raft::{Environment, Group, GroupId, NodeId, RaftNode};
+use orbit_raft::internal::{GroupHandle, NodeHandle, ReplicaRecord};
+use orbit_raft::{GroupId, NodeId};
 use orbit_wire::engine::ShardPlacement;
 use ractor::{Actor, ActorRef};
 use tokio::sync::Mutex;
@@ -58,19 +58,19 @@ fn action(me: NodeId, row: Option<&ShardPlacement>, stored: Option<ReplicaRecord
 }
 
 /// The actors and tasks of one replica.
-struct RunningReplica<E: Environment> {
-    shard: Arc<Shard<E>>,
+struct RunningReplica {
+    shard: Arc<Shard>,
     supervisor: ActorRef<()>,
     tasks: Vec<JoinHandle<()>>,
 }
 
-impl<E: Environment> Drop for RunningReplica<E> {
+impl Drop for RunningReplica {
     fn drop(&mut self) {
         self.tasks.iter().for_each(JoinHandle::abort);
     }
 }
 
-impl<E: Environment> RunningReplica<E> {
+impl RunningReplica {
     async fn stop(mut self) {
         self.tasks.iter().for_each(JoinHandle::abort);
         // Wait for the tasks, so that none acts on rows that are being deleted.
@@ -85,30 +85,30 @@ impl<E: Environment> RunningReplica<E> {
 }
 
 /// The components that all replicas share.
-pub(super) struct ReplicaParts<E: Environment> {
-    pub(super) node: RaftNode<E>,
-    pub(super) router: Arc<Router<E>>,
-    pub(super) cluster: Arc<Cluster<E>>,
-    pub(super) services: Services<E>,
+pub(super) struct ReplicaParts {
+    pub(super) node: NodeHandle,
+    pub(super) router: Arc<Router>,
+    pub(super) cluster: Arc<Cluster>,
+    pub(super) services: Services,
     pub(super) settings: Settings,
     /// Size of the execution cache, which the replicas share equally.
     pub(super) cache_bytes: Option<usize>,
 }
 
 /// The manager, until the engine shuts down. Shutdown takes the lock, and so never interrupts a round.
-pub(super) type SharedManager<E> = Arc<Mutex<Option<ReplicaManager<E>>>>;
+pub(super) type SharedManager = Arc<Mutex<Option<ReplicaManager>>>;
 
-pub(super) struct ReplicaManager<E: Environment> {
-    running: BTreeMap<ShardId, RunningReplica<E>>,
+pub(super) struct ReplicaManager {
+    running: BTreeMap<ShardId, RunningReplica>,
     /// A copy of the node's replica registry, by shard id.
     stored: Vec<Option<ReplicaRecord>>,
     cache_bytes_per_replica: Arc<AtomicUsize>,
-    parts: ReplicaParts<E>,
+    parts: ReplicaParts,
 }
 
-impl<E: Environment> ReplicaManager<E> {
+impl ReplicaManager {
     /// Opens this node's replicas. No actor starts unless all of them open.
-    pub(super) async fn open(parts: ReplicaParts<E>) -> Result<Self> {
+    pub(super) async fn open(parts: ReplicaParts) -> Result<Self> {
         let record = |shard| parts.node.replica_record(group_id(shard)?).map_err(of_storage);
         let stored = (0..parts.router.shard_count()).map(record).collect::<Result<_>>()?;
         let cache_bytes_per_replica = Arc::new(AtomicUsize::new(parts.settings.alive_bytes_max));
@@ -119,12 +119,12 @@ impl<E: Environment> ReplicaManager<E> {
         Ok(manager)
     }
 
-    pub(super) fn node(&self) -> &RaftNode<E> {
+    pub(super) fn node(&self) -> &NodeHandle {
         &self.parts.node
     }
 
     /// Follows the placement rows until the engine shuts down.
-    pub(super) async fn run(shared: SharedManager<E>, meta: Group<E>) {
+    pub(super) async fn run(shared: SharedManager, meta: GroupHandle) {
         loop {
             let next = meta.status().applied.map_or(0, |applied| applied.index + 1);
             let outcome = match shared.lock().await.as_mut() {
@@ -185,7 +185,7 @@ impl<E: Environment> ReplicaManager<E> {
         Ok(())
     }
 
-    async fn open_group(&mut self, shard: ShardId, generation: u32) -> Result<Group<E>> {
+    async fn open_group(&mut self, shard: ShardId, generation: u32) -> Result<GroupHandle> {
         let (node, id) = (&self.parts.node, group_id(shard)?);
         // The bootstrap of a cluster opens its groups itself.
         let group = match node.group(id) {
@@ -198,11 +198,11 @@ impl<E: Environment> ReplicaManager<E> {
         Ok(group)
     }
 
-    async fn start(&mut self, id: ShardId, group: Group<E>) -> Result<()> {
+    async fn start(&mut self, id: ShardId, group: GroupHandle) -> Result<()> {
         let ReplicaParts { router, cluster, services, settings, .. } = &self.parts;
         let context = Context::new((id, router.shard_count()), group.clone(), services, settings);
         let shard = Arc::new(Shard::new(context, settings.alive_max, Arc::clone(&self.cache_bytes_per_replica)));
-        let spawned = Actor::spawn(None, Supervisor::<E>::default(), Arc::clone(&shard)).await;
+        let spawned = Actor::spawn(None, Supervisor, Arc::clone(&shard)).await;
         let (supervisor, _) = spawned.map_err(|error| Error::new(Code::Internal, error.to_string()))?;
         router.add_replica(Arc::clone(&shard));
         let mut tasks = background::spawn_for_replica(router, &shard, settings);
@@ -252,7 +252,7 @@ impl<E: Environment> ReplicaManager<E> {
     }
 
     /// Stops all actors and tasks, and returns the node with its groups still open.
-    pub(super) async fn stop(self) -> RaftNode<E> {
+    pub(super) async fn stop(self) -> NodeHandle {
         join_all(self.running.into_values().map(RunningReplica::stop)).await;
         self.parts.services.journal.close();
         self.parts.node

@@ -1,10 +1,9 @@
 //! Starts a new execution with the results of a finished one.
 
-use orbit_raft::Environment;
 use orbit_wire::api as pb;
 use orbit_wire::engine::RerunOrigin;
 
-use super::Engine;
+use super::EngineCore;
 use crate::api::StartExecution;
 use crate::error::Result;
 use crate::execution::request::{Rerun, Start};
@@ -14,9 +13,8 @@ use crate::format;
 use crate::id::valid_new_id;
 use crate::routing::migration::{PlanRerun, RerunSource};
 
-impl<E: Environment> Engine<E> {
+impl EngineCore {
     /// Reruns the newest run of an execution from a step. Idempotent if the request names the new execution.
-    #[doc(hidden)]
     pub async fn rerun(&self, request: &pb::RerunExecutionRequest) -> Result<pb::RerunExecutionResponse> {
         let (router, shard) = (self.router()?, self.shard(&request.execution_id)?);
         let id = request.new_execution_id.clone().map_or_else(|| Ok(self.new_id(&router)), valid_new_id)?;

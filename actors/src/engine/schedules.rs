@@ -9,12 +9,11 @@ use std::ops::Range;
 use std::time::Duration;
 
 use bytes::Bytes;
-use orbit_raft::Environment;
 use orbit_wire::api as pb;
 use orbit_wire::engine::ScheduleSettings;
 use workflow::command::{self, Run};
 
-use super::Engine;
+use super::EngineCore;
 use crate::error::{Code, Error, Result};
 use crate::failure::of_refusal;
 use crate::format;
@@ -34,8 +33,7 @@ const TRIGGER_POLL: Duration = Duration::from_millis(10);
 /// Returns true for the workflows whose schedules the caller may access.
 pub type ScheduleScope<'a> = dyn Fn(&str) -> bool + Sync + 'a;
 
-#[doc(hidden)]
-impl<E: Environment> Engine<E> {
+impl EngineCore {
     pub async fn create_schedule(
         &self,
         request: pb::CreateScheduleRequest,
@@ -203,17 +201,13 @@ impl<E: Environment> Engine<E> {
         self.compile_within_budget(bytes, begin).await?
     }
 
-    fn schedule_shard(&self, id: &str) -> Result<ShardClient<E>> {
+    fn schedule_shard(&self, id: &str) -> Result<ShardClient> {
         settings::check_id(id)?;
         self.shard(id)
     }
 
     /// An existing schedule, with its shard and that shard's time.
-    async fn read_schedule(
-        &self,
-        id: &str,
-        scope: &ScheduleScope<'_>,
-    ) -> Result<(ShardClient<E>, StoredSchedule, u64)> {
+    async fn read_schedule(&self, id: &str, scope: &ScheduleScope<'_>) -> Result<(ShardClient, StoredSchedule, u64)> {
         let shard = self.schedule_shard(id)?;
         let (stored, now_ms) = shard.schedule(id).await?;
         let missing = || Error::new(Code::NotFound, format!("there is no schedule {id}; check the id"));

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use orbit_raft::{Environment, GroupStatus, Identity, Leadership};
+use orbit_raft::{GroupStatus, Identity, Leadership};
 
-use super::Engine;
+use super::EngineCore;
 use crate::api::ShardHealth;
 use crate::cluster::availability::Outage;
 use crate::consistency;
@@ -16,7 +16,7 @@ use crate::health::NodeHealth;
 use crate::shard::Shard;
 use crate::storage::table;
 
-impl<E: Environment> Engine<E> {
+impl EngineCore {
     /// The identity of this node and its cluster.
     pub fn identity(&self) -> Identity {
         self.0.identity
@@ -33,22 +33,17 @@ impl<E: Environment> Engine<E> {
         self.running().ok()?.cluster.cut_off.borrow().clone()
     }
 
-    /// The groups in which this node cannot reach a quorum, if any. Not part of the public API.
-    #[doc(hidden)]
+    /// The groups in which this node cannot reach a quorum, if any.
     pub fn outage(&self) -> Option<Outage> {
         self.running().ok()?.cluster.availability.borrow().outage.clone()
     }
 
-    /// Like [`Engine::catch_up`], but skips the groups that have long been without a quorum. Not part of the public
-    /// API.
-    #[doc(hidden)]
+    /// Like [`Self::catch_up`], but skips the groups that have long been without a quorum.
     pub async fn catch_up_where_possible(&self) -> Result<()> {
         self.running()?.cluster.catch_up_where_possible().await
     }
 
-    /// True if some shard dispatches no tasks and accepts no results, because disks are nearly full. Not part of the
-    /// public API.
-    #[doc(hidden)]
+    /// True if some shard dispatches no tasks and accepts no results, because disks are nearly full.
     pub fn has_read_only_shards(&self) -> bool {
         self.router().is_ok_and(|router| (0..router.shard_count()).any(|shard| router.shard_at(shard).is_read_only()))
     }
@@ -126,7 +121,7 @@ impl<E: Environment> Engine<E> {
     /// `STORAGE_ERROR`.
     pub fn state_hashes(&self) -> Result<BTreeMap<u16, String>> {
         let router = self.router()?;
-        let hash = |shard: &Arc<Shard<E>>| {
+        let hash = |shard: &Arc<Shard>| {
             let hash = shard.context.group.state_hash().map_err(of_storage)?;
             Ok((shard.context.shard, format!("{hash:?}")))
         };
@@ -152,7 +147,7 @@ impl<E: Environment> Engine<E> {
     }
 
     /// Runs all single-shard checks without pausing. The findings should be empty at any time. For tests;
-    /// [`Engine::check_cluster`] checks more and yields to other work.
+    /// [`Self::check_cluster`] checks more and yields to other work.
     ///
     /// # Errors
     /// `STORAGE_ERROR`.

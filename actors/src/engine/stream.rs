@@ -3,11 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use orbit_raft::Environment;
 use orbit_wire::api as pb;
 use tokio::time::{Instant, sleep_until};
 
-use super::Engine;
+use super::EngineCore;
 use crate::error::Result;
 use crate::routing::stream::StreamListener;
 use crate::storage::read::updates::{StreamCursor, Update, UpdateKind};
@@ -17,8 +16,8 @@ const SCAN_PAUSE: Duration = Duration::from_micros(200);
 
 /// The events and heartbeat details of one execution, across its runs.
 #[derive(Debug)]
-pub struct ExecutionStream<E: Environment> {
-    engine: Engine<E>,
+pub struct ExecutionStream {
+    engine: EngineCore,
     listener: StreamListener,
     cursor: Arc<StreamCursor>,
     pending: std::vec::IntoIter<Update>,
@@ -30,10 +29,9 @@ pub struct ExecutionStream<E: Environment> {
     has_ended: bool,
 }
 
-impl<E: Environment> Engine<E> {
-    /// Opens a live stream. Not part of the public API.
-    #[doc(hidden)]
-    pub async fn stream(&self, request: &pb::StreamExecutionRequest) -> Result<ExecutionStream<E>> {
+impl EngineCore {
+    /// Opens a live stream.
+    pub async fn stream(&self, request: &pb::StreamExecutionRequest) -> Result<ExecutionStream> {
         let (cursor, listener) = self.shard(&request.execution_id)?.open_stream(request).await?;
         Ok(ExecutionStream {
             engine: self.clone(),
@@ -48,7 +46,7 @@ impl<E: Environment> Engine<E> {
     }
 }
 
-impl<E: Environment> ExecutionStream<E> {
+impl ExecutionStream {
     /// The workflow of the streamed execution. It stays the same even if another execution reuses the id.
     pub fn workflow(&self) -> &str {
         &self.cursor.workflow

@@ -4,10 +4,9 @@ use std::sync::{Arc, Weak};
 
 use opentelemetry::KeyValue;
 use opentelemetry::metrics::Meter;
-use orbit_raft::Environment;
 use tokio::sync::watch;
 
-use super::Engine;
+use super::EngineCore;
 use crate::cluster::availability::Availability;
 use crate::cluster::placement_report::ShardCounts;
 use crate::cluster::{Cluster, members};
@@ -18,9 +17,9 @@ use crate::storage::schedule;
 use crate::telemetry::backlog::Backlog;
 use crate::telemetry::metrics::to_seconds;
 
-impl<E: Environment> Engine<E> {
+impl EngineCore {
     /// The id of the trace that contains a run, if traces are exported and the run is sampled. This reads the local
-    /// replica, so call it after [`Engine::show`], which brings the replica up to date. On a node without a replica of
+    /// replica, so call it after [`Self::show`], which brings the replica up to date. On a node without a replica of
     /// the shard, it returns `None`.
     #[must_use]
     pub fn trace_id(&self, id: &str, run: u32) -> Option<String> {
@@ -29,11 +28,7 @@ impl<E: Environment> Engine<E> {
 }
 
 /// Registers the gauges that are read from the router.
-pub(super) fn observe<E: Environment>(
-    meter: &Meter,
-    router: &Arc<Router<E>>,
-    availability: watch::Receiver<Availability>,
-) {
+pub(super) fn observe(meter: &Meter, router: &Arc<Router>, availability: watch::Receiver<Availability>) {
     observe_availability(meter, router.shard_count(), availability);
     observe_members(meter, Arc::downgrade(router));
     observe_overdue_schedules(meter, Arc::downgrade(router));
@@ -45,7 +40,7 @@ pub(super) fn observe<E: Environment>(
 }
 
 /// Registers the gauges of replica placement.
-pub(super) fn observe_placement<E: Environment>(meter: &Meter, cluster: &Arc<Cluster<E>>) {
+pub(super) fn observe_placement(meter: &Meter, cluster: &Arc<Cluster>) {
     let register = |name: &'static str, description: &'static str, value: fn(ShardCounts) -> u64| {
         let (cluster, gauge) = (Arc::downgrade(cluster), meter.u64_observable_gauge(name));
         let gauge = gauge.with_description(description).with_callback(move |gauge| {
@@ -63,7 +58,7 @@ pub(super) fn observe_placement<E: Environment>(meter: &Meter, cluster: &Arc<Clu
     register("orbit.cluster.zone_dependent_shards", description, |counts| counts.zone_dependent);
 }
 
-fn backlog<E: Environment>(router: &Weak<Router<E>>) -> Result<Backlog> {
+fn backlog(router: &Weak<Router>) -> Result<Backlog> {
     let router = router.upgrade().ok_or_else(shutting_down)?;
     let mut backlog = Backlog::default();
     let catalog = router.definitions.limits()?;
@@ -79,7 +74,7 @@ fn backlog<E: Environment>(router: &Weak<Router<E>>) -> Result<Backlog> {
     Ok(backlog)
 }
 
-fn observe_members<E: Environment>(meter: &Meter, router: Weak<Router<E>>) {
+fn observe_members(meter: &Meter, router: Weak<Router>) {
     let gauge = meter.u64_observable_gauge("orbit.cluster.nodes");
     let gauge = gauge.with_description("Nodes that have joined the cluster and not left, as known here.");
     let gauge = gauge.with_callback(move |gauge| {
@@ -91,7 +86,7 @@ fn observe_members<E: Environment>(meter: &Meter, router: Weak<Router<E>>) {
 }
 
 /// Every replica reports this, so that it also grows while a shard has no leader.
-fn observe_overdue_schedules<E: Environment>(meter: &Meter, router: Weak<Router<E>>) {
+fn observe_overdue_schedules(meter: &Meter, router: Weak<Router>) {
     let gauge = meter.f64_observable_gauge("orbit.schedule.overdue").with_unit("s");
     let gauge = gauge.with_description("Age of the oldest due occurrence that the shard has not handled.");
     let gauge = gauge.with_callback(move |gauge| {

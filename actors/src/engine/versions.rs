@@ -3,12 +3,11 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use orbit_raft::Environment;
 use orbit_wire::api as pb;
 use workflow::definition::Definition;
 use workflow::internal::{DefinitionChange, diff_definitions};
 
-use super::Engine;
+use super::EngineCore;
 use super::definitions::check_writable;
 use crate::api::ListExecutions;
 use crate::api::query::ExecutionQuery;
@@ -16,8 +15,7 @@ use crate::definitions::withdrawal::{LATEST, withdrawn_version};
 use crate::error::{Code, Error, Result};
 use crate::storage::read::ANSWER_BYTES_MAX;
 
-#[doc(hidden)]
-impl<E: Environment> Engine<E> {
+impl EngineCore {
     /// Like [`Self::workflows`], with paging, a filter on names and the time at which each version was withdrawn.
     pub async fn workflow_page(
         &self,
@@ -55,7 +53,7 @@ impl<E: Environment> Engine<E> {
             .map(|version| version.filter(|version| *version != LATEST));
         let (old, new) = (router.definitions.resolve(name, from).await?, router.definitions.resolve(name, to).await?);
         let (from, to) = (Some(self.count_open(&old).await?), Some(self.count_open(&new).await?));
-        let diff = router.budgets.reads.for_scan::<E, _>(move || {
+        let diff = router.budgets.reads.for_scan(move || {
             let diff = diff_definitions(&old, &new, ANSWER_BYTES_MAX);
             (diff.changes.into_iter().map(change_message).collect(), diff.truncated.then_some(true))
         });

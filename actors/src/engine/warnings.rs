@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use orbit_raft::Environment;
 use semver::Version;
 use workflow::definition::Definition;
 use workflow::document::{self, Registry};
@@ -13,12 +12,12 @@ use crate::dispatch::Dispatcher;
 use crate::error::Result;
 
 /// The workers and definitions known to this node.
-struct NodeRegistry<'a, E: Environment> {
+struct NodeRegistry<'a> {
     dispatcher: &'a Dispatcher,
-    definitions: &'a Definitions<E>,
+    definitions: &'a Definitions,
 }
 
-impl<E: Environment> Registry for NodeRegistry<'_, E> {
+impl Registry for NodeRegistry<'_> {
     fn is_served(&self, task: &str, version: &Version) -> bool {
         self.dispatcher.is_served(task, &version.to_string())
     }
@@ -29,10 +28,10 @@ impl<E: Environment> Registry for NodeRegistry<'_, E> {
 }
 
 /// Warnings about a definition, based on the workers and workflows that this node knows.
-pub(crate) fn registry_warnings<E: Environment>(
+pub(crate) fn registry_warnings(
     definition: &Definition,
     dispatcher: &Dispatcher,
-    definitions: &Definitions<E>,
+    definitions: &Definitions,
 ) -> Vec<String> {
     let warnings = document::registry_warnings(definition, &NodeRegistry { dispatcher, definitions });
     // Locate each warning by its path, because a compiled definition has no line numbers.
@@ -40,10 +39,7 @@ pub(crate) fn registry_warnings<E: Environment>(
 }
 
 /// Warnings about a worker's task versions that no definition uses.
-pub(crate) async fn unused_contracts<E: Environment>(
-    contracts: &[TaskVersion],
-    definitions: &Definitions<E>,
-) -> Result<Vec<String>> {
+pub(crate) async fn unused_contracts(contracts: &[TaskVersion], definitions: &Definitions) -> Result<Vec<String>> {
     fn key(contract: &TaskVersion) -> (&str, &str) {
         (&contract.task_name, &contract.contract_version)
     }

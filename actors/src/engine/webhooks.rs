@@ -4,11 +4,10 @@ use std::cmp::Reverse;
 use std::sync::Arc;
 
 use futures::future::join;
-use orbit_raft::Environment;
 use orbit_wire::api::{WebhookDelivery, WebhookSettings};
 use orbit_wire::engine::WebhookRecord;
 
-use super::Engine;
+use super::EngineCore;
 use super::definitions::check_writable;
 use crate::cluster::members;
 use crate::error::{Code, Error, Result};
@@ -23,8 +22,7 @@ const WEBHOOKS_MAX: usize = 200;
 /// Maximum attempts of a conditional write.
 const ATTEMPTS_MAX: usize = 100;
 
-#[doc(hidden)]
-impl<E: Environment> Engine<E> {
+impl EngineCore {
     /// Validates and normalizes all settings except those of the signature.
     pub async fn check_webhook_settings(&self, given: WebhookSettings) -> Result<WebhookSettings> {
         let valid = self
@@ -89,12 +87,7 @@ impl<E: Environment> Engine<E> {
 }
 
 /// Writes or deletes a webhook. Returns false if `catalog` is no longer current.
-async fn commit<E: Environment>(
-    router: &Router<E>,
-    catalog: &Catalog,
-    name: &str,
-    record: Option<&WebhookRecord>,
-) -> Result<bool> {
+async fn commit(router: &Router, catalog: &Catalog, name: &str, record: Option<&WebhookRecord>) -> Result<bool> {
     let meta = router.definitions.meta();
     let cluster = meta.read(|reader| reader.get(&table::cluster())).map_err(of_storage)?;
     format::require(format::CALLBACKS, cluster.as_deref())?;

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use orbit_raft::Environment;
 use tokio::time::Instant;
 use uuid::Uuid;
 use workflow::command::Token;
@@ -10,7 +9,7 @@ use workflow::event::TaskError;
 use workflow::internal::with_retry_after;
 use workflow::value::Payload;
 
-use super::{Connection, Engine, warnings};
+use super::{Connection, EngineCore, warnings};
 use crate::api::{Alive, Complete, Fail, Queues, Register, Registered, ResultAnswer, Task, TaskAlive, WorkerSummary};
 use crate::detach::detached;
 use crate::error::{Code, Error, Result};
@@ -19,7 +18,7 @@ use crate::failure::unexpected_response;
 use crate::format;
 use crate::id::valid_id;
 
-impl<E: Environment> Engine<E> {
+impl EngineCore {
     /// Registers a worker, or resumes its session.
     ///
     /// # Errors
@@ -88,7 +87,6 @@ impl<E: Environment> Engine<E> {
 
     /// Like [`fail`](Self::fail), with a minimum delay before the next attempt. The delay is ignored while the cluster
     /// format allows nodes that would replay the history without it.
-    #[doc(hidden)]
     pub async fn fail_with_delay(&self, request: Fail, retry_after_ms: u64) -> Result<ResultAnswer> {
         let router = self.router()?;
         let mut error = task_error(&request)?;

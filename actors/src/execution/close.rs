@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use orbit_raft::internal::PartKind;
-use orbit_raft::{Environment, Part, Write};
+use orbit_raft::{Part, Write};
 use orbit_wire::engine::message::Body;
 use orbit_wire::engine::{HeldRow, ReadyRow, RunRecord};
 use workflow::command::{Run, Token};
@@ -38,7 +38,7 @@ pub(super) fn row(id: &str, run: u32, change: RowChange) -> Write {
     }
 }
 
-impl<E: Environment> ExecutionActorState<E> {
+impl ExecutionActorState {
     /// Builds the log entry parts of a commit batch, if it has anything to write. On failure, stores the error in the
     /// batch.
     pub(super) fn close(&mut self, commit: &mut CommitBatch) {

@@ -1,6 +1,5 @@
 //! Turns each input into a workflow command and adds its outcome to the commit batch.
 
-use orbit_raft::Environment;
 use workflow::command::{
     BATCH_EVENTS_MAX, Cancel, Command, Complete, DispatchTask, Expire, Expiry, Fail, Heartbeat, HeartbeatAnswer,
     Redrive, ResultAnswer, Run, TimeoutDue, TimerDue, Token, Uncertain,
@@ -32,7 +31,7 @@ pub(super) enum Interrupt {
     Pause,
 }
 
-impl<E: Environment> ExecutionActorState<E> {
+impl ExecutionActorState {
     /// Handles one input. Its response is sent after the commit.
     pub(super) fn handle_input(&mut self, input: Input, reply: Option<Reply>, commit: &mut CommitBatch) {
         if commit.is_set_aside && !input.reaches_stopped_execution() {

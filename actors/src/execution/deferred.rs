@@ -1,7 +1,6 @@
 //! Tasks that an outside system completes: their completion tokens, deferrals and results (decision 0319).
 
 use bytes::Bytes;
-use orbit_raft::Environment;
 use orbit_wire::engine::{CompletionRecord, HeldRow};
 use sha2::{Digest, Sha256};
 use workflow::command::{Complete, Fail, ResultAnswer, Token};
@@ -19,7 +18,7 @@ use crate::storage::{index, payloads, table};
 
 const TOO_LATE: &str = "too late";
 
-impl<E: Environment> ExecutionActorState<E> {
+impl ExecutionActorState {
     /// The attempt of a dispatch in the newest run, and whether the dispatch is in flight.
     fn attempt_of(&self, token: &Token) -> Option<(Attempt, bool)> {
         let run = &self.loaded.as_ref()?.run;

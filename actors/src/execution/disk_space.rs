@@ -8,13 +8,11 @@
 //!
 //! No input waits behind a held decision, because it would keep a permit of the shard, which a deletion may need.
 
-use orbit_raft::Environment;
-
 use super::commit_batch::CommitBatch;
 use super::{ExecutionActorState, Input, Request};
 use crate::failure;
 
-impl<E: Environment> ExecutionActorState<E> {
+impl ExecutionActorState {
     /// True if the actor must wait for disk space. It then looks again periodically.
     pub(super) fn is_blocked(&mut self) -> bool {
         let (was_blocked, is_read_only) = (self.blocked, self.must_proceed() && self.context.is_read_only());

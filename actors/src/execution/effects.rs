@@ -1,13 +1,11 @@
 //! Side effects of an applied commit. Only the leader performs them. If a crash loses them, the next leader recovers
 //! them from the stored rows.
 
-use orbit_raft::Environment;
-
 use super::commit_batch::Effects;
 use super::{ExecutionActorState, Input, Request, ShardMsg};
 use crate::storage::index::Change;
 
-impl<E: Environment> ExecutionActorState<E> {
+impl ExecutionActorState {
     pub(super) fn do_effects(&mut self, effects: Effects) {
         let (dispatcher, shard) = (&self.context.dispatcher, self.context.shard);
         for (token, tell) in &effects.settled {

@@ -9,7 +9,7 @@
 
 use std::sync::Arc;
 
-use orbit_raft::{Environment, Part, ProposeError};
+use orbit_raft::{Part, ProposeError};
 use orbit_wire::node::Stall;
 use prost::Message as _;
 use tokio::time::Instant;
@@ -62,7 +62,7 @@ impl CommitBatch {
     }
 }
 
-impl<E: Environment> ExecutionActorState<E> {
+impl ExecutionActorState {
     /// Refuses a commit that exceeds the limit which a test has set in place of that of a log entry.
     pub(super) fn check_scaled_limit(&self, commit: &CommitBatch) -> Result<()> {
         let Some(max_bytes) = self.context.progress.commit_bytes_max.filter(|_| commit.ending.is_none()) else {

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use orbit_raft::Environment;
 use ractor::ActorRef;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
@@ -12,7 +11,7 @@ use super::{ExecutionActorState, FLUSH_DELAY, Msg};
 /// The delay for a streamed execution. It grows by 1 µs per pending byte, to write large details less often.
 const STREAMED_DELAY: Duration = Duration::from_millis(100);
 
-impl<E: Environment> ExecutionActorState<E> {
+impl ExecutionActorState {
     pub(super) fn schedule_flush(&self, myself: &ActorRef<Msg>) {
         let (streams, id, myself) = (Arc::clone(&self.context.streams), Arc::clone(&self.id), myself.clone());
         let now = Instant::now();

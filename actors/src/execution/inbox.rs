@@ -2,7 +2,6 @@
 //! number of the last message received), so each message takes effect once.
 
 use opentelemetry::TraceId;
-use orbit_raft::Environment;
 use orbit_raft::failpoint::{self, Failpoint};
 use orbit_wire::engine::message::Body;
 use orbit_wire::engine::{Answer, Message, ParentOf, SendSignal, StartChild, StopChild, answer};
@@ -22,7 +21,7 @@ use crate::failure::of_storage;
 use crate::storage::table::{self, MessageNumber};
 use crate::storage::{receiver_watermarks, row_is};
 
-impl<E: Environment> ExecutionActorState<E> {
+impl ExecutionActorState {
     pub(super) fn receive_batch(&mut self, batch: MessageBatch, commit: &mut CommitBatch) -> Result<()> {
         let stop_reason = self.context.set_aside.stop_reason(&self.id);
         if let Some(reason) = stop_reason.filter(|_| self.loaded.is_some() && !batch.has_only_permit_messages()) {

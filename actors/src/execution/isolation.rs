@@ -6,7 +6,6 @@
 
 use std::sync::Arc;
 
-use orbit_raft::Environment;
 use orbit_raft::internal::block_in_place;
 use orbit_wire::engine::message::Body;
 use tokio::time::Instant;
@@ -21,7 +20,7 @@ use super::{ExecutionActorState, Input, Request, Response};
 use crate::context::Reason;
 use crate::storage::read::has_ended;
 
-impl<E: Environment> ExecutionActorState<E> {
+impl ExecutionActorState {
     /// Decides the queued inputs and builds the commit batch from them. Returns false if the shard has abandoned this
     /// actor meanwhile.
     pub(super) async fn decide_batch(&mut self, commit: &mut CommitBatch) -> bool {

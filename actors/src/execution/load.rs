@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use orbit_raft::Environment;
 use orbit_wire::engine;
 use workflow::command::Run;
 use workflow::definition::Definition;
@@ -15,7 +14,7 @@ use crate::format;
 use crate::storage::rows::RunRows;
 use crate::storage::{annotations, table};
 
-impl<E: Environment> ExecutionActorState<E> {
+impl ExecutionActorState {
     /// The newest run, read from storage if needed. `None` if the execution does not exist.
     pub(super) fn load(&mut self) -> Result<Option<&mut LoadedRun>> {
         if self.loaded.is_none() {

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use orbit_raft::Environment;
 use orbit_wire::api as pb;
 use orbit_wire::engine::run_annotation::Fact;
 use orbit_wire::engine::{Migration, RefusedMigration, RunAnnotation};
@@ -73,7 +72,7 @@ pub(crate) fn add_findings(response: &mut pb::MigrateExecutionResponse, check: &
     }
 }
 
-impl<E: Environment> ExecutionActorState<E> {
+impl ExecutionActorState {
     pub(super) fn migrate(
         &mut self,
         request: &Migrate,
@@ -134,8 +133,8 @@ impl<E: Environment> ExecutionActorState<E> {
 }
 
 /// The version that is chosen for the next run. An operator's choice overrides the document's.
-fn chosen_version<E: Environment>(
-    definitions: &Definitions<E>,
+fn chosen_version(
+    definitions: &Definitions,
     current: &Definition,
     by_operator: Option<&str>,
 ) -> Result<Option<String>> {
@@ -150,8 +149,8 @@ fn chosen_version<E: Environment>(
 }
 
 /// The definition of [`chosen_version`], or else the current one.
-pub(super) fn chosen_definition<E: Environment>(
-    definitions: &Definitions<E>,
+pub(super) fn chosen_definition(
+    definitions: &Definitions,
     current: &Arc<Definition>,
     by_operator: Option<&str>,
 ) -> Result<Arc<Definition>> {

@@ -9,12 +9,11 @@
 //! The actor decides only from applied state, so it never decides while a commit is in flight. A failed commit discards
 //! its decisions and the resulting state.
 
-use std::marker::PhantomData;
 use std::sync::Arc;
 use std::time::Duration;
 
 use orbit_raft::failpoint::{self, Failpoint};
-use orbit_raft::{Applied, Environment, Part, ProposeError, Term};
+use orbit_raft::{Applied, Part, ProposeError, Term};
 use prost::Message as _;
 use ractor::{Actor, ActorProcessingErr, ActorRef};
 use tokio::time::Instant;
@@ -88,17 +87,11 @@ pub(crate) enum Msg {
 }
 
 #[derive(Debug)]
-pub(crate) struct ExecutionActor<E>(PhantomData<fn() -> E>);
-
-impl<E> Default for ExecutionActor<E> {
-    fn default() -> Self {
-        Self(PhantomData)
-    }
-}
+pub(crate) struct ExecutionActor;
 
 #[derive(Debug)]
-pub(crate) struct ExecutionArgs<E: Environment> {
-    pub(crate) context: Arc<Context<E>>,
+pub(crate) struct ExecutionArgs {
+    pub(crate) context: Arc<Context>,
     pub(crate) shard: ActorRef<ShardMsg>,
     pub(crate) term: Term,
     pub(crate) id: Arc<str>,
@@ -108,8 +101,8 @@ pub(crate) struct ExecutionArgs<E: Environment> {
 }
 
 #[derive(Debug)]
-pub(crate) struct ExecutionActorState<E: Environment> {
-    pub(super) context: Arc<Context<E>>,
+pub(crate) struct ExecutionActorState {
+    pub(super) context: Arc<Context>,
     pub(super) shard: ActorRef<ShardMsg>,
     pub(super) term: Term,
     pub(super) id: Arc<str>,
@@ -144,13 +137,13 @@ enum Flush {
     Due,
 }
 
-impl<E: Environment> Actor for ExecutionActor<E> {
+impl Actor for ExecutionActor {
     type Msg = Msg;
     // The state and the handler's future are boxed, because the actor's task would hold several copies of them.
-    type State = Box<ExecutionActorState<E>>;
-    type Arguments = ExecutionArgs<E>;
+    type State = Box<ExecutionActorState>;
+    type Arguments = ExecutionArgs;
 
-    async fn pre_start(&self, _: ActorRef<Msg>, args: ExecutionArgs<E>) -> Result<Self::State, ActorProcessingErr> {
+    async fn pre_start(&self, _: ActorRef<Msg>, args: ExecutionArgs) -> Result<Self::State, ActorProcessingErr> {
         let ExecutionArgs { context, shard, term, id, queue, journal_until } = args;
         Ok(Box::new(ExecutionActorState {
             context,
@@ -198,7 +191,7 @@ impl<E: Environment> Actor for ExecutionActor<E> {
     }
 }
 
-impl<E: Environment> ExecutionActorState<E> {
+impl ExecutionActorState {
     /// Processes commit batches until one is in flight or the queue is empty.
     async fn process_queue(&mut self, myself: &ActorRef<Msg>) {
         while self.in_flight.is_none() {
@@ -324,7 +317,7 @@ impl<E: Environment> ExecutionActorState<E> {
                     // If the commit becomes overdue, release its share of the byte budget, so that a stalled shard
                     // cannot use up the budget.
                     let late = || drop((reservation, myself.cast(Msg::CommitOverdue)));
-                    context.group.propose_in(term, parts, late).await
+                    context.group.propose_in(term, parts, Box::new(late)).await
                 }
                 Err(_) => Err(ProposeError::Overloaded),
             };

@@ -5,7 +5,6 @@
 
 use std::sync::Arc;
 
-use orbit_raft::Environment;
 use workflow::command::{Run, Start};
 use workflow::internal::is_carrying_signals;
 use workflow::state::Execution;
@@ -19,7 +18,7 @@ use crate::failure::of_storage;
 use crate::format;
 use crate::storage::rows::RunRows;
 
-impl<E: Environment> ExecutionActorState<E> {
+impl ExecutionActorState {
     pub(super) fn next_run(&mut self, commit: &mut CommitBatch) {
         commit.runs_begun += 1;
         let Some(loaded) = self.loaded.as_ref() else { return };
@@ -78,7 +77,7 @@ impl<E: Environment> ExecutionActorState<E> {
 }
 
 /// Rebuilds the start of a run from the rows of the run before it.
-fn read_start<E: Environment>(context: &Context<E>, id: &Arc<str>, run: u32) -> Result<Box<Start>> {
+fn read_start(context: &Context, id: &Arc<str>, run: u32) -> Result<Box<Start>> {
     let rows = RunRows::shared(context.group.clone(), Arc::clone(id), run - 1);
     let ended = Execution::asleep(&rows).map_err(of_storage)?;
     let start = Start::next_run(&ended.ok_or_else(|| of_storage("the previous run is missing"))?);

@@ -1,7 +1,6 @@
 //! Sampled spans for the work of an execution actor, and its log lines.
 
 use opentelemetry::TraceId;
-use orbit_raft::Environment;
 use orbit_raft::telemetry::SPAN_TARGET;
 use tracing::field::{DisplayValue, display};
 use tracing::{Span, debug_span};
@@ -15,7 +14,7 @@ pub(crate) fn request_span() -> Option<Span> {
     Some(Span::current()).filter(|span| span.metadata().is_some_and(|metadata| metadata.target() == SPAN_TARGET))
 }
 
-impl<E: Environment> ExecutionActorState<E> {
+impl ExecutionActorState {
     /// Creates the span of one decision. The parent span of a commit batch's first sampled decision also becomes the
     /// parent of the batch's later spans.
     pub(super) fn decide_span(&self, request: Option<Span>, commit: &mut CommitBatch) -> Span {

@@ -5,10 +5,10 @@
 
 use std::ops::ControlFlow;
 
+use orbit_raft::Write;
 use orbit_raft::disk::KeyRange;
 use orbit_raft::state_store::key;
 use orbit_raft::state_store::read::Reader;
-use orbit_raft::{Environment, Write};
 use orbit_wire::engine::RunRecord;
 use orbit_wire::store::{KeyRange as RangeOf, write};
 use workflow::internal::is_carrying_signals;
@@ -36,7 +36,7 @@ pub(super) enum Removal {
     Run { run: u32, ended_at_ms: u64 },
 }
 
-impl<E: Environment> ExecutionActorState<E> {
+impl ExecutionActorState {
     /// Removes the execution or one run. Returns true if anything was removed.
     pub(super) fn remove(&mut self, commit: &mut CommitBatch, what: &Removal) -> Result<bool> {
         let Some(loaded) = self.load()? else {

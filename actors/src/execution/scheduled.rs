@@ -1,6 +1,5 @@
 //! Handles the messages that a schedule sends to its executions.
 
-use orbit_raft::Environment;
 use orbit_wire::engine::message::Body;
 use orbit_wire::engine::{CheckScheduled, Message, OccurrenceOutcome, ScheduleReport, StartScheduled};
 use workflow::command::{Cancel, Run};
@@ -17,7 +16,7 @@ use crate::storage::read::has_ended;
 /// Maximum length of the error that a schedule stores for a failed start.
 const ERROR_CHARS_MAX: usize = 400;
 
-impl<E: Environment> ExecutionActorState<E> {
+impl ExecutionActorState {
     /// Starts the execution of an occurrence, or reports to the schedule why it cannot.
     pub(super) fn start_scheduled(
         &mut self,

@@ -1,7 +1,6 @@
 //! External signals (L7). A signal with a `dedup_id` gets its own row, so duplicates are detected across runs and after
 //! the execution has finished.
 
-use orbit_raft::Environment;
 use orbit_wire::engine::SignalRecord;
 use workflow::command::{Accepted, CarriedSignal, Refusal, SendSignal};
 use workflow::definition::Definition;
@@ -18,7 +17,7 @@ use crate::storage::expiry::{self, Subject};
 use crate::storage::payloads::digest;
 use crate::storage::table;
 
-impl<E: Environment> ExecutionActorState<E> {
+impl ExecutionActorState {
     pub(super) fn signal(&mut self, mut signal: Signal, commit: &mut CommitBatch) -> Result<Signalled> {
         let start = signal.start.take();
         let Some(loaded) = self.load()? else {

@@ -1,6 +1,5 @@
 //! Starts an execution and deduplicates repeated starts.
 
-use orbit_raft::Environment;
 use orbit_wire::engine;
 use orbit_wire::engine::run_annotation::Fact;
 use workflow::command::{self, CarriedSignal, Run};
@@ -35,7 +34,7 @@ pub(super) struct Origin {
     pub(super) rerun: Option<(Fact, Vec<Event>)>,
 }
 
-impl<E: Environment> ExecutionActorState<E> {
+impl ExecutionActorState {
     pub(super) fn start(&mut self, start: &Start, commit: &mut CommitBatch) -> Result<Started> {
         match self.load()?.map(|loaded| loaded.number) {
             Some(run) => self.duplicate_start(start, run, commit),

@@ -3,7 +3,6 @@
 //! The rest then follow as a split decision. A new leader does not know which were sent, and sends all again. A child
 //! ignores a repeated stop.
 
-use orbit_raft::Environment;
 use orbit_wire::engine::Message;
 use orbit_wire::engine::message::Body;
 use prost::Message as _;
@@ -15,13 +14,13 @@ use crate::context::Context;
 use crate::format;
 
 /// Approximate maximum bytes of stop messages per commit.
-fn bytes_max<E: Environment>(context: &Context<E>) -> usize {
+fn bytes_max(context: &Context) -> usize {
     context.progress.commit_bytes_max.map_or(BYTES_MAX, |bytes| bytes / 8)
 }
 
 impl LoadedRun {
     /// Moves the stop messages for which this commit has no room to later commits.
-    pub(super) fn postpone_stops<E: Environment>(&mut self, context: &Context<E>, messages: &mut Vec<Message>) {
+    pub(super) fn postpone_stops(&mut self, context: &Context, messages: &mut Vec<Message>) {
         let mut bytes = 0;
         let excess = messages.extract_if(.., |message| {
             let is_stop = matches!(message.body, Some(Body::Stop(_)));
@@ -34,7 +33,7 @@ impl LoadedRun {
     }
 }
 
-impl<E: Environment> ExecutionActorState<E> {
+impl ExecutionActorState {
     /// Adds postponed stop messages to the commit. Returns false if there are none.
     pub(super) fn send_postponed_stops(&mut self, commit: &mut CommitBatch) -> bool {
         let Some(LoadedRun { run, pending_stops, .. }) = self.loaded.as_mut() else { return false };

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use orbit_raft::{Environment, Write};
+use orbit_raft::Write;
 use orbit_wire::engine::message::Body;
 use orbit_wire::engine::{KeyedSignalState, SignalOffer, SignalReceipt, Subscription};
 use prost::Message as _;
@@ -21,7 +21,7 @@ use crate::storage::{table, topics};
 
 const ERROR_CHARS_MAX: usize = 300;
 
-impl<E: Environment> ExecutionActorState<E> {
+impl ExecutionActorState {
     fn is_waiting(&self, wait: &Subscription) -> bool {
         let facts = self.loaded.as_ref().map(|loaded| loaded.run.facts(loaded.run.state().head.updated_at_ms));
         facts.and_then(|facts| correlation::subscription(&facts, &wait.unit)).map(without_key).as_ref() == Some(wait)

@@ -10,13 +10,14 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use orbit_raft::Write;
+use orbit_raft::internal::GroupHandle;
 use orbit_wire::engine::message::Body;
 use orbit_wire::engine::{ListRow, Message, RunRecord, Status};
 use workflow::event::Parent;
 use workflow::state::Execution;
 
 use super::messages::LostSend;
-use super::{AffectedExecution, Group, Replica, commit};
+use super::{AffectedExecution, Replica, commit};
 use crate::error::Result;
 use crate::execution::outbox;
 use crate::failure::of_storage;
@@ -29,7 +30,11 @@ pub(super) const DEFINITION_LOST: &str = "definition_lost";
 const CLOCK_SKEW_MS: u64 = 1_000;
 
 /// Resends lost messages. Returns the affected executions, ordered by id.
-pub(super) async fn reconcile(meta: &Group, shards: &[Replica], lost: &[LostSend]) -> Result<Vec<AffectedExecution>> {
+pub(super) async fn reconcile(
+    meta: &GroupHandle,
+    shards: &[Replica],
+    lost: &[LostSend],
+) -> Result<Vec<AffectedExecution>> {
     let mut repairs = Repairs { meta, shards, resends: BTreeMap::new(), affected: BTreeSet::new() };
     let mut lost_sources = BTreeMap::<u16, Vec<ShardId>>::new();
     lost.iter().for_each(|lost| lost_sources.entry(lost.slot).or_default().push(lost.source));
@@ -61,7 +66,7 @@ pub(super) async fn reconcile(meta: &Group, shards: &[Replica], lost: &[LostSend
 }
 
 /// The id and newest run number of each execution of a shard that `is_wanted` selects.
-fn list(group: &Group, is_wanted: impl Fn(u64, &str, &ListRow) -> bool) -> Result<Vec<(Arc<str>, u32)>> {
+fn list(group: &GroupHandle, is_wanted: impl Fn(u64, &str, &ListRow) -> bool) -> Result<Vec<(Arc<str>, u32)>> {
     let mut found = Vec::new();
     let visit = |key: &[u8], value: &[u8]| {
         // Skip rows that cannot be read; `admin check` reports them.
@@ -77,7 +82,7 @@ fn list(group: &Group, is_wanted: impl Fn(u64, &str, &ListRow) -> bool) -> Resul
 }
 
 struct Repairs<'a> {
-    meta: &'a Group,
+    meta: &'a GroupHandle,
     shards: &'a [Replica],
     /// The outbox rows to write for resent messages, by the sender's shard.
     resends: BTreeMap<ShardId, Vec<Write>>,
@@ -90,7 +95,7 @@ impl<'a> Repairs<'a> {
         shard_of(id, self.shards.len() as u16)
     }
 
-    fn group(&self, id: &str) -> &'a Group {
+    fn group(&self, id: &str) -> &'a GroupHandle {
         &self.shards[usize::from(self.shard(id))].group
     }
 

@@ -22,9 +22,9 @@ mod topics;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use orbit_raft::internal::PartKind;
+use orbit_raft::internal::{GroupHandle, PartKind};
 use orbit_raft::quorum_recovery::{self, StagedCopy, SurvivingReplica};
-use orbit_raft::{NodeId, Part, PeerAddress, Production, Write, identity};
+use orbit_raft::{NodeId, Part, PeerAddress, Write, identity};
 use prost::Message;
 use uuid::Uuid;
 
@@ -38,7 +38,6 @@ use crate::storage::{placement, table};
 pub use orbit_raft::quorum_recovery::finish_interrupted;
 pub use report::{AffectedExecution, GroupReport, Report};
 
-type Group = orbit_raft::Group<Production>;
 type Addresses = BTreeMap<NodeId, PeerAddress>;
 
 /// Approximate maximum bytes of repairs per log entry.
@@ -65,7 +64,7 @@ pub struct Recovery {
 
 /// A Raft group in the copied data, and the point where its log ended in the old cluster.
 struct Replica {
-    group: Group,
+    group: GroupHandle,
     node: NodeId,
     /// `None` for a shard that starts empty.
     found: Option<SurvivingReplica>,
@@ -186,7 +185,7 @@ fn incomplete(what: &str) -> Error {
 }
 
 /// Marks all nodes except the survivors as left. Returns the survivors' addresses and the ids of the removed nodes.
-async fn remove_other_nodes(meta: &Group, survivors: &[Survivor<'_>]) -> Result<(Addresses, Vec<u64>)> {
+async fn remove_other_nodes(meta: &GroupHandle, survivors: &[Survivor<'_>]) -> Result<(Addresses, Vec<u64>)> {
     let (nodes, mut addresses) = (members::nodes(meta)?, Addresses::new());
     for node in survivors.iter().map(Survivor::id) {
         let unknown = || refusal(format!("node {node} has not received its own membership; recover without it"));
@@ -205,7 +204,7 @@ async fn remove_other_nodes(meta: &Group, survivors: &[Survivor<'_>]) -> Result<
 }
 
 /// Commits writes in order, in as many entries as their size needs.
-async fn commit(group: &Group, writes: Vec<Write>) -> Result<()> {
+async fn commit(group: &GroupHandle, writes: Vec<Write>) -> Result<()> {
     let mut writes = writes.into_iter().peekable();
     while writes.peek().is_some() {
         let (mut part, mut bytes) = (Part { kind: PartKind::Recovery.into(), ..Part::default() }, 0);

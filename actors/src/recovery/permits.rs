@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
 use orbit_raft::Write;
+use orbit_raft::internal::GroupHandle;
 use orbit_raft::state_store::read::Reader;
 use orbit_wire::engine::message::Body;
 use orbit_wire::engine::{Claim, LimitRecord, LimitRevision, PermitAction, PermitRequest};
 
-use super::{Group, Replica, commit};
+use super::{Replica, commit};
 use crate::error::Result;
 use crate::failure::of_storage;
 use crate::id::{ShardId, shard_of};
@@ -18,7 +19,7 @@ use crate::storage::{claims, limits, permits, table};
 
 const REQUESTS_PER_COMMIT: usize = 2_000;
 
-pub(super) async fn reconcile(meta: &Group, shards: &[Replica]) -> Result<()> {
+pub(super) async fn reconcile(meta: &GroupHandle, shards: &[Replica]) -> Result<()> {
     // The cast is lossless: the shard count is a `u16`.
     let mut found =
         Survey { shards: shards.len() as u16, revision: meta.read(limits::revision)?, requests: BTreeMap::new() };
@@ -105,7 +106,7 @@ fn new_revision(catalog: &Catalog, highest: u64) -> Vec<Write> {
 }
 
 /// Runs an owner's ledger. All holders precede the waiters, so that only permits which are free are granted.
-async fn rebuild(owner: &Group, catalog: &Catalog, mut requests: Vec<PermitRequest>) -> Result<()> {
+async fn rebuild(owner: &GroupHandle, catalog: &Catalog, mut requests: Vec<PermitRequest>) -> Result<()> {
     requests.sort_by_cached_key(|request| {
         let position = request.claimant.as_ref().map(|claimant| permits::position(claimant, request.ticket));
         (request.action() != PermitAction::Adopt, position)

@@ -6,14 +6,14 @@ use std::path::PathBuf;
 use futures::future::try_join_all;
 use orbit_raft::clock::SystemClock;
 use orbit_raft::disk::{FatalHook, RocksDisk, StateDisk};
-use orbit_raft::internal::ReplicaRecord;
+use orbit_raft::internal::{GroupHandle, NodeHandle, NodeOptions, ReplicaRecord, start_production};
 use orbit_raft::network::GrpcTransport;
 use orbit_raft::quorum_recovery::{StagedCopy, SurvivingReplica};
-use orbit_raft::{GroupId, Leadership, NodeId, Parts, PeerAddress, Production, RaftNode, Storage, identity};
+use orbit_raft::{GroupId, Leadership, NodeId, Parts, PeerAddress, Production, Storage, identity};
 use orbit_wire::engine::{self, ShardPlacement};
 
 use super::selection::{self, Candidates};
-use super::{Addresses, Group, RecoveryError, Replica, commit, incomplete, refusal};
+use super::{Addresses, RecoveryError, Replica, commit, incomplete, refusal};
 use crate::error::Result;
 use crate::failure::of_storage;
 use crate::format;
@@ -23,7 +23,7 @@ use crate::storage::placement;
 /// A Raft node without peers, on the copy of a survivor's data.
 pub(super) struct Survivor<'a> {
     copy: &'a StagedCopy,
-    node: RaftNode<Production>,
+    node: NodeHandle,
     state: RocksDisk,
 }
 
@@ -57,7 +57,8 @@ impl<'a> Survivor<'a> {
         let settings = orbit_raft::Settings { knows: format::knows(), ..Default::default() };
         let (transport, clock, fatal) = (GrpcTransport, SystemClock, FatalHook::exit());
         let parts = Parts::<Production> { identity, settings, log, state: state.clone(), transport, clock, fatal };
-        Ok(Self { copy, node: RaftNode::start(parts).await.map_err(of_storage)?, state })
+        let (node, _) = start_production(parts, NodeOptions::default()).await.map_err(of_storage)?;
+        Ok(Self { copy, node, state })
     }
 
     pub(super) fn id(&self) -> NodeId {
@@ -87,7 +88,7 @@ impl<'a> Survivor<'a> {
     }
 
     /// Waits until the group has applied its whole log.
-    async fn apply_log(&self, group: Group, found: Option<SurvivingReplica>) -> Result<Replica> {
+    async fn apply_log(&self, group: GroupHandle, found: Option<SurvivingReplica>) -> Result<Replica> {
         let settled = |now: &Leadership| matches!(now, Leadership::Leader { .. } | Leadership::Stopped);
         group.leadership().wait_for(settled).await.map(drop).map_err(of_storage)?;
         group.read_index().await.map_err(of_storage)?;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use orbit_raft::failpoint::ignores_local_replicas;
-use orbit_raft::{Environment, Leadership, NodeId, Part};
+use orbit_raft::{Leadership, NodeId, Part};
 use orbit_wire::engine::BatchRecord;
 use orbit_wire::node::{answer, question};
 use tokio::sync::watch;
@@ -24,18 +24,13 @@ use crate::storage::{batch, placement};
 
 /// Sends requests to one shard. Arguments and results are plain data, so callers do not depend on where its replicas
 /// are.
-pub(crate) struct ShardClient<E: Environment> {
-    pub(super) router: Arc<Router<E>>,
+#[derive(Clone)]
+pub(crate) struct ShardClient {
+    pub(super) router: Arc<Router>,
     pub(super) shard: ShardId,
 }
 
-impl<E: Environment> Clone for ShardClient<E> {
-    fn clone(&self) -> Self {
-        self.router.shard_at(self.shard)
-    }
-}
-
-impl<E: Environment> ShardClient<E> {
+impl ShardClient {
     /// Sends a request to an execution on the shard's leader.
     pub(crate) async fn request(&self, id: &str, request: Request) -> Result<Response> {
         let until = Instant::now() + self.router.peers.leader_timeout();
@@ -113,11 +108,11 @@ impl<E: Environment> ShardClient<E> {
     }
 
     /// The replica on this node, if requests may use it.
-    pub(crate) fn local(&self) -> Option<LocalReplica<E>> {
+    pub(crate) fn local(&self) -> Option<LocalReplica> {
         self.serving().map(|local| LocalReplica { router: Arc::clone(&self.router), local })
     }
 
-    fn serving(&self) -> Option<Arc<Shard<E>>> {
+    fn serving(&self) -> Option<Arc<Shard>> {
         self.router.local_shard(self.shard).filter(|local| local.is_serving() && !ignores_local_replicas())
     }
 
@@ -161,12 +156,12 @@ impl<E: Environment> ShardClient<E> {
     }
 }
 
-struct ExecutionRoute<'r, E: Environment> {
-    shard: &'r ShardClient<E>,
+struct ExecutionRoute<'r> {
+    shard: &'r ShardClient,
     id: &'r str,
 }
 
-impl<E: Environment> Route for ExecutionRoute<'_, E> {
+impl Route for ExecutionRoute<'_> {
     fn is_leader(&self) -> bool {
         self.shard.is_leader()
     }

@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use orbit_raft::{Environment, Group, NodeId, Part};
+use orbit_raft::internal::GroupHandle;
+use orbit_raft::{NodeId, Part};
 use serde::{Deserialize, Serialize};
 
 use super::{LocalReplica, ReadRegistry, Router, ShardClient, ShardRead};
@@ -12,7 +13,7 @@ use crate::id::ShardId;
 use crate::storage::backup::{self, Pending};
 use crate::wire_format::Proto;
 
-pub(crate) fn register<E: Environment>(reads: &mut ReadRegistry<E>) {
+pub(crate) fn register(reads: &mut ReadRegistry) {
     reads.add::<ReadBackupStatus>();
     reads.add::<ReadPendingWork>();
 }
@@ -37,7 +38,7 @@ struct BackupStatus {
 }
 
 impl ReadBackupStatus {
-    fn of<E: Environment>(&self, group: &Group<E>) -> Result<BackupStatus> {
+    fn of(&self, group: &GroupHandle) -> Result<BackupStatus> {
         let status = group.status();
         let mut nodes: Vec<_> = status.voters.union(&status.learners).copied().collect();
         // Rotate by group, so that the uploads of different groups go to different nodes.
@@ -63,7 +64,7 @@ impl ShardRead for ReadBackupStatus {
     const NAME: &'static str = "backup_status";
     type Output = BackupStatus;
 
-    async fn run<E: Environment>(&self, replica: &LocalReplica<E>) -> Result<BackupStatus> {
+    async fn run(&self, replica: &LocalReplica) -> Result<BackupStatus> {
         self.of(replica.up_to_date().await?)
     }
 }
@@ -75,28 +76,28 @@ impl ShardRead for ReadPendingWork {
     const NAME: &'static str = "pending_work";
     type Output = [Pending; 4];
 
-    async fn run<E: Environment>(&self, replica: &LocalReplica<E>) -> Result<Self::Output> {
+    async fn run(&self, replica: &LocalReplica) -> Result<Self::Output> {
         replica.read_current_rows(|reader| backup::pending(reader, replica.now_ms())).await
     }
 }
 
 /// Sends the requests of a backup to one group, wherever its replicas are.
-pub(crate) struct EpochClient<E: Environment> {
-    router: Arc<Router<E>>,
+pub(crate) struct EpochClient {
+    router: Arc<Router>,
     /// `None` for the metadata group.
     shard: Option<ShardId>,
 }
 
 /// The backup epoch of a replica on this node.
-pub(crate) struct LocalEpochs<E: Environment>(LocalReplica<E>);
+pub(crate) struct LocalEpochs(LocalReplica);
 
-impl<E: Environment> LocalReplica<E> {
-    pub(crate) fn epochs(&self) -> LocalEpochs<E> {
+impl LocalReplica {
+    pub(crate) fn epochs(&self) -> LocalEpochs {
         LocalEpochs(self.clone())
     }
 }
 
-impl<E: Environment> LocalEpochs<E> {
+impl LocalEpochs {
     /// Reads the epoch without catching up. Every row read from this replica before the call was written in this epoch
     /// or an earlier one.
     pub(crate) fn local_epoch(&self) -> Result<u64> {
@@ -109,8 +110,8 @@ impl<E: Environment> LocalEpochs<E> {
     }
 }
 
-impl<E: Environment> ShardClient<E> {
-    pub(crate) fn epochs(&self) -> EpochClient<E> {
+impl ShardClient {
+    pub(crate) fn epochs(&self) -> EpochClient {
         EpochClient { router: Arc::clone(&self.router), shard: Some(self.id()) }
     }
 
@@ -120,14 +121,14 @@ impl<E: Environment> ShardClient<E> {
     }
 }
 
-impl<E: Environment> Router<E> {
+impl Router {
     /// The client of a Raft group: 0 is the metadata group, and `n + 1` is shard `n`.
-    pub(crate) fn group_epochs(self: &Arc<Self>, group: u16) -> EpochClient<E> {
+    pub(crate) fn group_epochs(self: &Arc<Self>, group: u16) -> EpochClient {
         EpochClient { router: Arc::clone(self), shard: group.checked_sub(1) }
     }
 }
 
-impl<E: Environment> EpochClient<E> {
+impl EpochClient {
     /// A linearizable read.
     async fn status(&self, raise_to: u64) -> Result<BackupStatus> {
         let (read, meta) = (ReadBackupStatus { raise_to }, self.router.definitions.meta());

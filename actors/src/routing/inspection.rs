@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use orbit_raft::Environment;
 use orbit_raft::internal::block_in_place;
 use orbit_wire::api as pb;
 use serde::{Deserialize, Serialize};
@@ -17,13 +16,13 @@ use crate::wire_format::Proto;
 /// Maximum wait for the workers of other nodes. After that, tasks are described only as queued.
 const WORKERS_TIMEOUT: Duration = Duration::from_secs(2);
 
-pub(crate) fn register<E: Environment>(reads: &mut ReadRegistry<E>) {
+pub(crate) fn register(reads: &mut ReadRegistry) {
     reads.add::<Explain>();
     reads.add::<SearchUnits>();
     reads.add::<GetUnit>();
 }
 
-impl<E: Environment> ShardClient<E> {
+impl ShardClient {
     pub(crate) async fn explain(&self, id: &str, run: Option<u32>) -> Result<pb::Explanation> {
         Ok(self.read(Explain { id: id.into(), run }).await?.0)
     }
@@ -47,7 +46,7 @@ impl ShardRead for Explain {
     const NAME: &'static str = "execution.explain";
     type Output = Proto<pb::Explanation>;
 
-    async fn run<E: Environment>(&self, replica: &LocalReplica<E>) -> Result<Self::Output> {
+    async fn run(&self, replica: &LocalReplica) -> Result<Self::Output> {
         replica.inspect(&self.id, self.run, |inspector| inspector.explain()).await.map(Proto)
     }
 }
@@ -61,7 +60,7 @@ impl ShardRead for SearchUnits {
     const NAME: &'static str = "execution.search_units";
     type Output = Proto<pb::SearchUnitsResponse>;
 
-    async fn run<E: Environment>(&self, replica: &LocalReplica<E>) -> Result<Self::Output> {
+    async fn run(&self, replica: &LocalReplica) -> Result<Self::Output> {
         let request = &self.request.0;
         replica.inspect(&request.execution_id, request.run, |inspector| inspector.search(request)).await.map(Proto)
     }
@@ -76,13 +75,13 @@ impl ShardRead for GetUnit {
     const NAME: &'static str = "execution.unit";
     type Output = Proto<pb::Unit>;
 
-    async fn run<E: Environment>(&self, replica: &LocalReplica<E>) -> Result<Self::Output> {
+    async fn run(&self, replica: &LocalReplica) -> Result<Self::Output> {
         let pb::GetUnitRequest { execution_id: id, run, key, only } = &self.request.0;
         replica.inspect(id, *run, |inspector| inspector.unit(key, only.as_deref())).await.map(Proto)
     }
 }
 
-impl<E: Environment> LocalReplica<E> {
+impl LocalReplica {
     /// Answers a question about a run, by default the newest. Finding the workers takes a call to every node, so that
     /// is done, and the question asked again, only if the answer depends on them.
     async fn inspect<T>(

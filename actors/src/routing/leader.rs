@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use opentelemetry::TraceId;
-use orbit_raft::Environment;
 use orbit_raft::failpoint::named as failpoints;
 use orbit_wire::node;
 use tokio::time::Instant;
@@ -20,7 +19,7 @@ use crate::execution::{Envelope, Input, Request, Response};
 use crate::failure::{is_transient, not_leader};
 use crate::storage::topics;
 
-impl<E: Environment> LocalReplica<E> {
+impl LocalReplica {
     /// Handles a request that another node has forwarded. It is never forwarded again.
     pub(crate) async fn handle_forwarded(&self, forwarded: node::Ask) -> Result<node::AskAnswer> {
         let node::Ask { execution_id: id, what } = forwarded;
@@ -141,7 +140,7 @@ impl<E: Environment> LocalReplica<E> {
     }
 }
 
-impl<E: Environment> Router<E> {
+impl Router {
     /// Waits until this node has the definitions of the children that the messages start, if they are deployed.
     pub(super) async fn await_child_definitions(&self, batch: &MessageBatch) -> Result<()> {
         for start in batch.child_starts() {
@@ -169,7 +168,7 @@ fn may_be_from_memory(answer: &Result<Response>) -> bool {
     }
 }
 
-impl<E: Environment> wire::DefinitionLookup for Definitions<E> {
+impl wire::DefinitionLookup for Definitions {
     fn find(&self, hash: &str) -> Result<Arc<Definition>> {
         let missing =
             || Error::new(Code::WorkflowNotFound, "the definition has not reached this node yet; retry the request");

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use orbit_raft::failpoint::ignores_local_replicas;
-use orbit_raft::{Environment, Leadership, NodeId};
+use orbit_raft::{Leadership, NodeId};
 use orbit_wire::node::{LedGroup, Voters, question};
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
@@ -83,7 +83,7 @@ impl LeaderTable {
     }
 }
 
-impl<E: Environment> LocalReplica<E> {
+impl LocalReplica {
     /// Announces each election that this replica wins, until the task is aborted.
     pub(crate) async fn announce_elections(self) {
         let mut leadership = self.group().leadership();

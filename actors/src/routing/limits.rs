@@ -7,7 +7,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::{join_all, try_join, try_join_all};
-use orbit_raft::Environment;
 use orbit_wire::api as pb;
 use orbit_wire::engine::LimitKey;
 use serde::{Deserialize, Serialize};
@@ -34,12 +33,12 @@ const LISTED_OF_ONE_KEY_MAX: u64 = 100;
 /// Maximum waits in one response that list their holders.
 const WAITS_MAX: usize = 50;
 
-pub(crate) fn register<E: Environment>(reads: &mut ReadRegistry<E>) {
+pub(crate) fn register(reads: &mut ReadRegistry) {
     reads.add::<ReadKey>();
     reads.add_scatter::<ReadUsage>();
 }
 
-impl<E: Environment> Router<E> {
+impl Router {
     /// The usage of each limit, in the order of `limits`.
     pub(crate) async fn limit_usage(self: &Arc<Self>, limits: &[&Limit]) -> Result<Vec<pb::LimitUsage>> {
         if limits.is_empty() {
@@ -140,7 +139,7 @@ impl ShardRead for ReadKey {
     const NAME: &'static str = "limits.key";
     type Output = Proto<pb::LimitKey>;
 
-    async fn run<E: Environment>(&self, replica: &LocalReplica<E>) -> Result<Self::Output> {
+    async fn run(&self, replica: &LocalReplica) -> Result<Self::Output> {
         replica.read_current_rows(|reader| key_usage(reader, &self.key, self.listed)).await.map(Proto)
     }
 }
@@ -166,7 +165,7 @@ impl ScatterRead for ReadUsage {
     const NAME: &'static str = "limits.usage";
     type Output = NodeUsage;
 
-    async fn run<E: Environment>(&self, replicas: &[LocalReplica<E>]) -> Result<NodeUsage> {
+    async fn run(&self, replicas: &[LocalReplica]) -> Result<NodeUsage> {
         let waits = join_all(replicas.iter().map(|replica| timeout(SHARD_TIMEOUT, replica.up_to_date()))).await;
         let available: Vec<_> =
             replicas.iter().zip(waits).filter_map(|(replica, wait)| wait.ok()?.ok().map(|_| replica)).collect();
@@ -184,7 +183,7 @@ impl ScatterRead for ReadUsage {
 }
 
 impl NodeUsage {
-    async fn add_busiest_keys<E: Environment>(&mut self, replicas: &[&LocalReplica<E>], limit_id: u64) -> Result<()> {
+    async fn add_busiest_keys(&mut self, replicas: &[&LocalReplica], limit_id: u64) -> Result<()> {
         let mut busiest = Vec::new();
         for (index, replica) in replicas.iter().enumerate() {
             let size = SAMPLE_KEYS / usize::from(replica.router.shard_count());

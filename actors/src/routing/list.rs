@@ -15,21 +15,20 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use futures::future::try_join_all;
-use orbit_raft::Environment;
 use orbit_raft::state_store::read::Reader;
 
 use super::{LocalReplica, ReadRegistry, Router};
 use crate::error::Result;
 use crate::id::ShardId;
 
-pub(crate) fn register<E: Environment>(reads: &mut ReadRegistry<E>) {
+pub(crate) fn register(reads: &mut ReadRegistry) {
     batches::register(reads);
     counts::register(reads);
     ids::register(reads);
     page::register(reads);
 }
 
-impl<E: Environment> Router<E> {
+impl Router {
     /// Waits until the local replicas have applied every acknowledged write.
     pub(crate) async fn catch_up(self: &Arc<Self>) -> Result<()> {
         let replicas = (0..self.shard_count()).filter_map(|shard| self.local_replica(shard).ok());
@@ -58,13 +57,13 @@ impl<E: Environment> Router<E> {
 }
 
 /// Brings replicas up to date concurrently.
-pub(super) async fn catch_up<E: Environment>(replicas: &[LocalReplica<E>]) -> Result<()> {
+pub(super) async fn catch_up(replicas: &[LocalReplica]) -> Result<()> {
     try_join_all(replicas.iter().map(|replica| replica.up_to_date())).await.map(drop)
 }
 
 /// Reads items from each replica once all are up to date, and keeps the first `limit` by `key`.
-pub(super) async fn first_items<E: Environment, T, K: Ord>(
-    replicas: &[LocalReplica<E>],
+pub(super) async fn first_items<T, K: Ord>(
+    replicas: &[LocalReplica],
     limit: usize,
     key: fn(&T) -> K,
     read: impl Fn(ShardId, &Reader<'_>) -> Result<Vec<T>>,

@@ -3,7 +3,6 @@
 
 use std::sync::Arc;
 
-use orbit_raft::Environment;
 use orbit_raft::state_store::read::Reader;
 use orbit_wire::api as pb;
 use orbit_wire::engine::RunRecord;
@@ -35,7 +34,7 @@ mod rerun;
 pub(crate) use backtest::Candidate;
 pub(crate) use rerun::{PlanRerun, RerunSource};
 
-pub(crate) fn register<E: Environment>(reads: &mut ReadRegistry<E>) {
+pub(crate) fn register(reads: &mut ReadRegistry) {
     reads.add::<GetRunRecord>();
     reads.add::<CheckMigration>();
     reads.add::<PreviewMigration>();
@@ -44,7 +43,7 @@ pub(crate) fn register<E: Environment>(reads: &mut ReadRegistry<E>) {
     reads.add::<backtest::Backtest>();
 }
 
-impl<E: Environment> ShardClient<E> {
+impl ShardClient {
     /// Migrates an execution. A refusal is a response with obstacles.
     pub(crate) async fn migrate(&self, id: &str, request: Migrate) -> Result<pb::MigrateExecutionResponse> {
         self.require_format(format::MIGRATIONS)?;
@@ -89,7 +88,7 @@ impl ShardRead for GetRunRecord {
     const NAME: &'static str = "execution.run_record";
     type Output = Proto<RunRecord>;
 
-    async fn run<E: Environment>(&self, replica: &LocalReplica<E>) -> Result<Self::Output> {
+    async fn run(&self, replica: &LocalReplica) -> Result<Self::Output> {
         replica.read(|group| group.read(|reader| Ok(Proto(record_of(reader, &self.id, self.run)?.1)))).await
     }
 }
@@ -109,10 +108,7 @@ impl CheckMigration {
         Self { id: id.into(), definition_hash: definition.hash.clone(), at_next_run, drop_compensations, redrive }
     }
 
-    async fn check<E: Environment>(
-        &self,
-        replica: &LocalReplica<E>,
-    ) -> Result<(pb::MigrateExecutionResponse, Preview)> {
+    async fn check(&self, replica: &LocalReplica) -> Result<(pb::MigrateExecutionResponse, Preview)> {
         let Self { at_next_run, drop_compensations, .. } = *self;
         let definition = target_definition(replica, &self.definition_hash).await?;
         let request = Migrate { definition, at_next_run, drop_compensations, redrive: self.redrive.clone() };
@@ -155,7 +151,7 @@ impl ShardRead for CheckMigration {
     const IS_CANCELLABLE: bool = true;
     type Output = Proto<pb::MigrateExecutionResponse>;
 
-    async fn run<E: Environment>(&self, replica: &LocalReplica<E>) -> Result<Self::Output> {
+    async fn run(&self, replica: &LocalReplica) -> Result<Self::Output> {
         Ok(Proto(self.check(replica).await?.0))
     }
 }
@@ -168,7 +164,7 @@ impl ShardRead for PreviewMigration {
     const IS_CANCELLABLE: bool = true;
     type Output = Result<Proto<pb::PreviewCommandResponse>, Proto<pb::MigrateExecutionResponse>>;
 
-    async fn run<E: Environment>(&self, replica: &LocalReplica<E>) -> Result<Self::Output> {
+    async fn run(&self, replica: &LocalReplica) -> Result<Self::Output> {
         Ok(match self.0.check(replica).await? {
             (response, preview) if response.obstacles.is_empty() => Ok(Proto(public_preview(&self.0.id, preview))),
             (refusal, _) => Err(Proto(refusal)),
@@ -194,7 +190,7 @@ impl ShardRead for PreviewCommand {
     const IS_CANCELLABLE: bool = true;
     type Output = Proto<pb::PreviewCommandResponse>;
 
-    async fn run<E: Environment>(&self, replica: &LocalReplica<E>) -> Result<Self::Output> {
+    async fn run(&self, replica: &LocalReplica) -> Result<Self::Output> {
         let id = &self.id;
         let preview = match self.action.clone() {
             PreviewAction::Cancel { force } => try_command(replica, id, Cancel { reason: String::new(), force }).await,
@@ -207,11 +203,7 @@ impl ShardRead for PreviewCommand {
     }
 }
 
-async fn try_command<E: Environment>(
-    replica: &LocalReplica<E>,
-    id: &str,
-    command: impl Command + Send + 'static,
-) -> Result<Preview> {
+async fn try_command(replica: &LocalReplica, id: &str, command: impl Command + Send + 'static) -> Result<Preview> {
     let trial = |run, _: &RunRecord, now_ms, stop: &StopFlag| match stop.scope(|| preview(run, now_ms, command)) {
         Ok((_, preview)) => Ok(preview),
         Err(refusal) => Err(of_refusal(&refusal)),
@@ -220,7 +212,7 @@ async fn try_command<E: Environment>(
 }
 
 /// A definition that the calling node has resolved. It may have been deployed too recently for this node to have it.
-async fn target_definition<E: Environment>(replica: &LocalReplica<E>, hash: &str) -> Result<Arc<Definition>> {
+async fn target_definition(replica: &LocalReplica, hash: &str) -> Result<Arc<Definition>> {
     let definitions = &replica.router.definitions;
     if let Some(definition) = definitions.by_hash(hash)? {
         return Ok(definition);
@@ -230,8 +222,8 @@ async fn target_definition<E: Environment>(replica: &LocalReplica<E>, hash: &str
 }
 
 /// Passes a copy of the newest run and the current time to `trial`, within the budget for trials.
-async fn run_trial<E: Environment, T: Send + 'static>(
-    replica: &LocalReplica<E>,
+async fn run_trial<T: Send + 'static>(
+    replica: &LocalReplica,
     id: &str,
     trial: impl FnOnce(Run, &RunRecord, u64, &StopFlag) -> Result<T> + Send + 'static,
 ) -> Result<T> {
@@ -239,21 +231,17 @@ async fn run_trial<E: Environment, T: Send + 'static>(
     let (context, id) = (Arc::clone(&replica.local.context), id.to_owned());
     let job =
         move |stop: &StopFlag| with_copy(&context, &id, |run, record| trial(run, record, context.group.now_ms(), stop));
-    replica.router.budgets.trials.run::<E, T>(job).await
+    replica.router.budgets.trials.run(job).await
 }
 
 /// Brings the replica up to date. Refuses an execution that is set aside, because running its rules could hang or kill
 /// this node too.
-async fn prepare_copy<E: Environment>(replica: &LocalReplica<E>, id: &str) -> Result<()> {
+async fn prepare_copy(replica: &LocalReplica, id: &str) -> Result<()> {
     replica.catch_up_on(id).await?.map_or(Ok(()), |reason| Err(Error::new(Code::Internal, reason)))
 }
 
 /// Passes a private copy of the newest run to `use_run`. All its rows come from one snapshot. It blocks.
-fn with_copy<E: Environment, T>(
-    context: &Context<E>,
-    id: &str,
-    use_run: impl FnOnce(Run, &RunRecord) -> Result<T>,
-) -> Result<T> {
+fn with_copy<T>(context: &Context, id: &str, use_run: impl FnOnce(Run, &RunRecord) -> Result<T>) -> Result<T> {
     let load = |reader: &Reader<'_>| {
         let (number, record) = record_of(reader, id, None)?;
         if reader.get(&table::unfinished(id, number)).map_err(of_storage)?.is_some() {

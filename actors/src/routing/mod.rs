@@ -14,8 +14,6 @@
 
 use std::sync::Arc;
 
-use orbit_raft::Environment;
-
 use crate::budget::Budgets;
 use crate::context::{ClusterPause, RunCounters, Services};
 use crate::definitions::Definitions;
@@ -60,7 +58,7 @@ pub(crate) use replicas::LocalReplica;
 pub(crate) use shard_read::{ReadRegistry, ScatterRead, ShardRead};
 
 /// The reads of this layer. Higher layers add their own.
-pub(crate) fn read_registry<E: Environment>() -> ReadRegistry<E> {
+pub(crate) fn read_registry() -> ReadRegistry {
     let mut registry = ReadRegistry::new();
     epoch::register(&mut registry);
     inspection::register(&mut registry);
@@ -79,12 +77,12 @@ pub(crate) fn read_registry<E: Environment>() -> ReadRegistry<E> {
 }
 
 /// Maps executions to shards.
-pub(crate) struct Router<E: Environment> {
-    pub(crate) peers: PeerClient<E>,
-    pub(crate) definitions: Definitions<E>,
+pub(crate) struct Router {
+    pub(crate) peers: PeerClient,
+    pub(crate) definitions: Definitions,
     pub(crate) dispatcher: Dispatcher,
     pub(crate) budgets: Arc<Budgets>,
-    pub(crate) workers: Arc<WorkerDirectory<E>>,
+    pub(crate) workers: Arc<WorkerDirectory>,
     pub(crate) pause: ClusterPause,
     pub(crate) webhooks: webhooks::WebhookState,
     /// Rate-limited quorum reads, indexed by shard id. An unknown completion token triggers one, because the local
@@ -97,20 +95,20 @@ pub(crate) struct Router<E: Environment> {
     pub(crate) formats: Formats,
     pub(crate) leaders: leaders::LeaderTable,
     pub(crate) read_cancellations: read_cancellation::ReadCancellations,
-    replicas: replicas::OpenReplicas<E>,
-    reads: ReadRegistry<E>,
+    replicas: replicas::OpenReplicas,
+    reads: ReadRegistry,
     shard_count: u16,
     /// Retention of finished batches.
     retention_ms: u64,
 }
 
-impl<E: Environment> Router<E> {
+impl Router {
     /// A router without local replicas.
     pub(crate) fn new(
-        peers: PeerClient<E>,
-        services: &Services<E>,
-        workers: Arc<WorkerDirectory<E>>,
-        reads: ReadRegistry<E>,
+        peers: PeerClient,
+        services: &Services,
+        workers: Arc<WorkerDirectory>,
+        reads: ReadRegistry,
         shard_count: u16,
         settings: &Settings,
     ) -> Arc<Self> {
@@ -144,12 +142,12 @@ impl<E: Environment> Router<E> {
     }
 
     /// The shard of an execution or batch.
-    pub(crate) fn shard(self: &Arc<Self>, id: &str) -> ShardClient<E> {
+    pub(crate) fn shard(self: &Arc<Self>, id: &str) -> ShardClient {
         self.shard_at(shard_of(id, self.shard_count()))
     }
 
     /// The client of the given shard. `shard` must be less than [`Self::shard_count`].
-    pub(crate) fn shard_at(self: &Arc<Self>, shard: ShardId) -> ShardClient<E> {
+    pub(crate) fn shard_at(self: &Arc<Self>, shard: ShardId) -> ShardClient {
         ShardClient { router: Arc::clone(self), shard }
     }
 

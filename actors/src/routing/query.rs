@@ -2,8 +2,7 @@
 
 use std::sync::Arc;
 
-use orbit_raft::internal::block_in_place;
-use orbit_raft::{Environment, Group};
+use orbit_raft::internal::{GroupHandle, block_in_place};
 use orbit_wire::engine::RunRecord;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
@@ -26,7 +25,7 @@ use crate::storage::{read, table};
 /// Maximum evaluations of a query that races with commits.
 const ATTEMPTS_MAX: usize = 100;
 
-pub(crate) fn register<E: Environment>(reads: &mut ReadRegistry<E>) {
+pub(crate) fn register(reads: &mut ReadRegistry) {
     reads.add::<Query>();
     reads.add::<Evaluate>();
 }
@@ -53,7 +52,7 @@ impl ShardRead for Query {
     const NAME: &'static str = "execution.query";
     type Output = QueryResult;
 
-    async fn run<E: Environment>(&self, replica: &LocalReplica<E>) -> Result<QueryResult> {
+    async fn run(&self, replica: &LocalReplica) -> Result<QueryResult> {
         let select = |definition: &Definition| declared_query(definition, &self.name);
         let Evaluation { value, position, finished } = replica.evaluate_selected(&self.id, select).await?;
         let json = value.to_json();
@@ -73,7 +72,7 @@ impl ShardRead for Evaluate {
     const NAME: &'static str = "execution.evaluate";
     type Output = String;
 
-    async fn run<E: Environment>(&self, replica: &LocalReplica<E>) -> Result<String> {
+    async fn run(&self, replica: &LocalReplica) -> Result<String> {
         let compile = || block_in_place(|| Expression::compile(&self.expression));
         let expression = replica.router.budgets.reads.for_evaluation(compile).await.map_err(|error| {
             Error::new(Code::ExpressionError, format!("{} (at character {})", error.message, error.offset + 1))
@@ -95,7 +94,7 @@ struct Evaluation {
     finished: bool,
 }
 
-impl<E: Environment> LocalReplica<E> {
+impl LocalReplica {
     /// Evaluates an expression on the state of a single commit. Rows are read lazily, so the evaluation is repeated if
     /// the history has advanced meanwhile.
     async fn evaluate_selected(
@@ -143,8 +142,8 @@ pub(super) fn definition_missing(workflow: &str, version: &str) -> Error {
     Error::new(Code::NoLeader, message)
 }
 
-fn evaluate<E: Environment>(
-    shard: &Shard<E>,
+fn evaluate(
+    shard: &Shard,
     id: &Arc<str>,
     position: Position,
     select: &impl Fn(&Definition) -> Result<Expression>,
@@ -162,11 +161,7 @@ fn evaluate<E: Environment>(
 }
 
 /// The newest run and its row source, which records read failures.
-fn load_run<E: Environment>(
-    group: &Group<E>,
-    definitions: &Definitions<E>,
-    id: &Arc<str>,
-) -> Result<(Run, Arc<dyn ReadRows>)> {
+fn load_run(group: &GroupHandle, definitions: &Definitions, id: &Arc<str>) -> Result<(Run, Arc<dyn ReadRows>)> {
     let position = group.read(|reader| reader.position(id.as_bytes())).map_err(of_storage)?;
     let position = position.ok_or_else(|| read::not_found(id, None))?;
     let record = group.read(|reader| reader.get(&table::run(id, position.run))).map_err(of_storage)?;

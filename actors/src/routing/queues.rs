@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use orbit_raft::Environment;
 use serde::{Deserialize, Serialize};
 use workflow::event::Queue;
 
@@ -14,7 +13,7 @@ use crate::error::Result;
 use crate::failure::of_storage;
 use crate::storage::read::{self, QueueBacklog};
 
-pub(crate) fn register<E: Environment>(reads: &mut ReadRegistry<E>) {
+pub(crate) fn register(reads: &mut ReadRegistry) {
     reads.add_scatter::<CountBacklogs>();
 }
 
@@ -25,19 +24,19 @@ impl ScatterRead for CountBacklogs {
     const NAME: &'static str = "queues.backlogs";
     type Output = Vec<QueueBacklog>;
 
-    async fn run<E: Environment>(&self, replicas: &[LocalReplica<E>]) -> Result<Self::Output> {
+    async fn run(&self, replicas: &[LocalReplica]) -> Result<Self::Output> {
         catch_up(replicas).await?;
         let mut backlogs = Vec::new();
         for replica in replicas {
             let group = replica.group().clone();
-            let counted = E::spawn_blocking(move || read::backlogs(&group)).await;
+            let counted = group.blocking_pool().run(move || read::backlogs(&group)).await;
             backlogs.extend(counted.ok_or_else(|| of_storage("counting the queues failed"))??);
         }
         Ok(backlogs)
     }
 }
 
-impl<E: Environment> Router<E> {
+impl Router {
     pub(crate) async fn queues(self: &Arc<Self>) -> Result<Queues> {
         let mut queues = BTreeMap::<Queue, QueueSummary>::new();
         for backlog in self.scatter(CountBacklogs {}).await?.into_iter().flatten() {

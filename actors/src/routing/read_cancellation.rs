@@ -4,7 +4,7 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use orbit_raft::{Environment, NodeId};
+use orbit_raft::NodeId;
 use orbit_wire::node::question;
 use tokio::runtime::Handle;
 use tokio::sync::broadcast;
@@ -46,19 +46,19 @@ impl ReadCancellations {
 }
 
 /// Cancels a read on a peer when it is dropped, unless it is disarmed.
-pub(super) struct CancelOnDrop<'a, E: Environment> {
-    pub(super) peers: &'a PeerClient<E>,
+pub(super) struct CancelOnDrop<'a> {
+    pub(super) peers: &'a PeerClient,
     pub(super) node: NodeId,
     pub(super) read_id: Option<u64>,
 }
 
-impl<E: Environment> CancelOnDrop<'_, E> {
+impl CancelOnDrop<'_> {
     pub(super) fn disarm(&mut self) {
         self.read_id = None;
     }
 }
 
-impl<E: Environment> Drop for CancelOnDrop<'_, E> {
+impl Drop for CancelOnDrop<'_> {
     fn drop(&mut self) {
         if let Some(read_id) = self.read_id.filter(|_| self.node != self.peers.me)
             && let Ok(runtime) = Handle::try_current()

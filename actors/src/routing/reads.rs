@@ -3,7 +3,6 @@
 //! - `state`: the state, units, payloads and runs; `history`: pages of events
 //! - `lookups`: owners, tokens and traces, most of which need no catch-up
 
-use orbit_raft::Environment;
 use orbit_wire::node::Stall;
 
 use super::{LocalReplica, ReadRegistry};
@@ -16,13 +15,13 @@ mod history;
 mod lookups;
 mod state;
 
-pub(crate) fn register<E: Environment>(reads: &mut ReadRegistry<E>) {
+pub(crate) fn register(reads: &mut ReadRegistry) {
     history::register(reads);
     lookups::register(reads);
     state::register(reads);
 }
 
-impl<E: Environment> LocalReplica<E> {
+impl LocalReplica {
     /// Brings the replica up to date. Returns the reason for which the leader has set the execution aside, if it has.
     pub(super) async fn catch_up_on(&self, id: &str) -> Result<Option<String>> {
         Ok(self.catch_up_with_stall(id).await?.0)

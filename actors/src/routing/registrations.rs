@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use orbit_raft::disk::KeyRange;
 use orbit_raft::internal::PartKind;
-use orbit_raft::{Environment, Part, Write};
+use orbit_raft::{Part, Write};
 use tokio::time::Instant;
 
 use super::{Router, wire};
@@ -25,7 +25,7 @@ const STORE_TIMEOUT: Duration = Duration::from_millis(500);
 /// Maximum entries deleted per commit, which keeps the commit below the size limit of a log entry.
 const DELETIONS_MAX: usize = 20_000;
 
-impl<E: Environment> Router<E> {
+impl Router {
     pub(crate) async fn store_registration(&self, session: &str, request: Register) {
         let row = table::encode(&wire::encode_register(Register { tokens: Vec::new(), ..request }));
         let voters = self.definitions.meta().status().voters;

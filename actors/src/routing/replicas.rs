@@ -3,9 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError, RwLock};
 
-use orbit_raft::internal::block_in_place;
+use orbit_raft::internal::{GroupHandle, block_in_place};
 use orbit_raft::state_store::read::Reader;
-use orbit_raft::{Environment, Group};
 
 use super::{Router, ShardClient};
 use crate::error::Result;
@@ -13,30 +12,30 @@ use crate::failure::not_leader;
 use crate::id::ShardId;
 use crate::shard::Shard;
 
-pub(super) type OpenReplicas<E> = RwLock<BTreeMap<ShardId, Arc<Shard<E>>>>;
+pub(super) type OpenReplicas = RwLock<BTreeMap<ShardId, Arc<Shard>>>;
 
-impl<E: Environment> Router<E> {
+impl Router {
     /// The replicas on this node, for its own health, metrics and leader duties. Requests use [`Self::shard`].
-    pub(crate) fn local_shards(&self) -> Vec<Arc<Shard<E>>> {
+    pub(crate) fn local_shards(&self) -> Vec<Arc<Shard>> {
         self.replicas.read().unwrap_or_else(PoisonError::into_inner).values().cloned().collect()
     }
 
-    pub(crate) fn local_shard(&self, shard: ShardId) -> Option<Arc<Shard<E>>> {
+    pub(crate) fn local_shard(&self, shard: ShardId) -> Option<Arc<Shard>> {
         self.replicas.read().unwrap_or_else(PoisonError::into_inner).get(&shard).cloned()
     }
 
     /// This node's replica, even if it is still catching up. Without one, the error makes a peer try another node.
-    pub(crate) fn local_replica(self: &Arc<Self>, shard: ShardId) -> Result<LocalReplica<E>> {
+    pub(crate) fn local_replica(self: &Arc<Self>, shard: ShardId) -> Result<LocalReplica> {
         Ok(LocalReplica { local: self.local_shard(shard).ok_or_else(not_leader)?, router: Arc::clone(self) })
     }
 
     /// This node's replica, if requests may use it.
-    pub(super) fn serving_replica(self: &Arc<Self>, shard: ShardId) -> Option<LocalReplica<E>> {
+    pub(super) fn serving_replica(self: &Arc<Self>, shard: ShardId) -> Option<LocalReplica> {
         let local = self.local_shard(shard).filter(|local| local.is_serving())?;
         Some(LocalReplica { local, router: Arc::clone(self) })
     }
 
-    pub(crate) fn add_replica(&self, replica: Arc<Shard<E>>) {
+    pub(crate) fn add_replica(&self, replica: Arc<Shard>) {
         self.replicas.write().unwrap_or_else(PoisonError::into_inner).insert(replica.context.shard, replica);
     }
 
@@ -47,27 +46,22 @@ impl<E: Environment> Router<E> {
 }
 
 /// A replica on this node, as reads and forwarded requests use it.
-pub(crate) struct LocalReplica<E: Environment> {
-    pub(crate) router: Arc<Router<E>>,
-    pub(crate) local: Arc<Shard<E>>,
+#[derive(Clone)]
+pub(crate) struct LocalReplica {
+    pub(crate) router: Arc<Router>,
+    pub(crate) local: Arc<Shard>,
 }
 
-impl<E: Environment> Clone for LocalReplica<E> {
-    fn clone(&self) -> Self {
-        Self { router: Arc::clone(&self.router), local: Arc::clone(&self.local) }
-    }
-}
-
-impl<E: Environment> LocalReplica<E> {
+impl LocalReplica {
     pub(crate) fn id(&self) -> ShardId {
         self.local.context.shard
     }
 
-    pub(crate) fn group(&self) -> &Group<E> {
+    pub(crate) fn group(&self) -> &GroupHandle {
         &self.local.context.group
     }
 
-    pub(crate) fn client(&self) -> ShardClient<E> {
+    pub(crate) fn client(&self) -> ShardClient {
         self.router.shard_at(self.id())
     }
 
@@ -82,13 +76,13 @@ impl<E: Environment> LocalReplica<E> {
     }
 
     /// The replica's group, once it has applied every acknowledged write.
-    pub(crate) async fn up_to_date(&self) -> Result<&Group<E>> {
+    pub(crate) async fn up_to_date(&self) -> Result<&GroupHandle> {
         self.router.peers.read_index(self.group(), None).await?;
         Ok(self.group())
     }
 
     /// Reads once the replica is up to date.
-    pub(crate) async fn read<T>(&self, read: impl FnOnce(&Group<E>) -> Result<T>) -> Result<T> {
+    pub(crate) async fn read<T>(&self, read: impl FnOnce(&GroupHandle) -> Result<T>) -> Result<T> {
         let group = self.up_to_date().await?;
         self.read_local(|| read(group)).await
     }

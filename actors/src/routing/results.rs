@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use orbit_raft::{Environment, NodeId};
+use orbit_raft::NodeId;
 use tokio::time::Instant;
 use workflow::command::Token;
 
@@ -16,7 +16,7 @@ use crate::error::{Code, Result};
 use crate::execution::{FreeSlots, Request, Response};
 use crate::failure::unexpected_response;
 
-impl<E: Environment> Router<E> {
+impl Router {
     /// Sends a result to the leader of its shard. `token` is `None` if the worker's token is malformed.
     pub(crate) async fn send_result(
         self: &Arc<Self>,

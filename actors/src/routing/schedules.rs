@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use orbit_raft::{Environment, Part};
+use orbit_raft::Part;
 use orbit_wire::engine::message::Body;
 use orbit_wire::engine::{ScheduleRecord, ScheduleReport};
 use prost::Message;
@@ -20,12 +20,12 @@ use crate::wire_format::Proto;
 /// Approximate maximum size of the records that one node contributes to a page.
 const LIST_BYTES_MAX: usize = 8 << 20;
 
-pub(crate) fn register<E: Environment>(reads: &mut ReadRegistry<E>) {
+pub(crate) fn register(reads: &mut ReadRegistry) {
     reads.add::<ReadSchedule>();
     reads.add_scatter::<ListSchedules>();
 }
 
-impl<E: Environment> Router<E> {
+impl Router {
     /// Up to `limit` schedules after the id `after`, and true if more follow. With `workflows`, only those that start
     /// one of them.
     pub(crate) async fn schedules(
@@ -43,7 +43,7 @@ impl<E: Environment> Router<E> {
     }
 }
 
-impl<E: Environment> ShardClient<E> {
+impl ShardClient {
     /// Reads a schedule, and the leader's time. Using this node's clock could fire or skip occurrences too early.
     pub(crate) async fn schedule(&self, id: &str) -> Result<(Option<StoredSchedule>, u64)> {
         let (rows, now_ms) = self.read(ReadSchedule { id: id.to_owned() }).await?;
@@ -81,7 +81,7 @@ impl<E: Environment> ShardClient<E> {
     }
 }
 
-impl<E: Environment> LocalReplica<E> {
+impl LocalReplica {
     /// Applies the reports in a batch to the schedule `id`, and removes them from the batch. Any other messages are for
     /// an execution that has the same id.
     pub(super) async fn receive_reports(&self, id: &str, batch: &mut MessageBatch) -> Result<()> {
@@ -149,7 +149,7 @@ impl ShardRead for ReadSchedule {
     const NAME: &'static str = "schedules.get";
     type Output = (Option<(Bytes, Bytes)>, u64);
 
-    async fn run<E: Environment>(&self, replica: &LocalReplica<E>) -> Result<Self::Output> {
+    async fn run(&self, replica: &LocalReplica) -> Result<Self::Output> {
         let leader = replica.router.peers.read_index(replica.group(), None).await?;
         let rows = replica.read_local(|| replica.group().read(|reader| schedule::rows(reader, &self.id))).await?;
         Ok((rows, leader.now_ms.unwrap_or_else(|| replica.now_ms())))
@@ -174,7 +174,7 @@ impl ScatterRead for ListSchedules {
     const NAME: &'static str = "schedules.list";
     type Output = Vec<ListItem>;
 
-    async fn run<E: Environment>(&self, replicas: &[LocalReplica<E>]) -> Result<Self::Output> {
+    async fn run(&self, replicas: &[LocalReplica]) -> Result<Self::Output> {
         let matches = |name: &str| self.workflows.as_ref().is_none_or(|names| names.iter().any(|one| one == name));
         let items = first_items(replicas, self.limit, listed_id, |_, reader| {
             let records = schedule::list(reader, matches, &self.after, self.limit)?;

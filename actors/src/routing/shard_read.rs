@@ -9,7 +9,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures::future::{BoxFuture, try_join_all};
 use orbit_raft::network::MESSAGE_BYTES_MAX;
-use orbit_raft::{Environment, Leadership, NodeId};
+use orbit_raft::{Leadership, NodeId};
 use orbit_wire::node::{ReadShards, answer, question};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -35,7 +35,7 @@ pub(crate) trait ShardRead: Serialize + DeserializeOwned + Send + Sync + 'static
     const IS_CANCELLABLE: bool = false;
     type Output: Serialize + DeserializeOwned + Send;
 
-    fn run<E: Environment>(&self, replica: &LocalReplica<E>) -> impl Future<Output = Result<Self::Output>> + Send;
+    fn run(&self, replica: &LocalReplica) -> impl Future<Output = Result<Self::Output>> + Send;
 }
 
 /// A read of many shards. Each node reads some of them, and the caller merges the outputs.
@@ -45,15 +45,15 @@ pub(crate) trait ScatterRead: Serialize + DeserializeOwned + Send + Sync + 'stat
     type Output: Serialize + DeserializeOwned + Send;
 
     /// `replicas` is not empty, and is ordered by shard id.
-    fn run<E: Environment>(&self, replicas: &[LocalReplica<E>]) -> impl Future<Output = Result<Self::Output>> + Send;
+    fn run(&self, replicas: &[LocalReplica]) -> impl Future<Output = Result<Self::Output>> + Send;
 }
 
-type Handler<E> = for<'a> fn(Bytes, &'a [LocalReplica<E>]) -> BoxFuture<'a, Result<Bytes>>;
+type Handler = for<'a> fn(Bytes, &'a [LocalReplica]) -> BoxFuture<'a, Result<Bytes>>;
 
 /// The reads that this node serves to its peers, by name.
-pub(crate) struct ReadRegistry<E: Environment>(BTreeMap<&'static str, Handler<E>>);
+pub(crate) struct ReadRegistry(BTreeMap<&'static str, Handler>);
 
-impl<E: Environment> ReadRegistry<E> {
+impl ReadRegistry {
     pub(super) fn new() -> Self {
         Self(BTreeMap::new())
     }
@@ -70,13 +70,13 @@ impl<E: Environment> ReadRegistry<E> {
         });
     }
 
-    fn insert(&mut self, name: &'static str, handler: Handler<E>) {
+    fn insert(&mut self, name: &'static str, handler: Handler) {
         let previous = self.0.insert(name, handler);
         debug_assert!(previous.is_none(), "two reads are named {name}");
     }
 }
 
-impl<E: Environment> ShardClient<E> {
+impl ShardClient {
     pub(crate) async fn read<R: ShardRead>(&self, read: R) -> Result<R::Output> {
         debug_assert!(self.router.reads.0.contains_key(R::NAME), "the read {} is not registered", R::NAME);
         let mut until = None;
@@ -106,13 +106,13 @@ impl<E: Environment> ShardClient<E> {
 }
 
 /// The shards of a scatter read, by where they can be read now.
-struct Targets<E: Environment> {
-    local: Vec<LocalReplica<E>>,
+struct Targets {
+    local: Vec<LocalReplica>,
     remote: BTreeMap<NodeId, Vec<ShardId>>,
     leaderless: Vec<ShardId>,
 }
 
-impl<E: Environment> Router<E> {
+impl Router {
     /// Reads all shards. The outputs cover each shard exactly once.
     pub(crate) async fn scatter<R: ScatterRead>(self: &Arc<Self>, read: R) -> Result<Vec<R::Output>> {
         self.scatter_to(0..self.shard_count(), read).await
@@ -150,7 +150,7 @@ impl<E: Environment> Router<E> {
         }
     }
 
-    fn targets(self: &Arc<Self>, mut shards: Vec<ShardId>) -> Targets<E> {
+    fn targets(self: &Arc<Self>, mut shards: Vec<ShardId>) -> Targets {
         shards.sort_unstable();
         shards.dedup();
         let mut targets = Targets { local: Vec::new(), remote: BTreeMap::new(), leaderless: Vec::new() };
@@ -227,10 +227,7 @@ impl<E: Environment> Router<E> {
 }
 
 /// Returns `None` if there are no replicas, or if one was deleted meanwhile.
-async fn read_local_replicas<E: Environment, R: ScatterRead>(
-    read: &R,
-    replicas: &[LocalReplica<E>],
-) -> Result<Option<R::Output>> {
+async fn read_local_replicas<R: ScatterRead>(read: &R, replicas: &[LocalReplica]) -> Result<Option<R::Output>> {
     if replicas.is_empty() {
         return Ok(None);
     }

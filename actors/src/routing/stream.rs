@@ -7,7 +7,6 @@
 
 use std::sync::Arc;
 
-use orbit_raft::Environment;
 use orbit_wire::api as pb;
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
@@ -23,14 +22,14 @@ mod listeners;
 
 pub(crate) use listeners::{Listeners, StreamListener};
 
-pub(crate) fn register<E: Environment>(reads: &mut ReadRegistry<E>) {
+pub(crate) fn register(reads: &mut ReadRegistry) {
     reads.add::<OpenStream>();
     reads.add::<GetUpdates>();
     reads.add::<feed::PollChanges>();
     reads.add::<feed::ConfirmQuorum>();
 }
 
-impl<E: Environment> ShardClient<E> {
+impl ShardClient {
     /// Resolves the start of a stream with a linearizable read, and registers the stream.
     pub(crate) async fn open_stream(
         &self,
@@ -70,7 +69,7 @@ impl ShardRead for OpenStream {
     const NAME: &'static str = "stream.open";
     type Output = StreamCursor;
 
-    async fn run<E: Environment>(&self, replica: &LocalReplica<E>) -> Result<StreamCursor> {
+    async fn run(&self, replica: &LocalReplica) -> Result<StreamCursor> {
         replica.read(|group| group.read(|reader| StreamCursor::open(reader, &self.request.0))).await
     }
 }
@@ -85,7 +84,7 @@ impl ShardRead for GetUpdates {
     const NAME: &'static str = "stream.updates";
     type Output = UpdatePage;
 
-    async fn run<E: Environment>(&self, replica: &LocalReplica<E>) -> Result<UpdatePage> {
+    async fn run(&self, replica: &LocalReplica) -> Result<UpdatePage> {
         let page = || {
             replica.group().read(|reader| {
                 let applied = applied_index(reader)?;

@@ -4,7 +4,6 @@ use std::cmp::Reverse;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use orbit_raft::Environment;
 use orbit_wire::api as pb;
 use serde::{Deserialize, Serialize};
 
@@ -16,12 +15,12 @@ use crate::id::ShardId;
 use crate::storage::topics;
 use crate::wire_format::Proto;
 
-pub(crate) fn register<E: Environment>(reads: &mut ReadRegistry<E>) {
+pub(crate) fn register(reads: &mut ReadRegistry) {
     reads.add::<ReadTopic>();
     reads.add_scatter::<ListUndelivered>();
 }
 
-impl<E: Environment> Router<E> {
+impl Router {
     /// The newest undelivered signals of a workflow.
     pub(crate) async fn undelivered_signals(
         self: &Arc<Self>,
@@ -51,7 +50,7 @@ impl ShardRead for ReadTopic {
     const NAME: &'static str = "topics.get";
     type Output = Proto<pb::ListKeyedSignalsResponse>;
 
-    async fn run<E: Environment>(&self, replica: &LocalReplica<E>) -> Result<Self::Output> {
+    async fn run(&self, replica: &LocalReplica) -> Result<Self::Output> {
         let mut list = replica.read_current_rows(|reader| view::of_topic(reader, &self.topic)).await?;
         view::truncate(&mut list, self.limit);
         Ok(Proto(list))
@@ -68,7 +67,7 @@ impl ScatterRead for ListUndelivered {
     const NAME: &'static str = "topics.undelivered";
     type Output = Vec<(ShardId, Proto<pb::KeyedSignal>)>;
 
-    async fn run<E: Environment>(&self, replicas: &[LocalReplica<E>]) -> Result<Self::Output> {
+    async fn run(&self, replicas: &[LocalReplica]) -> Result<Self::Output> {
         first_items(replicas, self.limit, newest_first, |shard, reader| {
             let signals = view::undelivered(reader, &self.workflow, self.limit)?;
             Ok(signals.into_iter().map(|signal| (shard, Proto(signal))).collect())

@@ -4,7 +4,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use orbit_raft::{Environment, Group, NodeId};
+use orbit_raft::NodeId;
+use orbit_raft::internal::GroupHandle;
 use orbit_wire::node::{self, answer, question};
 use tokio::time::Instant;
 
@@ -29,7 +30,7 @@ pub(crate) enum WaitCondition {
     Change(Position),
 }
 
-impl<E: Environment> ShardClient<E> {
+impl ShardClient {
     /// Waits until the condition holds, the deadline passes or the leader changes. The caller must then check the
     /// condition itself. Returns the local replica if it is known to have every write acknowledged before this call.
     pub(crate) async fn wait_for(
@@ -37,7 +38,7 @@ impl<E: Environment> ShardClient<E> {
         id: &Arc<str>,
         wanted: WaitCondition,
         until: Instant,
-    ) -> Result<Option<LocalReplica<E>>> {
+    ) -> Result<Option<LocalReplica>> {
         let local = self.local();
         if let Some(leader) = self.router.local_shard(self.id()).filter(|shard| shard.is_leader()) {
             let leader = LocalReplica { router: Arc::clone(&self.router), local: leader };
@@ -73,7 +74,7 @@ impl<E: Environment> ShardClient<E> {
     }
 }
 
-impl<E: Environment> LocalReplica<E> {
+impl LocalReplica {
     /// Handles a wait that another node has forwarded. The answer is a read index, if the wait has yielded one.
     pub(crate) async fn handle_forwarded_wait(&self, from: NodeId, question: node::Await) -> Result<answer::What> {
         if !self.local.is_leader() {
@@ -95,8 +96,8 @@ impl<E: Environment> LocalReplica<E> {
 }
 
 /// Returns a read index if a commit during the wait has confirmed the leadership.
-async fn wait_as_leader<E: Environment>(
-    replica: &LocalReplica<E>,
+async fn wait_as_leader(
+    replica: &LocalReplica,
     id: &Arc<str>,
     wanted: &WaitCondition,
     until: Instant,
@@ -121,7 +122,7 @@ async fn wait_as_leader<E: Environment>(
 }
 
 /// The history position on the local replica.
-pub(super) fn position<E: Environment>(group: &Group<E>, id: &str) -> Result<Position> {
+pub(super) fn position(group: &GroupHandle, id: &str) -> Result<Position> {
     let position = group.read(|reader| reader.position(id.as_bytes())).map_err(of_storage)?;
     Ok(position.map(|position| (position.run, position.seq)))
 }

@@ -1,7 +1,6 @@
 //! Gives an execution its own watermark, so that the messages of others may overtake its messages.
 
 use bytes::Bytes;
-use orbit_raft::Environment;
 use serde::{Deserialize, Serialize};
 
 use super::{LocalReplica, ReadRegistry, ShardClient, ShardRead};
@@ -11,11 +10,11 @@ use crate::format;
 use crate::id::ShardId;
 use crate::storage::{receiver_watermarks, table};
 
-pub(super) fn register<E: Environment>(reads: &mut ReadRegistry<E>) {
+pub(super) fn register(reads: &mut ReadRegistry) {
     reads.add::<ReadWatermarks>();
 }
 
-impl<E: Environment> ShardClient<E> {
+impl ShardClient {
     /// Returns true if the execution now has its own watermark for messages from `source`.
     pub(crate) async fn separate_watermark(&self, id: &str, source: ShardId) -> Result<bool> {
         self.require_format(format::RECEIVER_WATERMARKS)?;
@@ -35,7 +34,7 @@ impl ShardRead for ReadWatermarks {
     const NAME: &'static str = "messages.watermarks";
     type Output = (Option<Bytes>, Option<Bytes>);
 
-    async fn run<E: Environment>(&self, replica: &LocalReplica<E>) -> Result<Self::Output> {
+    async fn run(&self, replica: &LocalReplica) -> Result<Self::Output> {
         let (own, of_slot) = (receiver_watermarks::key(&self.id, self.source), table::inbox(&self.id, self.source));
         replica
             .read_current_rows(|rows| {

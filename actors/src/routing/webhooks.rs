@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::future::join_all;
-use orbit_raft::{Environment, NodeId, Part};
+use orbit_raft::{NodeId, Part};
 use orbit_wire::api::{ListWebhookDeliveriesResponse, WebhookDelivery};
 use orbit_wire::node::{answer, question};
 use serde::{Deserialize, Serialize};
@@ -28,7 +28,7 @@ const REFUSALS_MAX: usize = 20;
 /// Maximum wait for the refusals of another node.
 const PEER_TIMEOUT: Duration = Duration::from_secs(1);
 
-pub(crate) fn register<E: Environment>(reads: &mut ReadRegistry<E>) {
+pub(crate) fn register(reads: &mut ReadRegistry) {
     reads.add::<ReadReceipt>();
     reads.add_scatter::<ListDeliveries>();
 }
@@ -64,7 +64,7 @@ impl WebhookState {
     }
 }
 
-impl<E: Environment> Router<E> {
+impl Router {
     /// The webhooks in the local replica. It reads one row unless they have changed.
     pub(crate) fn local_webhooks(&self) -> Result<Arc<Catalog>> {
         self.definitions.meta().read(|reader| {
@@ -126,7 +126,7 @@ impl<E: Environment> Router<E> {
     }
 }
 
-impl<E: Environment> ShardClient<E> {
+impl ShardClient {
     /// The delivery that has had this effect, if there is one.
     pub(crate) async fn receipt(&self, effect_id: &str) -> Result<Option<WebhookDelivery>> {
         Ok(self.read(ReadReceipt { effect_id: effect_id.to_owned() }).await?.map(|receipt| receipt.0))
@@ -150,7 +150,7 @@ impl ShardRead for ReadReceipt {
     const NAME: &'static str = "webhooks.receipt";
     type Output = Option<Proto<WebhookDelivery>>;
 
-    async fn run<E: Environment>(&self, replica: &LocalReplica<E>) -> Result<Self::Output> {
+    async fn run(&self, replica: &LocalReplica) -> Result<Self::Output> {
         Ok(replica.read_current_rows(|reader| webhooks::receipt(reader, &self.effect_id)).await?.map(Proto))
     }
 }
@@ -165,7 +165,7 @@ impl ScatterRead for ListDeliveries {
     const NAME: &'static str = "webhooks.deliveries";
     type Output = Vec<(Bytes, Bytes)>;
 
-    async fn run<E: Environment>(&self, replicas: &[LocalReplica<E>]) -> Result<Self::Output> {
+    async fn run(&self, replicas: &[LocalReplica]) -> Result<Self::Output> {
         first_items(replicas, self.limit, row_key, |_, reader| webhooks::log(reader, &self.identity, self.limit)).await
     }
 }

@@ -13,7 +13,8 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
 use std::time::Duration;
 
 use futures::future::{BoxFuture, join_all};
-use orbit_raft::{Environment, Group, NodeId};
+use orbit_raft::NodeId;
+use orbit_raft::internal::GroupHandle;
 use orbit_wire::node::{self, answer, question, workers};
 use tokio::sync::Notify;
 use tokio::task::JoinHandle;
@@ -44,11 +45,11 @@ const SMALL_CLUSTER_MAX: usize = 5;
 type Responses = Vec<(NodeId, Option<node::WorkersAnswer>)>;
 
 /// This node's view of the cluster's workers.
-pub(crate) struct WorkerDirectory<E: Environment> {
-    peers: PeerClient<E>,
+pub(crate) struct WorkerDirectory {
+    peers: PeerClient,
     dispatcher: Dispatcher,
-    meta: Group<E>,
-    router: OnceLock<Weak<Router<E>>>,
+    meta: GroupHandle,
+    router: OnceLock<Weak<Router>>,
     /// Signalled when local tasks lack slots.
     demand: Notify,
     schedule: Mutex<DemandSchedule>,
@@ -68,14 +69,14 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-impl<E: Environment> fmt::Debug for WorkerDirectory<E> {
+impl fmt::Debug for WorkerDirectory {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("WorkerDirectory")
     }
 }
 
-impl<E: Environment> WorkerDirectory<E> {
-    pub(crate) fn new(peers: PeerClient<E>, dispatcher: Dispatcher, meta: Group<E>) -> Arc<Self> {
+impl WorkerDirectory {
+    pub(crate) fn new(peers: PeerClient, dispatcher: Dispatcher, meta: GroupHandle) -> Arc<Self> {
         Arc::new(Self {
             peers,
             dispatcher,
@@ -102,14 +103,14 @@ impl<E: Environment> WorkerDirectory<E> {
     }
 
     /// Connects the directory to the router and the dispatcher.
-    pub(super) fn attach(self: &Arc<Self>, router: Weak<Router<E>>) {
+    pub(super) fn attach(self: &Arc<Self>, router: Weak<Router>) {
         // Setting the router cannot fail, because it is created only once.
         let _ = self.router.set(router);
         // Give the dispatcher a weak reference, to avoid a reference cycle.
         self.dispatcher.set_peers(Arc::new(DirectoryPeers(Arc::downgrade(self))));
     }
 
-    fn router(&self) -> Option<Arc<Router<E>>> {
+    fn router(&self) -> Option<Arc<Router>> {
         self.router.get()?.upgrade()
     }
 
@@ -178,22 +179,22 @@ impl<E: Environment> WorkerDirectory<E> {
     }
 }
 
-impl<E: Environment> RemoteSessions for WorkerDirectory<E> {
+impl RemoteSessions for WorkerDirectory {
     fn refresh(&self, shard: ShardId) -> BoxFuture<'_, ()> {
         Box::pin(self.refresh_sessions(shard))
     }
 }
 
 /// Adapts the directory to the dispatcher's [`Peers`] trait.
-struct DirectoryPeers<E: Environment>(Weak<WorkerDirectory<E>>);
+struct DirectoryPeers(Weak<WorkerDirectory>);
 
-impl<E: Environment> fmt::Debug for DirectoryPeers<E> {
+impl fmt::Debug for DirectoryPeers {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("DirectoryPeers")
     }
 }
 
-impl<E: Environment> Peers for DirectoryPeers<E> {
+impl Peers for DirectoryPeers {
     fn fetch(&self, node: NodeId, session: Arc<str>, slots: Vec<Slot>) {
         let Some(workers) = self.0.upgrade() else { return };
         tokio::spawn(async move { workers.fetch(node, session, slots).await });
@@ -237,7 +238,7 @@ fn unknown(session: String) -> node::WorkersAnswer {
     node::WorkersAnswer { unknown: vec![session], ..Default::default() }
 }
 
-impl<E: Environment> Router<E> {
+impl Router {
     /// Returns those of the `dead` tokens whose dispatch has certainly ended: malformed tokens, and tokens of a shard
     /// whose leadership this node can confirm. The check is needed because a deposed leader wrongly considers its
     /// successor's tokens dead.

@@ -11,7 +11,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use orbit_raft::Environment;
 use ractor::{ActorProcessingErr, ActorRef};
 use workflow::state::Execution;
 
@@ -27,7 +26,7 @@ const FORCED_CANCEL_WAIT: Duration = Duration::from_secs(1);
 
 /// Returns the input if its execution may receive it. If the execution is set aside and must not receive the input,
 /// rejects the input.
-pub(super) fn admit<E: Environment>(context: &Context<E>, id: &str, envelope: Envelope) -> Option<Envelope> {
+pub(super) fn admit(context: &Context, id: &str, envelope: Envelope) -> Option<Envelope> {
     match context.set_aside.reason(id) {
         None => return Some(envelope),
         // Release the permit: the input may wait for a long time, and must not count towards the shard's limits.
@@ -45,7 +44,7 @@ fn admits(reason: &Reason, input: &Input) -> bool {
     }
 }
 
-fn reject<E: Environment>(context: &Context<E>, reason: &Reason, envelope: Envelope) {
+fn reject(context: &Context, reason: &Reason, envelope: Envelope) {
     match &envelope.input {
         // Withdraw the task, so that other executions get the slot.
         Input::Offer(ready, _) => context.dispatcher.withdraw(context.shard, &ready.queue, &ready.order, &ready.unit),
@@ -60,7 +59,7 @@ fn reject<E: Environment>(context: &Context<E>, reason: &Reason, envelope: Envel
 }
 
 /// Sets aside this shard's executions that have crashed this node, unless another leader has ended them.
-pub(super) fn restore_culprits<E: Environment>(context: &Context<E>) {
+pub(super) fn restore_culprits(context: &Context) {
     let culprits = context.journal.culprits().into_iter();
     for (id, crashed_at_ms) in culprits.filter(|(id, _)| shard_of(id, context.shards) == context.shard) {
         // Forget the execution's crashes if it has ended, or if its id belongs to a newer execution by now.
@@ -73,7 +72,7 @@ pub(super) fn restore_culprits<E: Environment>(context: &Context<E>) {
     }
 }
 
-impl<E: Environment> ShardState<E> {
+impl ShardState {
     /// Sets aside executions whose decision has become slow, and releases those whose slow decision has ended.
     pub(super) async fn watch_decisions(&mut self, myself: &ActorRef<ShardMsg>) -> Result<(), ActorProcessingErr> {
         self.release_recovered(myself);

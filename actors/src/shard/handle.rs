@@ -3,7 +3,6 @@
 use std::fmt;
 use std::sync::Arc;
 
-use orbit_raft::Environment;
 use ractor::ActorRef;
 use workflow::command::Token;
 use workflow::event::{Queue, UncertainReason};
@@ -14,20 +13,20 @@ use crate::execution::{Input, Request, ShardMsg};
 use crate::id::shard_of;
 use crate::storage::Ready;
 
-pub(crate) struct ActorHandle<E: Environment> {
+pub(crate) struct ActorHandle {
     pub(crate) shard: ActorRef<ShardMsg>,
-    pub(crate) context: Arc<Context<E>>,
+    pub(crate) context: Arc<Context>,
     /// Total number of shards.
     pub(crate) shards: u16,
 }
 
-impl<E: Environment> fmt::Debug for ActorHandle<E> {
+impl fmt::Debug for ActorHandle {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Sink").field("shard", &self.context.shard).finish_non_exhaustive()
     }
 }
 
-impl<E: Environment> ShardHandle for ActorHandle<E> {
+impl ShardHandle for ActorHandle {
     fn offer(&self, ready: Ready, slot: Slot) {
         let id = Arc::clone(&ready.unit.execution_id);
         // If the shard actor has stopped, dropping the message frees the slot.

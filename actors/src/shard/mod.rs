@@ -3,12 +3,11 @@
 //! The shard actor spawns execution actors on demand as its children, evicts idle ones, and stops them all when
 //! leadership ends. A crash of one execution actor affects neither the shard nor the other executions.
 
-use std::marker::PhantomData;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use orbit_raft::{Environment, Leadership, Term};
+use orbit_raft::{Leadership, Term};
 use ractor::{Actor, ActorProcessingErr, ActorRef, SupervisionEvent};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
@@ -44,17 +43,11 @@ const JOURNAL_TIME: Duration = Duration::from_secs(60);
 const WAITING_MAX: u64 = 1_000;
 
 #[derive(Debug)]
-pub(crate) struct ShardActor<E>(PhantomData<fn() -> E>);
-
-impl<E> Default for ShardActor<E> {
-    fn default() -> Self {
-        Self(PhantomData)
-    }
-}
+pub(crate) struct ShardActor;
 
 #[derive(Debug)]
-pub(crate) struct ShardArgs<E: Environment> {
-    pub(crate) context: Arc<Context<E>>,
+pub(crate) struct ShardArgs {
+    pub(crate) context: Arc<Context>,
     /// True while this node leads the shard.
     pub(crate) leads: watch::Sender<bool>,
     pub(crate) resident_max: usize,
@@ -62,8 +55,8 @@ pub(crate) struct ShardArgs<E: Environment> {
 }
 
 #[derive(Debug)]
-pub(crate) struct ShardState<E: Environment> {
-    context: Arc<Context<E>>,
+pub(crate) struct ShardState {
+    context: Arc<Context>,
     leads: watch::Sender<bool>,
     leading: Option<LeaderState>,
     resident_max: usize,
@@ -86,22 +79,18 @@ impl Drop for LeaderState {
     }
 }
 
-impl<E: Environment> Drop for ShardState<E> {
+impl Drop for ShardState {
     fn drop(&mut self) {
         self.watcher.abort();
     }
 }
 
-impl<E: Environment> Actor for ShardActor<E> {
+impl Actor for ShardActor {
     type Msg = ShardMsg;
-    type State = ShardState<E>;
-    type Arguments = ShardArgs<E>;
+    type State = ShardState;
+    type Arguments = ShardArgs;
 
-    async fn pre_start(
-        &self,
-        myself: ActorRef<ShardMsg>,
-        args: ShardArgs<E>,
-    ) -> Result<ShardState<E>, ActorProcessingErr> {
+    async fn pre_start(&self, myself: ActorRef<ShardMsg>, args: ShardArgs) -> Result<ShardState, ActorProcessingErr> {
         let ShardArgs { context, leads, resident_max: alive_max, resident_bytes_max: alive_bytes_max } = args;
         let (mut leadership, prepared) = (context.group.leadership(), Arc::clone(&context));
         let shard = myself.clone();
@@ -131,7 +120,7 @@ impl<E: Environment> Actor for ShardActor<E> {
         &self,
         myself: ActorRef<ShardMsg>,
         msg: ShardMsg,
-        state: &mut ShardState<E>,
+        state: &mut ShardState,
     ) -> Result<(), ActorProcessingErr> {
         match msg {
             ShardMsg::Deliver { id, envelope } => state.deliver(&myself, id, envelope).await?,
@@ -153,7 +142,7 @@ impl<E: Environment> Actor for ShardActor<E> {
         Ok(())
     }
 
-    async fn post_stop(&self, _: ActorRef<ShardMsg>, state: &mut ShardState<E>) -> Result<(), ActorProcessingErr> {
+    async fn post_stop(&self, _: ActorRef<ShardMsg>, state: &mut ShardState) -> Result<(), ActorProcessingErr> {
         state.resign();
         Ok(())
     }
@@ -162,7 +151,7 @@ impl<E: Environment> Actor for ShardActor<E> {
         &self,
         _: ActorRef<ShardMsg>,
         event: SupervisionEvent,
-        state: &mut ShardState<E>,
+        state: &mut ShardState,
     ) -> Result<(), ActorProcessingErr> {
         if let SupervisionEvent::ActorFailed(actor, error) = event {
             state.failed(&actor.get_id(), &error.to_string());
@@ -173,7 +162,7 @@ impl<E: Environment> Actor for ShardActor<E> {
 
 /// Fetches the definitions and the in-flight tasks of remote sessions before a new leader makes any decision.
 /// Unresponsive nodes delay this only briefly.
-async fn prepare<E: Environment>(context: &Context<E>) {
+async fn prepare(context: &Context) {
     // Make the dispatcher resign the shard first. It may still hold the state of an earlier term, and would then treat
     // the tasks that later leaders dispatched as ended.
     context.dispatcher.resign(context.shard);
@@ -184,7 +173,7 @@ async fn prepare<E: Environment>(context: &Context<E>) {
     }
 }
 
-impl<E: Environment> ShardState<E> {
+impl ShardState {
     async fn deliver(
         &mut self,
         myself: &ActorRef<ShardMsg>,
@@ -218,7 +207,7 @@ impl<E: Environment> ShardState<E> {
                 queue: Arc::clone(&queue),
                 journal_until: leading.since + JOURNAL_TIME,
             };
-            let (actor, _) = Actor::spawn_linked(None, ExecutionActor::<E>::default(), args, myself.get_cell()).await?;
+            let (actor, _) = Actor::spawn_linked(None, ExecutionActor, args, myself.get_cell()).await?;
             leading.residents.insert(Arc::clone(&id), actor, queue);
         }
         leading.residents.send(&id, envelope);

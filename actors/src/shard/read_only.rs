@@ -15,7 +15,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use orbit_raft::{Environment, Leadership};
+use orbit_raft::Leadership;
 use ractor::ActorRef;
 
 use crate::context::Context;
@@ -56,7 +56,7 @@ pub(crate) fn policy_for(input: &Input) -> ReadOnlyPolicy {
 }
 
 /// Waits until the shard is writable. An input with the `Hold` policy is rejected after [`HOLD_TIME`].
-pub(super) async fn until_writable<E: Environment>(context: &Context<E>, policy: ReadOnlyPolicy) -> Result<()> {
+pub(super) async fn until_writable(context: &Context, policy: ReadOnlyPolicy) -> Result<()> {
     let writable = context.until_writable();
     if policy == ReadOnlyPolicy::Hold {
         return tokio::time::timeout(HOLD_TIME, writable).await.map_err(|_| failure::read_only());
@@ -66,8 +66,8 @@ pub(super) async fn until_writable<E: Environment>(context: &Context<E>, policy:
 }
 
 /// Applies the read-only policy. Returns the input if it is accepted.
-pub(super) fn apply_policy<E: Environment>(
-    context: &Arc<Context<E>>,
+pub(super) fn apply_policy(
+    context: &Arc<Context>,
     shard: &ActorRef<ShardMsg>,
     id: Arc<str>,
     envelope: Envelope,

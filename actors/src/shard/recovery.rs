@@ -4,7 +4,6 @@
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-use orbit_raft::Environment;
 use orbit_raft::disk::KeyRange;
 use orbit_raft::failpoint::{self, Failpoint};
 use orbit_raft::state_store::read::Reader;
@@ -28,10 +27,7 @@ use crate::storage::{Ready, claims, search_index, table};
 const WINDOW: usize = 1_000;
 
 /// Restores in-flight tasks and queues to the dispatcher, and restarts the timers. Runs once per term.
-pub(crate) fn recover_tasks_and_timers<E: Environment>(
-    context: &Arc<Context<E>>,
-    shard: &ActorRef<ShardMsg>,
-) -> Result<()> {
+pub(crate) fn recover_tasks_and_timers(context: &Arc<Context>, shard: &ActorRef<ShardMsg>) -> Result<()> {
     let handle = ActorHandle { shard: shard.clone(), context: Arc::clone(context), shards: context.shards };
     context.dispatcher.lead(context.shard, Arc::new(handle));
     if !failpoint::is_active(Failpoint::HandOversForgotten) {
@@ -46,13 +42,13 @@ pub(crate) fn recover_tasks_and_timers<E: Environment>(
 }
 
 /// Resumes decisions that were split over several commits, and counts the unfinished executions. Runs once per term.
-pub(crate) fn recover_executions<E: Environment>(context: &Context<E>, shard: &ActorRef<ShardMsg>) -> Result<()> {
+pub(crate) fn recover_executions(context: &Context, shard: &ActorRef<ShardMsg>) -> Result<()> {
     resume_unfinished(context, shard)?;
     count_active(context)
 }
 
 /// Notes whether the shard has claims, and wakes the loops that serve them, which may have missed the new term.
-pub(crate) fn detect_claims<E: Environment>(context: &Context<E>) {
+pub(crate) fn detect_claims(context: &Context) {
     let is_empty = context.group.read(|reader| reader.range(&claims::all(), 1)).is_ok_and(|rows| rows.is_empty());
     context.limits.had_claims.store(!is_empty, std::sync::atomic::Ordering::Release);
     let revision = context.group.read(claims::adopted_revision).unwrap_or_default();
@@ -61,7 +57,7 @@ pub(crate) fn detect_claims<E: Environment>(context: &Context<E>) {
     context.limits.needs_review.notify_one();
 }
 
-fn restore_in_flight<E: Environment>(context: &Context<E>) -> Result<()> {
+fn restore_in_flight(context: &Context) -> Result<()> {
     let rows = context.group.read(|reader| reader.range(&table::all_in_flight(), usize::MAX)).map_err(of_storage)?;
     let now_ms = context.group.now_ms();
     let mut held = Vec::with_capacity(rows.len());
@@ -86,7 +82,7 @@ fn restore_in_flight<E: Environment>(context: &Context<E>) -> Result<()> {
 }
 
 /// True if a step that encloses the unit is closing.
-fn should_stop<E: Environment>(context: &Context<E>, token: &Token, unit: &str) -> Result<bool> {
+fn should_stop(context: &Context, token: &Token, unit: &str) -> Result<bool> {
     let rows = RunRows::shared(context.group.clone(), Arc::from(&*token.execution_id), token.run);
     let state = Execution::asleep(&rows).map_err(of_storage)?;
     let stop = state.is_some_and(|state| state.outermost_closing(unit).is_some());
@@ -94,7 +90,7 @@ fn should_stop<E: Environment>(context: &Context<E>, token: &Token, unit: &str) 
 }
 
 /// Reads the oldest tasks of a queue for the dispatcher, except those of executions that are set aside.
-pub(crate) fn refill<E: Environment>(context: &Context<E>, queue: &Queue) -> Result<()> {
+pub(crate) fn refill(context: &Context, queue: &Queue) -> Result<()> {
     let set_aside = context.set_aside.ids();
     let (mut window, mut failure) = (Vec::new(), None);
     let visit = |key: &[u8], value: &[u8]| {
@@ -119,7 +115,7 @@ fn ready_task(key: &[u8], value: &[u8]) -> Result<Ready> {
     Ok(Ready { queue, order, unit, attempt: row.attempt })
 }
 
-fn resume_unfinished<E: Environment>(context: &Context<E>, shard: &ActorRef<ShardMsg>) -> Result<()> {
+fn resume_unfinished(context: &Context, shard: &ActorRef<ShardMsg>) -> Result<()> {
     let range: KeyRange = table::all_unfinished();
     let rows = context.group.read(|reader| reader.range(&range, usize::MAX)).map_err(of_storage)?;
     for id in rows.iter().filter_map(|(key, _)| table::unfinished_id(key)) {
@@ -131,7 +127,7 @@ fn resume_unfinished<E: Environment>(context: &Context<E>, shard: &ActorRef<Shar
 
 /// Counts the unfinished executions from the search index. While that index is still being built for data from an older
 /// release, counts them from the execution list.
-fn count_active<E: Environment>(context: &Context<E>) -> Result<()> {
+fn count_active(context: &Context) -> Result<()> {
     let alive = context.group.read(|reader| {
         if reader.get(&search_index::complete_marker()).map_err(of_storage)?.is_none() {
             return count_listed(reader);

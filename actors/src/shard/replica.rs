@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use orbit_raft::internal::PartKind;
-use orbit_raft::{Applied, Environment, Leadership, Part, ProposeError};
+use orbit_raft::{Applied, Leadership, Part, ProposeError};
 use orbit_wire::store::write::Op;
 use ractor::ActorRef;
 use tokio::sync::{oneshot, watch};
@@ -19,8 +19,8 @@ use crate::storage::{schedule, table, topics};
 
 /// A shard as the node sees it.
 #[derive(Debug)]
-pub(crate) struct Shard<E: Environment> {
-    pub(crate) context: Arc<Context<E>>,
+pub(crate) struct Shard {
+    pub(crate) context: Arc<Context>,
     /// The shard's actor. It is replaced when the actor restarts after a crash.
     pub(crate) actor: watch::Sender<Option<ActorRef<ShardMsg>>>,
     /// True while this node leads the shard.
@@ -31,8 +31,8 @@ pub(crate) struct Shard<E: Environment> {
     serving: AtomicBool,
 }
 
-impl<E: Environment> Shard<E> {
-    pub(crate) fn new(context: Context<E>, resident_max: usize, resident_bytes_max: Arc<AtomicUsize>) -> Self {
+impl Shard {
+    pub(crate) fn new(context: Context, resident_max: usize, resident_bytes_max: Arc<AtomicUsize>) -> Self {
         Self {
             context: Arc::new(context),
             actor: watch::Sender::new(None),
@@ -152,7 +152,7 @@ impl<E: Environment> Shard<E> {
         let outbox_slots: Vec<_> = keys.filter_map(table::outbox_slot).collect();
         let has_batch = parts.iter().any(|part| part.kind == u32::from(PartKind::Batch));
         let commit = tokio::spawn(async move {
-            let outcome = context.group.propose_in(term, parts, || _ = report_overdue.send(())).await;
+            let outcome = context.group.propose_in(term, parts, Box::new(|| _ = report_overdue.send(()))).await;
             if has_batch {
                 context.batches.notify_one();
             }

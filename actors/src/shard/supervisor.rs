@@ -1,28 +1,20 @@
 //! The root actor of a replica. It starts the shard actor, and restarts it after a crash.
 
-use std::marker::PhantomData;
 use std::sync::Arc;
 
-use orbit_raft::Environment;
 use ractor::{Actor, ActorProcessingErr, ActorRef, SupervisionEvent};
 
 use super::{Shard, ShardActor, ShardArgs};
 
 #[derive(Debug)]
-pub(crate) struct Supervisor<E>(PhantomData<fn() -> E>);
+pub(crate) struct Supervisor;
 
-impl<E> Default for Supervisor<E> {
-    fn default() -> Self {
-        Self(PhantomData)
-    }
-}
-
-impl<E: Environment> Actor for Supervisor<E> {
+impl Actor for Supervisor {
     type Msg = ();
-    type State = Arc<Shard<E>>;
-    type Arguments = Arc<Shard<E>>;
+    type State = Arc<Shard>;
+    type Arguments = Arc<Shard>;
 
-    async fn pre_start(&self, myself: ActorRef<()>, shard: Arc<Shard<E>>) -> Result<Self::State, ActorProcessingErr> {
+    async fn pre_start(&self, myself: ActorRef<()>, shard: Arc<Shard>) -> Result<Self::State, ActorProcessingErr> {
         start(&myself, &shard).await?;
         Ok(shard)
     }
@@ -42,14 +34,14 @@ impl<E: Environment> Actor for Supervisor<E> {
     }
 }
 
-async fn start<E: Environment>(supervisor: &ActorRef<()>, shard: &Shard<E>) -> Result<(), ActorProcessingErr> {
+async fn start(supervisor: &ActorRef<()>, shard: &Shard) -> Result<(), ActorProcessingErr> {
     let args = ShardArgs {
         context: Arc::clone(&shard.context),
         leads: shard.leads.clone(),
         resident_max: shard.resident_max,
         resident_bytes_max: Arc::clone(&shard.resident_bytes_max),
     };
-    let (actor, _) = Actor::spawn_linked(None, ShardActor::<E>::default(), args, supervisor.get_cell()).await?;
+    let (actor, _) = Actor::spawn_linked(None, ShardActor, args, supervisor.get_cell()).await?;
     shard.actor.send_replace(Some(actor));
     Ok(())
 }

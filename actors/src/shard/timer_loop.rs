@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use orbit_raft::Environment;
 use ractor::ActorRef;
 use workflow::key::Key;
 use workflow::state::Execution;
@@ -26,7 +25,7 @@ const OVERTAKING_EVENTS_MAX: u64 = 10_000;
 const OVERTAKING_BYTES_MAX: u64 = 8 << 20;
 
 /// Sends due timers to the shard actor until aborted.
-pub(crate) async fn run<E: Environment>(context: Arc<Context<E>>, shard: ActorRef<ShardMsg>) {
+pub(crate) async fn run(context: Arc<Context>, shard: ActorRef<ShardMsg>) {
     let timers = &context.timers;
     loop {
         // Hold back due timers until the shard is writable.
@@ -73,7 +72,7 @@ pub(crate) async fn run<E: Environment>(context: Arc<Context<E>>, shard: ActorRe
 }
 
 /// Takes up to `limit` due timers. At least half of the chunk goes to the oldest ones, so that they cannot starve.
-fn take_chunk<E: Environment>(context: &Context<E>, now_ms: u64, limit: usize) -> Option<Vec<Timer>> {
+fn take_chunk(context: &Context, now_ms: u64, limit: usize) -> Option<Vec<Timer>> {
     let of_run = |timer: &Timer| timers_of_run(context, &timer.unit).unwrap_or_default();
     let mut due = context.timers.take_overtaking(now_ms, limit / 2, of_run)?;
     due.extend(context.timers.take_due(&context.group, now_ms, limit - due.len())?);
@@ -82,7 +81,7 @@ fn take_chunk<E: Environment>(context: &Context<E>, now_ms: u64, limit: usize) -
 
 /// All timers of a unit's run. `None` if the run is too large or unreadable; its timers then fire in the order of the
 /// timer table.
-fn timers_of_run<E: Environment>(context: &Context<E>, unit: &UnitRef) -> Option<BTreeSet<Timer>> {
+fn timers_of_run(context: &Context, unit: &UnitRef) -> Option<BTreeSet<Timer>> {
     let rows = RunRows::outline(context.group.clone(), Arc::clone(&unit.execution_id), unit.run);
     let state = Execution::asleep(&rows).ok()??;
     if state.head.seq > OVERTAKING_EVENTS_MAX || state.head.history_bytes > OVERTAKING_BYTES_MAX {

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use orbit_raft::Part;
 use orbit_raft::disk::KeyRange;
 use orbit_raft::internal::PartKind;
-use orbit_raft::{Environment, Part};
 use orbit_wire::engine::message::Body;
 use prost::Message as _;
 
@@ -19,7 +19,7 @@ use crate::storage::{table, topics};
 const QUEUE_TIMEOUT: Duration = Duration::from_secs(5);
 const WITHDRAWALS_PER_COMMIT: usize = 256;
 
-impl<E: Environment> Shard<E> {
+impl Shard {
     /// Applies `change` to a topic that this shard owns, and waits for the commit.
     pub(crate) async fn change_topic<T>(
         &self,

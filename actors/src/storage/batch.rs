@@ -8,10 +8,10 @@ use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
 use bytes::Bytes;
-use orbit_raft::internal::PartKind;
+use orbit_raft::internal::{GroupHandle, PartKind};
 use orbit_raft::state_store::key::{Table, hashed};
 use orbit_raft::state_store::read::Reader;
-use orbit_raft::{Environment, Group, Part, Write};
+use orbit_raft::{Part, Write};
 use orbit_wire::engine::batch_record::Action;
 use orbit_wire::engine::{
     BatchCancel, BatchDelete, BatchFilter, BatchIds, BatchMigrate, BatchPause, BatchRecord, BatchRedrive, BatchResume,
@@ -73,8 +73,8 @@ fn outline(mut record: BatchRecord) -> BatchRecord {
 }
 
 /// The outlines of the newest batches whose ids are below `before`. Batch ids sort by creation time.
-pub(crate) fn newest<'g, E: Environment>(
-    groups: impl Iterator<Item = &'g Group<E>>,
+pub(crate) fn newest<'g>(
+    groups: impl Iterator<Item = &'g GroupHandle>,
     before: Option<&str>,
     limit: usize,
     scope: Option<&[String]>,
@@ -117,11 +117,11 @@ pub(crate) fn ids(reader: &Reader<'_>, id: &str, page: u32) -> Result<Option<Vec
 }
 
 /// A batch record, both as stored bytes for a conditional write and in decoded form.
-pub(crate) fn read<E: Environment>(group: &Group<E>, id: &str) -> Result<(Bytes, BatchRecord)> {
+pub(crate) fn read(group: &GroupHandle, id: &str) -> Result<(Bytes, BatchRecord)> {
     decode(row(group, id)?)
 }
 
-pub(crate) fn row<E: Environment>(group: &Group<E>, id: &str) -> Result<Bytes> {
+pub(crate) fn row(group: &GroupHandle, id: &str) -> Result<Bytes> {
     let stored = group.read(|reader| reader.get(&table::batch(id))).map_err(of_storage)?;
     stored.ok_or_else(|| Error::new(Code::NotFound, format!("there is no batch {id}; check the id")))
 }
@@ -132,7 +132,7 @@ pub(crate) fn decode(stored: Bytes) -> Result<(Bytes, BatchRecord)> {
 }
 
 /// The number of unfinished batches.
-pub(crate) fn count_open<E: Environment>(group: &Group<E>) -> Result<usize> {
+pub(crate) fn count_open(group: &GroupHandle) -> Result<usize> {
     let rows = group.read(|reader| reader.range(&table::batches(), usize::MAX)).map_err(of_storage)?;
     let records = rows.iter().filter_map(|(_, value)| table::decode::<BatchRecord>("batches", value).ok());
     Ok(records.filter(|record| record.finished_at_ms.is_none()).count())

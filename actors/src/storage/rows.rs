@@ -7,8 +7,8 @@ use std::ops::ControlFlow;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use orbit_raft::disk::KeyRange;
+use orbit_raft::internal::GroupHandle;
 use orbit_raft::state_store::read::Reader;
-use orbit_raft::{Environment, Group};
 use workflow::internal::{Envelope, PayloadRef, RowDetail, note_cached};
 use workflow::state::{Head, ReadRows, RowError, RowKind, StoredRow};
 use workflow::value::Payload;
@@ -35,8 +35,8 @@ impl Failure {
 }
 
 /// Reads the rows of a run on demand, from the latest applied state.
-pub(crate) struct RunRows<E: Environment> {
-    group: Group<E>,
+pub(crate) struct RunRows {
+    group: GroupHandle,
     id: Arc<str>,
     run: u32,
     detail: RowDetail,
@@ -44,23 +44,23 @@ pub(crate) struct RunRows<E: Environment> {
     failure: Failure,
 }
 
-impl<E: Environment> RunRows<E> {
+impl RunRows {
     /// Creates a reader that all tables of the run share.
-    pub(crate) fn shared(group: Group<E>, id: Arc<str>, run: u32) -> Arc<dyn ReadRows> {
+    pub(crate) fn shared(group: GroupHandle, id: Arc<str>, run: u32) -> Arc<dyn ReadRows> {
         Self::with_detail(group, id, run, RowDetail::Complete)
     }
 
     /// Like [`shared`](Self::shared), for a caller that uses no payloads.
-    pub(crate) fn outline(group: Group<E>, id: Arc<str>, run: u32) -> Arc<dyn ReadRows> {
+    pub(crate) fn outline(group: GroupHandle, id: Arc<str>, run: u32) -> Arc<dyn ReadRows> {
         Self::with_detail(group, id, run, RowDetail::Outline)
     }
 
-    fn with_detail(group: Group<E>, id: Arc<str>, run: u32, detail: RowDetail) -> Arc<dyn ReadRows> {
+    fn with_detail(group: GroupHandle, id: Arc<str>, run: u32, detail: RowDetail) -> Arc<dyn ReadRows> {
         Arc::new(Self { group, id, run, detail, payloads: Mutex::default(), failure: Failure::default() })
     }
 }
 
-impl<E: Environment> fmt::Debug for RunRows<E> {
+impl fmt::Debug for RunRows {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("RunRows").field("id", &self.id).field("run", &self.run).finish_non_exhaustive()
     }
@@ -70,7 +70,7 @@ fn unreadable(error: impl fmt::Display) -> RowError {
     RowError::Unreadable(error.to_string())
 }
 
-impl<E: Environment> ReadRows for RunRows<E> {
+impl ReadRows for RunRows {
     fn get(&self, kind: RowKind, key: &[u8]) -> Result<Option<Vec<u8>>, RowError> {
         let key = table::run_state(&self.id, self.run, kind, key);
         let row = self.group.read(|reader| reader.get(&key)).map_err(unreadable)?;

@@ -7,8 +7,9 @@ use std::time::Duration;
 
 use opentelemetry::KeyValue;
 use opentelemetry::metrics::{AsyncInstrument, Meter};
+use orbit_raft::NodeId;
 use orbit_raft::disk::KeyRange;
-use orbit_raft::{Environment, Group, NodeId};
+use orbit_raft::internal::GroupHandle;
 use orbit_wire::api::LimitUsage;
 use tokio::time::Instant;
 
@@ -57,7 +58,7 @@ impl Backlog {
         }
     }
 
-    pub(crate) fn add_shard<E: Environment>(&mut self, shard: ShardId, group: &Group<E>) -> Result<()> {
+    pub(crate) fn add_shard(&mut self, shard: ShardId, group: &GroupHandle) -> Result<()> {
         let status = group.status();
         let last = status.last_index.unwrap_or(0);
         for node in status.voters.union(&status.learners).filter(|node| Some(**node) != status.leader) {
@@ -68,11 +69,11 @@ impl Backlog {
         self.add_outbox(group, last)
     }
 
-    pub(crate) fn add_limit<E: Environment>(&mut self, group: &Group<E>, limit: &Limit) -> Result<()> {
+    pub(crate) fn add_limit(&mut self, group: &GroupHandle, limit: &Limit) -> Result<()> {
         group.read(|reader| add_usage(reader, limit.record.id, self.limits.entry(limit.name.clone()).or_default()))
     }
 
-    fn add_queues<E: Environment>(&mut self, group: &Group<E>) -> Result<()> {
+    fn add_queues(&mut self, group: &GroupHandle) -> Result<()> {
         for backlog in crate::storage::read::backlogs(group)? {
             let task = self.tasks.entry(backlog.queue.task).or_default();
             task.queued += backlog.tasks;
@@ -84,7 +85,7 @@ impl Backlog {
     /// Adds the number of outbox messages and the age of the oldest. The age comes from the log entry that wrote the
     /// message, whose index starts the message's number. If that entry is purged, the oldest remaining entry gives a
     /// lower bound.
-    fn add_outbox<E: Environment>(&mut self, group: &Group<E>, last_index: u64) -> Result<()> {
+    fn add_outbox(&mut self, group: &GroupHandle, last_index: u64) -> Result<()> {
         let mut oldest = u64::MAX;
         self.messages += count(group, &table::outbox(), |key| {
             let index = table::outbox_parts(key).and_then(|(_, number)| number.first_chunk().copied());
@@ -111,7 +112,7 @@ impl Backlog {
     }
 }
 
-fn count<E: Environment>(group: &Group<E>, range: &KeyRange, mut visit: impl FnMut(&[u8])) -> Result<u64> {
+fn count(group: &GroupHandle, range: &KeyRange, mut visit: impl FnMut(&[u8])) -> Result<u64> {
     let mut rows = 0;
     let scanned = group.read(|reader| {
         reader.scan(range, |key, _| {

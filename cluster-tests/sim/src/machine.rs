@@ -268,7 +268,7 @@ impl Machine {
         let engine = Engine::open_with(raft, settings, bootstraps.then_some(address), self.engine_options()).await?;
         *lock(&self.engine) = Some(engine.clone());
         let lifecycle = watch::Sender::new(Lifecycle::Started);
-        let (http, grpc) = routers(engine.clone(), &self.name, LIMITS, lifecycle.subscribe());
+        let (http, grpc) = routers((*engine).clone(), &self.name, LIMITS, lifecycle.subscribe());
         let closing = CancellationToken::new();
         let served =
             [(HTTP, http), (GRPC, grpc)].map(|(port, router)| tokio::spawn(serve(port, router, closing.clone())));

@@ -2,8 +2,6 @@
 
 use std::path::{Path, PathBuf};
 
-use orbit_raft::Production;
-
 use super::resources;
 use crate::auth::{CLIENT_RIGHTS, Right};
 use crate::error::Code;
@@ -49,7 +47,7 @@ fn permission_row(spec: &Spec) -> String {
 
 #[test]
 fn documented_permission_table_matches_the_registry() {
-    let (text, mut specs) = (page("permissions.md").1, resources::all::<Production>().specs().collect::<Vec<_>>());
+    let (text, mut specs) = (page("permissions.md").1, resources::all().specs().collect::<Vec<_>>());
     // Keep the order of the existing rows, and put new operations last.
     specs.sort_by_key(|spec| text.find(&format!("| `{}` |", spec.http)).unwrap_or(usize::MAX));
     check_table(
@@ -78,7 +76,7 @@ fn documented_error_tables_match_the_error_codes() {
 fn the_api_reference_has_one_section_per_operation() {
     let text = page("api.md").1;
     let mut sections: Vec<_> = text.lines().filter_map(|line| line.strip_prefix("### `")?.strip_suffix('`')).collect();
-    let mut routes: Vec<_> = resources::all::<Production>().specs().map(|spec| spec.http).collect();
+    let mut routes: Vec<_> = resources::all().specs().map(|spec| spec.http).collect();
     sections.sort_unstable();
     routes.sort_unstable();
     assert_eq!(sections, routes, "docs/api.md needs a heading \"### `METHOD /path`\" for each operation");

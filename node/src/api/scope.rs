@@ -2,7 +2,6 @@
 
 use orbit_actors::api::{ExecutionState, Register, StoredWorkflow, TaskVersion};
 use orbit_actors::internal::ExecutionQuery;
-use orbit_raft::Environment;
 use orbit_wire::api as pb;
 use workflow::document::{self, Format};
 
@@ -10,7 +9,7 @@ use super::Service;
 use crate::auth::{self, Right, WorkerScope, token_digest};
 use crate::error::{Code, Error, Result};
 
-impl<E: Environment> Service<E> {
+impl Service {
     pub(super) fn sees_all_workflows(&self) -> bool {
         self.access().client().is_none_or(|client| client.workflows.is_all())
     }

@@ -4,8 +4,7 @@ use std::sync::Arc;
 
 use axum::Router;
 use orbit_actors::api::NodeCondition;
-use orbit_actors::engine::Engine;
-use orbit_raft::Environment;
+use orbit_actors::internal::EngineCore;
 use tokio::sync::watch;
 use workflow::value::Payload;
 
@@ -29,8 +28,8 @@ pub struct Limits {
 
 /// The state that all requests share.
 #[derive(Debug)]
-pub(crate) struct Node<E: Environment> {
-    pub(crate) engine: Engine<E>,
+pub(crate) struct Node {
+    pub(crate) engine: EngineCore,
     pub(crate) limits: Limits,
     pub(crate) name: String,
     pub(crate) lifecycle: watch::Receiver<Lifecycle>,
@@ -45,20 +44,14 @@ pub(crate) struct Node<E: Environment> {
 /// A handle that acts on a node on behalf of one caller. Clones are cheap.
 ///
 /// A new handle has full access. For each request, the routers create a handle with the rights of the request's caller.
-#[derive(Debug)]
-pub struct Service<E: Environment> {
-    node: Arc<Node<E>>,
+#[derive(Clone, Debug)]
+pub(crate) struct Service {
+    node: Arc<Node>,
     access: Arc<Access>,
 }
 
-impl<E: Environment> Clone for Service<E> {
-    fn clone(&self) -> Self {
-        Self { node: Arc::clone(&self.node), access: Arc::clone(&self.access) }
-    }
-}
-
-impl<E: Environment> Service<E> {
-    pub(crate) fn of(node: Node<E>) -> Self {
+impl Service {
+    pub(crate) fn of(node: Node) -> Self {
         let node = Arc::new(node);
         let weak = Arc::downgrade(&node);
         node.counters.observe(move || Some(Self { node: weak.upgrade()?, access: Arc::default() }.health()));
@@ -95,11 +88,11 @@ impl<E: Environment> Service<E> {
         registry.into_routers(gateway, move |access| Self { node: Arc::clone(&node), access })
     }
 
-    pub(crate) fn node(&self) -> &Node<E> {
+    pub(crate) fn node(&self) -> &Node {
         &self.node
     }
 
-    pub(crate) fn engine(&self) -> &Engine<E> {
+    pub(crate) fn engine(&self) -> &EngineCore {
         &self.node.engine
     }
 
@@ -108,12 +101,12 @@ impl<E: Environment> Service<E> {
     }
 
     /// The size limits of requests.
-    pub fn limits(&self) -> Limits {
+    pub(crate) fn limits(&self) -> Limits {
         self.node.limits
     }
 
     /// The node's metrics.
-    pub fn counters(&self) -> &Counters {
+    pub(crate) fn counters(&self) -> &Counters {
         &self.node.counters
     }
 
@@ -127,7 +120,7 @@ impl<E: Environment> Service<E> {
     }
 
     /// The node's health.
-    pub fn health(&self) -> Health {
+    pub(crate) fn health(&self) -> Health {
         let engine = self.engine();
         let reason = engine.cut_off();
         let status = match *self.node.lifecycle.borrow() {
@@ -160,7 +153,8 @@ impl<E: Environment> Service<E> {
     /// time.
     pub(crate) async fn scrape(&self) -> Result<String> {
         let (service, lock) = (self.clone(), Arc::clone(&self.counters().scraping).lock_owned().await);
-        let text = E::spawn_blocking(move || (service.counters().text(&service.health()), lock).0).await;
+        let text =
+            self.engine().blocking_pool().run(move || (service.counters().text(&service.health()), lock).0).await;
         text.ok_or_else(|| Error::new(Code::Internal, "collecting the metrics failed"))
     }
 }

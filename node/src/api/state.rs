@@ -2,7 +2,6 @@
 
 use axum::response::Response;
 use orbit_actors::api::{ExecutionState, Summary};
-use orbit_raft::Environment;
 use orbit_wire::api as pb;
 use serde::Serialize;
 
@@ -27,7 +26,7 @@ struct FullState {
 }
 
 impl FullState {
-    async fn new<E: Environment>(service: &Service<E>, state: ExecutionState) -> Result<Self> {
+    async fn new(service: &Service, state: ExecutionState) -> Result<Self> {
         let (engine, Summary { execution_id, run, .. }) = (service.engine(), &state.summary);
         let may_read = service.access().allows(Right::Read);
         let trace_id = if may_read { engine.find_trace_id(execution_id, *run).await? } else { None };
@@ -35,11 +34,11 @@ impl FullState {
     }
 }
 
-pub(super) async fn response<E: Environment>(service: &Service<E>, state: ExecutionState) -> Result<Response> {
+pub(super) async fn response(service: &Service, state: ExecutionState) -> Result<Response> {
     response::ok(&FullState::new(service, state).await?)
 }
 
-pub(super) async fn message<E: Environment>(service: &Service<E>, state: ExecutionState) -> Result<pb::ExecutionState> {
+pub(super) async fn message(service: &Service, state: ExecutionState) -> Result<pb::ExecutionState> {
     let full = FullState::new(service, state).await?;
     // The state's own summary omits the error, so build the summary's error from the full one, with a truncated
     // message.

@@ -22,7 +22,6 @@ use futures::{FutureExt, StreamExt};
 use orbit_actors::api::{Delivery, Task};
 use orbit_actors::engine::Connection;
 use orbit_actors::internal::{decode_register, encode_task};
-use orbit_raft::Environment;
 use orbit_wire::worker::{
     Ack, NodeMessage, Result as WorkerResult, TaskHeartbeatRequest, WorkerMessage, result::Result as Outcome,
 };
@@ -65,8 +64,8 @@ enum Reply {
 }
 
 /// Reads the worker's hello message, and then serves the stream in a separate Tokio task.
-pub(super) async fn open<E: Environment>(
-    service: Service<E>,
+pub(super) async fn open(
+    service: Service,
     mut incoming: Streaming<WorkerMessage>,
 ) -> Result<Replies<NodeMessage>, Status> {
     let invalid = |message: &str| status(&Error::invalid(message));
@@ -102,8 +101,8 @@ enum Work {
     TaskHeartbeat(Arc<TaskHeartbeatRequest>),
 }
 
-struct WorkerStream<E: Environment> {
-    service: Service<E>,
+struct WorkerStream {
+    service: Service,
     connection: Connection,
     replies: ReplySender,
     /// The parts of the last received message whose processing has not started.
@@ -125,7 +124,7 @@ enum CloseReason {
     Refused(Status),
 }
 
-impl<E: Environment> WorkerStream<E> {
+impl WorkerStream {
     async fn serve(mut self, first: WorkerMessage, mut incoming: Streaming<WorkerMessage>) {
         let end = match self.take(first) {
             Err(end) => end,
@@ -274,7 +273,7 @@ fn collect(
     Ok((has_heartbeat || message != NodeMessage::default()).then_some(message))
 }
 
-fn process<E: Environment>(service: Service<E>, session: String, work: Work) -> BoxFuture<'static, Reply> {
+fn process(service: Service, session: String, work: Work) -> BoxFuture<'static, Reply> {
     match work {
         Work::Result(result, details) => async move {
             if let Some(heartbeat) = details {
@@ -296,7 +295,7 @@ fn process<E: Environment>(service: Service<E>, session: String, work: Work) -> 
     }
 }
 
-async fn task_heartbeat<E: Environment>(service: &Service<E>, heartbeat: &TaskHeartbeatRequest) -> Reply {
+async fn task_heartbeat(service: &Service, heartbeat: &TaskHeartbeatRequest) -> Reply {
     // Invalid details are dropped, but the heartbeat still counts.
     let details = heartbeat.details.as_ref().and_then(|details| payload("details", details, "null").ok());
     let details = details.filter(|details| details.len() <= service.limits().payload_bytes_max);
@@ -321,7 +320,7 @@ async fn convert_result<M: Message + 'static, T: Send + 'static>(
     }
 }
 
-async fn result_of<E: Environment>(service: &Service<E>, result: WorkerResult) -> Ack {
+async fn result_of(service: &Service, result: WorkerResult) -> Ack {
     let (token, answer) = match result.result {
         Some(Outcome::Complete(complete)) => {
             let token = complete.token.clone();

@@ -13,9 +13,8 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use orbit_actors::api::{Complete, Delivery, Task};
-use orbit_actors::engine::{Connection, Engine};
+use orbit_actors::engine::{Connection, EngineCore};
 use orbit_actors::error::{Code, Error};
-use orbit_raft::Environment;
 use tokio::task::{AbortHandle, Id, JoinHandle, JoinSet};
 use tokio::time::{Instant, MissedTickBehavior};
 use tokio_util::sync::CancellationToken;
@@ -48,11 +47,7 @@ impl Worker {
     /// # Errors
     ///
     /// Fails if the engine is shutting down.
-    pub(crate) fn start<E: Environment>(
-        engine: Engine<E>,
-        incarnation: Uuid,
-        settings: Settings,
-    ) -> Result<Self, Error> {
+    pub(crate) fn start(engine: EngineCore, incarnation: Uuid, settings: Settings) -> Result<Self, Error> {
         let connection = engine.connect_built_in(incarnation, &[])?;
         let (stop, adapter) = (CancellationToken::new(), Adapter::new(settings));
         let carrying = WorkerLoop { engine, incarnation, adapter, held: HashMap::new(), tasks: JoinSet::new() };
@@ -68,8 +63,8 @@ impl Worker {
     }
 }
 
-struct WorkerLoop<E: Environment> {
-    engine: Engine<E>,
+struct WorkerLoop {
+    engine: EngineCore,
     incarnation: Uuid,
     adapter: Adapter,
     /// Running tasks by token.
@@ -77,7 +72,7 @@ struct WorkerLoop<E: Environment> {
     tasks: JoinSet<()>,
 }
 
-impl<E: Environment> WorkerLoop<E> {
+impl WorkerLoop {
     async fn run(mut self, mut connection: Connection, stop: CancellationToken) {
         connection.offer_slots(SLOTS);
         let mut beat = self.beat(&connection);
@@ -167,7 +162,7 @@ impl<E: Environment> WorkerLoop<E> {
 }
 
 /// Runs one task and reports its result.
-async fn execute<E: Environment>(engine: Engine<E>, adapter: Adapter, task: Task) {
+async fn execute(engine: EngineCore, adapter: Adapter, task: Task) {
     let heartbeat = || async { drop(engine.task_heartbeat(&task.token, None).await) };
     let result = with_heartbeats(adapter.execute(&task), task.heartbeat_timeout_ms, heartbeat).await;
     report(&engine, &task.token, result).await;
@@ -195,7 +190,7 @@ async fn with_heartbeats<T, F: Future<Output = ()>>(
 
 /// Reports a result, and retries until the engine responds. Retrying is safe, because a repeated result gets the same
 /// response.
-async fn report<E: Environment>(engine: &Engine<E>, token: &str, result: Result<Payload, Failure>) {
+async fn report(engine: &EngineCore, token: &str, result: Result<Payload, Failure>) {
     let mut pause = PAUSE;
     loop {
         let answered = match result.clone() {

@@ -72,7 +72,7 @@ pub mod grpc {
 
     use super::Service;
     use super::guard::Names;
-    use crate::api::service::Node;
+    use crate::api::service::{self, Node};
     pub use crate::grpc::DescriptorError;
     pub use crate::grpc::health::HealthPublisher;
 
@@ -83,8 +83,8 @@ pub mod grpc {
         names: Names,
     ) -> Result<(Router, HealthPublisher), DescriptorError> {
         // Create a separate health status for each router.
-        let (node, publisher) = (service.node(), HealthPublisher::new());
-        let service = Service::of(Node {
+        let (node, publisher) = (service.core.node(), HealthPublisher::new());
+        let service = service::Service::of(Node {
             engine: node.engine.clone(),
             limits: node.limits,
             name: node.name.clone(),
@@ -119,14 +119,15 @@ pub mod http {
     pub use crate::deprecated::route;
 
     pub fn router<E: Environment>(service: Service<E>, names: Names) -> Router {
-        service.routers(names, Arc::default()).0
+        service.core.routers(names, Arc::default()).0
     }
 }
 
 pub mod service {
-    pub use crate::api::service::{Limits, Service};
+    pub use crate::api::service::Limits;
     pub use crate::deprecated::service::Parts;
     pub use crate::health::{Health, Lifecycle, Lifecycle as Standing};
+    pub use crate::server::service::Service;
 }
 
 pub mod status {

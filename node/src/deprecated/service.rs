@@ -23,9 +23,10 @@ use crate::api::resources::cluster::ClusterState;
 use crate::api::resources::{
     batches, check, cluster, commands, executions, node, runs, signals, tasks, workers, workflows,
 };
-use crate::api::service::{Limits, Node, Service};
+use crate::api::service::{self, Limits, Node};
 use crate::grpc::health::HealthPublisher;
 use crate::health::Lifecycle;
+use crate::server::service::Service;
 use crate::telemetry::counters::Counters;
 
 /// The arguments of `Service::new`.
@@ -44,7 +45,7 @@ macro_rules! forward {
     ($($name:ident($($argument:ident: $type:ty),*) -> $output:ty = $function:path;)+) => {$(
         #[deprecated(since = "0.8.0", note = "use the API or the SDK")]
         pub async fn $name(&self, _: Caller, $($argument: $type),*) -> Result<$output> {
-            $function(self, $($argument),*).await.map_err(released_error)
+            $function(&self.core, $($argument),*).await.map_err(released_error)
         }
     )+};
 }
@@ -55,8 +56,8 @@ impl<E: Environment> Service<E> {
     #[must_use]
     pub fn new(Parts { engine, limits, node, standing, drain, counters }: Parts<E>) -> Self {
         let grpc_health = HealthPublisher::new();
-        Self::of(Node {
-            engine,
+        Self::of(service::Service::of(Node {
+            engine: (*engine).clone(),
             limits,
             name: node,
             lifecycle: standing,
@@ -64,7 +65,7 @@ impl<E: Environment> Service<E> {
             counters,
             grpc_health,
             webhook_base_url: None,
-        })
+        }))
     }
 
     forward! {
@@ -103,50 +104,54 @@ impl<E: Environment> Service<E> {
 
     #[deprecated(since = "0.8.0", note = "use the API or the SDK")]
     pub async fn list(&self, _: Caller, request: ListExecutions, limit: Option<u64>) -> Result<ExecutionPage> {
-        executions::list(self, request.into(), limit).await.map(ExplainedPage::into_summaries).map_err(released_error)
+        executions::list(&self.core, request.into(), limit)
+            .await
+            .map(ExplainedPage::into_summaries)
+            .map_err(released_error)
     }
 
     #[deprecated(since = "0.8.0", note = "use the API or the SDK")]
     pub async fn count(&self, _: Caller, request: ListExecutions) -> Result<(u64, bool)> {
-        let counted = executions::count(self, request.into(), GroupBy::default()).await.map_err(released_error)?;
+        let counted =
+            executions::count(&self.core, request.into(), GroupBy::default()).await.map_err(released_error)?;
         Ok((counted.count, counted.at_least))
     }
 
     #[deprecated(since = "0.8.0", note = "use the API or the SDK")]
     pub async fn start_batch(&self, _: Caller, request: StartBatch) -> Result<BatchStarted> {
-        let started = batches::start(self, BatchRequest::new(request)).await.map_err(released_error)?;
+        let started = batches::start(&self.core, BatchRequest::new(request)).await.map_err(released_error)?;
         Ok(BatchStarted { batch_id: started.batch_id, total: started.total, at_least: started.at_least })
     }
 
     #[deprecated(since = "0.8.0", note = "use the API or the SDK")]
     pub async fn batch(&self, _: Caller, id: &str) -> Result<BatchState> {
-        Ok(batches::get(self, id).await.map_err(released_error)?.state)
+        Ok(batches::get(&self.core, id).await.map_err(released_error)?.state)
     }
 
     #[deprecated(since = "0.8.0", note = "use the API or the SDK")]
     pub async fn stop_batch(&self, _: Caller, id: &str) -> Result<BatchState> {
-        Ok(batches::stop(self, id).await.map_err(released_error)?.state)
+        Ok(batches::stop(&self.core, id).await.map_err(released_error)?.state)
     }
 
     #[deprecated(since = "0.8.0", note = "use the API or the SDK")]
     pub async fn runs(&self, _: Caller, id: &str) -> Result<Vec<RunSummary>> {
-        self.check_execution(id).await.map_err(released_error)?;
-        self.engine().runs(id).await
+        self.core.check_execution(id).await.map_err(released_error)?;
+        self.core.engine().all_runs(id).await
     }
 
     #[deprecated(since = "0.8.0", note = "use the API or the SDK")]
     pub async fn plan(&self, _: Caller, without: Option<u64>, lost: bool) -> Result<ClusterPlan> {
-        self.engine().plan(without, lost).await
+        self.core.engine().plan(without, lost).await
     }
 
     #[deprecated(since = "0.8.0", note = "use the API or the SDK")]
     pub async fn workers(&self, _: Caller) -> Result<Vec<WorkerSummary>> {
-        self.engine().workers().await
+        self.core.engine().workers().await
     }
 
     #[deprecated(since = "0.8.0", note = "use the API or the SDK")]
     pub fn identity(&self, _: Caller) -> Result<Identity> {
-        Ok(self.engine().identity())
+        Ok(self.core.engine().identity())
     }
 
     #[deprecated(since = "0.8.0", note = "use the API or the SDK")]
@@ -156,7 +161,7 @@ impl<E: Environment> Service<E> {
 
     #[deprecated(since = "0.8.0", note = "use the API or the SDK")]
     pub fn drain(&self, _: Caller) -> Result<()> {
-        node::drain(self);
+        node::drain(&self.core);
         Ok(())
     }
 }

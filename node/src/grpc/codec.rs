@@ -3,12 +3,14 @@
 use axum::body::Body;
 use axum::extract::Request;
 use axum::response::Response;
-use bytes::Bytes;
+use bytes::{Buf, BufMut, Bytes};
+use futures::future::BoxFuture;
 use futures::stream::BoxStream;
 use futures::{FutureExt, StreamExt, TryFutureExt, TryStreamExt};
 use orbit_actors::parse_within_budget;
-use prost::Message;
+use prost::{DecodeError, Message};
 use serde::Serialize;
+use tonic::codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
 use tonic::server::Grpc;
 use tonic::{Status, Streaming};
 use tonic_prost::ProstCodec;
@@ -27,18 +29,65 @@ pub(crate) type Replies<T> = tonic::Response<BoxStream<'static, Result<T, Status
 pub(crate) async fn unary<Req, Resp, Fut>(
     request: Request,
     bytes_max: usize,
-    handler: impl Fn(Req) -> Fut + Send,
+    handler: impl Fn(Req) -> Fut + Sync,
 ) -> Response
 where
     Req: Message + Default + 'static,
     Resp: Message + 'static,
-    Fut: Future<Output = Result<Resp>> + Send,
+    Fut: Future<Output = Result<Resp>> + Send + 'static,
 {
-    let service = service_fn(move |request: tonic::Request<Req>| {
-        handler(request.into_inner()).map_ok(tonic::Response::new).map_err(|error| status(&error))
+    let encoded = |bytes| Ok(handler(Req::decode(bytes)?).map_ok(|response| response.encode_to_vec()).boxed());
+    unary_encoded(request, bytes_max, &encoded).await
+}
+
+type EncodedHandler<'a> = dyn Fn(Bytes) -> Result<BoxFuture<'static, Result<Vec<u8>>>, DecodeError> + Sync + 'a;
+
+/// The part of [`unary`] that is the same for all methods, so that tonic's server is compiled once.
+fn unary_encoded<'a>(request: Request, bytes_max: usize, handler: &'a EncodedHandler<'a>) -> BoxFuture<'a, Response> {
+    let service = service_fn(move |request: tonic::Request<Bytes>| {
+        // gRPC prescribes `INTERNAL` for a request that cannot be decoded.
+        let call = handler(request.into_inner()).map_err(|error| Status::internal(error.to_string()));
+        async { call?.await.map(tonic::Response::new).map_err(|error| status(&error)) }
     });
-    let mut grpc = Grpc::new(ProstCodec::<Resp, Req>::default()).max_decoding_message_size(bytes_max);
-    grpc.unary(service, request).await.map(Body::new)
+    let mut grpc = Grpc::new(Encoded).max_decoding_message_size(bytes_max);
+    Box::pin(async move { grpc.unary(service, request).await.map(Body::new) })
+}
+
+/// A codec that passes encoded messages through.
+struct Encoded;
+
+impl Codec for Encoded {
+    type Encode = Vec<u8>;
+    type Decode = Bytes;
+    type Encoder = Self;
+    type Decoder = Self;
+
+    fn encoder(&mut self) -> Self {
+        Self
+    }
+
+    fn decoder(&mut self) -> Self {
+        Self
+    }
+}
+
+impl Encoder for Encoded {
+    type Item = Vec<u8>;
+    type Error = Status;
+
+    fn encode(&mut self, message: Vec<u8>, buffer: &mut EncodeBuf<'_>) -> Result<(), Status> {
+        buffer.put_slice(&message);
+        Ok(())
+    }
+}
+
+impl Decoder for Encoded {
+    type Item = Bytes;
+    type Error = Status;
+
+    fn decode(&mut self, buffer: &mut DecodeBuf<'_>) -> Result<Option<Bytes>, Status> {
+        Ok(Some(buffer.copy_to_bytes(buffer.remaining())))
+    }
 }
 
 /// Serves a call of a bidirectional streaming method.

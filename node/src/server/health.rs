@@ -10,8 +10,7 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::{Extension, Router};
-use orbit_actors::engine::Engine;
-use orbit_raft::Environment;
+use orbit_actors::internal::EngineCore;
 
 use crate::api::Service;
 use crate::error::{Code, Error};
@@ -22,14 +21,14 @@ use crate::telemetry::counters::METRICS_MEDIA_TYPE;
 const CATCH_UP_TIME_MAX: Duration = Duration::from_millis(900);
 
 /// The service of a node, once it has started.
-pub(super) type ServiceCell<E> = Arc<OnceLock<Service<E>>>;
+pub(super) type ServiceCell = Arc<OnceLock<Service>>;
 
 /// A flag that is set once the node has caught up with the cluster after starting. Clones share the flag.
 #[derive(Clone, Default)]
 pub(super) struct CaughtUp(Arc<AtomicBool>);
 
 impl CaughtUp {
-    async fn check<E: Environment>(&self, engine: &Engine<E>) -> bool {
+    async fn check(&self, engine: &EngineCore) -> bool {
         if !self.0.load(Ordering::Relaxed)
             && let Ok(Ok(())) = tokio::time::timeout(CATCH_UP_TIME_MAX, engine.catch_up_where_possible()).await
         {
@@ -40,7 +39,7 @@ impl CaughtUp {
 
     /// Polls until the node has caught up once. Without this polling, a node whose first probe arrives during an outage
     /// would be reported as still starting.
-    pub(super) async fn watch<E: Environment>(self, engine: Engine<E>) {
+    pub(super) async fn watch(self, engine: EngineCore) {
         loop {
             tokio::time::sleep(CATCH_UP_TIME_MAX).await;
             let is_started = *engine.ready().borrow();
@@ -51,12 +50,12 @@ impl CaughtUp {
     }
 }
 
-pub(super) fn router<E: Environment>(service: ServiceCell<E>, caught_up: CaughtUp) -> Router {
+pub(super) fn router(service: ServiceCell, caught_up: CaughtUp) -> Router {
     Router::new()
         .route("/livez", get(|| async { "ok\n" }))
-        .route("/startupz", get(started::<E>))
-        .route("/readyz", get(ready::<E>).layer(Extension(caught_up)))
-        .route("/metrics", get(metrics::<E>))
+        .route("/startupz", get(started))
+        .route("/readyz", get(ready).layer(Extension(caught_up)))
+        .route("/metrics", get(metrics))
         .fallback(|| async {
             error_response(&Error::new(Code::NotFound, "this port serves /startupz, /livez, /readyz and /metrics"))
         })
@@ -70,17 +69,14 @@ fn probe_response(is_ok: bool, otherwise: impl IntoResponse) -> Response {
     if is_ok { "ok\n".into_response() } else { (StatusCode::SERVICE_UNAVAILABLE, otherwise).into_response() }
 }
 
-async fn started<E: Environment>(State(service): State<ServiceCell<E>>) -> Response {
+async fn started(State(service): State<ServiceCell>) -> Response {
     probe_response(service.get().is_some(), "starting\n")
 }
 
 /// The readiness probe. After a start, a node is ready only once it has caught up, so that a rolling restart never
 /// stops a second node too early. The node then stays ready as long as it can serve at least one shard. If it needed
 /// all shards, one lost shard would take every node out of the load balancer.
-async fn ready<E: Environment>(
-    State(service): State<ServiceCell<E>>,
-    Extension(caught_up): Extension<CaughtUp>,
-) -> Response {
+async fn ready(State(service): State<ServiceCell>, Extension(caught_up): Extension<CaughtUp>) -> Response {
     let Some(service) = service.get() else { return probe_response(false, "starting\n") };
     let health = service.health();
     if health.is_ok() && !caught_up.check(service.engine()).await {
@@ -93,7 +89,7 @@ async fn ready<E: Environment>(
     probe_response(health.is_ok(), reason)
 }
 
-async fn metrics<E: Environment>(State(service): State<ServiceCell<E>>) -> Response {
+async fn metrics(State(service): State<ServiceCell>) -> Response {
     let Some(service) = service.get() else { return probe_response(false, "starting\n") };
     match service.scrape().await {
         Ok(text) => ([(header::CONTENT_TYPE, METRICS_MEDIA_TYPE)], text).into_response(),

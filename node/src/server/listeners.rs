@@ -10,7 +10,6 @@ use axum::body::Body;
 use axum::http::{Request, Response};
 use futures::FutureExt;
 use futures::future::{BoxFuture, join_all};
-use orbit_raft::Production;
 use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
@@ -96,7 +95,7 @@ impl tower::Service<Request<Body>> for RouterSwitch {
 pub(super) struct RunningListeners {
     pub(super) addresses: Addresses,
     /// Set once the service has started.
-    pub(super) service_cell: ServiceCell<Production>,
+    pub(super) service_cell: ServiceCell,
     pub(super) caught_up: CaughtUp,
     pub(super) http: RunningListener,
     pub(super) http_switch: RouterSwitch,

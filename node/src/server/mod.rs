@@ -35,6 +35,7 @@ mod restore;
 pub(crate) mod runtime;
 mod security;
 mod serve;
+pub(crate) mod service;
 mod start;
 
 pub use addresses::Addresses;
@@ -42,10 +43,10 @@ pub use error::Error;
 use listeners::{RunningListener, RunningListeners};
 use start::Startup;
 
-use crate::api::Service;
 use crate::builtin::Worker;
 use crate::config::Config;
 use crate::health::Lifecycle;
+use crate::server::service::Service;
 
 /// The log of a node inside another program.
 pub mod log {
@@ -117,14 +118,14 @@ impl Server {
     /// Waits for a drain request. The caller must then stop the node.
     pub async fn drain_requested(&self) {
         // The wait cannot fail, because the sender lives as long as the server.
-        let _ = self.service.node().drain.subscribe().wait_for(|drain| *drain).await;
+        let _ = self.service.core.node().drain.subscribe().wait_for(|drain| *drain).await;
     }
 
     /// Waits until the node can no longer take part in the cluster, or its data is gone. The caller must then stop the
     /// node.
     pub async fn fatal_error(&self) -> Error {
         let error = tokio::select! {
-            error = self.service.engine().must_stop() => error,
+            error = self.service.core.engine().must_stop() => error,
             error = self.data_dir_removed() => return error,
         };
         if error.code == Code::StaleData
@@ -152,7 +153,7 @@ impl Server {
     /// Waits until every shard has a leader or lacks a quorum. Requests that arrive before then wait for a leader.
     pub async fn ready(&self) {
         // Ignore the error: the wait fails only if the engine has stopped.
-        let _ = self.service.engine().ready().wait_for(|ready| *ready).await;
+        let _ = self.service.core.engine().ready().wait_for(|ready| *ready).await;
     }
 
     /// A handle to this node with full access.
@@ -167,7 +168,7 @@ impl Server {
     ///
     /// Fails if the data cannot be read.
     pub fn state_hashes(&self) -> orbit_actors::error::Result<BTreeMap<u16, String>> {
-        self.service.engine().state_hashes()
+        self.service.core.engine().state_hashes()
     }
 
     /// Lists the index rows that are missing or should not exist. The list is empty on a healthy node. This reads all
@@ -177,7 +178,7 @@ impl Server {
     ///
     /// Fails if the data cannot be read.
     pub fn index_faults(&self) -> orbit_actors::error::Result<Vec<String>> {
-        self.service.engine().check()
+        self.service.core.engine().check()
     }
 
     /// Stops accepting requests, finishes those in flight and closes the data.
@@ -188,10 +189,10 @@ impl Server {
     /// process with [`orbit_raft::disk::end_process`].
     pub async fn stop(self) -> Result<(), StillOpen> {
         let Self { service, built_in, lifecycle, readiness, listeners, .. } = self;
-        let engine = service.engine();
+        let engine = service.core.engine();
         lifecycle.send_replace(Lifecycle::Draining);
         readiness.abort();
-        service.node().grpc_health.set(false).await;
+        service.core.node().grpc_health.set(false).await;
         // Transfer leadership first, so that other nodes take over before any connection is closed.
         engine.give_leaderships_away(TRANSFER_TIME_MAX).await;
         engine.drain();

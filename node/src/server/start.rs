@@ -2,17 +2,16 @@
 
 use futures::FutureExt;
 use futures::future::join;
-use orbit_actors::engine::{self, Engine};
+use orbit_actors::engine::{self, EngineCore};
 use orbit_actors::format;
 use orbit_actors::internal::{BackupSettings, EngineOptions, PlacementOptions, ProgressOptions};
 use orbit_raft::clock::SystemClock;
 use orbit_raft::disk::FatalHook;
 use orbit_raft::identity::count_start;
-use orbit_raft::internal::{NodeOptions, StorageOptions};
-use orbit_raft::network::{GrpcPeerService, GrpcTransport};
-use orbit_raft::{Identity, NodeId, Parts, PeerAddress, Production, RaftNode, Storage};
+use orbit_raft::internal::{NodeOptions, StorageOptions, start_production};
+use orbit_raft::network::GrpcTransport;
+use orbit_raft::{Identity, NodeId, Parts, PeerAddress, Storage};
 use tokio::sync::watch;
-use tonic::service::Routes;
 use uuid::Uuid;
 
 use super::addresses::{self, Listeners};
@@ -158,6 +157,7 @@ impl<'a> Startup<'a> {
         // This cannot fail, because nothing else sets the cell.
         let _ = listeners.service_cell.set(service.clone());
         let (addresses, data_dir) = (listeners.addresses, config.data_dir.clone());
+        let service = super::Service::of(service);
         Ok(Server { addresses, service, built_in, lifecycle, readiness, listeners, data_dir })
     }
 
@@ -167,7 +167,7 @@ impl<'a> Startup<'a> {
         storage: Storage,
         listeners: &RunningListeners,
         mode: StartMode,
-    ) -> Result<Engine<Production>, Error> {
+    ) -> Result<EngineCore, Error> {
         let (config, instruments) = (self.config, self.telemetry.counters.instruments().clone());
         let start = count_start(&config.data_dir)?;
         gauges::observe_storage(instruments.meter(), config.data_dir.clone());
@@ -185,8 +185,8 @@ impl<'a> Startup<'a> {
             fatal: FatalHook::exit(),
         };
         let options = NodeOptions { instruments, connector: Some(self.security.connector.clone()) };
-        let node = RaftNode::<Production>::start_with(parts, options).await?;
-        let peer_router = Routes::new(GrpcPeerService::service(node.peer_server())).prepare().into_axum_router();
+        let (node, peer_routes) = start_production(parts, options).await?;
+        let peer_router = peer_routes.prepare().into_axum_router();
         // During `init` or a restore, keep serving the bootstrap routes until the engine is open. Only those routes can
         // tell a concurrent `init` on another node that a cluster is being created.
         if !matches!(mode, StartMode::Init | StartMode::Restore) {
@@ -208,7 +208,7 @@ impl<'a> Startup<'a> {
             placement,
             progress: ProgressOptions { stall_timeout: config.stall_timeout, ..ProgressOptions::default() },
         };
-        let engine = Engine::open_with(node, engine_settings(config, address), create, options).await?;
+        let engine = EngineCore::open(node, engine_settings(config, address), create, options).await?;
         listeners.peer_switch.set(peer_router);
         Ok(engine)
     }

@@ -15,7 +15,6 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use orbit_raft::Environment;
 use orbit_raft::state_store::read::Reader;
 use orbit_wire::engine::message::Body;
 use orbit_wire::engine::{Claim, Claimant, ClaimedPermit, LimitKey, Message, PermitRow};
@@ -136,7 +135,7 @@ impl ShardRead for MatchPermits {
     const NAME: &'static str = "check.permits";
     type Output = Vec<bool>;
 
-    async fn run<E: Environment>(&self, replica: &LocalReplica<E>) -> Result<Vec<bool>> {
+    async fn run(&self, replica: &LocalReplica) -> Result<Vec<bool>> {
         replica
             .read_current_rows(|reader| Ok(self.counterparts.iter().map(|one| one.is_stored(reader)).collect()))
             .await
@@ -151,14 +150,14 @@ impl ShardRead for PendingMessages {
     const NAME: &'static str = "check.permit_messages";
     type Output = BTreeSet<(Side, u64)>;
 
-    async fn run<E: Environment>(&self, replica: &LocalReplica<E>) -> Result<Self::Output> {
+    async fn run(&self, replica: &LocalReplica) -> Result<Self::Output> {
         replica.read_current_rows(pending_messages).await
     }
 }
 
 impl LimitCheck {
     /// Looks up the other side of each permit of the last chunk.
-    pub(crate) async fn match_links<E: Environment>(&mut self, router: Arc<Router<E>>) -> Result<()> {
+    pub(crate) async fn match_links(&mut self, router: Arc<Router>) -> Result<()> {
         for (other, links) in by_other_shard(std::mem::take(&mut self.links), router.shard_count()) {
             let counterparts = links.iter().map(Link::counterpart).collect();
             let matched = router.shard_at(other).read(MatchPermits { counterparts }).await?;
@@ -168,9 +167,9 @@ impl LimitCheck {
     }
 
     /// Reports the mismatches that no message explains. `requested` has the tickets in the snapshot's outbox.
-    pub(crate) async fn report_suspects<E: Environment>(
+    pub(crate) async fn report_suspects(
         &mut self,
-        router: Arc<Router<E>>,
+        router: Arc<Router>,
         shard: ShardId,
         requested: &BTreeSet<u64>,
         findings: &mut Findings,

@@ -12,7 +12,6 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use orbit_raft::Environment;
 use orbit_raft::disk::KeyRange;
 use orbit_raft::state_store::read::Reader;
 
@@ -65,12 +64,7 @@ impl LimitCheck {
 
     /// Checks the limits in the metadata group. The check runs for shard 0, and for any other shard whose rows refer to
     /// a limit.
-    pub(super) async fn check_catalog<E: Environment>(
-        &self,
-        router: Arc<Router<E>>,
-        shard: u16,
-        findings: &mut Findings,
-    ) -> Result<()> {
+    pub(super) async fn check_catalog(&self, router: Arc<Router>, shard: u16, findings: &mut Findings) -> Result<()> {
         if shard > 0 && self.revision == 0 {
             return Ok(());
         }

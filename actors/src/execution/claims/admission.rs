@@ -1,7 +1,6 @@
 //! The claim of a whole execution on workflow limits. A new execution waits for its permits before it starts. A
 //! redriven execution stays paused until it has them.
 
-use orbit_raft::Environment;
 use orbit_wire::engine::message::Body;
 use orbit_wire::engine::{Claim, Claimant, HeldRedrive, LimitKey, Message};
 use workflow::command::{Cancel, Command, Pause, Resume, TimerDue, Token};
@@ -24,7 +23,7 @@ use crate::storage::read::has_ended;
 /// them.
 const ANCESTOR_PERMITS_MAX: usize = 16;
 
-impl<E: Environment> ExecutionActorState<E> {
+impl ExecutionActorState {
     /// Applies a command and returns its events. If it starts or reopens a limited execution, no step runs yet.
     pub(in crate::execution) fn apply_command<C: Command>(
         &mut self,

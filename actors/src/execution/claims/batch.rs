@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use orbit_raft::{Environment, Write};
+use orbit_raft::Write;
 use orbit_wire::engine::{Claim, LimitKey};
 use workflow::command::Token;
 
@@ -58,13 +58,13 @@ impl ClaimBatch {
     }
 
     /// True if a review for newer limits began after this commit was decided. That review may have missed the commit.
-    pub(super) fn is_outdated<E: Environment>(&self, context: &Context<E>) -> bool {
+    pub(super) fn is_outdated(&self, context: &Context) -> bool {
         let reviewed = context.limits.reviewed_revision.load(Ordering::Acquire);
         self.oldest_revision.is_some_and(|revision| revision < reviewed)
     }
 
     /// The limits. `None` if the cluster has never had any, so that there are no claims to read.
-    pub(super) fn catalog<E: Environment>(&mut self, context: &Context<E>) -> Option<Arc<Catalog>> {
+    pub(super) fn catalog(&mut self, context: &Context) -> Option<Arc<Catalog>> {
         if self.catalog.is_none() {
             self.catalog = current_limits(context).map_err(|error| self.error = Some(error)).ok();
             self.oldest_revision = self.oldest_revision.or(self.catalog.as_ref().map(|catalog| catalog.revision));
@@ -77,7 +77,7 @@ impl ClaimBatch {
         self.catalog.take_if(|catalog| catalog.revision < revision);
     }
 
-    fn edit<E: Environment>(&mut self, context: &Context<E>, key: Vec<u8>) -> &mut Edit {
+    fn edit(&mut self, context: &Context, key: Vec<u8>) -> &mut Edit {
         self.edits.entry(key).or_insert_with_key(|key| {
             let stored = context.group.read(|reader| table::get(reader, "claims", key));
             let stored = stored.map_err(|error| self.error = Some(error)).unwrap_or_default();
@@ -85,7 +85,7 @@ impl ClaimBatch {
         })
     }
 
-    pub(super) fn get<E: Environment>(&mut self, context: &Context<E>, unit: &UnitRef) -> Option<Claim> {
+    pub(super) fn get(&mut self, context: &Context, unit: &UnitRef) -> Option<Claim> {
         self.catalog(context)?;
         self.edit(context, claims::claim_key(unit)).claim.clone()
     }
@@ -104,7 +104,7 @@ impl ClaimBatch {
         self.edits.entry(key).or_default().claim = Some(claim);
     }
 
-    pub(super) fn take_stopping<E: Environment>(&mut self, context: &Context<E>, token: &Token) -> Option<Claim> {
+    pub(super) fn take_stopping(&mut self, context: &Context, token: &Token) -> Option<Claim> {
         self.edit(context, claims::stopping_key(token)).claim.take()
     }
 
@@ -114,7 +114,7 @@ impl ClaimBatch {
     }
 
     /// True if a worker may still be running a task that the execution has given up.
-    pub(super) fn has_stopping<E: Environment>(&mut self, context: &Context<E>, id: &str) -> bool {
+    pub(super) fn has_stopping(&mut self, context: &Context, id: &str) -> bool {
         let range = claims::stopping_of(id);
         let mut edits = self.edits.range(range.from.clone()..range.to.clone());
         let stored = context.group.read(|reader| reader.range(&range, edits.clone().count() + 1));
@@ -123,7 +123,7 @@ impl ClaimBatch {
     }
 
     /// Returns whether the unit's claim waited for a permit before this commit, and whether it waits afterwards.
-    pub(super) fn waiting<E: Environment>(&mut self, context: &Context<E>, unit: &UnitRef) -> (bool, bool) {
+    pub(super) fn waiting(&mut self, context: &Context, unit: &UnitRef) -> (bool, bool) {
         self.edit(context, claims::claim_key(unit)).waiting()
     }
 
@@ -152,7 +152,7 @@ impl ClaimBatch {
     }
 }
 
-fn current_limits<E: Environment>(context: &Context<E>) -> Result<Arc<Catalog>> {
+fn current_limits(context: &Context) -> Result<Arc<Catalog>> {
     let reviewed = context.limits.reviewed_revision.load(Ordering::Acquire);
     let catalog = Some(context.definitions.limits()?).filter(|catalog| catalog.revision >= reviewed);
     catalog.ok_or_else(|| Error::new(Code::NoLeader, "a limit has not reached this node yet; retry the request"))

@@ -14,7 +14,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use orbit_raft::{Environment, Write};
+use orbit_raft::Write;
 use orbit_wire::engine::{Claim, Claimant, PermitResponse};
 use workflow::command::{Cancel, Run};
 use workflow::internal::START_TIMER;
@@ -32,7 +32,7 @@ pub(super) use batch::ClaimBatch;
 /// Maximum size of the keys of the ready rows that a resume may have to write in one log entry.
 const RESUME_BYTES_MAX: usize = 3 << 20;
 
-impl<E: Environment> ExecutionActorState<E> {
+impl ExecutionActorState {
     pub(super) fn receive_permit(&mut self, response: PermitResponse, commit: &mut CommitBatch) -> Result<()> {
         let unit = UnitRef { execution_id: Arc::clone(&self.id), run: response.run, unit: Key::from(&*response.unit) };
         commit.claims.require_revision(response.revision);

@@ -1,6 +1,5 @@
 //! The claims of tasks. A claim lasts from the moment that a task is ready until its worker has stopped.
 
-use orbit_raft::Environment;
 use orbit_raft::failpoint::named as failpoints;
 use orbit_wire::engine::{Claim, Claimant};
 use workflow::command::{Run, Token};
@@ -18,7 +17,7 @@ use crate::storage::{UnitRef, claims};
 /// Maximum time for which a task keeps its permits after a timeout or cancel, while its worker still reports it.
 const STOP_GRACE_MS: u64 = 30_000;
 
-impl<E: Environment> ExecutionActorState<E> {
+impl ExecutionActorState {
     /// Updates the claim of a task of the newest run. Returns false if the task must wait.
     pub(in crate::execution) fn update_task_claim(&self, commit: &mut CommitBatch, unit: &Key) -> bool {
         self.unit_ref(unit).is_none_or(|unit| self.update_claim(commit, &unit))

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use orbit_raft::Environment;
 use orbit_wire::engine::BatchRecord;
 use serde::{Deserialize, Serialize};
 
@@ -16,13 +15,13 @@ use crate::storage::batch::{self, BatchDetails};
 use crate::storage::read::ShardSet;
 use crate::wire_format::Proto;
 
-pub(super) fn register<E: Environment>(reads: &mut ReadRegistry<E>) {
+pub(super) fn register(reads: &mut ReadRegistry) {
     reads.add::<ReadBatch>();
     reads.add::<CountOpenBatches>();
     reads.add_scatter::<ScanRequest<ListBatches>>();
 }
 
-impl<E: Environment> Router<E> {
+impl Router {
     /// The newest batches whose ids are below `before`. With a `scope`, only those that are limited to these workflows.
     pub(crate) async fn batches(
         self: &Arc<Self>,
@@ -37,7 +36,7 @@ impl<E: Environment> Router<E> {
     }
 }
 
-impl<E: Environment> ShardClient<E> {
+impl ShardClient {
     /// A batch record, both as stored bytes for [`Self::write_batch`] and in decoded form.
     pub(crate) async fn batch(&self, id: &str) -> Result<(Bytes, BatchRecord)> {
         batch::decode(self.read(ReadBatch { id: id.to_owned() }).await?)
@@ -58,7 +57,7 @@ impl ShardRead for ReadBatch {
     const NAME: &'static str = "batches.get";
     type Output = Bytes;
 
-    async fn run<E: Environment>(&self, replica: &LocalReplica<E>) -> Result<Bytes> {
+    async fn run(&self, replica: &LocalReplica) -> Result<Bytes> {
         replica.read(|group| batch::row(group, &self.id)).await
     }
 }
@@ -70,7 +69,7 @@ impl ShardRead for CountOpenBatches {
     const NAME: &'static str = "batches.open";
     type Output = (usize, u64);
 
-    async fn run<E: Environment>(&self, replica: &LocalReplica<E>) -> Result<Self::Output> {
+    async fn run(&self, replica: &LocalReplica) -> Result<Self::Output> {
         Ok((replica.read(batch::count_open).await?, replica.now_ms()))
     }
 }
@@ -85,7 +84,7 @@ impl Scan for ListBatches {
     const NAME: &'static str = "batches.list";
     type Output = BTreeMap<String, Proto<BatchRecord>>;
 
-    fn run<E: Environment>(&self, shards: &ShardSet<E>, query: &ExecutionQuery) -> Result<Self::Output> {
+    fn run(&self, shards: &ShardSet, query: &ExecutionQuery) -> Result<Self::Output> {
         let (before, scope) = (self.before.as_deref(), query.workflows.as_deref());
         let newest = batch::newest(shards.groups.values(), before, self.limit, scope)?;
         Ok(newest.into_iter().map(|(id, record)| (id, Proto(record))).collect())

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use orbit_raft::Environment;
 use orbit_wire::api as pb;
 use serde::{Deserialize, Serialize};
 
@@ -13,7 +12,7 @@ use crate::routing::{ReadRegistry, Router};
 use crate::storage::read::problems::counts::{GroupCounts, Matches, ProblemCounts, StepCounts};
 use crate::storage::read::{ShardSet, list};
 
-pub(super) fn register<E: Environment>(reads: &mut ReadRegistry<E>) {
+pub(super) fn register(reads: &mut ReadRegistry) {
     reads.add_scatter::<ScanRequest<Count>>();
     reads.add_scatter::<ScanRequest<GroupBy>>();
     reads.add_scatter::<ScanRequest<CountSteps>>();
@@ -21,7 +20,7 @@ pub(super) fn register<E: Environment>(reads: &mut ReadRegistry<E>) {
     reads.add_scatter::<ScanRequest<FindMatches>>();
 }
 
-impl<E: Environment> Router<E> {
+impl Router {
     /// The number of matching executions, and true if that is only a lower bound.
     pub(crate) async fn count(self: &Arc<Self>, query: &ExecutionQuery) -> Result<(u64, bool)> {
         if query.filters_by_state() {
@@ -69,7 +68,7 @@ impl Scan for Count {
     const IS_INDEXED: bool = true;
     type Output = (u64, bool);
 
-    fn run<E: Environment>(&self, shards: &ShardSet<E>, query: &ExecutionQuery) -> Result<Self::Output> {
+    fn run(&self, shards: &ShardSet, query: &ExecutionQuery) -> Result<Self::Output> {
         list::count(shards, query)
     }
 }
@@ -78,7 +77,7 @@ impl Scan for GroupBy {
     const NAME: &'static str = "count.groups";
     type Output = GroupCounts;
 
-    fn run<E: Environment>(&self, shards: &ShardSet<E>, query: &ExecutionQuery) -> Result<GroupCounts> {
+    fn run(&self, shards: &ShardSet, query: &ExecutionQuery) -> Result<GroupCounts> {
         GroupCounts::read(shards, query, *self)
     }
 }
@@ -90,7 +89,7 @@ impl Scan for CountSteps {
     const NAME: &'static str = "count.steps";
     type Output = StepCounts;
 
-    fn run<E: Environment>(&self, shards: &ShardSet<E>, query: &ExecutionQuery) -> Result<StepCounts> {
+    fn run(&self, shards: &ShardSet, query: &ExecutionQuery) -> Result<StepCounts> {
         StepCounts::read(shards, query)
     }
 }
@@ -104,7 +103,7 @@ impl Scan for CountProblems {
     const NAME: &'static str = "count.problems";
     type Output = ProblemCounts;
 
-    fn run<E: Environment>(&self, shards: &ShardSet<E>, query: &ExecutionQuery) -> Result<ProblemCounts> {
+    fn run(&self, shards: &ShardSet, query: &ExecutionQuery) -> Result<ProblemCounts> {
         ProblemCounts::read(shards, query, self.failed_since_ms)
     }
 }
@@ -116,7 +115,7 @@ impl Scan for FindMatches {
     const NAME: &'static str = "count.matches";
     type Output = Matches;
 
-    fn run<E: Environment>(&self, shards: &ShardSet<E>, query: &ExecutionQuery) -> Result<Matches> {
+    fn run(&self, shards: &ShardSet, query: &ExecutionQuery) -> Result<Matches> {
         Matches::read(shards, query)
     }
 }

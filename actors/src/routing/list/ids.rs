@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use orbit_raft::Environment;
 use orbit_wire::engine::StartRecord;
 use serde::{Deserialize, Serialize};
 
@@ -15,12 +14,12 @@ use crate::storage::read::ShardSet;
 use crate::storage::read::problems::Inspector;
 use crate::storage::table;
 
-pub(super) fn register<E: Environment>(reads: &mut ReadRegistry<E>) {
+pub(super) fn register(reads: &mut ReadRegistry) {
     reads.add_scatter::<ScanRequest<MatchIds>>();
     reads.add_scatter::<ScanRequest<ReadWorkflows>>();
 }
 
-impl<E: Environment> Router<E> {
+impl Router {
     /// Returns those of the `ids` that match a query.
     pub(crate) async fn filter_ids(self: &Arc<Self>, query: ExecutionQuery, ids: Vec<String>) -> Result<Vec<String>> {
         let matches = self.match_ids(query, &ids).await?;
@@ -58,7 +57,7 @@ impl Scan for MatchIds {
     const NAME: &'static str = "ids.match";
     type Output = BTreeMap<String, bool>;
 
-    fn run<E: Environment>(&self, shards: &ShardSet<E>, query: &ExecutionQuery) -> Result<Self::Output> {
+    fn run(&self, shards: &ShardSet, query: &ExecutionQuery) -> Result<Self::Output> {
         let (mut inspector, mut matches) = (Inspector::new(&shards.context), BTreeMap::new());
         for (id, group) in shards.locate(&self.ids) {
             if inspector.is_spent() {
@@ -79,7 +78,7 @@ impl Scan for ReadWorkflows {
     const NAME: &'static str = "ids.workflows";
     type Output = BTreeMap<String, String>;
 
-    fn run<E: Environment>(&self, shards: &ShardSet<E>, _: &ExecutionQuery) -> Result<Self::Output> {
+    fn run(&self, shards: &ShardSet, _: &ExecutionQuery) -> Result<Self::Output> {
         let mut workflows = BTreeMap::new();
         for (id, group) in shards.locate(&self.ids) {
             let start = group.read(|reader| table::get::<StartRecord>(reader, "starts", &table::start(id)))?;

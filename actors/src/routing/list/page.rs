@@ -8,7 +8,6 @@
 
 use std::sync::Arc;
 
-use orbit_raft::Environment;
 use orbit_raft::failpoint::ignores_local_replicas;
 use serde::{Deserialize, Serialize};
 
@@ -22,13 +21,13 @@ use crate::storage::read::{SearchResult, ShardSet, list};
 /// Maximum rounds of loading per page. The later ones replace executions that have stopped matching since the search.
 const ROUNDS_MAX: usize = 3;
 
-pub(super) fn register<E: Environment>(reads: &mut ReadRegistry<E>) {
+pub(super) fn register(reads: &mut ReadRegistry) {
     reads.add_scatter::<ScanRequest<FindPage>>();
     reads.add_scatter::<ScanRequest<LoadEntries>>();
     reads.add_scatter::<ScanRequest<FindPositions>>();
 }
 
-impl<E: Environment> Router<E> {
+impl Router {
     /// A page of executions.
     pub(crate) async fn list(self: &Arc<Self>, query: &ExecutionQuery) -> Result<ExplainedPage> {
         let prepared = self.prepare(query.clone()).await;
@@ -85,7 +84,7 @@ impl Scan for FindPage {
     const IS_INDEXED: bool = true;
     type Output = PagePart;
 
-    fn run<E: Environment>(&self, shards: &ShardSet<E>, query: &ExecutionQuery) -> Result<PagePart> {
+    fn run(&self, shards: &ShardSet, query: &ExecutionQuery) -> Result<PagePart> {
         let mut found = list::search(shards, query)?;
         let is_whole = shards.has_all_shards() && !ignores_local_replicas();
         let ids = found.hits.iter().map(|hit| &hit.id);
@@ -107,7 +106,7 @@ impl Scan for LoadEntries {
     const IS_INDEXED: bool = true;
     type Output = Entries;
 
-    fn run<E: Environment>(&self, shards: &ShardSet<E>, query: &ExecutionQuery) -> Result<Entries> {
+    fn run(&self, shards: &ShardSet, query: &ExecutionQuery) -> Result<Entries> {
         page::entries(shards, query, &self.ids)
     }
 }
@@ -122,7 +121,7 @@ impl Scan for FindPositions {
     const IS_INDEXED: bool = true;
     type Output = SearchResult;
 
-    fn run<E: Environment>(&self, shards: &ShardSet<E>, query: &ExecutionQuery) -> Result<SearchResult> {
+    fn run(&self, shards: &ShardSet, query: &ExecutionQuery) -> Result<SearchResult> {
         let mut found = list::search(shards, query)?;
         found.truncate(self.hits_max);
         Ok(found)

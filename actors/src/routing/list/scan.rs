@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use futures::future::try_join_all;
-use orbit_raft::Environment;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use workflow::event::Queue;
@@ -28,7 +27,7 @@ pub(super) trait Scan: Clone + Serialize + DeserializeOwned + Send + Sync + 'sta
     const IS_INDEXED: bool = false;
     type Output: Serialize + DeserializeOwned + Send + 'static;
 
-    fn run<E: Environment>(&self, shards: &ShardSet<E>, query: &ExecutionQuery) -> Result<Self::Output>;
+    fn run(&self, shards: &ShardSet, query: &ExecutionQuery) -> Result<Self::Output>;
 }
 
 /// A query with the workers that it depends on, so that only one node has to gather them.
@@ -53,23 +52,20 @@ impl<S: Scan> ScatterRead for ScanRequest<S> {
     const NAME: &'static str = S::NAME;
     type Output = S::Output;
 
-    async fn run<E: Environment>(&self, replicas: &[LocalReplica<E>]) -> Result<S::Output> {
+    async fn run(&self, replicas: &[LocalReplica]) -> Result<S::Output> {
         let shards = current_shards(replicas, Arc::clone(&self.prepared.served)).await?;
         let (budget, query) = (&replicas[0].router.budgets.reads, &self.prepared.query);
         if S::IS_INDEXED && !query.explain && !query.oldest_first && query.conditions.is_empty() {
             return budget.for_client(|| self.scan.run(&shards, query)).await;
         }
         let Self { prepared, scan } = self.clone();
-        let scanned = budget.for_scan::<E, _>(move || scan.run(&shards, &prepared.query)).await;
+        let scanned = budget.for_scan(move || scan.run(&shards, &prepared.query)).await;
         scanned.ok_or_else(|| of_storage("scanning the executions failed"))?
     }
 }
 
 /// Catches up with the leaders, which also name the executions that are set aside or stalled.
-async fn current_shards<E: Environment>(
-    replicas: &[LocalReplica<E>],
-    served: Arc<BTreeSet<Queue>>,
-) -> Result<ShardSet<E>> {
+async fn current_shards(replicas: &[LocalReplica], served: Arc<BTreeSet<Queue>>) -> Result<ShardSet> {
     let router = &replicas[0].router;
     let leaders = replicas.iter().map(|one| router.peers.read_index(one.group(), Some(LeaderQuery::SetAsideIds)));
     let mut leaders = try_join_all(leaders).await?;
@@ -85,7 +81,7 @@ async fn current_shards<E: Environment>(
     })
 }
 
-impl<E: Environment> Router<E> {
+impl Router {
     /// Asks the other nodes for their workers only if the query depends on them.
     pub(super) async fn prepare(&self, query: ExecutionQuery) -> Arc<PreparedQuery> {
         let needs_workers = query.explain || query.problem_kinds().contains(&ProblemKind::NoWorker);

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use orbit_raft::Environment;
 use serde::{Deserialize, Serialize};
 use workflow::definition::Definition;
 use workflow::internal::{BacktestDifference, StopFlag, backtest};
@@ -21,7 +20,7 @@ pub struct Candidate {
     pub(crate) normal_form: Arc<str>,
 }
 
-impl<E: Environment> ShardClient<E> {
+impl ShardClient {
     /// The differences that the candidate makes to the newest run.
     pub(crate) async fn backtest(&self, id: String, candidate: &Candidate) -> Result<Vec<BacktestDifference>> {
         let (normal_form, definition) = (Arc::clone(&candidate.normal_form), Some(Arc::clone(&candidate.definition)));
@@ -57,7 +56,7 @@ impl ShardRead for Backtest {
     const IS_CANCELLABLE: bool = true;
     type Output = Vec<WireDifference>;
 
-    async fn run<E: Environment>(&self, replica: &LocalReplica<E>) -> Result<Self::Output> {
+    async fn run(&self, replica: &LocalReplica) -> Result<Self::Output> {
         let (Self { id, normal_form, definition }, group) = (self.clone(), replica.group().clone());
         // Catch up only if the execution is missing. The list request that found the execution has already brought this
         // replica up to date, unless that request read a different replica.
@@ -69,7 +68,7 @@ impl ShardRead for Backtest {
             let differences = stop.scope(|| backtest(&definition, &id, &history)).map_err(untested)?;
             Ok(differences.into_iter().map(WireDifference).collect())
         };
-        replica.router.budgets.trials.run::<E, _>(trial).await
+        replica.router.budgets.trials.run(trial).await
     }
 }
 

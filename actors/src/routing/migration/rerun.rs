@@ -1,6 +1,5 @@
 //! Collects the parts of a finished execution that its rerun keeps.
 
-use orbit_raft::Environment;
 use orbit_raft::internal::block_in_place;
 use orbit_wire::engine::RunRecord;
 use serde::{Deserialize, Serialize};
@@ -40,7 +39,7 @@ impl ShardRead for PlanRerun {
     const NAME: &'static str = "execution.plan_rerun";
     type Output = RerunSource;
 
-    async fn run<E: Environment>(&self, replica: &LocalReplica<E>) -> Result<RerunSource> {
+    async fn run(&self, replica: &LocalReplica) -> Result<RerunSource> {
         let definition = target_definition(replica, &self.definition_hash).await?;
         let plan = |run: Run, _: &RunRecord| {
             if !run.state().is_over() {

@@ -1,7 +1,6 @@
 //! Reads a page of a run's history.
 
-use orbit_raft::internal::block_in_place;
-use orbit_raft::{Environment, Group};
+use orbit_raft::internal::{GroupHandle, block_in_place};
 use serde::{Deserialize, Serialize};
 
 use crate::api::HistoryPage;
@@ -10,11 +9,11 @@ use crate::routing::{LocalReplica, ReadRegistry, ShardClient, ShardRead};
 use crate::storage::read;
 use crate::storage::read::history::{EventFilter, WireEvent, filtered_history};
 
-pub(super) fn register<E: Environment>(reads: &mut ReadRegistry<E>) {
+pub(super) fn register(reads: &mut ReadRegistry) {
     reads.add::<GetHistory>();
 }
 
-impl<E: Environment> ShardClient<E> {
+impl ShardClient {
     pub(crate) async fn history(
         &self,
         id: &str,
@@ -49,9 +48,9 @@ impl ShardRead for GetHistory {
     const NAME: &'static str = "execution.history";
     type Output = EventPage;
 
-    async fn run<E: Environment>(&self, replica: &LocalReplica<E>) -> Result<EventPage> {
+    async fn run(&self, replica: &LocalReplica) -> Result<EventPage> {
         let Self { ref id, run, from, limit, ref filter } = *self;
-        let page = |group: &Group<E>| {
+        let page = |group: &GroupHandle| {
             let run = read::run_number(group, id, run)?;
             match filter {
                 None => read::history(group, id, run, from, limit),

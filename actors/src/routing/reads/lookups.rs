@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use opentelemetry::TraceId;
+use orbit_raft::internal::GroupHandle;
 use orbit_raft::state_store::key;
-use orbit_raft::{Environment, Group};
 use orbit_wire::engine::{ParentOf, StartRecord};
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
@@ -21,7 +21,7 @@ use crate::storage::rows::RunRows;
 use crate::storage::{read, table};
 use crate::telemetry::trace::ids::RunIds;
 
-pub(super) fn register<E: Environment>(reads: &mut ReadRegistry<E>) {
+pub(super) fn register(reads: &mut ReadRegistry) {
     reads.add::<GetWorkflow>();
     reads.add::<GetWorker>();
     reads.add::<VerifyToken>();
@@ -29,7 +29,7 @@ pub(super) fn register<E: Environment>(reads: &mut ReadRegistry<E>) {
     reads.add::<GetTrace>();
 }
 
-impl<E: Environment> ShardClient<E> {
+impl ShardClient {
     pub(crate) async fn workflow_of(&self, id: &str) -> Result<String> {
         self.read(GetWorkflow { id: id.into() }).await
     }
@@ -97,7 +97,7 @@ impl ShardRead for GetWorkflow {
     const NAME: &'static str = "execution.workflow";
     type Output = String;
 
-    async fn run<E: Environment>(&self, replica: &LocalReplica<E>) -> Result<String> {
+    async fn run(&self, replica: &LocalReplica) -> Result<String> {
         let key = table::start(&self.id);
         let row = replica.read(|group| group.read(|reader| reader.get(&key)).map_err(of_storage)).await?;
         let row = row.ok_or_else(|| read::not_found(&self.id, None))?;
@@ -117,7 +117,7 @@ impl ShardRead for GetWorker {
     const NAME: &'static str = "execution.worker";
     type Output = Option<String>;
 
-    async fn run<E: Environment>(&self, replica: &LocalReplica<E>) -> Result<Self::Output> {
+    async fn run(&self, replica: &LocalReplica) -> Result<Self::Output> {
         let (group, key) = (replica.group(), key::event(self.id.as_bytes(), self.run, self.seq));
         let lookup = || {
             let Some(row) = group.read(|reader| reader.get(&key)).map_err(of_storage)? else { return Ok(None) };
@@ -139,7 +139,7 @@ impl ShardRead for VerifyToken {
     const NAME: &'static str = "execution.verify_token";
     type Output = ();
 
-    async fn run<E: Environment>(&self, replica: &LocalReplica<E>) -> Result<()> {
+    async fn run(&self, replica: &LocalReplica) -> Result<()> {
         let record = || replica.group().read(|reader| self.token.attempt.record(reader));
         if self.token.verify(replica.read_local(record).await?).is_ok() {
             return Ok(());
@@ -159,7 +159,7 @@ impl ShardRead for GetStartTime {
     const NAME: &'static str = "execution.start_time";
     type Output = Option<u64>;
 
-    async fn run<E: Environment>(&self, replica: &LocalReplica<E>) -> Result<Self::Output> {
+    async fn run(&self, replica: &LocalReplica) -> Result<Self::Output> {
         let lookup = || Ok(outline(replica.group(), &self.id, 1).as_ref().map(workflow::internal::delayed_until));
         Ok(replica.read_immutable(lookup).await?.flatten())
     }
@@ -177,7 +177,7 @@ impl ShardRead for GetTrace {
     const NAME: &'static str = "execution.trace";
     type Output = Option<[u8; 16]>;
 
-    async fn run<E: Environment>(&self, replica: &LocalReplica<E>) -> Result<Self::Output> {
+    async fn run(&self, replica: &LocalReplica) -> Result<Self::Output> {
         let lookup = || {
             let head = outline(replica.group(), &self.id, self.run).map(|state| state.head);
             let head = head.filter(|head| self.created_at_ms.is_none_or(|at_ms| at_ms == head.first_created_at_ms));
@@ -188,7 +188,7 @@ impl ShardRead for GetTrace {
 }
 
 /// A run without its large payloads.
-fn outline<E: Environment>(group: &Group<E>, id: &str, run: u32) -> Option<Execution> {
+fn outline(group: &GroupHandle, id: &str, run: u32) -> Option<Execution> {
     Execution::asleep(&RunRows::outline(group.clone(), Arc::from(id), run)).ok()?
 }
 

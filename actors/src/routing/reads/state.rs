@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use orbit_raft::Environment;
 use serde::{Deserialize, Deserializer, Serialize};
 use tokio::time::Instant;
 use workflow::event::{Compensation, TaskError};
@@ -16,7 +15,7 @@ use crate::routing::{LocalReplica, ReadRegistry, ShardClient, ShardRead};
 use crate::storage::read::{self, Page};
 use crate::wire_format::{Constant, constant};
 
-pub(super) fn register<E: Environment>(reads: &mut ReadRegistry<E>) {
+pub(super) fn register(reads: &mut ReadRegistry) {
     reads.add::<GetState>();
     reads.add::<GetFinalState>();
     reads.add::<GetUnits>();
@@ -24,7 +23,7 @@ pub(super) fn register<E: Environment>(reads: &mut ReadRegistry<E>) {
     reads.add::<GetRuns>();
 }
 
-impl<E: Environment> ShardClient<E> {
+impl ShardClient {
     /// The state of a run, by default the newest.
     pub(crate) async fn state(&self, id: &str, run: Option<u32>) -> Result<ExecutionState> {
         Ok(self.read(GetState { id: id.into(), run }).await?.0)
@@ -72,7 +71,7 @@ impl ShardRead for GetState {
     const NAME: &'static str = "execution.state";
     type Output = WireState;
 
-    async fn run<E: Environment>(&self, replica: &LocalReplica<E>) -> Result<WireState> {
+    async fn run(&self, replica: &LocalReplica) -> Result<WireState> {
         let set_aside_reason = replica.catch_up_on(&self.id).await?;
         replica.read_local(|| state(replica, &self.id, self.run, set_aside_reason)).await.map(WireState)
     }
@@ -87,22 +86,18 @@ impl ShardRead for GetFinalState {
     const NAME: &'static str = "execution.final_state";
     type Output = Option<WireState>;
 
-    async fn run<E: Environment>(&self, replica: &LocalReplica<E>) -> Result<Self::Output> {
+    async fn run(&self, replica: &LocalReplica) -> Result<Self::Output> {
         let set_aside_reason = replica.catch_up_on(&self.id).await?;
         Ok(replica.read_local(|| state_if_over(replica, &self.id, set_aside_reason)).await?.map(WireState))
     }
 }
 
-fn state_if_over<E: Environment>(
-    replica: &LocalReplica<E>,
-    id: &str,
-    set_aside_reason: Option<String>,
-) -> Result<Option<ExecutionState>> {
+fn state_if_over(replica: &LocalReplica, id: &str, set_aside_reason: Option<String>) -> Result<Option<ExecutionState>> {
     read::is_over(replica.group(), id)?.then(|| state(replica, id, None, set_aside_reason)).transpose()
 }
 
-fn state<E: Environment>(
-    replica: &LocalReplica<E>,
+fn state(
+    replica: &LocalReplica,
     id: &str,
     run: Option<u32>,
     set_aside_reason: Option<String>,
@@ -158,7 +153,7 @@ impl ShardRead for GetUnits {
     const NAME: &'static str = "execution.units";
     type Output = UnitPage;
 
-    async fn run<E: Environment>(&self, replica: &LocalReplica<E>) -> Result<UnitPage> {
+    async fn run(&self, replica: &LocalReplica) -> Result<UnitPage> {
         let page = Page { prefix: &self.prefix, after: self.after.as_deref() };
         let mut stored = replica.read(|group| read::load(group, &self.id, self.run, Some(page))).await?;
         stored.definition = replica.router.definitions.by_hash(&stored.record.definition_hash)?;
@@ -183,7 +178,7 @@ impl ShardRead for GetPayload {
     const NAME: &'static str = "execution.payload";
     type Output = Payload;
 
-    async fn run<E: Environment>(&self, replica: &LocalReplica<E>) -> Result<Payload> {
+    async fn run(&self, replica: &LocalReplica) -> Result<Payload> {
         let select = |state: &workflow::state::Execution| match self.kind {
             PayloadKind::Input => state.head.input.clone(),
             PayloadKind::Output => state.head.output.clone(),
@@ -203,7 +198,7 @@ impl ShardRead for GetRuns {
     const NAME: &'static str = "execution.runs";
     type Output = RunPage;
 
-    async fn run<E: Environment>(&self, replica: &LocalReplica<E>) -> Result<RunPage> {
+    async fn run(&self, replica: &LocalReplica) -> Result<RunPage> {
         replica.read(|group| read::runs(group, &self.id, self.from, self.limit)).await
     }
 }

@@ -7,7 +7,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use orbit_raft::{Environment, Group, Leadership, Part};
+use orbit_raft::internal::GroupHandle;
+use orbit_raft::{Leadership, Part};
 use orbit_wire::node::{Streamed, question};
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
@@ -36,7 +37,7 @@ const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// Interval at which the feed confirms that the shard can be read.
 const CONFIRM_INTERVAL: Duration = Duration::from_secs(10);
 
-impl<E: Environment> ShardClient<E> {
+impl ShardClient {
     pub(super) async fn feed_streams(self) {
         // Detect shutdown through the leader table. A replica is unsuitable, because it also stops when it is deleted.
         let mut leadership = self.router.leaders.watch(self.id());
@@ -65,7 +66,7 @@ impl<E: Environment> ShardClient<E> {
         }
     }
 
-    async fn wake_from_log(&self, group: &Group<E>) -> Result<()> {
+    async fn wake_from_log(&self, group: &GroupHandle) -> Result<()> {
         let listeners = self.listeners();
         let Ok(chunk) = timeout(LOCAL_WAIT_MAX, LogChunk::after(group, listeners.feed_index())).await else {
             return Ok(());
@@ -148,7 +149,7 @@ struct LogChunk {
 
 impl LogChunk {
     /// Waits for the entries that follow `index`.
-    async fn after<E: Environment>(group: &Group<E>, index: u64) -> Result<Self> {
+    async fn after(group: &GroupHandle, index: u64) -> Result<Self> {
         group.wait_applied(index + 1).await.ok_or_else(no_leader)?;
         let applied = group.read(applied_index)?;
         let entries = group.read_log(index + 1..applied + 1, LOG_BYTES_MAX).unwrap_or_default();
@@ -194,7 +195,7 @@ impl ShardRead for PollChanges {
     const NAME: &'static str = "stream.poll";
     type Output = Changes;
 
-    async fn run<E: Environment>(&self, replica: &LocalReplica<E>) -> Result<Changes> {
+    async fn run(&self, replica: &LocalReplica) -> Result<Changes> {
         let (mut index, mut changed, mut until) = (self.after, BTreeSet::new(), Instant::now() + POLL_MAX);
         while let Ok(chunk) = timeout_at(until, LogChunk::after(replica.group(), index)).await {
             let chunk = chunk?;
@@ -219,7 +220,7 @@ impl ShardRead for ConfirmQuorum {
     const NAME: &'static str = "stream.confirm";
     type Output = ();
 
-    async fn run<E: Environment>(&self, replica: &LocalReplica<E>) -> Result<()> {
+    async fn run(&self, replica: &LocalReplica) -> Result<()> {
         replica.up_to_date().await.map(drop)
     }
 }

@@ -5,7 +5,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use orbit_raft::{Environment, NodeId};
+use orbit_raft::NodeId;
 use orbit_wire::node::{self, workers};
 use tokio::time::Instant;
 use workflow::event::Queue;
@@ -19,7 +19,7 @@ const DEMAND_INTERVAL: Duration = Duration::from_millis(50);
 /// Minimum pause between demand broadcasts in a small cluster. It grows with the recipients, to bound the call rate.
 const DEMAND_PAUSE: Duration = Duration::from_millis(2);
 
-impl<E: Environment> WorkerDirectory<E> {
+impl WorkerDirectory {
     /// Tells the peers which local tasks are waiting for slots, until the node stops.
     pub(super) async fn send_demand(self: Arc<Self>) {
         // The peers whose last report was not empty.

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use orbit_raft::{Environment, NodeId};
+use orbit_raft::NodeId;
 use orbit_wire::node;
 use tokio::time::Instant;
 use xxhash_rust::xxh3::xxh3_64;
@@ -82,7 +82,7 @@ pub(super) fn decode_shards(shards: &[u32]) -> BTreeSet<ShardId> {
     shards.iter().filter_map(|shard| ShardId::try_from(*shard).ok()).collect()
 }
 
-impl<E: Environment> WorkerDirectory<E> {
+impl WorkerDirectory {
     /// The hash to send with a round of health polls.
     pub(crate) fn live_sessions_hash(&self) -> u64 {
         hash_of_sessions(&self.live_sessions())

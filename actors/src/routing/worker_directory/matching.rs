@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use orbit_raft::{Environment, Leadership, NodeId};
+use orbit_raft::{Leadership, NodeId};
 use orbit_wire::node::{self, workers};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
@@ -37,7 +37,7 @@ impl Drop for MatchingGuard<'_> {
     }
 }
 
-impl<E: Environment> WorkerDirectory<E> {
+impl WorkerDirectory {
     fn matcher_node(&self) -> Option<NodeId> {
         match *self.meta.leadership().borrow() {
             Leadership::Leader { .. } => Some(self.peers.me),

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use orbit_raft::{Environment, NodeId};
+use orbit_raft::NodeId;
 use orbit_wire::node::{self, workers};
 use orbit_wire::worker;
 use tokio::time::Instant;
@@ -29,7 +29,7 @@ const REFRESH_TIMEOUT: Duration = Duration::from_millis(300);
 const ANNOUNCE_TIMEOUT: Duration = Duration::from_millis(500);
 const SESSIONS_PER_CALL: usize = 100;
 
-impl<E: Environment> WorkerDirectory<E> {
+impl WorkerDirectory {
     /// Calls peers on behalf of a request. Peers that missed their last probe get their message too, but the request
     /// does not wait for them.
     async fn announce(&self, calls: Vec<(NodeId, workers::What)>) -> Responses {

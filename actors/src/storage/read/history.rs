@@ -3,9 +3,9 @@
 use std::ops::ControlFlow;
 
 use orbit_raft::disk::KeyRange;
+use orbit_raft::internal::GroupHandle;
 use orbit_raft::state_store::key;
 use orbit_raft::state_store::read::Reader;
-use orbit_raft::{Environment, Group};
 use serde::{Deserialize, Serialize};
 use workflow::command::Token;
 use workflow::event::{Event, Recorded};
@@ -56,13 +56,7 @@ pub(super) mod wire_event {
 }
 
 /// Up to `limit` events starting at `from`, within the response size limit.
-pub(crate) fn history<E: Environment>(
-    group: &Group<E>,
-    id: &str,
-    run: u32,
-    from: u64,
-    limit: usize,
-) -> Result<HistoryPage> {
+pub(crate) fn history(group: &GroupHandle, id: &str, run: u32, from: u64, limit: usize) -> Result<HistoryPage> {
     let id_bytes = id.as_bytes();
     let range = KeyRange { from: key::event(id_bytes, run, from), to: key::events(id_bytes, run).to };
     let (mut rows, mut bytes, mut more) = (Vec::new(), 0, false);
@@ -116,8 +110,8 @@ pub(super) fn seq_of(key: &[u8]) -> u64 {
 }
 
 /// Like [`history`], with a filter. A page also ends at the scan limit, so it can be empty without being the last.
-pub(crate) fn filtered_history<E: Environment>(
-    group: &Group<E>,
+pub(crate) fn filtered_history(
+    group: &GroupHandle,
     id: &str,
     run: u32,
     from: u64,

@@ -1,6 +1,5 @@
 //! Finds the positions of executions in a list, merged over shards: newest first, then by id, or the reverse.
 
-use orbit_raft::Environment;
 use orbit_raft::state_store::read::Reader;
 
 use super::page::list_summary;
@@ -95,7 +94,7 @@ fn find_by_state(
 
 /// The set-aside executions that match an `attention` filter. The search index lacks them, because only a shard's
 /// leader knows which executions are set aside.
-fn unindexed_matches<E: Environment>(shards: &ShardSet<E>, query: &ExecutionQuery) -> Result<Vec<ListPosition>> {
+fn unindexed_matches(shards: &ShardSet, query: &ExecutionQuery) -> Result<Vec<ListPosition>> {
     let (mut matches, mut inspector) = (Vec::new(), Inspector::new(&shards.context));
     for (id, group) in shards.locate(shards.context.set_aside.iter().filter(|_| query.filter.attention)) {
         // There is no summary if the execution's start was never committed.
@@ -108,7 +107,7 @@ fn unindexed_matches<E: Environment>(shards: &ShardSet<E>, query: &ExecutionQuer
 }
 
 /// Finds the matches after the query's cursor. The query's limit applies to each shard.
-pub(crate) fn search<E: Environment>(shards: &ShardSet<E>, query: &ExecutionQuery) -> Result<SearchResult> {
+pub(crate) fn search(shards: &ShardSet, query: &ExecutionQuery) -> Result<SearchResult> {
     let after = cursor::decode(query)?;
     let mut all = SearchResult { hits: unindexed_matches(shards, query)?, upto: None };
     for group in shards.groups.values() {
@@ -134,7 +133,7 @@ pub(crate) fn id_page(query: &ExecutionQuery, found: SearchResult) -> IdPage {
 }
 
 /// The number of matches, and whether it is only a lower bound.
-pub(crate) fn count<E: Environment>(shards: &ShardSet<E>, query: &ExecutionQuery) -> Result<(u64, bool)> {
+pub(crate) fn count(shards: &ShardSet, query: &ExecutionQuery) -> Result<(u64, bool)> {
     let mut query = query.clone();
     query.filter.limit = usize::MAX;
     let (mut count, mut at_least) = (unindexed_matches(shards, &query)?.len() as u64, false);

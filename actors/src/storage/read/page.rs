@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use orbit_raft::{Environment, Group};
+use orbit_raft::internal::GroupHandle;
 use orbit_wire::api::Problem;
 use prost::Message;
 use serde::{Deserialize, Serialize};
@@ -32,8 +32,8 @@ pub(crate) struct Entry {
 pub(crate) type Entries = BTreeMap<String, Option<Entry>>;
 
 /// Reads executions in the given order, until they fill a page or the scan budget is spent.
-pub(crate) fn entries<'a, E: Environment>(
-    shards: &'a ShardSet<E>,
+pub(crate) fn entries<'a>(
+    shards: &'a ShardSet,
     query: &ExecutionQuery,
     ids: impl IntoIterator<Item = &'a String>,
 ) -> Result<Entries> {
@@ -62,11 +62,7 @@ pub(crate) fn entries<'a, E: Environment>(
 }
 
 /// The summary of an execution if it exists, and true if it needs attention only because it is set aside.
-pub(super) fn list_summary<E: Environment>(
-    group: &Group<E>,
-    context: &ProblemContext,
-    id: &str,
-) -> Result<Option<(Summary, bool)>> {
+pub(super) fn list_summary(group: &GroupHandle, context: &ProblemContext, id: &str) -> Result<Option<(Summary, bool)>> {
     let stored = match load_outline(group, id) {
         Err(error) if error.code == Code::NotFound => return Ok(None),
         stored => stored?,

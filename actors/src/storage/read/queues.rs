@@ -2,8 +2,8 @@
 
 use std::ops::ControlFlow;
 
+use orbit_raft::internal::GroupHandle;
 use orbit_raft::state_store::read::Reader;
-use orbit_raft::{Environment, Group};
 use serde::{Deserialize, Serialize};
 use workflow::event::Queue;
 
@@ -12,7 +12,7 @@ use crate::failure::of_storage;
 use crate::storage::table;
 
 /// The queues that are not empty. Reads one row per queue.
-pub(crate) fn queues<E: Environment>(group: &Group<E>) -> Result<Vec<Queue>> {
+pub(crate) fn queues(group: &GroupHandle) -> Result<Vec<Queue>> {
     group.read(non_empty)
 }
 
@@ -49,7 +49,7 @@ impl QueueBacklog {
 }
 
 /// Counts the tasks of each queue.
-pub(crate) fn backlogs<E: Environment>(group: &Group<E>) -> Result<Vec<QueueBacklog>> {
+pub(crate) fn backlogs(group: &GroupHandle) -> Result<Vec<QueueBacklog>> {
     let now_ms = group.now_ms();
     let count = |queue: Queue| {
         let range = table::ready_in(&queue);

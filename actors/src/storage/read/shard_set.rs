@@ -2,18 +2,18 @@
 
 use std::collections::BTreeMap;
 
-use orbit_raft::{Environment, Group};
+use orbit_raft::internal::GroupHandle;
 
 use super::problems::ProblemContext;
 use crate::id::{ShardId, shard_of};
 
 /// Local replicas that are up to date.
-pub(crate) struct ShardSet<E: Environment> {
-    pub(crate) groups: BTreeMap<ShardId, Group<E>>,
+pub(crate) struct ShardSet {
+    pub(crate) groups: BTreeMap<ShardId, GroupHandle>,
     pub(crate) context: ProblemContext,
 }
 
-impl<E: Environment> ShardSet<E> {
+impl ShardSet {
     pub(crate) fn has_all_shards(&self) -> bool {
         self.groups.len() == usize::from(self.context.shards)
     }
@@ -22,7 +22,7 @@ impl<E: Environment> ShardSet<E> {
     pub(crate) fn locate<'a, S: AsRef<str> + 'a>(
         &'a self,
         ids: impl IntoIterator<Item = &'a S>,
-    ) -> impl Iterator<Item = (&'a str, &'a Group<E>)> {
+    ) -> impl Iterator<Item = (&'a str, &'a GroupHandle)> {
         let ids = ids.into_iter().map(S::as_ref);
         ids.filter_map(|id| Some((id, self.groups.get(&shard_of(id, self.context.shards))?)))
     }

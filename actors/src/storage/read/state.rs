@@ -5,8 +5,8 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use orbit_raft::disk::KeyRange;
+use orbit_raft::internal::GroupHandle;
 use orbit_raft::state_store::read::Reader;
-use orbit_raft::{Environment, Group};
 use orbit_wire::engine::{self, RunRecord, Status as StoredStatus};
 use workflow::definition::Definition;
 use workflow::internal::RowDetail;
@@ -64,7 +64,7 @@ pub(crate) struct Page<'a> {
 
 /// Reads a run for display, by default the newest: the first page of units, plus the first unresolved or failed units
 /// beyond it.
-pub(crate) fn load_for_show<E: Environment>(group: &Group<E>, id: &str, run: Option<u32>) -> Result<RunView> {
+pub(crate) fn load_for_show(group: &GroupHandle, id: &str, run: Option<u32>) -> Result<RunView> {
     group.read(|reader| {
         let mut view = read_view(reader, id, run, Some(Page::default()), RowDetail::Payloads)?;
         if view.more {
@@ -103,17 +103,12 @@ fn add_urgent_units(run: &RunSnapshot<'_>, state: &mut Execution) -> Result<()> 
 }
 
 /// Reads a run, by default the newest, and optionally a page of its units.
-pub(crate) fn load<E: Environment>(
-    group: &Group<E>,
-    id: &str,
-    run: Option<u32>,
-    page: Option<Page<'_>>,
-) -> Result<RunView> {
+pub(crate) fn load(group: &GroupHandle, id: &str, run: Option<u32>, page: Option<Page<'_>>) -> Result<RunView> {
     group.read(|reader| read_view(reader, id, run, page, RowDetail::Payloads))
 }
 
 /// Reads the head of the newest run, without its large payloads.
-pub(crate) fn load_outline<E: Environment>(group: &Group<E>, id: &str) -> Result<RunView> {
+pub(crate) fn load_outline(group: &GroupHandle, id: &str) -> Result<RunView> {
     group.read(|reader| read_view(reader, id, None, None, RowDetail::Outline))
 }
 
@@ -121,7 +116,7 @@ pub(crate) fn load_outline<E: Environment>(group: &Group<E>, id: &str) -> Result
 ///
 /// # Errors
 /// `NOT_FOUND`.
-pub(crate) fn is_over<E: Environment>(group: &Group<E>, id: &str) -> Result<bool> {
+pub(crate) fn is_over(group: &GroupHandle, id: &str) -> Result<bool> {
     group.read(|reader| {
         let position = reader.position(id.as_bytes()).map_err(of_storage)?.ok_or_else(|| not_found(id, None))?;
         match reader.get(&table::run_state(id, position.run, RowKind::Head, &[])).map_err(of_storage)? {
@@ -327,8 +322,8 @@ pub(crate) fn unit_status_name(unit: &Unit) -> StatusWord {
 }
 
 /// The input or the output of a run, as selected by `which`.
-pub(crate) fn payload_of<E: Environment>(
-    group: &Group<E>,
+pub(crate) fn payload_of(
+    group: &GroupHandle,
     id: &str,
     run: Option<u32>,
     which: impl FnOnce(&Execution) -> Option<Payload>,
@@ -337,7 +332,7 @@ pub(crate) fn payload_of<E: Environment>(
 }
 
 /// Up to `limit` runs of an execution, starting at run `from`.
-pub(crate) fn runs<E: Environment>(group: &Group<E>, id: &str, from: u32, limit: usize) -> Result<RunPage> {
+pub(crate) fn runs(group: &GroupHandle, id: &str, from: u32, limit: usize) -> Result<RunPage> {
     // Read all runs from one snapshot, so that a run that continued as new is never seen without its successor.
     group.read(|reader| {
         let range = KeyRange { from: table::run(id, from), ..table::runs(id) };
@@ -373,7 +368,7 @@ pub(crate) fn ended_runs(reader: &Reader<'_>, id: &str) -> Result<Vec<(u32, u64)
 }
 
 /// Resolves a run number, by default the newest.
-pub(crate) fn run_number<E: Environment>(group: &Group<E>, id: &str, run: Option<u32>) -> Result<u32> {
+pub(crate) fn run_number(group: &GroupHandle, id: &str, run: Option<u32>) -> Result<u32> {
     let found = group.read(|reader| {
         let Some(position) = reader.position(id.as_bytes())? else { return Ok(None) };
         let number = run.unwrap_or(position.run);
@@ -384,7 +379,7 @@ pub(crate) fn run_number<E: Environment>(group: &Group<E>, id: &str, run: Option
     found.map_err(of_storage)?.ok_or_else(|| not_found(id, run))
 }
 
-pub(crate) fn units_total<E: Environment>(group: &Group<E>, id: &str, run: u32) -> Result<u64> {
+pub(crate) fn units_total(group: &GroupHandle, id: &str, run: u32) -> Result<u64> {
     let range = KeyRange::prefix(&table::run_state(id, run, RowKind::Unit, &[]));
     let mut total = 0;
     let scanned = group.read(|reader| {

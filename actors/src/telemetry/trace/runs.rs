@@ -7,8 +7,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use opentelemetry_sdk::trace::SpanData;
+use orbit_raft::Part;
+use orbit_raft::internal::GroupHandle;
 use orbit_raft::state_store::key::event as event_key;
-use orbit_raft::{Environment, Group, Part};
 use orbit_wire::engine::RunRecord;
 use orbit_wire::store::precondition::Check;
 use orbit_wire::store::write::Op;
@@ -40,9 +41,9 @@ const PAGE: u64 = 1_000;
 /// Stands for a payload whose run was deleted before its span was exported.
 const DELETED_PAYLOAD: &str = r#""(deleted)""#;
 
-pub(crate) struct ActiveRuns<E: Environment> {
-    group: Group<E>,
-    definitions: Definitions<E>,
+pub(crate) struct ActiveRuns {
+    group: GroupHandle,
+    definitions: Definitions,
     tracing: Tracing,
     runs: HashMap<String, ActiveRun>,
 }
@@ -57,8 +58,8 @@ struct ActiveRun {
     builder: Option<Box<SpanBuilder>>,
 }
 
-impl<E: Environment> ActiveRuns<E> {
-    pub(crate) fn new(group: Group<E>, definitions: Definitions<E>, tracing: Tracing) -> Self {
+impl ActiveRuns {
+    pub(crate) fn new(group: GroupHandle, definitions: Definitions, tracing: Tracing) -> Self {
         Self { group, definitions, tracing, runs: HashMap::new() }
     }
 

@@ -15,7 +15,6 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::any;
 use orbit_actors::internal::Webhook;
 use orbit_actors::parse_within_budget;
-use orbit_raft::Environment;
 use orbit_wire::api::WebhookDelivery;
 use tower::ServiceExt;
 
@@ -40,14 +39,14 @@ const ROUTE: &str = "/hooks/{name}";
 static BUDGET: Budget = Budget::new();
 
 /// Adds the delivery route to a router.
-pub(crate) fn mount<E: Environment>(router: Router, service: &Service<E>) -> Router {
+pub(crate) fn mount(router: Router, service: &Service) -> Router {
     let service = service.clone();
     let handler = any(move |request: Request| serve(service, request));
     router.route(ROUTE, handler.clone()).route(&format!("{ROUTE}/"), handler)
 }
 
 /// Serves deliveries, and the callbacks of deferred tasks.
-pub(crate) fn listener_router<E: Environment>(service: &Service<E>, control: Arc<AccessControl>) -> Router {
+pub(crate) fn listener_router(service: &Service, control: Arc<AccessControl>) -> Router {
     let api = service.callback_router(control);
     let callbacks = move |mut request: Request| async move {
         let rest = request.uri().path().strip_prefix("/v1/callbacks/").and_then(|rest| rest.split_once('/'));
@@ -63,7 +62,7 @@ pub(crate) fn listener_router<E: Environment>(service: &Service<E>, control: Arc
     mount(Router::new().fallback(callbacks), service)
 }
 
-async fn serve<E: Environment>(service: Service<E>, request: Request) -> Response {
+async fn serve(service: Service, request: Request) -> Response {
     let counters = service.counters();
     let _in_flight = counters.begin();
     let unknown = || Error::new(Code::OutcomeUnknown, "the outcome of the delivery is unknown; send it again");
@@ -84,7 +83,7 @@ async fn serve<E: Environment>(service: Service<E>, request: Request) -> Respons
     response
 }
 
-async fn receive<E: Environment>(service: Service<E>, request: Request) -> Result<WebhookDelivery> {
+async fn receive(service: Service, request: Request) -> Result<WebhookDelivery> {
     let (Parts { method, uri, headers, extensions, .. }, body) = request.into_parts();
     let (engine, limits) = (service.engine(), service.limits());
     let name = uri.path().strip_prefix(PREFIX).unwrap_or_default().trim_end_matches('/');

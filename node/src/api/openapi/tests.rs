@@ -2,7 +2,6 @@ use std::fs;
 use std::path::Path;
 
 use flate2::read::GzDecoder;
-use orbit_raft::Production;
 use orbit_wire::api as pb;
 
 use super::*;
@@ -43,7 +42,7 @@ fn the_openapi_document_is_compatible_with_each_release() {
     // From 0.8.0 on, a release keeps its document in `compat/<version>`.
     let releases = fs::read_dir(node.join("../compat")).unwrap();
     let later = releases.map(|folder| folder.unwrap().path().join("openapi.json.gz")).filter(|path| path.exists());
-    let current = document(resources::all::<Production>().shapes()).unwrap();
+    let current = document(resources::all().shapes()).unwrap();
     for path in later.chain([node.join("tests/golden/openapi-0.7.0.json.gz")]) {
         let released: Value = serde_json::from_reader(GzDecoder::new(&fs::read(&path).unwrap()[..])).unwrap();
         assert!(released["components"]["schemas"].as_object().unwrap().len() >= 75, "{}", path.display());

@@ -3,7 +3,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use axum::body::Body as HttpBody;
 use axum::http::StatusCode;
 use futures::StreamExt;
-use orbit_raft::Production;
 use tokio::sync::watch;
 use tower::ServiceExt;
 
@@ -19,7 +18,7 @@ use crate::reload::Reloader;
 
 #[test]
 fn ids_and_routes_are_unique_and_well_formed() {
-    let specs: Vec<_> = resources::all::<Production>().specs().collect();
+    let specs: Vec<_> = resources::all().specs().collect();
     assert_eq!(specs.iter().map(|spec| spec.id).collect::<BTreeSet<_>>().len(), specs.len());
     assert_eq!(specs.iter().map(|spec| spec.http).collect::<BTreeSet<_>>().len(), specs.len());
     for spec in specs {
@@ -31,7 +30,7 @@ fn ids_and_routes_are_unique_and_well_formed() {
 #[test]
 fn every_operation_has_a_grpc_method_and_every_method_has_an_operation() {
     let mut served = BTreeMap::new();
-    for Entry { spec, grpc, .. } in resources::all::<Production>().0 {
+    for Entry { spec, grpc, .. } in resources::all().0 {
         assert!(!grpc.is_empty() && grpc.len() == spec.grpc.len(), "`{}` needs a handler per gRPC method", spec.id);
         for path in spec.grpc.iter().filter(|path| path.starts_with("/orbit.")) {
             let access = (spec.permission, spec.audit);

@@ -1,6 +1,5 @@
 //! Runs a candidate document over stored histories.
 
-use orbit_raft::Environment;
 use orbit_wire::api as pb;
 
 use super::workflows::parse_format;
@@ -24,14 +23,11 @@ const BACKTEST: Spec = Spec {
     errors: &[Code::InvalidIr],
 };
 
-pub(super) fn register<E: Environment>(registry: &mut Registry<Service<E>>) {
+pub(super) fn register(registry: &mut Registry<Service>) {
     registry.add(&BACKTEST, backtest);
 }
 
-async fn backtest<E: Environment>(
-    service: Service<E>,
-    request: pb::BacktestWorkflowRequest,
-) -> Result<pb::BacktestWorkflowResponse> {
+async fn backtest(service: Service, request: pb::BacktestWorkflowRequest) -> Result<pb::BacktestWorkflowResponse> {
     service.access().require(Right::List)?;
     let format = parse_format(request.format.as_deref().unwrap_or("yaml"))?;
     let mut query = filter::from_message(request.filter.unwrap_or_default(), &[])?;

@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use orbit_actors::internal::{Catalog, DEFAULT_TARGET};
-use orbit_raft::Environment;
 use orbit_wire::api as pb;
 
 use super::bootstrap::EmptyNode;
@@ -63,7 +62,7 @@ const PRUNE: Spec = Spec {
     errors: &[Code::BackupTarget],
 };
 
-pub(super) fn register<E: Environment>(registry: &mut Registry<Service<E>>) {
+pub(super) fn register(registry: &mut Registry<Service>) {
     registry.add(&CREATE, create);
     registry.add(&LIST, list);
     registry.add(&GET, get);
@@ -90,31 +89,25 @@ pub(super) fn target(name: &Option<String>) -> &str {
     name.as_deref().filter(|name| !name.is_empty()).unwrap_or(DEFAULT_TARGET)
 }
 
-async fn create<E: Environment>(service: Service<E>, request: pb::CreateBackupRequest) -> Result<pb::Backup> {
+async fn create(service: Service, request: pb::CreateBackupRequest) -> Result<pb::Backup> {
     let result = service.engine().create_backup(target(&request.target)).await;
     let backup_id = result.as_ref().ok().map(|backup| backup.id.clone());
     service.access().audit(&Change { backup_id, ..Change::of(&CREATE) }, result)
 }
 
-async fn list<E: Environment>(service: Service<E>, request: pb::ListBackupsRequest) -> Result<pb::ListBackupsResponse> {
+async fn list(service: Service, request: pb::ListBackupsRequest) -> Result<pb::ListBackupsResponse> {
     Ok(service.engine().list_backups(target(&request.target)).await?)
 }
 
-async fn get<E: Environment>(service: Service<E>, request: pb::GetBackupRequest) -> Result<pb::Backup> {
+async fn get(service: Service, request: pb::GetBackupRequest) -> Result<pb::Backup> {
     Ok(service.engine().show_backup(target(&request.target), &request.backup_id).await?)
 }
 
-async fn verify<E: Environment>(
-    service: Service<E>,
-    request: pb::VerifyBackupRequest,
-) -> Result<pb::VerifyBackupResponse> {
+async fn verify(service: Service, request: pb::VerifyBackupRequest) -> Result<pb::VerifyBackupResponse> {
     Ok(service.engine().verify_backup(target(&request.target), &request.backup_id).await?)
 }
 
-async fn prune<E: Environment>(
-    service: Service<E>,
-    request: pb::PruneBackupsRequest,
-) -> Result<pb::PruneBackupsResponse> {
+async fn prune(service: Service, request: pb::PruneBackupsRequest) -> Result<pb::PruneBackupsResponse> {
     let retention = request.retention_ms.map(Duration::from_millis);
     let result = service.engine().prune_backups(target(&request.target), retention, request.dry_run).await;
     if request.dry_run {

@@ -4,7 +4,6 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use orbit_actors::api::{BatchAction, BatchFault, BatchStarted};
 use orbit_actors::internal::{BATCH_IDS_MAX, BatchDetails, BatchRequest, MigrationTarget};
-use orbit_raft::Environment;
 use orbit_wire::api as pb;
 use serde::{Deserialize, Serialize};
 use workflow::value::Payload;
@@ -68,7 +67,7 @@ const STOP: Spec = Spec {
     errors: &[Code::NotFound],
 };
 
-pub(super) fn register<E: Environment>(registry: &mut Registry<Service<E>>) {
+pub(super) fn register(registry: &mut Registry<Service>) {
     registry
         .add_http(&START, start_http)
         .body(Required("BatchBody"))
@@ -202,10 +201,7 @@ fn validate_options(request: &BatchRequest) -> Result<()> {
     Ok(())
 }
 
-pub(crate) async fn start<E: Environment>(
-    service: &Service<E>,
-    mut request: BatchRequest,
-) -> Result<pb::StartBatchResponse> {
+pub(crate) async fn start(service: &Service, mut request: BatchRequest) -> Result<pb::StartBatchResponse> {
     let (right, name) = request.action.as_ref().map_or((Right::Migrate, "migrate"), right_and_name);
     service.access().require(right)?;
     validate_options(&request)?;
@@ -269,7 +265,7 @@ struct StartedBody {
     execution_ids: Option<Vec<String>>,
 }
 
-async fn start_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+async fn start_http(service: Service, call: Call) -> Result<Response> {
     let Empty {} = call.query()?;
     let body: StartBody = call.json().await?;
     let StartBody { action, reason, force, steps, redrive_action, output, signal, payload, .. } = body;
@@ -299,10 +295,7 @@ async fn start_http<E: Environment>(service: Service<E>, call: Call) -> Result<R
     response::json(status, &StartedBody { started, execution_ids: list_ids.then_some(execution_ids) })
 }
 
-async fn start_grpc<E: Environment>(
-    service: Service<E>,
-    request: pb::StartBatchRequest,
-) -> Result<pb::StartBatchResponse> {
+async fn start_grpc(service: Service, request: pb::StartBatchRequest) -> Result<pb::StartBatchResponse> {
     let convert = |request: pb::StartBatchRequest| {
         let query = filter::from_message(request.filter.unwrap_or_default(), &[])?;
         let fields = Fields {
@@ -332,7 +325,7 @@ async fn start_grpc<E: Environment>(
     start(&service, grpc::within_budget(request, convert).await?).await
 }
 
-async fn list<E: Environment>(service: Service<E>, request: pb::ListBatchesRequest) -> Result<pb::ListBatchesResponse> {
+async fn list(service: Service, request: pb::ListBatchesRequest) -> Result<pb::ListBatchesResponse> {
     let limit = PAGE_SIZE.count("limit", request.limit.map(u64::from))? as usize;
     if request.cursor.as_ref().is_some_and(|cursor| uuid::Uuid::try_parse(cursor).is_err()) {
         return Err(Error::invalid("invalid cursor for this list; start again without one"));
@@ -344,7 +337,7 @@ async fn list<E: Environment>(service: Service<E>, request: pb::ListBatchesReque
     Ok(pb::ListBatchesResponse { batches, next_cursor })
 }
 
-pub(crate) async fn get<E: Environment>(service: &Service<E>, id: &str) -> Result<BatchDetails> {
+pub(crate) async fn get(service: &Service, id: &str) -> Result<BatchDetails> {
     validate::batch_id(id)?;
     let batch = service.engine().batch_details(id).await?;
     if !batch.is_within(|workflow| service.sees(workflow)) {
@@ -353,16 +346,16 @@ pub(crate) async fn get<E: Environment>(service: &Service<E>, id: &str) -> Resul
     Ok(batch)
 }
 
-async fn get_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+async fn get_http(service: Service, call: Call) -> Result<Response> {
     let Empty {} = call.query()?;
     response::ok(&get(&service, call.path("id")).await?)
 }
 
-async fn get_grpc<E: Environment>(service: Service<E>, request: pb::GetBatchRequest) -> Result<pb::Batch> {
+async fn get_grpc(service: Service, request: pb::GetBatchRequest) -> Result<pb::Batch> {
     get(&service, &request.batch_id).await.map(batch_message)
 }
 
-pub(crate) async fn stop<E: Environment>(service: &Service<E>, id: &str) -> Result<BatchDetails> {
+pub(crate) async fn stop(service: &Service, id: &str) -> Result<BatchDetails> {
     validate::batch_id(id)?;
     if !service.sees_all_workflows() {
         get(service, id).await?;
@@ -372,12 +365,12 @@ pub(crate) async fn stop<E: Environment>(service: &Service<E>, id: &str) -> Resu
     get(service, id).await
 }
 
-async fn stop_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+async fn stop_http(service: Service, call: Call) -> Result<Response> {
     let (Empty {}, Empty {}) = (call.query()?, call.json().await?);
     response::ok(&stop(&service, call.path("id")).await?)
 }
 
-async fn stop_grpc<E: Environment>(service: Service<E>, request: pb::StopBatchRequest) -> Result<pb::Batch> {
+async fn stop_grpc(service: Service, request: pb::StopBatchRequest) -> Result<pb::Batch> {
     stop(&service, &request.batch_id).await.map(batch_message)
 }
 

@@ -3,7 +3,7 @@
 
 use axum::response::Response;
 use orbit_actors::internal::{BackupSettings, Selection};
-use orbit_raft::{Environment, Identity, Production};
+use orbit_raft::Identity;
 use orbit_wire::api as pb;
 use serde_json::json;
 use tokio::sync::{mpsc, oneshot, watch};
@@ -38,7 +38,7 @@ const JOIN: Spec = Spec {
 
 /// Registers `init` and `join` on a node that already belongs to a cluster. Such a node must answer these requests too,
 /// because a caller cannot know in advance whether a node has data.
-pub(super) fn register<E: Environment>(registry: &mut Registry<Service<E>>) {
+pub(super) fn register(registry: &mut Registry<Service>) {
     registry
         .add_http(&INIT, init_member_http)
         .body(Optional("NoBody"))
@@ -56,7 +56,7 @@ pub(crate) fn without_data() -> Registry<EmptyNode> {
     registry.add(&JOIN, join).any_media_type();
     super::backups::register_without_data(&mut registry);
     super::restore::register_without_data(&mut registry);
-    registry.refuse_others(super::all::<Production>().specs(), no_cluster);
+    registry.refuse_others(super::all().specs(), no_cluster);
     registry
 }
 
@@ -108,14 +108,11 @@ async fn init(node: EmptyNode, _: pb::InitClusterRequest) -> Result<pb::InitClus
     result.await.map_err(unavailable)?.map(|(identity, silent_seeds)| init_message(identity, silent_seeds))
 }
 
-async fn init_member<E: Environment>(
-    service: Service<E>,
-    _: pb::InitClusterRequest,
-) -> Result<pb::InitClusterResponse> {
+async fn init_member(service: Service, _: pb::InitClusterRequest) -> Result<pb::InitClusterResponse> {
     Ok(init_message(service.engine().identity(), Vec::new()))
 }
 
-async fn init_member_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+async fn init_member_http(service: Service, call: Call) -> Result<Response> {
     let (Empty {}, Empty {}) = (call.query()?, call.json().await?);
     init_response(init_member(service, pb::InitClusterRequest {}).await?)
 }
@@ -143,6 +140,6 @@ async fn join(
     Ok(pb::JoinClusterResponse { seeds })
 }
 
-async fn join_member<E: Environment>(_: Service<E>, _: pb::JoinClusterRequest) -> Result<pb::JoinClusterResponse> {
+async fn join_member(_: Service, _: pb::JoinClusterRequest) -> Result<pb::JoinClusterResponse> {
     Err(Error::new(Code::ClusterExists, "this node belongs to a cluster already; `orbit cluster` shows it"))
 }

@@ -3,7 +3,6 @@
 
 use orbit_actors::api::ResultAnswer;
 use orbit_actors::internal::completion_token_execution;
-use orbit_raft::Environment;
 use orbit_wire::api as pb;
 use orbit_wire::worker::FailRequest;
 
@@ -34,15 +33,12 @@ const FAIL: Spec = Spec {
     errors: &[Code::NotFound],
 };
 
-pub(crate) fn register<E: Environment>(registry: &mut Registry<Service<E>>) {
+pub(crate) fn register(registry: &mut Registry<Service>) {
     registry.add(&COMPLETE, complete).any_media_type();
     registry.add(&FAIL, fail).any_media_type();
 }
 
-async fn complete<E: Environment>(
-    service: Service<E>,
-    request: pb::CompleteDeferredRequest,
-) -> Result<pb::DeferredResultResponse> {
+async fn complete(service: Service, request: pb::CompleteDeferredRequest) -> Result<pb::DeferredResultResponse> {
     let change = change(&COMPLETE, &request.token)?;
     let output = grpc::within_budget(request.output, |output| grpc::payload("output", &output, "null")).await?;
     // Refuse an oversized output instead of failing the attempt. Unlike a worker, the caller can react to the refusal:
@@ -51,10 +47,7 @@ async fn complete<E: Environment>(
     respond(&service, &change, service.engine().complete_deferred(&request.token, output).await)
 }
 
-async fn fail<E: Environment>(
-    service: Service<E>,
-    request: pb::FailDeferredRequest,
-) -> Result<pb::DeferredResultResponse> {
+async fn fail(service: Service, request: pb::FailDeferredRequest) -> Result<pb::DeferredResultResponse> {
     let change = change(&FAIL, &request.token)?;
     let pb::FailDeferredRequest { token, error_code, error_message, retryable, unknown, details } = request;
     let request = FailRequest { token, error_code, error_message, retryable, unknown, details, ..Default::default() };
@@ -77,8 +70,8 @@ fn unknown_token() -> Error {
     Error::new(Code::NotFound, "there is no such completion token; send the whole token that the task's handler got")
 }
 
-fn respond<E: Environment>(
-    service: &Service<E>,
+fn respond(
+    service: &Service,
     change: &Change,
     result: orbit_actors::error::Result<ResultAnswer>,
 ) -> Result<pb::DeferredResultResponse> {

@@ -1,6 +1,5 @@
 //! The caller's own permissions.
 
-use orbit_raft::Environment;
 use orbit_wire::api as pb;
 
 use crate::api::{Registry, Service};
@@ -18,11 +17,11 @@ const GET: Spec = Spec {
     errors: &[],
 };
 
-pub(super) fn register<E: Environment>(registry: &mut Registry<Service<E>>) {
+pub(super) fn register(registry: &mut Registry<Service>) {
     registry.add(&GET, get);
 }
 
-async fn get<E: Environment>(service: Service<E>, _: pb::GetCallerRequest) -> Result<pb::Caller> {
+async fn get(service: Service, _: pb::GetCallerRequest) -> Result<pb::Caller> {
     let access = service.access();
     let rights = CLIENT_RIGHTS.iter().chain(&[("work", Right::Work), ("administer", Right::Administer)]);
     let may_call = |spec: &&Spec| match spec.permission {
@@ -33,6 +32,6 @@ async fn get<E: Environment>(service: Service<E>, _: pb::GetCallerRequest) -> Re
         name: access.caller().map(str::to_owned),
         actions: rights.filter(|(_, right)| access.allows(*right)).map(|(name, _)| (*name).to_owned()).collect(),
         workflows: access.client().map_or_else(|| vec!["*".to_owned()], |client| client.workflows.0.clone()),
-        operations: super::all::<E>().specs().filter(may_call).map(|spec| spec.id.to_owned()).collect(),
+        operations: super::all().specs().filter(may_call).map(|spec| spec.id.to_owned()).collect(),
     })
 }

@@ -2,7 +2,6 @@
 
 use axum::response::Response;
 use orbit_actors::api::{CheckReport, Finding, ReplicaCheck, ShardCheck};
-use orbit_raft::Environment;
 use orbit_wire::api as pb;
 use serde::Deserialize;
 
@@ -24,7 +23,7 @@ const CHECK: Spec = Spec {
     errors: &[Code::NotFound, Code::ClusterFormat],
 };
 
-pub(super) fn register<E: Environment>(registry: &mut Registry<Service<E>>) {
+pub(super) fn register(registry: &mut Registry<Service>) {
     registry
         .add_http(&CHECK, check_http)
         .body(Optional("CheckBody"))
@@ -32,14 +31,14 @@ pub(super) fn register<E: Environment>(registry: &mut Registry<Service<E>>) {
         .grpc(check_grpc);
 }
 
-pub(crate) async fn check<E: Environment>(service: &Service<E>, shard: Option<u32>) -> Result<CheckReport> {
+pub(crate) async fn check(service: &Service, shard: Option<u32>) -> Result<CheckReport> {
     // Clamp an oversized shard number to `u16::MAX`. No cluster has such a shard, so the request fails with
     // `NOT_FOUND`.
     let shard = shard.map(|shard| u16::try_from(shard).unwrap_or(u16::MAX));
     Ok(service.engine().check_cluster(shard).await?)
 }
 
-async fn check_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+async fn check_http(service: Service, call: Call) -> Result<Response> {
     #[derive(Deserialize)]
     #[serde(deny_unknown_fields)]
     struct Body {
@@ -49,7 +48,7 @@ async fn check_http<E: Environment>(service: Service<E>, call: Call) -> Result<R
     response::ok(&check(&service, shard.map(Number::small)).await?)
 }
 
-async fn check_grpc<E: Environment>(service: Service<E>, request: pb::CheckClusterRequest) -> Result<pb::CheckReport> {
+async fn check_grpc(service: Service, request: pb::CheckClusterRequest) -> Result<pb::CheckReport> {
     let CheckReport { findings_total, shards } = check(&service, request.shard).await?;
     Ok(pb::CheckReport { findings_total, shards: shards.into_iter().map(shard_message).collect() })
 }

@@ -5,7 +5,6 @@ use std::time::Duration;
 use axum::response::Response;
 use orbit_actors::api::{HeldLeadership, NodeCondition, NodeSummary, PlannedMove, Transferred};
 use orbit_actors::engine::{FormatUpgrade, UpgradeMode};
-use orbit_raft::Environment;
 use orbit_wire::api as pb;
 use serde::{Deserialize, Serialize};
 
@@ -71,7 +70,7 @@ const UPGRADE: Spec = Spec {
     errors: &[Code::ClusterFormat],
 };
 
-pub(super) fn register<E: Environment>(registry: &mut Registry<Service<E>>) {
+pub(super) fn register(registry: &mut Registry<Service>) {
     registry.add_http(&GET, get_http).returns(&[200], Json("Cluster")).grpc(get_grpc);
     registry
         .add_http(&PLAN, plan_http)
@@ -100,13 +99,13 @@ pub struct ClusterState {
     pub nodes: Vec<NodeSummary>,
 }
 
-pub(crate) async fn get<E: Environment>(service: &Service<E>) -> Result<ClusterState> {
+pub(crate) async fn get(service: &Service) -> Result<ClusterState> {
     let engine = service.engine();
     let nodes = engine.nodes().await?;
     Ok(ClusterState { cluster: engine.identity().cluster, format: engine.format()?, nodes })
 }
 
-async fn get_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+async fn get_http(service: Service, call: Call) -> Result<Response> {
     #[derive(Serialize)]
     struct Body {
         #[serde(flatten)]
@@ -118,7 +117,7 @@ async fn get_http<E: Environment>(service: Service<E>, call: Call) -> Result<Res
     response::ok(&Body { state: get(&service).await?, paused: service.engine().is_paused() })
 }
 
-async fn get_grpc<E: Environment>(service: Service<E>, _: pb::GetClusterRequest) -> Result<pb::Cluster> {
+async fn get_grpc(service: Service, _: pb::GetClusterRequest) -> Result<pb::Cluster> {
     let condition = |NodeCondition { disk, disk_used_ratio, clock_ahead_ms, clock_off }| pb::NodeCondition {
         disk: disk.to_owned(),
         disk_used_ratio,
@@ -143,7 +142,7 @@ async fn get_grpc<E: Environment>(service: Service<E>, _: pb::GetClusterRequest)
     Ok(pb::Cluster { cluster: cluster.to_string(), nodes, format, paused })
 }
 
-async fn plan_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+async fn plan_http(service: Service, call: Call) -> Result<Response> {
     #[derive(Deserialize)]
     #[serde(deny_unknown_fields)]
     struct Query {
@@ -155,7 +154,7 @@ async fn plan_http<E: Environment>(service: Service<E>, call: Call) -> Result<Re
     response::ok(&service.engine().plan(without.map(|node| node.0), lost).await?)
 }
 
-async fn plan_grpc<E: Environment>(service: Service<E>, request: pb::GetClusterPlanRequest) -> Result<pb::ClusterPlan> {
+async fn plan_grpc(service: Service, request: pb::GetClusterPlanRequest) -> Result<pb::ClusterPlan> {
     let planned = |planned: PlannedMove| pb::PlannedMove {
         shard: planned.shard.map(u32::from),
         kind: planned.kind.to_owned(),
@@ -178,8 +177,8 @@ async fn plan_grpc<E: Environment>(service: Service<E>, request: pb::GetClusterP
     })
 }
 
-pub(crate) async fn transfer<E: Environment>(
-    service: &Service<E>,
+pub(crate) async fn transfer(
+    service: &Service,
     shard: Option<u32>,
     to: u64,
     hold_ms: Option<u64>,
@@ -191,7 +190,7 @@ pub(crate) async fn transfer<E: Environment>(
     service.access().audit(&Change { group: Some(group), ..Change::of_node(&TRANSFER, to) }, result)
 }
 
-async fn transfer_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+async fn transfer_http(service: Service, call: Call) -> Result<Response> {
     #[derive(Deserialize)]
     #[serde(deny_unknown_fields)]
     struct Body {
@@ -203,8 +202,8 @@ async fn transfer_http<E: Environment>(service: Service<E>, call: Call) -> Resul
     response::ok(&transfer(&service, shard.map(Number::small), to.0, hold_ms.map(|time| time.0)).await?)
 }
 
-async fn transfer_grpc<E: Environment>(
-    service: Service<E>,
+async fn transfer_grpc(
+    service: Service,
     request: pb::TransferLeadershipRequest,
 ) -> Result<pb::TransferLeadershipResponse> {
     let Transferred { shard, from, to, hold_ms } =
@@ -212,11 +211,11 @@ async fn transfer_grpc<E: Environment>(
     Ok(pb::TransferLeadershipResponse { shard: shard.map(u32::from), from, to, hold_ms })
 }
 
-pub(crate) async fn leave<E: Environment>(service: &Service<E>, node: u64, lost: bool) -> Result<()> {
+pub(crate) async fn leave(service: &Service, node: u64, lost: bool) -> Result<()> {
     service.access().audit(&Change::of_node(&LEAVE, node.to_string()), service.engine().leave(node, lost).await)
 }
 
-async fn leave_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+async fn leave_http(service: Service, call: Call) -> Result<Response> {
     #[derive(Deserialize)]
     #[serde(deny_unknown_fields)]
     struct Body {
@@ -228,12 +227,12 @@ async fn leave_http<E: Environment>(service: Service<E>, call: Call) -> Result<R
     response::ok(&get(&service).await?)
 }
 
-async fn leave_grpc<E: Environment>(service: Service<E>, request: pb::LeaveClusterRequest) -> Result<pb::Cluster> {
+async fn leave_grpc(service: Service, request: pb::LeaveClusterRequest) -> Result<pb::Cluster> {
     leave(&service, request.node_id, request.lost).await?;
     get_grpc(service, pb::GetClusterRequest {}).await
 }
 
-pub(crate) async fn upgrade<E: Environment>(service: &Service<E>, mode: UpgradeMode) -> Result<FormatUpgrade> {
+pub(crate) async fn upgrade(service: &Service, mode: UpgradeMode) -> Result<FormatUpgrade> {
     let result = service.engine().upgrade_format(mode).await;
     if mode == UpgradeMode::Try {
         service.access().skip_audit();
@@ -242,7 +241,7 @@ pub(crate) async fn upgrade<E: Environment>(service: &Service<E>, mode: UpgradeM
     service.access().audit(&Change::of_node(&UPGRADE, service.node().name.as_str()), result)
 }
 
-async fn upgrade_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+async fn upgrade_http(service: Service, call: Call) -> Result<Response> {
     #[derive(Deserialize)]
     #[serde(deny_unknown_fields)]
     struct Body {
@@ -254,10 +253,7 @@ async fn upgrade_http<E: Environment>(service: Service<E>, call: Call) -> Result
     response::ok(&serde_json::json!({ "from": from, "to": to, "raised": raised }))
 }
 
-async fn upgrade_grpc<E: Environment>(
-    service: Service<E>,
-    request: pb::RaiseClusterRequest,
-) -> Result<pb::RaiseClusterResponse> {
+async fn upgrade_grpc(service: Service, request: pb::RaiseClusterRequest) -> Result<pb::RaiseClusterResponse> {
     let mode = if request.dry_run { UpgradeMode::Try } else { UpgradeMode::Do };
     upgrade(&service, mode).await.map(|FormatUpgrade { from, to, raised }| pb::RaiseClusterResponse {
         from,

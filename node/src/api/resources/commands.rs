@@ -3,7 +3,6 @@
 use axum::response::Response;
 use orbit_actors::api::{ExecutionState, Redrive};
 use orbit_actors::internal::MigrationTarget;
-use orbit_raft::Environment;
 use orbit_wire::api as pb;
 use serde::Deserialize;
 use workflow::value::Payload;
@@ -73,7 +72,7 @@ const DELETE: Spec = Spec {
     errors: &[Code::NotFound, Code::ExecutionRunning],
 };
 
-pub(super) fn register<E: Environment>(registry: &mut Registry<Service<E>>) {
+pub(super) fn register(registry: &mut Registry<Service>) {
     let (id, state) = (&["id"], Json("State"));
     registry
         .add_http(&CANCEL, cancel_http)
@@ -103,8 +102,8 @@ pub(super) fn register<E: Environment>(registry: &mut Registry<Service<E>>) {
 }
 
 /// Runs a command if the caller may access the execution, and audits it.
-pub(super) async fn audited<E: Environment, T>(
-    service: &Service<E>,
+pub(super) async fn audited<T>(
+    service: &Service,
     change: Change,
     command: impl Future<Output = Result<T>>,
 ) -> Result<T> {
@@ -115,12 +114,7 @@ pub(super) async fn audited<E: Environment, T>(
     service.access().audit(&change, result)
 }
 
-pub(crate) async fn cancel<E: Environment>(
-    service: &Service<E>,
-    id: &str,
-    reason: &str,
-    force: bool,
-) -> Result<ExecutionState> {
+pub(crate) async fn cancel(service: &Service, id: &str, reason: &str, force: bool) -> Result<ExecutionState> {
     let change = Change::of_execution(&CANCEL, id);
     let change = if force { Change { action: FORCE_CANCEL, ..change } } else { change };
     let cancel = async {
@@ -130,7 +124,7 @@ pub(crate) async fn cancel<E: Environment>(
     audited(service, change, cancel).await
 }
 
-async fn cancel_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+async fn cancel_http(service: Service, call: Call) -> Result<Response> {
     #[derive(Deserialize)]
     #[serde(deny_unknown_fields)]
     struct Body {
@@ -142,48 +136,39 @@ async fn cancel_http<E: Environment>(service: Service<E>, call: Call) -> Result<
     state::response(&service, cancel(&service, call.path("id"), &reason, force).await?).await
 }
 
-async fn cancel_grpc<E: Environment>(
-    service: Service<E>,
-    request: pb::CancelExecutionRequest,
-) -> Result<pb::ExecutionState> {
+async fn cancel_grpc(service: Service, request: pb::CancelExecutionRequest) -> Result<pb::ExecutionState> {
     state::message(&service, cancel(&service, &request.execution_id, &request.reason, request.force).await?).await
 }
 
-pub(crate) async fn pause<E: Environment>(service: &Service<E>, id: &str) -> Result<ExecutionState> {
+pub(crate) async fn pause(service: &Service, id: &str) -> Result<ExecutionState> {
     let pause = async { Ok(service.redacted(service.engine().pause(id).await?)) };
     audited(service, Change::of_execution(&PAUSE, id), pause).await
 }
 
-async fn pause_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+async fn pause_http(service: Service, call: Call) -> Result<Response> {
     let (Empty {}, Empty {}) = (call.query()?, call.json().await?);
     state::response(&service, pause(&service, call.path("id")).await?).await
 }
 
-async fn pause_grpc<E: Environment>(
-    service: Service<E>,
-    request: pb::PauseExecutionRequest,
-) -> Result<pb::ExecutionState> {
+async fn pause_grpc(service: Service, request: pb::PauseExecutionRequest) -> Result<pb::ExecutionState> {
     state::message(&service, pause(&service, &request.execution_id).await?).await
 }
 
-pub(crate) async fn resume<E: Environment>(service: &Service<E>, id: &str) -> Result<ExecutionState> {
+pub(crate) async fn resume(service: &Service, id: &str) -> Result<ExecutionState> {
     let resume = async { Ok(service.redacted(service.engine().resume(id).await?)) };
     audited(service, Change::of_execution(&RESUME, id), resume).await
 }
 
-async fn resume_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+async fn resume_http(service: Service, call: Call) -> Result<Response> {
     let (Empty {}, Empty {}) = (call.query()?, call.json().await?);
     state::response(&service, resume(&service, call.path("id")).await?).await
 }
 
-async fn resume_grpc<E: Environment>(
-    service: Service<E>,
-    request: pb::ResumeExecutionRequest,
-) -> Result<pb::ExecutionState> {
+async fn resume_grpc(service: Service, request: pb::ResumeExecutionRequest) -> Result<pb::ExecutionState> {
     state::message(&service, resume(&service, &request.execution_id).await?).await
 }
 
-pub(crate) async fn redrive<E: Environment>(service: &Service<E>, request: Redrive) -> Result<ExecutionState> {
+pub(crate) async fn redrive(service: &Service, request: Redrive) -> Result<ExecutionState> {
     let change = Change::of_execution(&REDRIVE, &request.execution_id);
     let redrive = async {
         check_redrive(service, request.steps.as_deref(), request.output.as_ref())?;
@@ -193,11 +178,7 @@ pub(crate) async fn redrive<E: Environment>(service: &Service<E>, request: Redri
 }
 
 /// Redrives an execution, and migrates it in the same commit if there is a `target`.
-async fn redrive_on<E: Environment>(
-    service: &Service<E>,
-    request: Redrive,
-    target: Option<MigrationTarget>,
-) -> Result<ExecutionState> {
+async fn redrive_on(service: &Service, request: Redrive, target: Option<MigrationTarget>) -> Result<ExecutionState> {
     let Some(MigrationTarget { version, drop_compensations, .. }) = target else {
         return redrive(service, request).await;
     };
@@ -216,16 +197,12 @@ async fn redrive_on<E: Environment>(
     Ok(service.redacted(service.engine().show(id, None).await?))
 }
 
-pub(super) fn check_redrive<E: Environment>(
-    service: &Service<E>,
-    steps: Option<&[String]>,
-    output: Option<&Payload>,
-) -> Result<()> {
+pub(super) fn check_redrive(service: &Service, steps: Option<&[String]>, output: Option<&Payload>) -> Result<()> {
     steps.map_or(Ok(()), validate::steps)?;
     output.map_or(Ok(()), |output| service.check_payload("output", output))
 }
 
-async fn redrive_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+async fn redrive_http(service: Service, call: Call) -> Result<Response> {
     #[derive(Deserialize)]
     #[serde(deny_unknown_fields)]
     struct Body {
@@ -243,10 +220,7 @@ async fn redrive_http<E: Environment>(service: Service<E>, call: Call) -> Result
     state::response(&service, redrive_on(&service, request, target).await?).await
 }
 
-async fn redrive_grpc<E: Environment>(
-    service: Service<E>,
-    request: pb::RedriveExecutionRequest,
-) -> Result<pb::ExecutionState> {
+async fn redrive_grpc(service: Service, request: pb::RedriveExecutionRequest) -> Result<pb::ExecutionState> {
     let target = migrations::redrive_target(request.version.as_deref(), request.drop_compensations)?;
     let convert = |request: pb::RedriveExecutionRequest| {
         Ok(Redrive {
@@ -260,18 +234,15 @@ async fn redrive_grpc<E: Environment>(
     state::message(&service, redrive_on(&service, grpc::within_budget(request, convert).await?, target).await?).await
 }
 
-pub(crate) async fn delete<E: Environment>(service: &Service<E>, id: &str) -> Result<()> {
+pub(crate) async fn delete(service: &Service, id: &str) -> Result<()> {
     audited(service, Change::of_execution(&DELETE, id), async { Ok(service.engine().delete(id).await?) }).await
 }
 
-async fn delete_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+async fn delete_http(service: Service, call: Call) -> Result<Response> {
     let Empty {} = call.query()?;
     delete(&service, call.path("id")).await.map(|()| response::empty())
 }
 
-async fn delete_grpc<E: Environment>(
-    service: Service<E>,
-    request: pb::DeleteExecutionRequest,
-) -> Result<pb::DeleteExecutionResponse> {
+async fn delete_grpc(service: Service, request: pb::DeleteExecutionRequest) -> Result<pb::DeleteExecutionResponse> {
     delete(&service, &request.execution_id).await.map(|()| pb::DeleteExecutionResponse {})
 }

@@ -2,7 +2,6 @@
 
 use axum::response::Response;
 use orbit_actors::api::ResultAnswer;
-use orbit_raft::Environment;
 use orbit_wire::worker as pb;
 use serde::Deserialize;
 use serde_json::json;
@@ -36,7 +35,7 @@ const DEFER: Spec = Spec {
     errors: &[Code::ClusterFormat],
 };
 
-pub(super) fn register<E: Environment>(registry: &mut Registry<Service<E>>) {
+pub(super) fn register(registry: &mut Registry<Service>) {
     registry
         .add_http(&CREATE_TOKEN, create_token_http)
         .body(Required("CreateCompletionTokenRequest"))
@@ -54,30 +53,30 @@ struct Body {
     token: String,
 }
 
-async fn create_token<E: Environment>(
-    service: Service<E>,
+async fn create_token(
+    service: Service,
     request: pb::CreateCompletionTokenRequest,
 ) -> Result<pb::CreateCompletionTokenResponse> {
     service.check_task(&request.token).await?;
     Ok(pb::CreateCompletionTokenResponse { completion_token: service.engine().completion_token(&request.token).await? })
 }
 
-async fn create_token_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+async fn create_token_http(service: Service, call: Call) -> Result<Response> {
     let (Empty {}, Body { token }) = (call.query()?, call.json().await?);
     let created = create_token(service, pb::CreateCompletionTokenRequest { token }).await?;
     response::ok(&json!({"completion_token": created.completion_token}))
 }
 
-pub(crate) async fn defer<E: Environment>(service: &Service<E>, token: &str) -> Result<ResultAnswer> {
+pub(crate) async fn defer(service: &Service, token: &str) -> Result<ResultAnswer> {
     service.check_task(token).await?;
     Ok(service.engine().defer(token).await?)
 }
 
-async fn defer_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+async fn defer_http(service: Service, call: Call) -> Result<Response> {
     let (Empty {}, Body { token }) = (call.query()?, call.json().await?);
     response::ok(&defer(&service, &token).await?)
 }
 
-async fn defer_grpc<E: Environment>(service: Service<E>, request: pb::DeferRequest) -> Result<pb::ResultResponse> {
+async fn defer_grpc(service: Service, request: pb::DeferRequest) -> Result<pb::ResultResponse> {
     defer(&service, &request.token).await.map(tasks::result_message)
 }

@@ -4,7 +4,6 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use orbit_actors::api::{ExecutionState, StartExecution, Started, Summary};
 use orbit_actors::internal::{ExecutionQuery, ExplainedPage, GroupBy, StartTime};
-use orbit_raft::Environment;
 use orbit_wire::api as pb;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -83,7 +82,7 @@ const WAIT: Spec = Spec {
     errors: &[Code::NotFound],
 };
 
-pub(super) fn register<E: Environment>(registry: &mut Registry<Service<E>>) {
+pub(super) fn register(registry: &mut Registry<Service>) {
     // Add new parameters at the end, because generated clients pass parameters by position.
     let count = &[
         "status",
@@ -136,15 +135,11 @@ pub(super) fn register<E: Environment>(registry: &mut Registry<Service<E>>) {
         .grpc(wait_grpc);
 }
 
-pub(crate) async fn start<E: Environment>(service: &Service<E>, request: StartExecution) -> Result<Started> {
+pub(crate) async fn start(service: &Service, request: StartExecution) -> Result<Started> {
     start_at(service, request, None).await
 }
 
-async fn start_at<E: Environment>(
-    service: &Service<E>,
-    request: StartExecution,
-    time: Option<StartTime>,
-) -> Result<Started> {
+async fn start_at(service: &Service, request: StartExecution, time: Option<StartTime>) -> Result<Started> {
     let (workflow, requested_id) = (Some(request.workflow.clone()), request.execution_id.clone());
     let started = match check_start(service, &request).map(|()| time) {
         Ok(None) => service.engine().start(request).await.map_err(Error::from),
@@ -155,7 +150,7 @@ async fn start_at<E: Environment>(
     service.access().audit(&Change { execution_id, workflow, ..Change::of(&START) }, started)
 }
 
-pub(super) fn check_start<E: Environment>(service: &Service<E>, request: &StartExecution) -> Result<()> {
+pub(super) fn check_start(service: &Service, request: &StartExecution) -> Result<()> {
     validate::start(request)?;
     service.check_workflow(&request.workflow)?;
     service.check_payload("input", &request.input)
@@ -168,7 +163,7 @@ fn start_time(at_ms: Option<u64>, after_ms: Option<u64>) -> Result<Option<StartT
     Ok(at_ms.map(StartTime::At).or(after_ms.map(StartTime::After)))
 }
 
-async fn start_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+async fn start_http(service: Service, call: Call) -> Result<Response> {
     #[derive(Deserialize)]
     #[serde(deny_unknown_fields)]
     struct Body {
@@ -198,10 +193,7 @@ async fn start_http<E: Environment>(service: Service<E>, call: Call) -> Result<R
     response::json(if started.created { StatusCode::CREATED } else { StatusCode::OK }, &started)
 }
 
-async fn start_grpc<E: Environment>(
-    service: Service<E>,
-    request: pb::StartExecutionRequest,
-) -> Result<pb::StartExecutionResponse> {
+async fn start_grpc(service: Service, request: pb::StartExecutionRequest) -> Result<pb::StartExecutionResponse> {
     let time = start_time(request.start_at_ms, request.start_after_ms)?;
     let request = StartExecution {
         workflow: request.workflow,
@@ -216,11 +208,7 @@ async fn start_grpc<E: Environment>(
     Ok(pb::StartExecutionResponse { execution_id, run, created })
 }
 
-pub(crate) async fn list<E: Environment>(
-    service: &Service<E>,
-    mut query: ExecutionQuery,
-    limit: Option<u64>,
-) -> Result<ExplainedPage> {
+pub(crate) async fn list(service: &Service, mut query: ExecutionQuery, limit: Option<u64>) -> Result<ExplainedPage> {
     query.filter.limit = PAGE_SIZE.count("limit", limit)? as usize;
     query.explain |= query.conditions.problem.is_some();
     Ok(service.engine().search_explained(&service.scoped_query(query).await?).await?)
@@ -249,7 +237,7 @@ fn to_json(messages: &[impl prost::Name]) -> Result<Vec<Value>> {
     messages.iter().map(|one| serde_json::to_value(transcode::Json(&schema::reflect(one)?)).map_err(failed)).collect()
 }
 
-async fn list_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+async fn list_http(service: Service, call: Call) -> Result<Response> {
     let filter: Filter = call.query()?;
     let limit = filter.limit.map(|limit| limit.0);
     let ExplainedPage { executions, next_cursor, as_of_ms } = list(&service, filter.list_query()?, limit).await?;
@@ -258,10 +246,7 @@ async fn list_http<E: Environment>(service: Service<E>, call: Call) -> Result<Re
     response::ok(&PageBody { executions: executions.collect::<Result<_>>()?, next_cursor, as_of_ms })
 }
 
-async fn list_grpc<E: Environment>(
-    service: Service<E>,
-    request: pb::ListExecutionsRequest,
-) -> Result<pb::ListExecutionsResponse> {
+async fn list_grpc(service: Service, request: pb::ListExecutionsRequest) -> Result<pb::ListExecutionsResponse> {
     let filter = pb::ExecutionFilter {
         status: request.status,
         workflow: request.workflow,
@@ -284,15 +269,15 @@ async fn list_grpc<E: Environment>(
     Ok(pb::ListExecutionsResponse { executions, next_cursor: page.next_cursor, as_of_ms: page.as_of_ms })
 }
 
-pub(crate) async fn count<E: Environment>(
-    service: &Service<E>,
+pub(crate) async fn count(
+    service: &Service,
     query: ExecutionQuery,
     by: GroupBy,
 ) -> Result<pb::CountExecutionsResponse> {
     Ok(service.engine().count_groups(&service.scoped_query(query).await?, by).await?)
 }
 
-async fn count_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+async fn count_http(service: Service, call: Call) -> Result<Response> {
     let filter: Filter = call.query()?;
     if filter.limit.is_some() || filter.cursor.is_some() {
         return Err(Error::invalid("a count is not paginated; remove `limit` and `cursor`"));
@@ -309,35 +294,25 @@ async fn count_http<E: Environment>(service: Service<E>, call: Call) -> Result<R
     response::ok(&body)
 }
 
-async fn count_grpc<E: Environment>(
-    service: Service<E>,
-    request: pb::CountExecutionsRequest,
-) -> Result<pb::CountExecutionsResponse> {
+async fn count_grpc(service: Service, request: pb::CountExecutionsRequest) -> Result<pb::CountExecutionsResponse> {
     let query = filter::from_message(request.filter.unwrap_or_default(), &request.statuses)?;
     count(&service, query, filter::group_by(request.group_by.iter().map(String::as_str))?).await
 }
 
-pub(crate) async fn show<E: Environment>(service: &Service<E>, id: &str, run: Option<u32>) -> Result<ExecutionState> {
+pub(crate) async fn show(service: &Service, id: &str, run: Option<u32>) -> Result<ExecutionState> {
     service.check_execution(id).await?;
     Ok(service.engine().show(id, run).await?)
 }
 
-async fn show_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+async fn show_http(service: Service, call: Call) -> Result<Response> {
     state::response(&service, show(&service, call.path("id"), RunQuery::read(&call)?).await?).await
 }
 
-async fn show_grpc<E: Environment>(
-    service: Service<E>,
-    request: pb::GetExecutionRequest,
-) -> Result<pb::ExecutionState> {
+async fn show_grpc(service: Service, request: pb::GetExecutionRequest) -> Result<pb::ExecutionState> {
     state::message(&service, show(&service, &request.execution_id, request.run).await?).await
 }
 
-pub(crate) async fn wait<E: Environment>(
-    service: &Service<E>,
-    id: &str,
-    timeout_ms: Option<u64>,
-) -> Result<ExecutionState> {
+pub(crate) async fn wait(service: &Service, id: &str, timeout_ms: Option<u64>) -> Result<ExecutionState> {
     service.check_execution(id).await?;
     Ok(tokio::select! {
         state = service.engine().wait(id, WAIT_MS.duration(timeout_ms)) => state?,
@@ -345,7 +320,7 @@ pub(crate) async fn wait<E: Environment>(
     })
 }
 
-async fn wait_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+async fn wait_http(service: Service, call: Call) -> Result<Response> {
     #[derive(Deserialize)]
     #[serde(deny_unknown_fields)]
     struct Query {
@@ -355,9 +330,6 @@ async fn wait_http<E: Environment>(service: Service<E>, call: Call) -> Result<Re
     state::response(&service, wait(&service, call.path("id"), timeout_ms.map(|time| time.0)).await?).await
 }
 
-async fn wait_grpc<E: Environment>(
-    service: Service<E>,
-    request: pb::WaitExecutionRequest,
-) -> Result<pb::ExecutionState> {
+async fn wait_grpc(service: Service, request: pb::WaitExecutionRequest) -> Result<pb::ExecutionState> {
     state::message(&service, wait(&service, &request.execution_id, request.timeout_ms).await?).await
 }

@@ -1,6 +1,5 @@
 //! Read-only operations for debugging an execution: its explanation, its units and expressions over its state.
 
-use orbit_raft::Environment;
 use orbit_wire::api as pb;
 
 use crate::api::validate::{self, Bounds};
@@ -65,14 +64,14 @@ const EVALUATE: Spec = Spec {
     errors: &[Code::NotFound, Code::ExpressionError],
 };
 
-pub(super) fn register<E: Environment>(registry: &mut Registry<Service<E>>) {
+pub(super) fn register(registry: &mut Registry<Service>) {
     registry.add(&EXPLAIN, explain);
     registry.add(&SEARCH_UNITS, search_units);
     registry.add(&GET_UNIT, get_unit);
     registry.add(&EVALUATE, evaluate);
 }
 
-async fn explain<E: Environment>(service: Service<E>, request: pb::ExplainExecutionRequest) -> Result<pb::Explanation> {
+async fn explain(service: Service, request: pb::ExplainExecutionRequest) -> Result<pb::Explanation> {
     service.check_execution(&request.execution_id).await?;
     let mut explanation =
         service.engine().explain(&request.execution_id, request.run, |name| service.sees(name)).await?;
@@ -84,10 +83,7 @@ async fn explain<E: Environment>(service: Service<E>, request: pb::ExplainExecut
     Ok(explanation)
 }
 
-async fn search_units<E: Environment>(
-    service: Service<E>,
-    mut request: pb::SearchUnitsRequest,
-) -> Result<pb::SearchUnitsResponse> {
+async fn search_units(service: Service, mut request: pb::SearchUnitsRequest) -> Result<pb::SearchUnitsResponse> {
     service.check_execution(&request.execution_id).await?;
     validate::text("step", request.step())?;
     validate::text("prefix", request.prefix())?;
@@ -98,7 +94,7 @@ async fn search_units<E: Environment>(
     Ok(page)
 }
 
-async fn get_unit<E: Environment>(service: Service<E>, request: pb::GetUnitRequest) -> Result<pb::Unit> {
+async fn get_unit(service: Service, request: pb::GetUnitRequest) -> Result<pb::Unit> {
     service.check_execution(&request.execution_id).await?;
     unit_key("key", &request.key)?;
     one_of("only", request.only.as_deref(), PAYLOADS)?;
@@ -107,10 +103,7 @@ async fn get_unit<E: Environment>(service: Service<E>, request: pb::GetUnitReque
     Ok(unit)
 }
 
-async fn evaluate<E: Environment>(
-    service: Service<E>,
-    request: pb::EvaluateExpressionRequest,
-) -> Result<pb::EvaluateExpressionResponse> {
+async fn evaluate(service: Service, request: pb::EvaluateExpressionRequest) -> Result<pb::EvaluateExpressionResponse> {
     service.check_execution(&request.execution_id).await?;
     let text = request.expression.trim();
     let bare = text.strip_prefix("${").and_then(|rest| rest.strip_suffix('}')).unwrap_or(text);

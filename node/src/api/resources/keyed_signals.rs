@@ -1,6 +1,5 @@
 //! Signals that are addressed by a correlation key.
 
-use orbit_raft::Environment;
 use orbit_wire::api as pb;
 
 use crate::access::audit::Change;
@@ -39,24 +38,18 @@ const LIST: Spec = Spec {
     errors: &[Code::WorkflowNotFound],
 };
 
-pub(super) fn register<E: Environment>(registry: &mut Registry<Service<E>>) {
+pub(super) fn register(registry: &mut Registry<Service>) {
     registry.add(&SIGNAL, signal);
     registry.add(&LIST, list);
 }
 
-async fn signal<E: Environment>(
-    service: Service<E>,
-    request: pb::SignalByKeyRequest,
-) -> Result<pb::SignalByKeyResponse> {
+async fn signal(service: Service, request: pb::SignalByKeyRequest) -> Result<pb::SignalByKeyResponse> {
     // Leave the key out of the audit record. It comes from payloads, and may be personal data or a link's secret.
     let (workflow, signal) = (Some(request.workflow.clone()), Some(request.signal.clone()));
     service.access().audit(&Change { workflow, signal, ..Change::of(&SIGNAL) }, send(&service, request).await)
 }
 
-async fn send<E: Environment>(
-    service: &Service<E>,
-    request: pb::SignalByKeyRequest,
-) -> Result<pb::SignalByKeyResponse> {
+async fn send(service: &Service, request: pb::SignalByKeyRequest) -> Result<pb::SignalByKeyResponse> {
     validate::name("workflow", &request.workflow)?;
     service.check_workflow(&request.workflow)?;
     validate::signal("signal", &request.signal)?;
@@ -75,10 +68,7 @@ async fn send<E: Environment>(
     Ok(service.engine().signal_by_key(&request).await?)
 }
 
-async fn list<E: Environment>(
-    service: Service<E>,
-    mut request: pb::ListKeyedSignalsRequest,
-) -> Result<pb::ListKeyedSignalsResponse> {
+async fn list(service: Service, mut request: pb::ListKeyedSignalsRequest) -> Result<pb::ListKeyedSignalsResponse> {
     validate::name("workflow", &request.workflow)?;
     service.check_workflow(&request.workflow)?;
     // As with execution ids, the `read` right is enough to look up a known key, but listing keys needs `list`.

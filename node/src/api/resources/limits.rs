@@ -1,6 +1,5 @@
 //! Concurrency and rate limits.
 
-use orbit_raft::Environment;
 use orbit_wire::api as pb;
 
 use crate::access::audit::Change;
@@ -49,14 +48,14 @@ const DELETE: Spec = Spec {
     errors: &[Code::LimitNotFound],
 };
 
-pub(super) fn register<E: Environment>(registry: &mut Registry<Service<E>>) {
+pub(super) fn register(registry: &mut Registry<Service>) {
     registry.add(&SET, set);
     registry.add(&LIST, list);
     registry.add(&GET, get);
     registry.add(&DELETE, delete);
 }
 
-async fn set<E: Environment>(service: Service<E>, request: pb::SetLimitRequest) -> Result<pb::SetLimitResponse> {
+async fn set(service: Service, request: pb::SetLimitRequest) -> Result<pb::SetLimitResponse> {
     let result = service.engine().set_limit_in(&request, &|workflow| service.sees_limits_of(workflow)).await;
     let pb::LimitSettings { task, workflow, concurrency, rate, .. } = request.settings.unwrap_or_default();
     let (limit, dry_run) = (Some(request.name), request.dry_run);
@@ -64,11 +63,11 @@ async fn set<E: Environment>(service: Service<E>, request: pb::SetLimitRequest) 
     service.access().audit(&change, result.map_err(limit_error))
 }
 
-async fn list<E: Environment>(service: Service<E>, _: pb::ListLimitsRequest) -> Result<pb::ListLimitsResponse> {
+async fn list(service: Service, _: pb::ListLimitsRequest) -> Result<pb::ListLimitsResponse> {
     Ok(service.engine().limits_in(&|workflow| service.sees_limits_of(workflow)).await?)
 }
 
-async fn get<E: Environment>(service: Service<E>, request: pb::GetLimitRequest) -> Result<pb::GetLimitResponse> {
+async fn get(service: Service, request: pb::GetLimitRequest) -> Result<pb::GetLimitResponse> {
     let found = service.engine().limit_in(&request, &|workflow| service.sees_limits_of(workflow)).await;
     let mut response = found.map_err(limit_error)?;
     if !service.access().allows(Right::List) {
@@ -80,10 +79,7 @@ async fn get<E: Environment>(service: Service<E>, request: pb::GetLimitRequest) 
     Ok(response)
 }
 
-async fn delete<E: Environment>(
-    service: Service<E>,
-    request: pb::DeleteLimitRequest,
-) -> Result<pb::DeleteLimitResponse> {
+async fn delete(service: Service, request: pb::DeleteLimitRequest) -> Result<pb::DeleteLimitResponse> {
     let deleted = service.engine().delete_limit_in(&request.name, &|workflow| service.sees_limits_of(workflow)).await;
     let change = Change { limit: Some(request.name.clone()), ..Change::of(&DELETE) };
     service.access().audit(&change, deleted.map_err(limit_error))?;

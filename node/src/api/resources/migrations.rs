@@ -1,7 +1,6 @@
 //! Migrates one execution, or checks which of many can be migrated. Migrating many is a [batch](super::batches).
 
 use orbit_actors::internal::{MigrationTarget, describe_refused_migration};
-use orbit_raft::Environment;
 use orbit_wire::api as pb;
 use serde_json::json;
 
@@ -34,7 +33,7 @@ const CHECK: Spec = Spec {
     errors: &[Code::InvalidExecutionId, Code::WorkflowNotFound],
 };
 
-pub(super) fn register<E: Environment>(registry: &mut Registry<Service<E>>) {
+pub(super) fn register(registry: &mut Registry<Service>) {
     registry.add(&MIGRATE, migrate);
     registry.add(&CHECK, check);
 }
@@ -68,10 +67,7 @@ pub(super) fn not_migratable(refused: &pb::MigrateExecutionResponse) -> Error {
     Error { code: Code::NotMigratable, message: describe_refused_migration(refused), details }
 }
 
-async fn migrate<E: Environment>(
-    service: Service<E>,
-    request: pb::MigrateExecutionRequest,
-) -> Result<pb::MigrateExecutionResponse> {
+async fn migrate(service: Service, request: pb::MigrateExecutionRequest) -> Result<pb::MigrateExecutionResponse> {
     let (id, version) = (&request.execution_id, Some(request.version.clone()));
     let mut change = Change { version, dry_run: request.dry_run, ..Change::of_execution(&MIGRATE, id) };
     let migrate = async {
@@ -87,19 +83,13 @@ async fn migrate<E: Environment>(
     service.access().audit(&change, result)
 }
 
-async fn check<E: Environment>(
-    service: Service<E>,
-    request: pb::CheckMigrationRequest,
-) -> Result<pb::CheckMigrationResponse> {
+async fn check(service: Service, request: pb::CheckMigrationRequest) -> Result<pb::CheckMigrationResponse> {
     let workflow = request.filter.as_ref().and_then(|filter| filter.workflow.clone());
     let change = Change { workflow, version: Some(request.version.clone()), ..Change::of(&CHECK) };
     service.access().audit(&change, check_page(&service, request).await)
 }
 
-async fn check_page<E: Environment>(
-    service: &Service<E>,
-    request: pb::CheckMigrationRequest,
-) -> Result<pb::CheckMigrationResponse> {
+async fn check_page(service: &Service, request: pb::CheckMigrationRequest) -> Result<pb::CheckMigrationResponse> {
     service.access().require(Right::List)?;
     let target = target(&request.version, request.at.as_deref(), request.drop_compensations)?;
     let mut query = filter::from_message(request.filter.unwrap_or_default(), &[])?;

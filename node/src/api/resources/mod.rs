@@ -4,8 +4,6 @@
 //! A new operation has one handler for both protocols; [`queues`] is a short example. Most older operations have
 //! different HTTP and gRPC forms. They have one handler per protocol, and both handlers call a shared function.
 
-use orbit_raft::Environment;
-
 use super::{Registry, Service};
 
 mod backtests;
@@ -41,7 +39,7 @@ pub(crate) mod workers;
 pub(crate) mod workflows;
 
 /// All operations of a node that belongs to a cluster.
-pub(crate) fn all<E: Environment>() -> Registry<Service<E>> {
+pub(crate) fn all() -> Registry<Service> {
     let mut registry = Registry::new();
     node::register(&mut registry);
     workflows::register(&mut registry);

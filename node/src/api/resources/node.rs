@@ -2,7 +2,6 @@
 
 use axum::http::StatusCode;
 use axum::response::Response;
-use orbit_raft::Environment;
 use orbit_wire::api as pb;
 use serde::Serialize;
 
@@ -71,8 +70,8 @@ const SET_LOG_LEVEL: Spec = Spec {
     errors: &[],
 };
 
-pub(super) fn register<E: Environment>(registry: &mut Registry<Service<E>>) {
-    let health = |service: Service<E>, request| service.node().grpc_health.clone().serve(request);
+pub(super) fn register(registry: &mut Registry<Service>) {
+    let health = |service: Service, request| service.node().grpc_health.clone().serve(request);
     let reflection = |_, request| grpc::reflection(request);
     registry
         .add_http(&HEALTH, health_http)
@@ -89,7 +88,7 @@ pub(super) fn register<E: Environment>(registry: &mut Registry<Service<E>>) {
     registry.add(&SET_LOG_LEVEL, set_log_level);
 }
 
-async fn health_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+async fn health_http(service: Service, call: Call) -> Result<Response> {
     #[derive(Serialize)]
     struct Body {
         #[serde(flatten)]
@@ -118,40 +117,37 @@ async fn health_http<E: Environment>(service: Service<E>, call: Call) -> Result<
     response::json(status, &Body { health, degraded, unavailable_shards, remote_shards })
 }
 
-async fn metrics_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+async fn metrics_http(service: Service, call: Call) -> Result<Response> {
     let Empty {} = call.query()?;
     Ok(response::raw(StatusCode::OK, METRICS_MEDIA_TYPE, service.scrape().await?))
 }
 
-async fn metrics_grpc<E: Environment>(service: Service<E>, _: pb::GetMetricsRequest) -> Result<pb::GetMetricsResponse> {
+async fn metrics_grpc(service: Service, _: pb::GetMetricsRequest) -> Result<pb::GetMetricsResponse> {
     Ok(pb::GetMetricsResponse { text: service.scrape().await? })
 }
 
-async fn describe_http<E: Environment>(_: Service<E>, call: Call) -> Result<Response> {
+async fn describe_http(_: Service, call: Call) -> Result<Response> {
     let Empty {} = call.query()?;
-    response::ok(&openapi::document(super::all::<E>().shapes())?)
+    response::ok(&openapi::document(super::all().shapes())?)
 }
 
-pub(crate) fn drain<E: Environment>(service: &Service<E>) {
+pub(crate) fn drain(service: &Service) {
     service.access().record(&Change::of_node(&DRAIN, service.node().name.as_str()), None);
     service.node().drain.send_replace(true);
 }
 
-async fn drain_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+async fn drain_http(service: Service, call: Call) -> Result<Response> {
     let (Empty {}, Empty {}) = (call.query()?, call.json().await?);
     drain(&service);
     response::json(StatusCode::ACCEPTED, &serde_json::json!({}))
 }
 
-async fn drain_grpc<E: Environment>(service: Service<E>, _: pb::DrainNodeRequest) -> Result<pb::DrainNodeResponse> {
+async fn drain_grpc(service: Service, _: pb::DrainNodeRequest) -> Result<pb::DrainNodeResponse> {
     drain(&service);
     Ok(pb::DrainNodeResponse {})
 }
 
-async fn set_log_level<E: Environment>(
-    service: Service<E>,
-    request: pb::SetLogLevelRequest,
-) -> Result<pb::SetLogLevelResponse> {
+async fn set_log_level(service: Service, request: pb::SetLogLevelRequest) -> Result<pb::SetLogLevelResponse> {
     let result = log::level(request.level.as_deref()).map(|level| pb::SetLogLevelResponse { level });
     if request.level.is_none() {
         service.access().skip_audit();

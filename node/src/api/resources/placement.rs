@@ -1,6 +1,5 @@
 //! The placement of shard replicas on nodes.
 
-use orbit_raft::Environment;
 use orbit_wire::api as pb;
 
 use crate::access::audit::Change;
@@ -30,27 +29,21 @@ const SET_REPLICAS: Spec = Spec {
     errors: &[Code::ClusterFormat],
 };
 
-pub(super) fn register<E: Environment>(registry: &mut Registry<Service<E>>) {
+pub(super) fn register(registry: &mut Registry<Service>) {
     registry.add(&GET, get);
     registry.add(&SET_REPLICAS, set_replicas);
 }
 
-async fn get<E: Environment>(service: Service<E>, _: pb::GetClusterPlacementRequest) -> Result<pb::ClusterPlacement> {
+async fn get(service: Service, _: pb::GetClusterPlacementRequest) -> Result<pb::ClusterPlacement> {
     Ok(service.engine().placement().await?)
 }
 
-async fn set_replicas<E: Environment>(
-    service: Service<E>,
-    request: pb::SetClusterReplicasRequest,
-) -> Result<pb::ClusterPlacement> {
+async fn set_replicas(service: Service, request: pb::SetClusterReplicasRequest) -> Result<pb::ClusterPlacement> {
     let result = check_and_set(&service, request).await;
     service.access().audit(&Change { replicas: Some(request.replicas), ..Change::of(&SET_REPLICAS) }, result)
 }
 
-async fn check_and_set<E: Environment>(
-    service: &Service<E>,
-    request: pb::SetClusterReplicasRequest,
-) -> Result<pb::ClusterPlacement> {
+async fn check_and_set(service: &Service, request: pb::SetClusterReplicasRequest) -> Result<pb::ClusterPlacement> {
     let pb::SetClusterReplicasRequest { replicas, allow_fewer } = request;
     if !REPLICA_COUNTS.contains(&replicas) {
         return Err(Error::invalid(format!("`replicas` must be 1, 3 or 5, not {replicas}")));

@@ -1,7 +1,6 @@
 //! Reports what a command would do to an execution.
 
 use bytes::Bytes;
-use orbit_raft::Environment;
 use orbit_wire::api as pb;
 
 use super::commands::audited;
@@ -31,14 +30,11 @@ const PREVIEW: Spec = Spec {
     ],
 };
 
-pub(super) fn register<E: Environment>(registry: &mut Registry<Service<E>>) {
+pub(super) fn register(registry: &mut Registry<Service>) {
     registry.add(&PREVIEW, preview);
 }
 
-async fn preview<E: Environment>(
-    service: Service<E>,
-    request: pb::PreviewCommandRequest,
-) -> Result<pb::PreviewCommandResponse> {
+async fn preview(service: Service, request: pb::PreviewCommandRequest) -> Result<pb::PreviewCommandResponse> {
     let (version, signal) = (request.version.clone(), request.signal.clone());
     let change = Change { version, signal, ..Change::of_execution(&PREVIEW, &request.execution_id) };
     let preview = async {
@@ -50,10 +46,7 @@ async fn preview<E: Environment>(
 }
 
 /// Applies the checks of the command itself, and converts its payloads to UTF-8.
-fn validated<E: Environment>(
-    service: &Service<E>,
-    mut request: pb::PreviewCommandRequest,
-) -> Result<pb::PreviewCommandRequest> {
+fn validated(service: &Service, mut request: pb::PreviewCommandRequest) -> Result<pb::PreviewCommandRequest> {
     if !["cancel", "redrive", "signal"].contains(&request.action.as_str()) {
         return validate::refused("`action` must be one of cancel, redrive, signal");
     }

@@ -1,7 +1,6 @@
 //! Overviews of where executions are stuck: by kind of problem, and by step.
 
 use orbit_actors::api::ListExecutions;
-use orbit_raft::Environment;
 use orbit_wire::api as pb;
 
 use crate::api::{Registry, Service, validate};
@@ -29,24 +28,18 @@ const COUNT_STEPS: Spec = Spec {
     errors: &[Code::WorkflowNotFound],
 };
 
-pub(super) fn register<E: Environment>(registry: &mut Registry<Service<E>>) {
+pub(super) fn register(registry: &mut Registry<Service>) {
     registry.add(&LIST, list);
     registry.add(&COUNT_STEPS, count_steps);
 }
 
-async fn list<E: Environment>(
-    service: Service<E>,
-    request: pb::ListProblemsRequest,
-) -> Result<pb::ListProblemsResponse> {
+async fn list(service: Service, request: pb::ListProblemsRequest) -> Result<pb::ListProblemsResponse> {
     let filter = ListExecutions { workflow: request.workflow, ..ListExecutions::default() };
     let query = service.scoped_query(filter.into()).await?;
     Ok(service.engine().problems(query, request.failed_since_ms).await?)
 }
 
-async fn count_steps<E: Environment>(
-    service: Service<E>,
-    request: pb::CountStepsRequest,
-) -> Result<pb::CountStepsResponse> {
+async fn count_steps(service: Service, request: pb::CountStepsRequest) -> Result<pb::CountStepsResponse> {
     validate::name("name", &request.name)?;
     validate::name("version", &request.version)?;
     service.check_workflow(&request.name)?;

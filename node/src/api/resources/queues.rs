@@ -1,7 +1,6 @@
 //! Task queues.
 
 use orbit_actors::api::QueueSummary;
-use orbit_raft::Environment;
 use orbit_wire::api as pb;
 
 use crate::api::{Registry, Service};
@@ -19,11 +18,11 @@ const LIST: Spec = Spec {
     errors: &[],
 };
 
-pub(super) fn register<E: Environment>(registry: &mut Registry<Service<E>>) {
+pub(super) fn register(registry: &mut Registry<Service>) {
     registry.add(&LIST, list);
 }
 
-async fn list<E: Environment>(service: Service<E>, _: pb::ListQueuesRequest) -> Result<pb::ListQueuesResponse> {
+async fn list(service: Service, _: pb::ListQueuesRequest) -> Result<pb::ListQueuesResponse> {
     let found = service.engine().queues().await?;
     let queues = found.queues.into_iter().map(queue_message).collect();
     Ok(pb::ListQueuesResponse { queues, unreachable_nodes: found.unreachable_nodes })

@@ -1,6 +1,5 @@
 //! Starts a new execution with the results of a finished one.
 
-use orbit_raft::Environment;
 use orbit_wire::api as pb;
 
 use crate::access::audit::Change;
@@ -28,14 +27,11 @@ const RERUN: Spec = Spec {
     ],
 };
 
-pub(super) fn register<E: Environment>(registry: &mut Registry<Service<E>>) {
+pub(super) fn register(registry: &mut Registry<Service>) {
     registry.add_creating(&RERUN, rerun, Some(|response| response.created));
 }
 
-async fn rerun<E: Environment>(
-    service: Service<E>,
-    request: pb::RerunExecutionRequest,
-) -> Result<pb::RerunExecutionResponse> {
+async fn rerun(service: Service, request: pb::RerunExecutionRequest) -> Result<pb::RerunExecutionResponse> {
     let result = start(&service, &request).await;
     let (new_execution_id, version) = match &result {
         Ok(started) => (Some(started.execution_id.clone()), Some(started.version.clone())),
@@ -45,10 +41,7 @@ async fn rerun<E: Environment>(
     service.access().audit(&Change { new_execution_id, version, dry_run: request.dry_run, ..change }, result)
 }
 
-async fn start<E: Environment>(
-    service: &Service<E>,
-    request: &pb::RerunExecutionRequest,
-) -> Result<pb::RerunExecutionResponse> {
+async fn start(service: &Service, request: &pb::RerunExecutionRequest) -> Result<pb::RerunExecutionResponse> {
     service.access().require(Right::Read)?;
     service.check_execution(&request.execution_id).await?;
     validate::name("from_step", &request.from_step)?;

@@ -1,7 +1,6 @@
 //! Restoring a cluster from a backup, and resuming it.
 
 use orbit_actors::internal::{BackupSettings, Catalog, Selection};
-use orbit_raft::Environment;
 use orbit_wire::api as pb;
 use tokio::sync::oneshot;
 
@@ -43,7 +42,7 @@ const RESUME: Spec = Spec {
     errors: &[],
 };
 
-pub(super) fn register<E: Environment>(registry: &mut Registry<Service<E>>) {
+pub(super) fn register(registry: &mut Registry<Service>) {
     registry.add(&RESTORE, restore_member);
     registry.add(&GET, get);
     registry.add(&RESUME, resume);
@@ -77,10 +76,7 @@ async fn restore(node: EmptyNode, request: pb::RestoreClusterRequest) -> Result<
     result.await.map_err(unavailable)?
 }
 
-async fn restore_member<E: Environment>(
-    service: Service<E>,
-    request: pb::RestoreClusterRequest,
-) -> Result<pb::Restore> {
+async fn restore_member(service: Service, request: pb::RestoreClusterRequest) -> Result<pb::Restore> {
     let current = get(service.clone(), pb::GetRestoreRequest {}).await?;
     if current.status == "PAUSED" && is_of(&current, &select(&service.engine().backup_settings()?, &request).await?) {
         return Ok(current);
@@ -90,7 +86,7 @@ async fn restore_member<E: Environment>(
     Err(Error::new(Code::ClusterExists, message))
 }
 
-async fn get<E: Environment>(service: Service<E>, _: pb::GetRestoreRequest) -> Result<pb::Restore> {
+async fn get(service: Service, _: pb::GetRestoreRequest) -> Result<pb::Restore> {
     let Some(record) = service.engine().restored_from().await? else {
         return Ok(pb::Restore { status: "NONE".to_owned(), ..Default::default() });
     };
@@ -103,10 +99,7 @@ async fn get<E: Environment>(service: Service<E>, _: pb::GetRestoreRequest) -> R
     })
 }
 
-async fn resume<E: Environment>(
-    service: Service<E>,
-    request: pb::ResumeClusterRequest,
-) -> Result<pb::ResumeClusterResponse> {
+async fn resume(service: Service, request: pb::ResumeClusterRequest) -> Result<pb::ResumeClusterResponse> {
     if request.dry_run {
         service.access().skip_audit();
     }

@@ -4,7 +4,6 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use bytes::Bytes;
 use orbit_actors::api::{HistoryPage, RunPage, RunSummary, UnitPage};
-use orbit_raft::Environment;
 use orbit_wire::api as pb;
 use serde::ser::Error as _;
 use serde::{Deserialize, Serialize, Serializer};
@@ -74,7 +73,7 @@ const RUNS: Spec = Spec {
     errors: &[Code::NotFound],
 };
 
-pub(super) fn register<E: Environment>(registry: &mut Registry<Service<E>>) {
+pub(super) fn register(registry: &mut Registry<Service>) {
     registry
         .add_http(&UNITS, units_http)
         .parameters(&["id", "run", "prefix", "cursor"])
@@ -107,8 +106,8 @@ impl RunQuery {
     }
 }
 
-pub(crate) async fn units<E: Environment>(
-    service: &Service<E>,
+pub(crate) async fn units(
+    service: &Service,
     id: &str,
     run: Option<u32>,
     prefix: &str,
@@ -122,7 +121,7 @@ pub(crate) async fn units<E: Environment>(
     Ok(service.engine().units(id, run, prefix, cursor).await?)
 }
 
-async fn units_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+async fn units_http(service: Service, call: Call) -> Result<Response> {
     #[derive(Deserialize)]
     #[serde(deny_unknown_fields)]
     struct Query {
@@ -135,43 +134,34 @@ async fn units_http<E: Environment>(service: Service<E>, call: Call) -> Result<R
     response::ok(&units(&service, call.path("id"), run.map(Number::small), &prefix, cursor.as_deref()).await?)
 }
 
-async fn units_grpc<E: Environment>(
-    service: Service<E>,
-    request: pb::ListUnitsRequest,
-) -> Result<pb::ListUnitsResponse> {
+async fn units_grpc(service: Service, request: pb::ListUnitsRequest) -> Result<pb::ListUnitsResponse> {
     let page = units(&service, &request.execution_id, request.run, &request.prefix, request.cursor.as_deref()).await?;
     Ok(pb::ListUnitsResponse { units: grpc::json(&page.units)?, next_cursor: page.next_cursor })
 }
 
-pub(crate) async fn input<E: Environment>(service: &Service<E>, id: &str, run: Option<u32>) -> Result<Payload> {
+pub(crate) async fn input(service: &Service, id: &str, run: Option<u32>) -> Result<Payload> {
     service.check_execution(id).await?;
     Ok(service.engine().input(id, run).await?)
 }
 
-async fn input_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+async fn input_http(service: Service, call: Call) -> Result<Response> {
     input(&service, call.path("id"), RunQuery::read(&call)?).await.map(payload_response)
 }
 
-async fn input_grpc<E: Environment>(
-    service: Service<E>,
-    request: pb::GetPayloadRequest,
-) -> Result<pb::GetPayloadResponse> {
+async fn input_grpc(service: Service, request: pb::GetPayloadRequest) -> Result<pb::GetPayloadResponse> {
     input(&service, &request.execution_id, request.run).await.map(payload_message)
 }
 
-pub(crate) async fn output<E: Environment>(service: &Service<E>, id: &str, run: Option<u32>) -> Result<Payload> {
+pub(crate) async fn output(service: &Service, id: &str, run: Option<u32>) -> Result<Payload> {
     service.check_execution(id).await?;
     Ok(service.engine().output(id, run).await?)
 }
 
-async fn output_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+async fn output_http(service: Service, call: Call) -> Result<Response> {
     output(&service, call.path("id"), RunQuery::read(&call)?).await.map(payload_response)
 }
 
-async fn output_grpc<E: Environment>(
-    service: Service<E>,
-    request: pb::GetPayloadRequest,
-) -> Result<pb::GetPayloadResponse> {
+async fn output_grpc(service: Service, request: pb::GetPayloadRequest) -> Result<pb::GetPayloadResponse> {
     output(&service, &request.execution_id, request.run).await.map(payload_message)
 }
 
@@ -183,8 +173,8 @@ fn payload_message(payload: Payload) -> pb::GetPayloadResponse {
     pb::GetPayloadResponse { payload: Bytes::copy_from_slice(payload.as_str().as_bytes()) }
 }
 
-pub(crate) async fn history<E: Environment>(
-    service: &Service<E>,
+pub(crate) async fn history(
+    service: &Service,
     id: &str,
     run: Option<u32>,
     from: Option<u64>,
@@ -226,7 +216,7 @@ impl Serialize for ShownEvent {
     }
 }
 
-async fn events<E: Environment>(service: &Service<E>, mut request: pb::GetHistoryRequest) -> Result<EventPage> {
+async fn events(service: &Service, mut request: pb::GetHistoryRequest) -> Result<EventPage> {
     let (limit, omit_payloads) = (request.limit.map(u64::from), request.omit_payloads);
     let HistoryPage { execution_id, run, events, next } = if request.unit.is_none() && !omit_payloads {
         history(service, &request.execution_id, request.run, request.from, limit).await?
@@ -242,7 +232,7 @@ async fn events<E: Environment>(service: &Service<E>, mut request: pb::GetHistor
     Ok(EventPage { execution_id, run, events, next, annotations })
 }
 
-async fn history_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+async fn history_http(service: Service, call: Call) -> Result<Response> {
     #[derive(Deserialize)]
     #[serde(deny_unknown_fields)]
     struct Query {
@@ -259,27 +249,19 @@ async fn history_http<E: Environment>(service: Service<E>, call: Call) -> Result
     response::ok(&events(&service, request).await?)
 }
 
-async fn history_grpc<E: Environment>(
-    service: Service<E>,
-    request: pb::GetHistoryRequest,
-) -> Result<pb::GetHistoryResponse> {
+async fn history_grpc(service: Service, request: pb::GetHistoryRequest) -> Result<pb::GetHistoryResponse> {
     let EventPage { execution_id, run, events, next, annotations } = events(&service, request).await?;
     let events = events.iter().map(grpc::json).collect::<Result<_>>()?;
     Ok(pb::GetHistoryResponse { execution_id, run, events, next, annotations })
 }
 
-pub(crate) async fn runs<E: Environment>(
-    service: &Service<E>,
-    id: &str,
-    from: Option<u32>,
-    limit: Option<u64>,
-) -> Result<RunPage> {
+pub(crate) async fn runs(service: &Service, id: &str, from: Option<u32>, limit: Option<u64>) -> Result<RunPage> {
     service.check_execution(id).await?;
     let limit = RUNS_PER_PAGE.count("limit", limit)?;
     Ok(service.engine().runs_page(id, from.unwrap_or(1), limit as usize).await?)
 }
 
-async fn runs_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+async fn runs_http(service: Service, call: Call) -> Result<Response> {
     #[derive(Deserialize)]
     #[serde(deny_unknown_fields)]
     struct Query {
@@ -290,7 +272,7 @@ async fn runs_http<E: Environment>(service: Service<E>, call: Call) -> Result<Re
     response::ok(&runs(&service, call.path("id"), from.map(Number::small), limit.map(|n| n.0)).await?)
 }
 
-async fn runs_grpc<E: Environment>(service: Service<E>, request: pb::ListRunsRequest) -> Result<pb::ListRunsResponse> {
+async fn runs_grpc(service: Service, request: pb::ListRunsRequest) -> Result<pb::ListRunsResponse> {
     let page = runs(&service, &request.execution_id, request.from, request.limit.map(u64::from)).await?;
     let message = |RunSummary { run, status, created_at_ms, finished_at_ms }| pb::RunSummary {
         run,

@@ -1,7 +1,6 @@
 //! Schedules.
 
 use bytes::Bytes;
-use orbit_raft::Environment;
 use orbit_wire::api as pb;
 
 use super::executions::PAGE_SIZE;
@@ -112,7 +111,7 @@ const PREVIEW: Spec = Spec {
     errors: &[],
 };
 
-pub(super) fn register<E: Environment>(registry: &mut Registry<Service<E>>) {
+pub(super) fn register(registry: &mut Registry<Service>) {
     registry.add_creating(&CREATE, create, Some(|schedule: &pb::Schedule| schedule.change() == "created"));
     registry.add(&LIST, list);
     registry.add(&GET, get);
@@ -129,7 +128,7 @@ pub(super) fn register<E: Environment>(registry: &mut Registry<Service<E>>) {
     registry.add(&PREVIEW, preview);
 }
 
-async fn create<E: Environment>(service: Service<E>, request: pb::CreateScheduleRequest) -> Result<pb::Schedule> {
+async fn create(service: Service, request: pb::CreateScheduleRequest) -> Result<pb::Schedule> {
     let change = Change { workflow: Some(request.workflow.clone()), ..change(&CREATE, &request.schedule_id) };
     let created = async {
         check_names(Some(&request.workflow), request.version(), request.fairness_key())?;
@@ -140,10 +139,7 @@ async fn create<E: Environment>(service: Service<E>, request: pb::CreateSchedule
     service.access().audit(&change, created)
 }
 
-async fn list<E: Environment>(
-    service: Service<E>,
-    request: pb::ListSchedulesRequest,
-) -> Result<pb::ListSchedulesResponse> {
+async fn list(service: Service, request: pb::ListSchedulesRequest) -> Result<pb::ListSchedulesResponse> {
     let limit = PAGE_SIZE.count("limit", request.limit.map(u64::from))? as usize;
     request.cursor.iter().try_for_each(|cursor| validate::opaque("cursor", cursor))?;
     request.workflow.iter().try_for_each(|name| validate::name("workflow", name))?;
@@ -154,15 +150,11 @@ async fn list<E: Environment>(
     Ok(service.engine().list_schedules(workflows.as_deref(), request.cursor.as_deref(), limit).await?)
 }
 
-async fn get<E: Environment>(service: Service<E>, request: pb::GetScheduleRequest) -> Result<pb::Schedule> {
+async fn get(service: Service, request: pb::GetScheduleRequest) -> Result<pb::Schedule> {
     service.engine().schedule(&request.schedule_id, &|name| service.sees(name)).await.map_err(schedule_error)
 }
 
-async fn update<E: Environment>(
-    service: Service<E>,
-    request: pb::UpdateScheduleRequest,
-    spec: &'static Spec,
-) -> Result<pb::Schedule> {
+async fn update(service: Service, request: pb::UpdateScheduleRequest, spec: &'static Spec) -> Result<pb::Schedule> {
     let change = Change { workflow: request.workflow.clone(), ..change(spec, &request.schedule_id) };
     let updated = async {
         check_names(request.workflow.as_deref(), request.version(), request.fairness_key())?;
@@ -173,28 +165,19 @@ async fn update<E: Environment>(
     service.access().audit(&change, updated)
 }
 
-async fn delete<E: Environment>(
-    service: Service<E>,
-    request: pb::DeleteScheduleRequest,
-) -> Result<pb::DeleteScheduleResponse> {
+async fn delete(service: Service, request: pb::DeleteScheduleRequest) -> Result<pb::DeleteScheduleResponse> {
     let deleted = service.engine().delete_schedule(&request.schedule_id, &|name| service.sees(name)).await;
     service.access().audit(&change(&DELETE, &request.schedule_id), deleted.map_err(schedule_error))?;
     Ok(pb::DeleteScheduleResponse {})
 }
 
-async fn trigger<E: Environment>(
-    service: Service<E>,
-    request: pb::TriggerScheduleRequest,
-) -> Result<pb::TriggerScheduleResponse> {
+async fn trigger(service: Service, request: pb::TriggerScheduleRequest) -> Result<pb::TriggerScheduleResponse> {
     let started = service.engine().trigger_schedule(&request.schedule_id, &|name| service.sees(name)).await;
     let change = Change { execution_id: started.as_ref().ok().cloned(), ..change(&TRIGGER, &request.schedule_id) };
     Ok(pb::TriggerScheduleResponse { execution_id: service.access().audit(&change, started.map_err(schedule_error))? })
 }
 
-async fn backfill<E: Environment>(
-    service: Service<E>,
-    request: pb::BackfillScheduleRequest,
-) -> Result<pb::BackfillScheduleResponse> {
+async fn backfill(service: Service, request: pb::BackfillScheduleRequest) -> Result<pb::BackfillScheduleResponse> {
     let period = filter::time_ms("from", &request.from)?..filter::time_ms("to", &request.to)?;
     let queued = service.engine().backfill_schedule(&request.schedule_id, period, &|name| service.sees(name)).await;
     let occurrences =
@@ -202,10 +185,7 @@ async fn backfill<E: Environment>(
     Ok(pb::BackfillScheduleResponse { occurrences })
 }
 
-async fn preview<E: Environment>(
-    service: Service<E>,
-    request: pb::PreviewScheduleRequest,
-) -> Result<pb::PreviewScheduleResponse> {
+async fn preview(service: Service, request: pb::PreviewScheduleRequest) -> Result<pb::PreviewScheduleResponse> {
     Ok(service.engine().preview_schedule(&request)?)
 }
 
@@ -216,7 +196,7 @@ fn check_names(workflow: Option<&str>, version: &str, fairness_key: &str) -> Res
     optional.chain(workflow.map(|name| ("workflow", name))).try_for_each(|(field, text)| validate::name(field, text))
 }
 
-async fn check_input<E: Environment>(service: &Service<E>, input: Bytes) -> Result<()> {
+async fn check_input(service: &Service, input: Bytes) -> Result<()> {
     service.check_payload("input", &grpc::within_budget(input, |input| grpc::payload("input", &input, "{}")).await?)
 }
 

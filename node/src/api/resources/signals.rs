@@ -6,7 +6,6 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use orbit_actors::api::{QueryAnswer, SendSignal, Signalled, StartExecution};
 use orbit_actors::internal::QueryChange;
-use orbit_raft::Environment;
 use orbit_wire::api as pb;
 use serde::Deserialize;
 use workflow::value::Payload;
@@ -65,7 +64,7 @@ const QUERY: Spec = Spec {
     errors: &[Code::NotFound, Code::UnknownQuery, Code::ExpressionError],
 };
 
-pub(super) fn register<E: Environment>(registry: &mut Registry<Service<E>>) {
+pub(super) fn register(registry: &mut Registry<Service>) {
     registry
         .add_http(&SIGNAL, signal_http)
         .parameters(&["id", "signal", "dedup_id"])
@@ -85,13 +84,13 @@ pub(super) fn register<E: Environment>(registry: &mut Registry<Service<E>>) {
         .grpc(query_grpc);
 }
 
-pub(crate) async fn signal<E: Environment>(service: &Service<E>, request: SendSignal) -> Result<Signalled> {
+pub(crate) async fn signal(service: &Service, request: SendSignal) -> Result<Signalled> {
     let (signal, workflow) = (Some(request.signal.clone()), request.start.as_ref().map(|start| start.workflow.clone()));
     let change = Change { signal, workflow, ..Change::of_execution(&SIGNAL, &request.execution_id) };
     service.access().audit(&change, send(service, request).await)
 }
 
-async fn send<E: Environment>(service: &Service<E>, request: SendSignal) -> Result<Signalled> {
+async fn send(service: &Service, request: SendSignal) -> Result<Signalled> {
     if let Some(start) = &request.start {
         service.access().require(Right::Start)?;
         validate::new_id(&request.execution_id)?;
@@ -110,18 +109,12 @@ async fn send<E: Environment>(service: &Service<E>, request: SendSignal) -> Resu
 }
 
 /// Builds the start request of a signal-with-start.
-fn start<E: Environment>(
-    service: &Service<E>,
-    id: &str,
-    workflow: String,
-    version: Option<String>,
-    input: Payload,
-) -> StartExecution {
+fn start(service: &Service, id: &str, workflow: String, version: Option<String>, input: Payload) -> StartExecution {
     let (execution_id, traceparent) = (Some(id.to_owned()), service.access().traceparent.clone());
     StartExecution { workflow, version, input, execution_id, traceparent, ..StartExecution::default() }
 }
 
-async fn signal_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+async fn signal_http(service: Service, call: Call) -> Result<Response> {
     #[derive(Deserialize)]
     #[serde(deny_unknown_fields)]
     struct Query {
@@ -133,7 +126,7 @@ async fn signal_http<E: Environment>(service: Service<E>, call: Call) -> Result<
     response::ok(&signal(&service, request).await?)
 }
 
-async fn signal_with_start_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+async fn signal_with_start_http(service: Service, call: Call) -> Result<Response> {
     #[derive(Deserialize)]
     #[serde(deny_unknown_fields)]
     struct Body {
@@ -158,10 +151,7 @@ async fn signal_with_start_http<E: Environment>(service: Service<E>, call: Call)
     response::json(if signalled.created == Some(true) { StatusCode::CREATED } else { StatusCode::OK }, &signalled)
 }
 
-async fn signal_grpc<E: Environment>(
-    service: Service<E>,
-    request: pb::SignalExecutionRequest,
-) -> Result<pb::SignalExecutionResponse> {
+async fn signal_grpc(service: Service, request: pb::SignalExecutionRequest) -> Result<pb::SignalExecutionResponse> {
     let convert = |request: pb::SignalExecutionRequest| {
         let start = request.start.map(|pb::SignalStart { workflow, version, input }| {
             let input = grpc::payload("input", &input, "{}");
@@ -180,12 +170,7 @@ async fn signal_grpc<E: Environment>(
     Ok(pb::SignalExecutionResponse { execution_id, run, signal, accepted, seq, created })
 }
 
-pub(crate) async fn query<E: Environment>(
-    service: &Service<E>,
-    id: &str,
-    name: &str,
-    wait_ms: Option<u64>,
-) -> Result<QueryAnswer> {
+pub(crate) async fn query(service: &Service, id: &str, name: &str, wait_ms: Option<u64>) -> Result<QueryAnswer> {
     service.check_execution(id).await?;
     validate::signal("query", name)?;
     Ok(tokio::select! {
@@ -194,8 +179,8 @@ pub(crate) async fn query<E: Environment>(
     })
 }
 
-async fn query_change<E: Environment>(
-    service: &Service<E>,
+async fn query_change(
+    service: &Service,
     id: &str,
     name: &str,
     from: &str,
@@ -209,7 +194,7 @@ async fn query_change<E: Environment>(
     })
 }
 
-async fn query_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+async fn query_http(service: Service, call: Call) -> Result<Response> {
     #[derive(Deserialize)]
     #[serde(deny_unknown_fields)]
     struct Query {
@@ -224,10 +209,7 @@ async fn query_http<E: Environment>(service: Service<E>, call: Call) -> Result<R
     }
 }
 
-async fn query_grpc<E: Environment>(
-    service: Service<E>,
-    request: pb::QueryExecutionRequest,
-) -> Result<pb::QueryExecutionResponse> {
+async fn query_grpc(service: Service, request: pb::QueryExecutionRequest) -> Result<pb::QueryExecutionResponse> {
     let (id, name) = (&request.execution_id, &request.query);
     let QueryChange { answer, digest, finished } = if let Some(from) = &request.changed_from {
         query_change(&service, id, name, from, request.wait_ms).await?

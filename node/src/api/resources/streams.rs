@@ -7,7 +7,6 @@ use bytes::Bytes;
 use futures::StreamExt;
 use futures::stream::{self, BoxStream};
 use orbit_actors::internal::{ExecutionStream, Update, UpdateKind};
-use orbit_raft::Environment;
 use orbit_wire::api as pb;
 
 use super::runs::ShownEvent;
@@ -36,7 +35,7 @@ const STREAM: Spec = Spec {
     errors: &[Code::NotFound],
 };
 
-pub(super) fn register<E: Environment>(registry: &mut Registry<Service<E>>) {
+pub(super) fn register(registry: &mut Registry<Service>) {
     registry
         .add_http(&STREAM, stream_http)
         .parameters(&["id", "run", "from", "omit_payloads", "last_event_id"])
@@ -45,8 +44,8 @@ pub(super) fn register<E: Environment>(registry: &mut Registry<Service<E>>) {
         .grpc_server_stream(open);
 }
 
-async fn open<E: Environment>(
-    service: Service<E>,
+async fn open(
+    service: Service,
     request: pb::StreamExecutionRequest,
     slot: StreamSlot,
 ) -> Result<BoxStream<'static, Result<pb::ExecutionUpdate>>> {
@@ -75,10 +74,7 @@ fn bare(kind: &str, (run, seq): (u32, u64)) -> pb::ExecutionUpdate {
     pb::ExecutionUpdate { kind: kind.to_owned(), run, seq, ..Default::default() }
 }
 
-async fn next<E: Environment>(
-    updates: &mut ExecutionStream<E>,
-    omit_payloads: bool,
-) -> Result<Option<pb::ExecutionUpdate>> {
+async fn next(updates: &mut ExecutionStream, omit_payloads: bool) -> Result<Option<pb::ExecutionUpdate>> {
     let Ok(update) = tokio::time::timeout(KEEPALIVE_INTERVAL, updates.next()).await else {
         return Ok(Some(bare("keepalive", updates.position())));
     };
@@ -96,7 +92,7 @@ async fn next<E: Environment>(
     }))
 }
 
-async fn stream_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+async fn stream_http(service: Service, call: Call) -> Result<Response> {
     let request = transcode::request(&call, schema::descriptor::<pb::StreamExecutionRequest>()?).await?;
     let mut request: pb::StreamExecutionRequest = request.transcode_to().map_err(schema::mismatch)?;
     let head = call.head();

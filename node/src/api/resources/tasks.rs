@@ -4,7 +4,6 @@
 use axum::response::Response;
 use orbit_actors::api::{Complete, Fail, ResultAnswer, Task, TaskAlive};
 use orbit_actors::internal::encode_task;
-use orbit_raft::Environment;
 use orbit_wire::worker as pb;
 use serde::{Deserialize, Serialize};
 use workflow::value::Payload;
@@ -63,7 +62,7 @@ const HEARTBEAT: Spec = Spec {
     errors: &[],
 };
 
-pub(super) fn register<E: Environment>(registry: &mut Registry<Service<E>>) {
+pub(super) fn register(registry: &mut Registry<Service>) {
     registry
         .add_http(&POLL, poll_http)
         .body(Required("PollRequest"))
@@ -88,8 +87,8 @@ pub(super) fn register<E: Environment>(registry: &mut Registry<Service<E>>) {
         .grpc(heartbeat_grpc);
 }
 
-pub(crate) async fn poll<E: Environment>(
-    service: &Service<E>,
+pub(crate) async fn poll(
+    service: &Service,
     session: &str,
     max_tasks: Option<u64>,
     wait_ms: Option<u64>,
@@ -100,7 +99,7 @@ pub(crate) async fn poll<E: Environment>(
     Ok(service.engine().poll(session, max_tasks as u32, POLL_WAIT_MS.duration(wait_ms)).await?)
 }
 
-async fn poll_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+async fn poll_http(service: Service, call: Call) -> Result<Response> {
     #[derive(Deserialize)]
     struct Body {
         worker_session_id: String,
@@ -122,13 +121,13 @@ async fn poll_http<E: Environment>(service: Service<E>, call: Call) -> Result<Re
     Ok(workers::with_warning(&service, response))
 }
 
-async fn poll_grpc<E: Environment>(service: Service<E>, request: pb::PollRequest) -> Result<pb::PollResponse> {
+async fn poll_grpc(service: Service, request: pb::PollRequest) -> Result<pb::PollResponse> {
     let tasks = poll(&service, &request.worker_session_id, request.max_tasks.map(u64::from), request.wait_ms).await?;
     let warning = workers::warning(&service).map(str::to_owned);
     Ok(pb::PollResponse { tasks: tasks.iter().map(encode_task).collect(), warning })
 }
 
-pub(crate) async fn complete<E: Environment>(service: &Service<E>, request: Complete) -> Result<ResultAnswer> {
+pub(crate) async fn complete(service: &Service, request: Complete) -> Result<ResultAnswer> {
     service.check_task(&request.token).await?;
     let worker_session_id = service.session_for_result(request.worker_session_id)?;
     let free_slots = request.free_slots.min(TASKS_PER_RESPONSE.max as u32);
@@ -137,7 +136,7 @@ pub(crate) async fn complete<E: Environment>(service: &Service<E>, request: Comp
     Ok(service.engine().complete(Complete { free_slots, worker_session_id, ..request }).await?)
 }
 
-async fn complete_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+async fn complete_http(service: Service, call: Call) -> Result<Response> {
     #[derive(Deserialize)]
     struct Body {
         token: String,
@@ -151,10 +150,7 @@ async fn complete_http<E: Environment>(service: Service<E>, call: Call) -> Resul
     response::ok(&complete(&service, Complete { token, output, worker_session_id, free_slots }).await?)
 }
 
-async fn complete_grpc<E: Environment>(
-    service: Service<E>,
-    request: pb::CompleteRequest,
-) -> Result<pb::ResultResponse> {
+async fn complete_grpc(service: Service, request: pb::CompleteRequest) -> Result<pb::ResultResponse> {
     complete(&service, grpc::within_budget(request, decode_complete).await?).await.map(result_message)
 }
 
@@ -167,15 +163,11 @@ pub(crate) fn decode_complete(request: pb::CompleteRequest) -> Result<Complete> 
     })
 }
 
-pub(crate) async fn fail<E: Environment>(service: &Service<E>, request: Fail) -> Result<ResultAnswer> {
+pub(crate) async fn fail(service: &Service, request: Fail) -> Result<ResultAnswer> {
     fail_with_delay(service, request, 0).await
 }
 
-pub(crate) async fn fail_with_delay<E: Environment>(
-    service: &Service<E>,
-    request: Fail,
-    retry_after_ms: u64,
-) -> Result<ResultAnswer> {
+pub(crate) async fn fail_with_delay(service: &Service, request: Fail, retry_after_ms: u64) -> Result<ResultAnswer> {
     service.check_task(&request.token).await?;
     let worker_session_id = service.session_for_result(request.worker_session_id)?;
     if let Some(details) = &request.details {
@@ -186,7 +178,7 @@ pub(crate) async fn fail_with_delay<E: Environment>(
     Ok(service.engine().fail_with_delay(request, retry_after_ms).await?)
 }
 
-async fn fail_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+async fn fail_http(service: Service, call: Call) -> Result<Response> {
     #[derive(Deserialize)]
     struct Body {
         token: String,
@@ -214,7 +206,7 @@ async fn fail_http<E: Environment>(service: Service<E>, call: Call) -> Result<Re
     response::ok(&fail_with_delay(&service, request, body.retry_after_ms.map_or(0, |ms| ms.0)).await?)
 }
 
-async fn fail_grpc<E: Environment>(service: Service<E>, request: pb::FailRequest) -> Result<pb::ResultResponse> {
+async fn fail_grpc(service: Service, request: pb::FailRequest) -> Result<pb::ResultResponse> {
     let retry_after_ms = request.retry_after_ms();
     fail_with_delay(&service, grpc::within_budget(request, decode_fail).await?, retry_after_ms)
         .await
@@ -238,11 +230,7 @@ pub(super) fn result_message(ResultAnswer { accepted, reason, tasks }: ResultAns
     pb::ResultResponse { accepted, reason, tasks: tasks.iter().flatten().map(encode_task).collect() }
 }
 
-pub(crate) async fn heartbeat<E: Environment>(
-    service: &Service<E>,
-    token: &str,
-    details: Option<Payload>,
-) -> Result<TaskAlive> {
+pub(crate) async fn heartbeat(service: &Service, token: &str, details: Option<Payload>) -> Result<TaskAlive> {
     service.check_task(token).await?;
     if let Some(details) = &details {
         service.check_payload("details", details)?;
@@ -250,7 +238,7 @@ pub(crate) async fn heartbeat<E: Environment>(
     Ok(service.engine().task_heartbeat(token, details).await?)
 }
 
-async fn heartbeat_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+async fn heartbeat_http(service: Service, call: Call) -> Result<Response> {
     #[derive(Deserialize)]
     struct Body {
         token: String,
@@ -260,10 +248,7 @@ async fn heartbeat_http<E: Environment>(service: Service<E>, call: Call) -> Resu
     response::ok(&heartbeat(&service, &token, details).await?)
 }
 
-async fn heartbeat_grpc<E: Environment>(
-    service: Service<E>,
-    request: pb::TaskHeartbeatRequest,
-) -> Result<pb::TaskHeartbeatResponse> {
+async fn heartbeat_grpc(service: Service, request: pb::TaskHeartbeatRequest) -> Result<pb::TaskHeartbeatResponse> {
     let details = request.details.as_ref().map(|details| grpc::payload("details", details, "null")).transpose()?;
     let TaskAlive { accepted, cancel } = heartbeat(&service, &request.token, details).await?;
     Ok(pb::TaskHeartbeatResponse { accepted, cancel })

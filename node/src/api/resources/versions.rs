@@ -1,6 +1,5 @@
 //! The versions of a workflow: withdraw, reinstate and compare.
 
-use orbit_raft::Environment;
 use orbit_wire::api as pb;
 
 use crate::access::audit::Change;
@@ -40,15 +39,15 @@ const DIFF: Spec = Spec {
     errors: &[Code::WorkflowNotFound],
 };
 
-pub(super) fn register<E: Environment>(registry: &mut Registry<Service<E>>) {
+pub(super) fn register(registry: &mut Registry<Service>) {
     registry.add(&WITHDRAW, withdraw);
     registry.add(&REINSTATE, reinstate);
     registry.add(&DIFF, diff);
 }
 
 /// Changes a version if the caller may access its workflow, and audits the request.
-async fn audited<E: Environment, T>(
-    service: &Service<E>,
+async fn audited<T>(
+    service: &Service,
     spec: &Spec,
     (name, version): (&str, &str),
     operation: impl Future<Output = orbit_actors::error::Result<T>>,
@@ -63,26 +62,17 @@ async fn audited<E: Environment, T>(
     service.access().audit(&change, checked.await)
 }
 
-async fn withdraw<E: Environment>(
-    service: Service<E>,
-    request: pb::WithdrawWorkflowRequest,
-) -> Result<pb::WithdrawWorkflowResponse> {
+async fn withdraw(service: Service, request: pb::WithdrawWorkflowRequest) -> Result<pb::WithdrawWorkflowResponse> {
     let (name, version) = (request.name.as_str(), request.version.as_str());
     audited(&service, &WITHDRAW, (name, version), service.engine().withdraw(name, version)).await
 }
 
-async fn reinstate<E: Environment>(
-    service: Service<E>,
-    request: pb::ReinstateWorkflowRequest,
-) -> Result<pb::ReinstateWorkflowResponse> {
+async fn reinstate(service: Service, request: pb::ReinstateWorkflowRequest) -> Result<pb::ReinstateWorkflowResponse> {
     let (name, version) = (request.name.as_str(), request.version.as_str());
     audited(&service, &REINSTATE, (name, version), service.engine().reinstate(name, version)).await
 }
 
-async fn diff<E: Environment>(
-    service: Service<E>,
-    request: pb::DiffWorkflowRequest,
-) -> Result<pb::DiffWorkflowResponse> {
+async fn diff(service: Service, request: pb::DiffWorkflowRequest) -> Result<pb::DiffWorkflowResponse> {
     let compare = async {
         service.access().require(Right::List)?;
         validate::name("name", &request.name)?;

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use orbit_actors::internal::Webhook;
-use orbit_raft::Environment;
 use orbit_wire::api as pb;
 use orbit_wire::engine::WebhookRecord;
 
@@ -90,7 +89,7 @@ const DELIVERIES: Spec = Spec {
     errors: &[Code::WebhookNotFound],
 };
 
-pub(super) fn register<E: Environment>(registry: &mut Registry<Service<E>>) {
+pub(super) fn register(registry: &mut Registry<Service>) {
     registry.add_creating(&CREATE, create, Some(|_| true)).returns(&[201], Json("Webhook"));
     registry.add(&LIST, list);
     registry.add(&GET, get);
@@ -100,7 +99,7 @@ pub(super) fn register<E: Environment>(registry: &mut Registry<Service<E>>) {
     registry.add(&DELIVERIES, deliveries);
 }
 
-async fn create<E: Environment>(service: Service<E>, request: pb::CreateWebhookRequest) -> Result<pb::Webhook> {
+async fn create(service: Service, request: pb::CreateWebhookRequest) -> Result<pb::Webhook> {
     let (name, change) = (&request.name, change_of(&CREATE, &request.name, request.settings.as_ref()));
     let created = async {
         let settings = Some(check_settings(&service, request.settings.clone()).await?);
@@ -116,10 +115,7 @@ async fn create<E: Environment>(service: Service<E>, request: pb::CreateWebhookR
     service.access().audit(&change, created.await)
 }
 
-async fn list<E: Environment>(
-    service: Service<E>,
-    request: pb::ListWebhooksRequest,
-) -> Result<pb::ListWebhooksResponse> {
+async fn list(service: Service, request: pb::ListWebhooksRequest) -> Result<pb::ListWebhooksResponse> {
     if let Some(workflow) = &request.workflow {
         validate::name("workflow", workflow)?;
         service.check_workflow(workflow)?;
@@ -131,11 +127,11 @@ async fn list<E: Environment>(
     Ok(pb::ListWebhooksResponse { webhooks })
 }
 
-async fn get<E: Environment>(service: Service<E>, request: pb::GetWebhookRequest) -> Result<pb::Webhook> {
+async fn get(service: Service, request: pb::GetWebhookRequest) -> Result<pb::Webhook> {
     Ok(view(&service, &request.name, &find(&service, &request.name).await?.record))
 }
 
-async fn update<E: Environment>(service: Service<E>, request: pb::UpdateWebhookRequest) -> Result<pb::Webhook> {
+async fn update(service: Service, request: pb::UpdateWebhookRequest) -> Result<pb::Webhook> {
     let (name, change) = (&request.name, change_of(&UPDATE, &request.name, request.settings.as_ref()));
     let updated = async {
         let settings = check_settings(&service, request.settings.clone()).await?;
@@ -155,7 +151,7 @@ async fn update<E: Environment>(service: Service<E>, request: pb::UpdateWebhookR
     service.access().audit(&change, updated.await)
 }
 
-async fn rotate<E: Environment>(service: Service<E>, request: pb::RotateWebhookSecretRequest) -> Result<pb::Webhook> {
+async fn rotate(service: Service, request: pb::RotateWebhookSecretRequest) -> Result<pb::Webhook> {
     let (name, grace_ms) = (&request.name, request.grace_ms.unwrap_or(GRACE_DEFAULT_MS));
     let rotated = async {
         if grace_ms > GRACE_MAX_MS {
@@ -189,18 +185,15 @@ fn with_secret(old: WebhookRecord, secret: String, now_ms: u64, grace_ms: u64) -
     WebhookRecord { secret, previous_secret, previous_secret_until_ms, ..old }
 }
 
-async fn delete<E: Environment>(
-    service: Service<E>,
-    request: pb::DeleteWebhookRequest,
-) -> Result<pb::DeleteWebhookResponse> {
+async fn delete(service: Service, request: pb::DeleteWebhookRequest) -> Result<pb::DeleteWebhookResponse> {
     let name = request.name;
     let deleted = service.engine().change_webhook(&name, |old, _| changeable(&service, &name, old).map(|_| None)).await;
     service.access().audit(&change_of(&DELETE, &name, None), deleted)?;
     Ok(pb::DeleteWebhookResponse { name })
 }
 
-async fn deliveries<E: Environment>(
-    service: Service<E>,
+async fn deliveries(
+    service: Service,
     request: pb::ListWebhookDeliveriesRequest,
 ) -> Result<pb::ListWebhookDeliveriesResponse> {
     let limit = PAGE.count("limit", request.limit.map(u64::from))? as usize;
@@ -208,14 +201,14 @@ async fn deliveries<E: Environment>(
     Ok(pb::ListWebhookDeliveriesResponse { deliveries: service.engine().webhook_deliveries(&webhook, limit).await? })
 }
 
-async fn find<E: Environment>(service: &Service<E>, name: &str) -> Result<Arc<Webhook>> {
+async fn find(service: &Service, name: &str) -> Result<Arc<Webhook>> {
     let webhook = service.engine().webhook(name).await?.ok_or_else(|| missing(name))?;
     check_scope(service, &webhook).map(|()| webhook)
 }
 
 /// Stores the record that `change` returns, provided that its secret is valid for its signature scheme.
-async fn write<E: Environment>(
-    service: &Service<E>,
+async fn write(
+    service: &Service,
     name: &str,
     change: impl Fn(Option<&Webhook>, u64) -> Result<WebhookRecord>,
 ) -> Result<pb::Webhook> {
@@ -228,10 +221,7 @@ async fn write<E: Environment>(
     Ok(view(service, name, &record.unwrap_or_default()))
 }
 
-async fn check_settings<E: Environment>(
-    service: &Service<E>,
-    settings: Option<pb::WebhookSettings>,
-) -> Result<pb::WebhookSettings> {
+async fn check_settings(service: &Service, settings: Option<pb::WebhookSettings>) -> Result<pb::WebhookSettings> {
     let mut settings = settings.ok_or_else(|| Error::invalid("`settings` is required"))?;
     validate::name("settings.workflow", &settings.workflow)?;
     service.check_workflow(&settings.workflow)?;
@@ -245,13 +235,13 @@ async fn check_settings<E: Environment>(
 }
 
 /// The record of a webhook that exists, and that the caller may change.
-fn changeable<E: Environment>(service: &Service<E>, name: &str, webhook: Option<&Webhook>) -> Result<WebhookRecord> {
+fn changeable(service: &Service, name: &str, webhook: Option<&Webhook>) -> Result<WebhookRecord> {
     let webhook = webhook.ok_or_else(|| missing(name))?;
     check_scope(service, webhook)?;
     require_effect(service, webhook.settings()).map(|()| webhook.record.clone())
 }
 
-fn check_scope<E: Environment>(service: &Service<E>, webhook: &Webhook) -> Result<()> {
+fn check_scope(service: &Service, webhook: &Webhook) -> Result<()> {
     if service.sees(&webhook.settings().workflow) {
         return Ok(());
     }
@@ -260,7 +250,7 @@ fn check_scope<E: Environment>(service: &Service<E>, webhook: &Webhook) -> Resul
 
 /// Requires the right to perform the webhook's action (start or signal), because anyone who knows the webhook's secret
 /// can trigger that action.
-fn require_effect<E: Environment>(service: &Service<E>, settings: &pb::WebhookSettings) -> Result<()> {
+fn require_effect(service: &Service, settings: &pb::WebhookSettings) -> Result<()> {
     service.access().require(if settings.signal().is_empty() { Right::Start } else { Right::Signal })
 }
 
@@ -269,7 +259,7 @@ fn given_or_new(secret: Option<String>) -> Result<String> {
 }
 
 /// The API form of a webhook, which has no secret.
-fn view<E: Environment>(service: &Service<E>, name: &str, record: &WebhookRecord) -> pb::Webhook {
+fn view(service: &Service, name: &str, record: &WebhookRecord) -> pb::Webhook {
     let (path, now_ms) = (format!("{}{name}", hooks::PREFIX), service.engine().webhook_time_ms().unwrap_or_default());
     pb::Webhook {
         name: name.to_owned(),

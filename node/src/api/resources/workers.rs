@@ -5,7 +5,6 @@ use axum::response::Response;
 use orbit_actors::api::{Alive, Register, Registered, TaskVersion, WorkerSummary};
 use orbit_actors::engine::Connection;
 use orbit_actors::internal::decode_register;
-use orbit_raft::Environment;
 use orbit_wire::{api, worker as pb};
 use serde::Deserialize;
 use serde_json::json;
@@ -62,7 +61,7 @@ const UNREGISTER: Spec = Spec {
     errors: &[],
 };
 
-pub(super) fn register<E: Environment>(registry: &mut Registry<Service<E>>) {
+pub(super) fn register(registry: &mut Registry<Service>) {
     registry.add_http(&LIST, list_http).returns(&[200], Json("Workers")).grpc(list_grpc);
     registry
         .add_http(&REGISTER, open_http)
@@ -82,26 +81,23 @@ pub(super) fn register<E: Environment>(registry: &mut Registry<Service<E>>) {
 }
 
 /// A warning for workers to log, if the node may currently be unable to dispatch ready tasks.
-pub(crate) fn warning<E: Environment>(service: &Service<E>) -> Option<&'static str> {
+pub(crate) fn warning(service: &Service) -> Option<&'static str> {
     service.engine().has_read_only_shards().then_some(DISK_FULL)
 }
 
-pub(super) fn with_warning<E: Environment>(service: &Service<E>, mut response: Response) -> Response {
+pub(super) fn with_warning(service: &Service, mut response: Response) -> Response {
     if let Some(warning) = warning(service) {
         response.headers_mut().insert(WARNING_HEADER, HeaderValue::from_static(warning));
     }
     response
 }
 
-async fn list_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+async fn list_http(service: Service, call: Call) -> Result<Response> {
     let Empty {} = call.query()?;
     response::ok(&json!({"workers": service.engine().workers().await?}))
 }
 
-async fn list_grpc<E: Environment>(
-    service: Service<E>,
-    _: api::ListWorkersRequest,
-) -> Result<api::ListWorkersResponse> {
+async fn list_grpc(service: Service, _: api::ListWorkersRequest) -> Result<api::ListWorkersResponse> {
     let contract = |TaskVersion { task_name, contract_version }| api::WorkerContract { task_name, contract_version };
     let message = |worker: WorkerSummary| api::WorkerSummary {
         worker_id: worker.worker_id,
@@ -117,18 +113,18 @@ async fn list_grpc<E: Environment>(
 }
 
 /// Opens or resumes the session of a polling worker.
-pub(crate) async fn open<E: Environment>(service: &Service<E>, request: Register) -> Result<Registered> {
+pub(crate) async fn open(service: &Service, request: Register) -> Result<Registered> {
     validate::register(&request)?;
     Ok(service.engine().register(service.scoped_registration(request)?).await?)
 }
 
 /// Opens or resumes the session of a streaming worker.
-pub(crate) async fn connect<E: Environment>(service: &Service<E>, request: Register) -> Result<Connection> {
+pub(crate) async fn connect(service: &Service, request: Register) -> Result<Connection> {
     validate::register(&request)?;
     Ok(service.engine().connect(service.scoped_registration(request)?).await?)
 }
 
-async fn open_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+async fn open_http(service: Service, call: Call) -> Result<Response> {
     #[derive(Deserialize)]
     struct Contract {
         task_name: String,
@@ -162,11 +158,11 @@ async fn open_http<E: Environment>(service: Service<E>, call: Call) -> Result<Re
     response::ok(&body)
 }
 
-async fn open_grpc<E: Environment>(service: Service<E>, request: pb::RegisterRequest) -> Result<pb::RegisterResponse> {
+async fn open_grpc(service: Service, request: pb::RegisterRequest) -> Result<pb::RegisterResponse> {
     Ok(welcome(&service, open(&service, decode_register(request)).await?))
 }
 
-pub(crate) fn welcome<E: Environment>(service: &Service<E>, session: Registered) -> pb::RegisterResponse {
+pub(crate) fn welcome(service: &Service, session: Registered) -> pb::RegisterResponse {
     pb::RegisterResponse {
         accepted: session.accepted,
         worker_session_id: session.worker_session_id,
@@ -178,18 +174,14 @@ pub(crate) fn welcome<E: Environment>(service: &Service<E>, session: Registered)
     }
 }
 
-pub(crate) async fn heartbeat<E: Environment>(
-    service: &Service<E>,
-    session: &str,
-    tokens: Option<&[String]>,
-) -> Result<Alive> {
+pub(crate) async fn heartbeat(service: &Service, session: &str, tokens: Option<&[String]>) -> Result<Alive> {
     validate::opaque("worker_session_id", session)?;
     validate::tokens(tokens.unwrap_or_default())?;
     service.check_session(session)?;
     Ok(service.engine().heartbeat(session, tokens).await?)
 }
 
-async fn heartbeat_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+async fn heartbeat_http(service: Service, call: Call) -> Result<Response> {
     #[derive(Deserialize)]
     struct Body {
         worker_session_id: String,
@@ -200,16 +192,13 @@ async fn heartbeat_http<E: Environment>(service: Service<E>, call: Call) -> Resu
     Ok(with_warning(&service, response::ok(&alive)?))
 }
 
-async fn heartbeat_grpc<E: Environment>(
-    service: Service<E>,
-    request: pb::HeartbeatRequest,
-) -> Result<pb::HeartbeatResponse> {
+async fn heartbeat_grpc(service: Service, request: pb::HeartbeatRequest) -> Result<pb::HeartbeatResponse> {
     let tokens = request.tokens.as_ref().map(|list| list.tokens.as_slice());
     let Alive { accepted, cancel } = heartbeat(&service, &request.worker_session_id, tokens).await?;
     Ok(pb::HeartbeatResponse { accepted, cancel, warning: warning(&service).map(str::to_owned) })
 }
 
-pub(crate) async fn close<E: Environment>(service: &Service<E>, session: &str) -> Result<()> {
+pub(crate) async fn close(service: &Service, session: &str) -> Result<()> {
     validate::opaque("worker_session_id", session)?;
     match service.check_session(session) {
         Ok(()) => Ok(service.engine().unregister(session).await?),
@@ -219,7 +208,7 @@ pub(crate) async fn close<E: Environment>(service: &Service<E>, session: &str) -
     }
 }
 
-async fn close_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+async fn close_http(service: Service, call: Call) -> Result<Response> {
     #[derive(Deserialize)]
     struct Body {
         worker_session_id: String,
@@ -229,9 +218,6 @@ async fn close_http<E: Environment>(service: Service<E>, call: Call) -> Result<R
     response::ok(&json!({"accepted": true}))
 }
 
-async fn close_grpc<E: Environment>(
-    service: Service<E>,
-    request: pb::UnregisterRequest,
-) -> Result<pb::UnregisterResponse> {
+async fn close_grpc(service: Service, request: pb::UnregisterRequest) -> Result<pb::UnregisterResponse> {
     close(&service, &request.worker_session_id).await.map(|()| pb::UnregisterResponse { accepted: true })
 }

@@ -3,7 +3,6 @@
 use axum::http::StatusCode;
 use axum::response::Response;
 use orbit_actors::api::{RegisteredWorkflow, StoredWorkflow, WorkflowSummary};
-use orbit_raft::Environment;
 use orbit_wire::api as pb;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -61,7 +60,7 @@ const GET: Spec = Spec {
     errors: &[Code::WorkflowNotFound],
 };
 
-pub(super) fn register<E: Environment>(registry: &mut Registry<Service<E>>) {
+pub(super) fn register(registry: &mut Registry<Service>) {
     registry
         .add_http(&DEPLOY, deploy_http)
         .parameters(&["list_form"])
@@ -84,11 +83,7 @@ struct FormQuery {
     form: Option<String>,
 }
 
-pub(crate) async fn deploy<E: Environment>(
-    service: &Service<E>,
-    source: &str,
-    format: Format,
-) -> Result<Vec<RegisteredWorkflow>> {
+pub(crate) async fn deploy(service: &Service, source: &str, format: Format) -> Result<Vec<RegisteredWorkflow>> {
     service.check_documents(source, format).await?;
     let registered = service.engine().deploy(source, format).await?;
     for workflow in &registered {
@@ -98,7 +93,7 @@ pub(crate) async fn deploy<E: Environment>(
     Ok(registered)
 }
 
-async fn deploy_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+async fn deploy_http(service: Service, call: Call) -> Result<Response> {
     let is_list = match call.query::<FormQuery>()?.form.as_deref() {
         None => false,
         Some("list") => true,
@@ -121,10 +116,7 @@ pub(super) fn parse_format(name: &str) -> Result<Format> {
     }
 }
 
-async fn deploy_grpc<E: Environment>(
-    service: Service<E>,
-    request: pb::RegisterWorkflowsRequest,
-) -> Result<pb::RegisterWorkflowsResponse> {
+async fn deploy_grpc(service: Service, request: pb::RegisterWorkflowsRequest) -> Result<pb::RegisterWorkflowsResponse> {
     let format = parse_format(&request.format)?;
     let message = |RegisteredWorkflow { name, version, definition_hash, created, warnings }| pb::RegisteredWorkflow {
         name,
@@ -137,7 +129,7 @@ async fn deploy_grpc<E: Environment>(
     Ok(pb::RegisterWorkflowsResponse { workflows })
 }
 
-pub(crate) async fn list<E: Environment>(service: &Service<E>) -> Result<Vec<WorkflowSummary>> {
+pub(crate) async fn list(service: &Service) -> Result<Vec<WorkflowSummary>> {
     Ok(service.engine().workflows().await?.into_iter().filter(|one| service.sees(&one.name)).collect())
 }
 
@@ -148,10 +140,7 @@ struct PageQuery {
     cursor: Option<String>,
 }
 
-async fn page<E: Environment>(
-    service: &Service<E>,
-    PageQuery { limit, cursor }: PageQuery,
-) -> Result<pb::ListWorkflowsResponse> {
+async fn page(service: &Service, PageQuery { limit, cursor }: PageQuery) -> Result<pb::ListWorkflowsResponse> {
     cursor.iter().try_for_each(|cursor| validate::opaque("cursor", cursor))?;
     let limit = limit.and(u32::try_from(PAGE_SIZE.count("limit", limit)?).ok());
     Ok(service.engine().workflow_page(&pb::ListWorkflowsRequest { limit, cursor }, |name| service.sees(name)).await?)
@@ -178,7 +167,7 @@ struct ListedVersion {
     withdrawn_at_ms: Option<u64>,
 }
 
-async fn list_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+async fn list_http(service: Service, call: Call) -> Result<Response> {
     let pb::ListWorkflowsResponse { workflows, next_cursor } = page(&service, call.query()?).await?;
     let listed =
         |pb::WorkflowSummary { name, version, description, definition_hash, steps, tasks, withdrawn_at_ms }| {
@@ -187,18 +176,11 @@ async fn list_http<E: Environment>(service: Service<E>, call: Call) -> Result<Re
     response::ok(&Page { workflows: workflows.into_iter().map(listed).collect(), next_cursor })
 }
 
-async fn list_grpc<E: Environment>(
-    service: Service<E>,
-    request: pb::ListWorkflowsRequest,
-) -> Result<pb::ListWorkflowsResponse> {
+async fn list_grpc(service: Service, request: pb::ListWorkflowsRequest) -> Result<pb::ListWorkflowsResponse> {
     page(&service, PageQuery { limit: request.limit.map(u64::from), cursor: request.cursor }).await
 }
 
-pub(crate) async fn get<E: Environment>(
-    service: &Service<E>,
-    name: &str,
-    version: Option<&str>,
-) -> Result<StoredWorkflow> {
+pub(crate) async fn get(service: &Service, name: &str, version: Option<&str>) -> Result<StoredWorkflow> {
     validate::name("name", name)?;
     if let Some(version) = version {
         validate::name("version", version)?;
@@ -207,7 +189,7 @@ pub(crate) async fn get<E: Environment>(
     Ok(service.with_visible_source(service.engine().workflow(name, version).await?).await)
 }
 
-async fn get_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+async fn get_http(service: Service, call: Call) -> Result<Response> {
     let is_source = match call.query::<FormQuery>()?.form.as_deref() {
         None | Some("ir") => false,
         Some("source") => true,
@@ -222,10 +204,7 @@ async fn get_http<E: Environment>(service: Service<E>, call: Call) -> Result<Res
     })
 }
 
-async fn get_grpc<E: Environment>(
-    service: Service<E>,
-    request: pb::GetWorkflowRequest,
-) -> Result<pb::GetWorkflowResponse> {
+async fn get_grpc(service: Service, request: pb::GetWorkflowRequest) -> Result<pb::GetWorkflowResponse> {
     let stored = get(&service, &request.name, request.version.as_deref()).await?;
     Ok(pb::GetWorkflowResponse {
         name: stored.name,

@@ -3,6 +3,8 @@
 use std::future::Future;
 use std::time::Duration;
 
+use futures::FutureExt;
+
 use super::values::duration;
 use crate::cli::Error;
 use crate::cli::output::json::Json;
@@ -104,5 +106,6 @@ pub(crate) trait RemoteCommand {
 /// Runs a future on a new single-threaded runtime.
 pub(crate) fn block_on<F: Future>(future: F) -> Result<F::Output, Error> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    Ok(runtime.map_err(|error| Error::System(error.to_string()))?.block_on(future))
+    // Box the future, so that Tokio's scheduler is compiled once per output type instead of once per command.
+    Ok(runtime.map_err(|error| Error::System(error.to_string()))?.block_on(future.boxed_local()))
 }

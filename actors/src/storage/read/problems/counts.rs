@@ -6,7 +6,6 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use orbit_raft::Environment;
 use orbit_wire::api as pb;
 use serde::{Deserialize, Serialize};
 
@@ -24,11 +23,7 @@ const CAUSES_MAX: usize = 10;
 const GROUPS_MAX: usize = 1_000;
 
 /// Visits the matches of a query. Returns true if some may be missing.
-fn survey<E: Environment>(
-    shards: &ShardSet<E>,
-    query: &ExecutionQuery,
-    mut visit: impl FnMut(Inspection),
-) -> Result<bool> {
+fn survey(shards: &ShardSet, query: &ExecutionQuery, mut visit: impl FnMut(Inspection)) -> Result<bool> {
     let mut at_least = false;
     for group in shards.groups.values() {
         at_least |= !group.read(|reader| Survey::new(reader, &shards.context, &mut visit).matches(query))?;
@@ -44,7 +39,7 @@ pub(crate) struct Matches {
 }
 
 impl Matches {
-    pub(crate) fn read<E: Environment>(shards: &ShardSet<E>, query: &ExecutionQuery) -> Result<Self> {
+    pub(crate) fn read(shards: &ShardSet, query: &ExecutionQuery) -> Result<Self> {
         let mut positions = Vec::new();
         let at_least = survey(shards, query, |found| positions.push(found.position))?;
         // Sort within the scan budget, so that the merge only has to join sorted runs.
@@ -72,7 +67,7 @@ pub(crate) struct GroupCounts {
 }
 
 impl GroupCounts {
-    pub(crate) fn read<E: Environment>(shards: &ShardSet<E>, query: &ExecutionQuery, by: GroupBy) -> Result<Self> {
+    pub(crate) fn read(shards: &ShardSet, query: &ExecutionQuery, by: GroupBy) -> Result<Self> {
         let kinds = if query.problem_kinds().is_empty() { &ProblemKind::ERRORS } else { query.problem_kinds() };
         let mut counts = BTreeMap::<_, u64>::new();
         let at_least = survey(shards, query, |Inspection { record, mut problems, .. }| {
@@ -114,7 +109,7 @@ impl StepCounts {
         count.stuck += stuck;
     }
 
-    pub(crate) fn read<E: Environment>(shards: &ShardSet<E>, query: &ExecutionQuery) -> Result<Self> {
+    pub(crate) fn read(shards: &ShardSet, query: &ExecutionQuery) -> Result<Self> {
         let mut counts = Self::default();
         counts.at_least = survey(shards, query, |found| {
             counts.executions += 1;
@@ -150,11 +145,7 @@ pub(crate) struct ProblemCounts {
 }
 
 impl ProblemCounts {
-    pub(crate) fn read<E: Environment>(
-        shards: &ShardSet<E>,
-        query: &ExecutionQuery,
-        failed_since_ms: Option<u64>,
-    ) -> Result<Self> {
+    pub(crate) fn read(shards: &ShardSet, query: &ExecutionQuery, failed_since_ms: Option<u64>) -> Result<Self> {
         let (mut causes, mut incomplete) = (BTreeMap::<String, Causes>::new(), BTreeSet::new());
         let mut visit = |Inspection { position, record, mut problems, .. }| {
             if position.created_at_ms() < failed_since_ms.unwrap_or(0) {
