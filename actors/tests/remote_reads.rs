@@ -15,7 +15,7 @@ use workflow::value::DEPTH_MAX;
 
 use crate::support::nodes::{Cluster, leads, stored_shards};
 use crate::support::{
-    Node, World, begin, complete, deploy, end, eventually, json, poll, register, retry, settings, start, within,
+    Node, begin, complete, deploy, end, eventually, json, poll, register, retry, settings, start, within,
 };
 
 const WORKFLOW: &str = "
@@ -205,7 +205,7 @@ fn election_marks(node: &Node) -> Vec<u64> {
 
 /// A stream, with the events that it has returned.
 struct Watcher {
-    stream: ExecutionStream<World>,
+    stream: ExecutionStream,
     events: Vec<Recorded>,
 }
 

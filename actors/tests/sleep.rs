@@ -123,8 +123,7 @@ steps:
     deploy(&node, hurry).await;
     node.start(start("hurry", "a", r#"{"left": 1000}"#)).await.unwrap();
     assert_eq!(end(&node, "a").await, "COMPLETED");
-    #[allow(deprecated)]
-    let unpaged = node.runs("a").await.unwrap();
+    let unpaged = node.all_runs("a").await.unwrap();
     assert_eq!(unpaged.len(), 1_001);
     for (from, first, count, next) in
         [(0, Some(1), 600, Some(601)), (601, Some(601), 401, None), (1_002, None, 0, None)]

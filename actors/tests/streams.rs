@@ -6,9 +6,7 @@ use orbit_actors::internal::{ExecutionStream, UpdateKind};
 use orbit_wire::api::StreamExecutionRequest;
 
 use crate::support::nodes::{Cluster, leads};
-use crate::support::{
-    Node, World, begin, close, complete, deploy, json, open, poll, register, settings, start, within,
-};
+use crate::support::{Node, begin, close, complete, deploy, json, open, poll, register, settings, start, within};
 
 const WORKFLOWS: &str = "
 name: runs
@@ -23,18 +21,18 @@ tasks: {work: {version: 1.0.0}}
 steps: [{id: work, for: {each: range(input.n)}, task: work}]
 ";
 
-async fn stream(node: &Node, (run, seq): (u32, u64)) -> ExecutionStream<World> {
+async fn stream(node: &Node, (run, seq): (u32, u64)) -> ExecutionStream {
     let request =
         StreamExecutionRequest { execution_id: "x".into(), run: Some(run), from: Some(seq + 1), omit_payloads: false };
     node.stream(&request).await.unwrap()
 }
 
-async fn next(stream: &mut ExecutionStream<World>) -> UpdateKind {
+async fn next(stream: &mut ExecutionStream) -> UpdateKind {
     within(10, "an update", stream.next()).await.unwrap().unwrap().kind
 }
 
 /// Skips events, and returns the unit and the details of the next heartbeat.
-async fn next_details(stream: &mut ExecutionStream<World>) -> (String, String) {
+async fn next_details(stream: &mut ExecutionStream) -> (String, String) {
     loop {
         if let UpdateKind::Heartbeat { unit, details } = next(stream).await {
             return (unit, details.as_str().to_owned());
@@ -47,7 +45,7 @@ async fn heartbeat(node: &Node, task: &Task, details: &str) {
 }
 
 /// Exceeds its time limit if details wait for the usual five seconds.
-async fn exchange_details(node: &Node, task: &Task, stream: &mut ExecutionStream<World>) {
+async fn exchange_details(node: &Node, task: &Task, stream: &mut ExecutionStream) {
     let exchange = async {
         for details in (0..8).map(|number| number.to_string()) {
             heartbeat(node, task, &details).await;

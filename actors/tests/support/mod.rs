@@ -2,61 +2,24 @@
 #![allow(dead_code, clippy::unwrap_used, clippy::expect_used)]
 
 use std::path::Path;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use std::time::Duration;
 
 use orbit_actors::api::{Complete, Register, Registered, StartExecution, Task, TaskVersion};
-use orbit_actors::engine::{Engine, Settings};
+use orbit_actors::engine::Settings;
 use orbit_actors::error::{Code, Error};
-use orbit_raft::clock::{Clock, Reading, SystemClock};
-use orbit_raft::disk::{FatalHook, KeyRange, RocksDisk, View};
-use orbit_raft::{Environment, Identity, NodeId, Parts, PeerAddress, Production, RaftNode, Storage};
+use orbit_raft::disk::{KeyRange, RocksDisk, View};
+use orbit_raft::{Identity, NodeId, PeerAddress, Storage};
 use uuid::Uuid;
 use workflow::document::Format;
 use workflow::value::Payload;
 
+mod environment;
 pub mod nodes;
 pub mod wires;
 
-use wires::Wire;
+use environment::Launch;
 
-pub type Node = Engine<World>;
-
-/// The production environment, with an adjustable clock and connections that can be cut.
-#[derive(Debug)]
-pub struct World;
-
-impl Environment for World {
-    type Runtime = <Production as Environment>::Runtime;
-    type LogDisk = <Production as Environment>::LogDisk;
-    type StateDisk = <Production as Environment>::StateDisk;
-    type Transport = Wire;
-    type Clock = WrongClock;
-
-    fn run_writer(writer: impl Future<Output = ()> + Send + 'static) -> std::io::Result<()> {
-        Production::run_writer(writer)
-    }
-}
-
-/// The clocks of this machine, with offsets.
-#[derive(Clone, Debug, Default)]
-pub struct WrongClock {
-    /// Offset of the wall clock.
-    pub ahead_ms: Arc<AtomicI64>,
-    /// Time spent suspended, which both clocks count and the async runtime does not.
-    pub suspended_ms: Arc<AtomicU64>,
-}
-
-impl Clock for WrongClock {
-    fn read(&self) -> Reading {
-        let (now, suspended) = (SystemClock.read(), Duration::from_millis(self.suspended_ms.load(Ordering::Relaxed)));
-        let now = Reading { wall: now.wall + suspended, monotonic: now.monotonic + suspended };
-        let ahead_ms = self.ahead_ms.load(Ordering::Relaxed);
-        let by = Duration::from_millis(ahead_ms.unsigned_abs());
-        Reading { wall: if ahead_ms < 0 { now.wall - by } else { now.wall + by }, ..now }
-    }
-}
+pub type Node = orbit_actors::internal::EngineCore;
 
 /// The default settings with this number of shards.
 pub fn settings(shards: u16) -> Settings {
@@ -65,31 +28,31 @@ pub fn settings(shards: u16) -> Settings {
 
 /// Opens a node and waits until it is ready.
 pub async fn open(path: &Path, settings: Settings) -> Node {
-    open_with_state(path, settings).await.0
+    launch(path, settings).await.0
 }
 
 /// Like [`open`], but also returns the state database, so that tests can corrupt rows. Drop the database before closing
 /// the node.
 pub async fn open_with_state(path: &Path, settings: Settings) -> (Node, RocksDisk) {
-    let identity = || Identity { cluster: Uuid::from_u128(1), node: NodeId(1), incarnation: Uuid::from_u128(2) };
-    let storage = Storage::open_or_create(path, identity).unwrap();
-    let state = storage.state.clone();
-    let parts = Parts::<World> {
-        identity: storage.identity,
-        settings: orbit_raft::Settings {
+    let (node, state) = launch(path, settings).await;
+    (node, state.expect("this test needs real time"))
+}
+
+async fn launch(path: &Path, settings: Settings) -> (Node, Option<RocksDisk>) {
+    let launch = Launch {
+        path: path.to_owned(),
+        identity: Some(Identity { cluster: Uuid::from_u128(1), node: NodeId(1), incarnation: Uuid::from_u128(2) }),
+        raft: orbit_raft::Settings {
             heartbeat: Duration::from_millis(20),
             election_min: Duration::from_millis(60),
             election_max: Duration::from_millis(100),
             ..orbit_raft::Settings::default()
         },
-        log: storage.log,
-        state: storage.state,
-        transport: Wire::default(),
-        clock: WrongClock::default(),
-        fatal: FatalHook::exit(),
+        settings,
+        create: Some(PeerAddress("127.0.0.1:1".to_owned())),
+        ..Launch::default()
     };
-    let node = RaftNode::start(parts).await.unwrap();
-    let engine = Engine::open(node, settings, Some(PeerAddress("127.0.0.1:1".to_owned()))).await.unwrap();
+    let (engine, state) = launch.start().await.unwrap();
     within(20, "an election", engine.ready().wait_for(|ready| *ready)).await.unwrap();
     (engine, state)
 }

@@ -1,4 +1,4 @@
-//! An in-process cluster over gRPC on loopback. Each node has its own data directory.
+//! An in-process cluster. Each node has its own data directory.
 #![allow(dead_code, clippy::unwrap_used, clippy::expect_used)]
 
 use std::collections::BTreeMap;
@@ -7,22 +7,20 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use orbit_actors::disk::{DiskProbe, DiskSpace};
+use orbit_actors::engine::Settings;
 use orbit_actors::engine::membership::{self, JoinResponse};
-use orbit_actors::engine::{Engine, Settings};
 use orbit_actors::error::{Code, Result};
 use orbit_actors::internal::{EngineOptions, PlacementOptions, ProgressOptions};
-use orbit_raft::disk::{Disk, FatalHook};
-use orbit_raft::network::{GrpcPeerService, GrpcTransport};
-use orbit_raft::{Identity, NodeId, Parts, PeerAddress, RaftNode, Storage};
+use orbit_raft::{Identity, NodeId, PeerAddress};
 use orbit_wire::api::ClusterPlacement;
 use tempfile::TempDir;
 use tokio::net::TcpListener;
 use tokio::sync::oneshot;
-use tokio_stream::wrappers::TcpListenerStream;
 use uuid::Uuid;
 
+use super::environment::{Launch, WrongClock};
 use super::wires::{Wire, Wires};
-use super::{Node, World, WrongClock, eventually, retry, within};
+use super::{Node, eventually, retry};
 
 /// A cluster in this process.
 pub struct Cluster {
@@ -76,42 +74,21 @@ impl Member {
         (clock, wire, options, create): (WrongClock, Wire, EngineOptions, bool),
     ) -> Result<Self> {
         let address = listener.local_addr().unwrap().to_string();
-        let storage = match identity {
-            Some(identity) => Storage::create(&path, identity).unwrap(),
-            None => Storage::open(&path, None).unwrap(),
-        };
-        let closed = futures::future::join(storage.log.closed(), storage.state.closed());
-        let parts = Parts::<World> {
-            identity: storage.identity,
-            settings: orbit_raft::Settings { knows: settings.knows.clone(), ..Default::default() },
-            log: storage.log,
-            state: storage.state,
-            transport: wire,
-            clock,
-            fatal: FatalHook::exit(),
-        };
-        let node = RaftNode::start(parts).await.unwrap();
-        let service = GrpcPeerService::service(node.peer_server());
         let (stop, stopped) = oneshot::channel::<()>();
-        let server = tonic::transport::Server::builder().tcp_nodelay(true).add_service(service);
-        let serve = server.serve_with_incoming(TcpListenerStream::new(listener));
-        tokio::spawn(async move {
-            // Drop the server when told to stop. That cuts its connections, as the end of a process would.
-            tokio::select! { biased; _ = stopped => {} served = serve => served.unwrap() }
-        });
-        let create = create.then(|| PeerAddress(address.clone()));
         // Enable the crash journal only if the test has written a `set-aside.json` file.
-        let data_dir = path.join("set-aside.json").exists().then_some(path);
-        let options = EngineOptions { data_dir, ..options };
-        match within(20, "the groups", Engine::open_with(node, settings, create, options)).await {
-            Ok(engine) => Ok(Self { engine, address, stop }),
-            Err(error) => {
-                // Wait until the node's background tasks have closed its databases, because the test may reopen them.
-                drop(stop);
-                within(20, "closing the databases", closed).await;
-                Err(error)
-            }
-        }
+        let data_dir = path.join("set-aside.json").exists().then(|| path.clone());
+        let launch = Launch {
+            path,
+            identity,
+            raft: orbit_raft::Settings { knows: settings.knows.clone(), ..Default::default() },
+            clock,
+            wire,
+            settings,
+            options: EngineOptions { data_dir, ..options },
+            create: create.then(|| PeerAddress(address.clone())),
+            listener: Some((listener, stopped)),
+        };
+        Ok(Self { engine: launch.start().await?.0, address, stop })
     }
 
     async fn stop(self) {
@@ -206,8 +183,8 @@ impl Cluster {
             None => JoinResponse { cluster: Uuid::new_v4(), node: NodeId(1) },
             Some(other) => {
                 let seed = PeerAddress(other.address.clone());
-                let knows = &self.settings.knows;
-                let join = || membership::join(&GrpcTransport, &seed, &name, &address, incarnation, knows.clone());
+                let (knows, wire) = (&self.settings.knows, Wire::default());
+                let join = || membership::join(&wire, &seed, &name, &address, incarnation, knows.clone());
                 retry("joining", join).await.unwrap()
             }
         };

@@ -14,6 +14,8 @@ use orbit_wire::peer::{AppendRequest, Frame, FrameBatch, FrameKind, SnapshotChun
 use prost::Message;
 use tokio::sync::{mpsc, watch};
 
+use super::environment::{in_memory_links, is_paused};
+
 /// The network faults of a cluster. Clones share the same state.
 #[derive(Clone, Debug, Default)]
 pub struct Wires(Arc<State>);
@@ -140,7 +142,7 @@ impl Wires {
     }
 }
 
-/// A node's gRPC transport, subject to the injected faults.
+/// A node's transport, subject to the injected faults.
 #[derive(Clone, Debug, Default)]
 pub struct Wire {
     node: u64,
@@ -172,7 +174,10 @@ impl Wire {
 
 impl Transport for Wire {
     async fn connect(&self, address: &PeerAddress) -> Result<Pipe, Error> {
-        let Pipe { outgoing: wire, incoming } = self.unless_cut(address, GrpcTransport.connect(address)).await?;
+        let Pipe { outgoing: wire, incoming } = match is_paused() {
+            true => self.unless_cut(address, in_memory_links().connect(address)).await,
+            false => self.unless_cut(address, GrpcTransport.connect(address)).await,
+        }?;
         let (outgoing, mut sent) = mpsc::channel::<FrameBatch>(1);
         let state = Arc::clone(&self.wires.0);
         let number = {
@@ -210,10 +215,16 @@ impl Transport for Wire {
         address: &PeerAddress,
         chunks: mpsc::Receiver<SnapshotChunk>,
     ) -> Result<SnapshotReply, Error> {
-        self.unless_cut(address, GrpcTransport.send_snapshot(address, chunks)).await
+        match is_paused() {
+            true => self.unless_cut(address, in_memory_links().send_snapshot(address, chunks)).await,
+            false => self.unless_cut(address, GrpcTransport.send_snapshot(address, chunks)).await,
+        }
     }
 
     async fn introduce(&self, address: &PeerAddress, question: Bytes) -> Result<Bytes, Error> {
-        self.unless_cut(address, GrpcTransport.introduce(address, question)).await
+        match is_paused() {
+            true => self.unless_cut(address, in_memory_links().introduce(address, question)).await,
+            false => self.unless_cut(address, GrpcTransport.introduce(address, question)).await,
+        }
     }
 }
