@@ -212,16 +212,35 @@ fn execution_of(table: usize, key: &[u8]) -> Option<String> {
 fn expected_keys(reader: &Reader<'_>, id: &str) -> Result<BTreeSet<Vec<u8>>> {
     // Expect no keys if the rows are unreadable. Another check reports that fault.
     let Ok(Some(position)) = reader.position(id.as_bytes()) else { return Ok(BTreeSet::new()) };
-    let rows = RowSubset::new(RowDetail::Outline);
-    for kind in [RowKind::Head, RowKind::Unit, RowKind::Timer, RowKind::Closing, RowKind::HandOver] {
-        rows.load_many(reader, id, position.run, kind, &[], None, usize::MAX, usize::MAX).map_err(of_storage)?;
-    }
-    let rows: Arc<dyn ReadRows> = Arc::new(rows);
     let record = reader.get(&table::run(id, position.run)).map_err(of_storage)?.unwrap_or_default();
-    let (Ok(Some(state)), Ok(record)) = (Execution::asleep(&rows), table::decode("runs", &record)) else {
+    let (Some(state), Ok(record)) = (stored_state(reader, id, position.run)?, table::decode("runs", &record)) else {
         return Ok(BTreeSet::new());
     };
     Ok(expected_rows(reader, &Arc::from(id), &state, &record, true)?.into_iter().map(|row| row.key).collect())
+}
+
+fn stored_state(reader: &Reader<'_>, id: &str, run: u32) -> Result<Option<Execution>> {
+    let rows = RowSubset::new(RowDetail::Outline);
+    for kind in [RowKind::Head, RowKind::Unit, RowKind::Timer, RowKind::Closing, RowKind::HandOver] {
+        rows.load_many(reader, id, run, kind, &[], None, usize::MAX, usize::MAX).map_err(of_storage)?;
+    }
+    let rows: Arc<dyn ReadRows> = Arc::new(rows);
+    Ok(Execution::asleep(&rows).ok().flatten())
+}
+
+/// Expects the rows that a divided pause, resume or forced cancel changes only if they exist.
+fn allow_pending(reader: &Reader<'_>, id: &Arc<str>, run: u32, rows: &mut Vec<ExpectedRow>) -> Result<()> {
+    let Some(mut state) = stored_state(reader, id, run)? else { return Ok(()) };
+    let pending: BTreeSet<_> =
+        index::status_changes(id, &mut state).iter().filter_map(index::Change::row_key).collect();
+    rows.retain(|row| !pending.contains(&row.key));
+    for key in pending {
+        if reader.get(&key).map_err(of_storage)?.is_some() {
+            let table = if range(READY).contains(&key) { READY } else { TIMERS };
+            rows.push(ExpectedRow { table, key, value: Value::Any });
+        }
+    }
+    Ok(())
 }
 
 fn expected_rows(
@@ -271,6 +290,9 @@ fn expected_rows(
     let attributes = if searchable { attribute_rows(record, &place)? } else { BTreeSet::new() };
     facets.into_iter().chain(attributes).for_each(|key| push(SEARCH, key, Value::Any));
     push(LIST, table::list(place.created_at_ms(), id), Value::Listed(listed));
+    if table::has_pending_rows(reader, id, run)? {
+        allow_pending(reader, id, run, &mut rows)?;
+    }
     Ok(rows)
 }
 

@@ -64,7 +64,10 @@ pub(super) fn check(
         findings.add(Rule::History, at, "event 1", format!("it begins run {}", state.head.run), format!("run {run}"));
     }
     payloads.check(reader, id, run, findings)?;
-    compare(reader, at, (id, run), &state, findings)?;
+    // After a forced cancel, the rows of timers may still be running.
+    if !state.is_over() || !table::has_pending_rows(reader, id, run)? {
+        compare(reader, at, (id, run), &state, findings)?;
+    }
     let record = reader.get(&table::run(id, run)).map_err(of_storage)?.unwrap_or_default();
     let record: RunRecord = match table::decode("runs", &record) {
         Ok(record) => record,

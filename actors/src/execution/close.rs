@@ -17,6 +17,7 @@ use workflow::value::{Payload, Value};
 
 use super::commit_batch::{CommitBatch, PendingDispatch};
 use super::loaded::{ExpectedPosition, LoadedRun, StoredState, list_row};
+use super::remove::{POINT_DELETES_MAX, delete_range};
 use super::{ExecutionActorState, outbox};
 use crate::api::Task;
 use crate::dispatch::flow_control::{TASK_BYTES_MAX, task_bytes};
@@ -139,23 +140,19 @@ impl ExecutionActorState {
     fn add_row_writes(&mut self, commit: &mut CommitBatch, events: &[Recorded], writes: &mut Vec<Write>) -> Result<()> {
         let id = Arc::clone(&self.id);
         let Some(loaded) = self.loaded.as_mut() else { return Ok(()) };
-        let changes = loaded.take_rows(self.context.formats.current(), events, writes);
+        let mut changes = loaded.take_rows(self.context.formats.current(), events, writes);
         let state = loaded.run.state();
         let everything = needs_full_diff(loaded.stored_flags, state);
         let mut before = StoredState::new(loaded.rows.clone());
-        let differences = loaded.index.differences(&id, &mut before, state, &changes, everything);
+        let mut differences = loaded.index.differences(&id, &mut before, state, &changes, everything);
+        if everything {
+            loaded.postpone_rows(&self.context, &mut changes, &mut differences, writes)?;
+        }
         let workflow_permits = self.update_execution_claim(commit, &differences);
         let differences = self.close_claims(commit, differences, writes)?;
         self.close_subscriptions(commit, &changes, writes)?;
         let Some(loaded) = self.loaded.as_mut() else { return Ok(()) };
-        let state = loaded.run.state();
-        for change in &differences {
-            // Failpoint: skip the deletion of the queue row, so that the next leader dispatches the task again.
-            if failpoint::is_active(Failpoint::SecondToken) && matches!(change, Change::NotReady(..)) {
-                continue;
-            }
-            writes.push(index_write(&id, loaded.number, change, |seq| in_flight_row(events, state, seq)));
-        }
+        add_index_writes(&id, loaded.run.state(), events, &differences, writes);
         let mut messages = outbox::outgoing(&loaded.run, events, loaded.stored_flags.1);
         loaded.postpone_stops(&self.context, &mut messages);
         for mut message in messages {
@@ -202,7 +199,22 @@ impl ExecutionActorState {
     }
 }
 
-fn index_write(id: &str, run: u32, change: &Change, held: impl Fn(u64) -> HeldRow) -> Write {
+fn add_index_writes(id: &str, state: &Execution, events: &[Recorded], changes: &[Change], writes: &mut Vec<Write>) {
+    let (run, is_ended) = (state.head.run, |change: &&Change| matches!(change, Change::NotInFlight(..)));
+    let deletes_range = state.is_over() && changes.iter().filter(is_ended).count() > POINT_DELETES_MAX;
+    if deletes_range {
+        writes.push(delete_range(table::in_flight(id, run, 0), table::in_flight(id, run, u64::MAX)));
+    }
+    for change in changes.iter().filter(|change| !deletes_range || !is_ended(change)) {
+        // Failpoint: skip the deletion of the queue row, so that the next leader dispatches the task again.
+        if failpoint::is_active(Failpoint::SecondToken) && matches!(change, Change::NotReady(..)) {
+            continue;
+        }
+        writes.push(index_write(id, run, change, |seq| in_flight_row(events, state, seq)));
+    }
+}
+
+pub(super) fn index_write(id: &str, run: u32, change: &Change, held: impl Fn(u64) -> HeldRow) -> Write {
     match change {
         Change::Ready(ready) => {
             let row = ReadyRow { attempt: ready.attempt };

@@ -13,6 +13,7 @@ use super::claims::ClaimBatch;
 use super::failed_commit::Obligation;
 use super::mailbox::{Input, Permit, Reply};
 use super::{Request, Response};
+use crate::context::Context;
 use crate::dispatch::Slot;
 use crate::error::Error;
 use crate::storage::index::Change;
@@ -23,6 +24,11 @@ use crate::telemetry::metrics::Measurements;
 pub(crate) const INPUTS_MAX: usize = 64;
 /// Approximate maximum bytes of events per commit batch.
 pub(crate) const BYTES_MAX: usize = 1 << 20;
+
+/// Approximate maximum bytes per commit of the rows, or of the stop messages, that one event causes.
+pub(super) fn postponed_bytes_max(context: &Context) -> usize {
+    context.progress.commit_bytes_max.map_or(BYTES_MAX, |bytes| bytes / 8)
+}
 
 /// A task that is delivered after the commit.
 #[derive(Debug)]

@@ -24,6 +24,8 @@ use crate::failure::{is_transient, not_leader, of_proposal};
 const REDUCTION: usize = 8;
 /// The events of a start or a cancel, up to and including the first that the rules decide.
 const FIRST_EFFECT_EVENTS: usize = 3;
+/// The lowest limit that a test can set for a forced cancel or a removal.
+const SCALED_ENDING_BYTES: usize = 100_000;
 
 /// The extent to which an input must be committed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -65,7 +67,9 @@ impl CommitBatch {
 impl ExecutionActorState {
     /// Refuses a commit that exceeds the limit which a test has set in place of that of a log entry.
     pub(super) fn check_scaled_limit(&self, commit: &CommitBatch) -> Result<()> {
-        let Some(max_bytes) = self.context.progress.commit_bytes_max.filter(|_| commit.ending.is_none()) else {
+        // Tests set limits that no commit meets, and must still be able to end the execution.
+        let least = if commit.ending.is_some() { SCALED_ENDING_BYTES } else { 0 };
+        let Some(max_bytes) = self.context.progress.commit_bytes_max.map(|bytes| bytes.max(least)) else {
             return Ok(());
         };
         match commit.parts.iter().map(Part::encoded_len).sum() {

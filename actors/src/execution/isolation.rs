@@ -127,7 +127,7 @@ impl ExecutionActorState {
                 block_in_place(|| self.proceed(commit, None));
             }
             _ => {
-                if self.send_postponed_stops(commit) {
+                if self.write_postponed(commit) {
                     // An earlier forced cancel has ended the run.
                     return Ok(());
                 }

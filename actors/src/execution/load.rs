@@ -8,6 +8,7 @@ use workflow::definition::Definition;
 
 use super::ExecutionActorState;
 use super::loaded::LoadedRun;
+use super::pending_rows::PendingRows;
 use crate::error::{Code, Error, Result};
 use crate::failure::of_storage;
 use crate::format;
@@ -33,7 +34,11 @@ impl ExecutionActorState {
         let run = Run::asleep(definition, &*self.id, &rows, unfinished).map_err(of_storage)?;
         let run = run.ok_or_else(|| of_storage("the head of the run is missing"))?;
         let run = run.with_key_seed(record.key_seed).with_revised_steps(annotations::revised_steps(&record));
-        Ok(Some(LoadedRun::stored(self.with_limits(run), record, rows, unfinished)))
+        let mut loaded = LoadedRun::stored(self.with_limits(run), record, rows, unfinished);
+        if unfinished && self.context.group.read(|reader| table::has_pending_rows(reader, &self.id, position.run))? {
+            loaded.pending_rows = PendingRows::Unknown;
+        }
+        Ok(Some(loaded))
     }
 
     /// An older run has ended and decides nothing, so its large payloads are not read.

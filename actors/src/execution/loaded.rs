@@ -12,6 +12,7 @@ use workflow::internal::PayloadRef;
 use workflow::state::{Execution, ReadRows};
 use workflow::value::Payload;
 
+use super::pending_rows::PendingRows;
 use crate::storage::index::{self, Index};
 use crate::storage::read::status;
 
@@ -60,6 +61,7 @@ pub(crate) struct LoadedRun {
     pub(crate) pending_start: Option<Box<Start>>,
     /// The stop messages that later commits must send. `None` if they are unknown.
     pub(crate) pending_stops: Option<VecDeque<engine::Message>>,
+    pub(crate) pending_rows: PendingRows,
     /// The reader of the run's stored rows. `None` until the run is first stored.
     pub(crate) rows: Option<Arc<dyn ReadRows>>,
     pub(crate) index: Index,
@@ -94,6 +96,7 @@ impl LoadedRun {
             begun: false,
             pending_start: None,
             pending_stops: Some(VecDeque::new()),
+            pending_rows: PendingRows::None,
             rows: None,
             index: Index::of_new_run(),
             stored_payloads: BTreeSet::new(),
@@ -120,6 +123,7 @@ impl LoadedRun {
             begun: false,
             pending_start: None,
             pending_stops: (!unfinished).then(VecDeque::new),
+            pending_rows: PendingRows::None,
             rows: Some(rows),
             index: Index::of_stored_run(state),
             stored_payloads: BTreeSet::new(),

@@ -48,6 +48,7 @@ pub(crate) mod migrate;
 mod next_run;
 mod observe;
 pub(crate) mod outbox;
+mod pending_rows;
 mod queue;
 mod remove;
 pub(crate) mod request;
@@ -239,7 +240,7 @@ impl ExecutionActorState {
         if self.must_proceed() {
             commit.obligation = Obligation::Required;
             commit.continues_decision = true;
-            if self.send_postponed_stops(commit) {
+            if self.write_postponed(commit) {
                 return;
             }
             let interrupt = self.take_interrupt(commit);

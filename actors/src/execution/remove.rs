@@ -25,7 +25,7 @@ use crate::storage::{completions, table};
 
 /// Maximum rows of a range that are deleted one by one. A larger range uses a range delete. The threshold keeps log
 /// entries small without creating many range tombstones.
-const POINT_DELETES_MAX: usize = 256;
+pub(super) const POINT_DELETES_MAX: usize = 256;
 
 /// The scope of a removal.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -47,7 +47,7 @@ impl ExecutionActorState {
         let ended_at_ms = state.head.updated_at_ms;
         let is_all = match what {
             _ if state.is_over() && state.head.force && loaded.unfinished => {
-                return Err(Error::new(Code::Overloaded, "the execution is still stopping its children; retry later"));
+                return Err(Error::new(Code::Overloaded, "the execution is still stopping its work; retry later"));
             }
             Removal::Execution if !is_over => {
                 let message = format!("execution {} has not finished; cancel it first", self.id);
@@ -145,9 +145,12 @@ fn range_deletes(reader: &Reader<'_>, ranges: &[KeyRange]) -> Result<Vec<Write>>
         if keys.len() <= POINT_DELETES_MAX {
             writes.extend(keys.into_iter().map(table::delete));
         } else {
-            let range = RangeOf { from: range.from.clone().into(), to: range.to.clone().into() };
-            writes.push(Write { op: Some(write::Op::DeleteRange(range)) });
+            writes.push(delete_range(range.from.clone(), range.to.clone()));
         }
     }
     Ok(writes)
+}
+
+pub(super) fn delete_range(from: Vec<u8>, to: Vec<u8>) -> Write {
+    Write { op: Some(write::Op::DeleteRange(RangeOf { from: from.into(), to: to.into() })) }
 }

@@ -7,16 +7,11 @@ use orbit_wire::engine::Message;
 use orbit_wire::engine::message::Body;
 use prost::Message as _;
 
-use super::commit_batch::{BYTES_MAX, CommitBatch};
+use super::commit_batch::{CommitBatch, postponed_bytes_max};
 use super::loaded::LoadedRun;
 use super::{ExecutionActorState, outbox};
 use crate::context::Context;
 use crate::format;
-
-/// Approximate maximum bytes of stop messages per commit.
-fn bytes_max(context: &Context) -> usize {
-    context.progress.commit_bytes_max.map_or(BYTES_MAX, |bytes| bytes / 8)
-}
 
 impl LoadedRun {
     /// Moves the stop messages for which this commit has no room to later commits.
@@ -25,7 +20,7 @@ impl LoadedRun {
         let excess = messages.extract_if(.., |message| {
             let is_stop = matches!(message.body, Some(Body::Stop(_)));
             bytes += if is_stop { message.encoded_len() } else { 0 };
-            is_stop && bytes > bytes_max(context) && context.formats.current() >= format::SPLIT_STOPS
+            is_stop && bytes > postponed_bytes_max(context) && context.formats.current() >= format::SPLIT_STOPS
         });
         let pending = self.pending_stops.get_or_insert_default();
         pending.extend(excess);
@@ -39,11 +34,11 @@ impl ExecutionActorState {
         let Some(LoadedRun { run, pending_stops, .. }) = self.loaded.as_mut() else { return false };
         let pending = pending_stops.get_or_insert_with(|| {
             let all: Vec<_> = outbox::stop_requests(run).collect();
-            let were_split = all.iter().map(Message::encoded_len).sum::<usize>() > bytes_max(&self.context);
+            let were_split = all.iter().map(Message::encoded_len).sum::<usize>() > postponed_bytes_max(&self.context);
             all.into_iter().filter(|_| were_split).collect()
         });
         let (mut messages, mut bytes) = (Vec::new(), 0);
-        while let Some(message) = pending.pop_front_if(|_| bytes < bytes_max(&self.context)) {
+        while let Some(message) = pending.pop_front_if(|_| bytes < postponed_bytes_max(&self.context)) {
             bytes += message.encoded_len();
             messages.push(message);
         }

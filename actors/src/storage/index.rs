@@ -9,9 +9,9 @@ use std::sync::Arc;
 use workflow::event::{Queue, Seq};
 use workflow::internal::waits_to_start;
 use workflow::key::{Key, ROOT};
-use workflow::state::{Execution, RowChange, RowKind, Status, Unit, Work};
+use workflow::state::{Execution, RowChange, RowKind, RunStatus, Status, Unit, Work};
 
-use super::table::{Timer, TimerKind};
+use super::table::{self, Timer, TimerKind};
 use super::{Order, Ready, UnitRef};
 
 /// The priority of an execution that was started without one.
@@ -56,6 +56,19 @@ pub(crate) enum Change {
     Timer(Timer),
     /// A timer was removed.
     NoTimer(Timer),
+}
+
+impl Change {
+    /// The key of the queue or timer row that changes.
+    pub(crate) fn row_key(&self) -> Option<Vec<u8>> {
+        match self {
+            Self::Ready(Ready { queue, order, unit, .. }) | Self::NotReady(queue, order, unit) => {
+                Some(table::ready(queue, order, unit))
+            }
+            Self::Timer(timer) | Self::NoTimer(timer) => Some(timer.key()),
+            Self::InFlight(..) | Self::NotInFlight(..) => None,
+        }
+    }
 }
 
 /// The state of a run before a commit, if it was stored.
@@ -176,6 +189,24 @@ impl Index {
 /// the earlier `(paused, finished)` flags.
 pub(crate) fn needs_full_diff(before: (bool, bool), after: &Execution) -> bool {
     before != (after.head.paused, after.is_over())
+}
+
+/// The changes that add the queue and timer entries of all units of an active run, or remove those of an inactive one.
+pub(crate) fn status_changes(id: &Arc<str>, state: &mut Execution) -> Vec<Change> {
+    let (removes, actual) = (is_inactive(state), (state.head.status, state.head.paused));
+    (state.head.status, state.head.paused) = (RunStatus::Running, false);
+    let (none, mut out) = (UnitEntries::default(), Vec::new());
+    let units = state.units.unresolved().map(|(key, _)| (key, unit_entries(state, key)));
+    let timers = state.timers.iter().map(|(name, _)| {
+        (name, UnitEntries { timer: timer(state, name).map(|due| (due, TimerKind::Timer)), ..UnitEntries::default() })
+    });
+    for (key, entries) in units.chain(timers) {
+        let active = UnitEntries { in_flight: None, ..entries };
+        let (was, now) = if removes { (&active, &none) } else { (&none, &active) };
+        compare(was, now, &UnitRef { execution_id: Arc::clone(id), run: state.head.run, unit: key.clone() }, &mut out);
+    }
+    (state.head.status, state.head.paused) = actual;
+    out
 }
 
 fn is_inactive(state: &Execution) -> bool {

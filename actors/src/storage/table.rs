@@ -380,6 +380,13 @@ pub(crate) fn unfinished(id: &str, run: u32) -> Vec<u8> {
     hashed(UNFINISHED, id.as_bytes(), &run.to_be_bytes())
 }
 
+/// The value of an [`unfinished`] marker if the run's queue and timer rows may not reflect its status yet.
+pub(crate) const ROWS_PENDING: &[u8] = &[2];
+
+pub(crate) fn has_pending_rows(reader: &Reader<'_>, id: &str, run: u32) -> crate::error::Result<bool> {
+    Ok(reader.get(&unfinished(id, run)).map_err(of_storage)?.as_deref() == Some(ROWS_PENDING))
+}
+
 /// The key range of all [`unfinished`] markers.
 pub(crate) fn all_unfinished() -> KeyRange {
     KeyRange::prefix(&ordered(UNFINISHED, &[]))

@@ -1,6 +1,7 @@
 //! Every execution makes progress or is reported, also when its commits reach the size limit.
 
 mod carry_over;
+mod fan_out;
 mod random;
 mod receivers;
 

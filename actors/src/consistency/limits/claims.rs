@@ -20,7 +20,7 @@ const EXPECTED: &str = "a claim that matches the execution's state";
 
 /// Compares the claims of an execution with its newest run.
 pub(crate) fn check_run(reader: &Reader<'_>, id: &str, state: &Execution, findings: &mut Findings) -> Result<()> {
-    if exists(reader, &claims::review_key(id))? {
+    if exists(reader, &claims::review_key(id))? || table::has_pending_rows(reader, id, state.head.run)? {
         return Ok(());
     }
     let is_stopping = has_ended(state) && has_stopping_tasks(reader, id)?;

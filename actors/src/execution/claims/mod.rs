@@ -123,7 +123,7 @@ impl ExecutionActorState {
         commit.claims.flush(writes).map(|()| changes)
     }
 
-    /// Refuses a pause that withdraws more tasks than the resume could queue again.
+    /// Refuses a pause that withdraws more tasks than the resume could queue again. Newer formats divide both.
     fn check_resumable(&self, changes: &[Change]) -> Result<()> {
         let bytes = changes.iter().map(|change| match change {
             Change::NotReady(queue, order, unit) => table::ready(queue, order, unit).len(),
