@@ -1,7 +1,7 @@
 # The targets call the scripts in scripts/ and ci/. On a fresh machine, `make demo` and `make test` need only rustup.
 SHELL := bash
 .DEFAULT_GOAL := help
-.PHONY: help demo traces test quick check fix generate bench chaos long package clean
+.PHONY: help demo traces test quick try check fix generate bench chaos long package clean
 
 help: ## list the targets
 	@grep -hE '^[a-z]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z]+):.*## /\1\t/' | expand -t 10
@@ -18,6 +18,9 @@ test: ## run everything that CI runs: checks, tests in all languages and short v
 
 quick: ## run `make check` and the fast tests; do this before each commit
 	@ci/run-parts deps format lint clippy deny build quick
+
+try: ## build and run the tests of one crate, such as CRATE=actors TEST=limits; KIND=unit or integration
+	@scripts/try "$(CRATE)" $(TEST)
 
 check: ## check formatting, lints, dependencies and house rules
 	@ci/run-parts deps format lint clippy deny tidy

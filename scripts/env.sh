@@ -24,8 +24,11 @@ CARGO_LOCKED=()
 # All tests and the binaries they start share one profile and one feature set, so everything is compiled once.
 # `cargo nextest run "${ALL_TESTS[@]}" -E …` selects tests from that build.
 PROCESS_FEATURES=orbit-harness/processes,orbit-cluster-tests/processes
-TESTED=("${CARGO_LOCKED[@]}" --workspace --features "$PROCESS_FEATURES,orbit-node/phase,orbit-sim/planted")
-ALL_TESTS=("${TESTED[@]}" --cargo-profile checked --config-file ci/nextest.toml --lib --bins --tests --cargo-quiet)
+TESTED_FEATURES="$PROCESS_FEATURES,orbit-node/phase,orbit-sim/planted"
+TESTED=("${CARGO_LOCKED[@]}" --workspace --features "$TESTED_FEATURES")
+# The same build, limited to the packages that further `--package` options name. See ci/features.
+TESTED_PACKAGES=("${CARGO_LOCKED[@]}" --package orbit-features --features "$TESTED_FEATURES")
+ALL_TESTS=("${TESTED[@]}" --cargo-profile checked --config-file ci/nextest.toml --tests)
 # A fresh clone gains nothing from it, and it takes as much room as all that is built.
 [ -z "${CI:-}" ] || export CARGO_INCREMENTAL="${CARGO_INCREMENTAL:-0}"
 
