@@ -1,17 +1,32 @@
 # shellcheck shell=bash
+# Installs programs and libraries from conda-forge. Needs no root.
+
+find_conda() { type -P micromamba || type -P mamba || type -P conda; }
+
+# conda_install PREFIX PACKAGE…: creates an environment, unless it is complete. PREFIX should name the versions.
+# Fails if micromamba, mamba and conda are all missing.
+conda_install() {
+  local prefix="$1" installer
+  shift
+  [ ! -e "$prefix/.installed" ] || return 0
+  installer="$(find_conda)" || return 1
+  mkdir -p "${prefix%/*}"
+  (
+    flock 9
+    [ ! -e "$prefix/.installed" ] || exit 0
+    echo "Installing $* from conda-forge into $prefix"
+    rm -rf "$prefix"
+    "$installer" create --yes --quiet --prefix "$prefix" --override-channels --channel conda-forge "$@" </dev/null &&
+      touch "$prefix/.installed"
+  ) 9>"$prefix.lock" >&2 && hash -r
+}
+
 # conda_tool PROGRAM PACKAGE VERSION: puts a program on PATH, from conda-forge if necessary.
 # Without a way to install it, the calling part is skipped.
 conda_tool() {
-  local program="$1" package="$2" version="$3" prefix="$ORBIT_CACHE/$2-$3" conda
+  local prefix="$ORBIT_CACHE/$2-$3"
   PATH="$prefix/bin:$PATH"
-  ! command -v "$program" >/dev/null || return 0
-  conda="$(type -P micromamba || type -P mamba || type -P conda)" ||
-    ORBIT_COUNTS="${ORBIT_COUNTS:-/dev/null}" exec ci/skip "needs $program, or micromamba, mamba or conda to install it"
-  (
-    flock 9
-    [ ! -x "$prefix/bin/$program" ] || exit 0
-    rm -rf "$prefix"
-    "$conda" create --yes --quiet --prefix "$prefix" --override-channels --channel conda-forge \
-      "$package=$version" </dev/null
-  ) 9>"$ORBIT_CACHE/$package.lock"
+  ! command -v "$1" >/dev/null || return 0
+  find_conda >/dev/null || exec ci/skip "needs $1, or micromamba, mamba or conda to install it"
+  conda_install "$prefix" "$2=$3"
 }

@@ -11,6 +11,7 @@ export PATH="$ORBIT_TOOLS/bin:$ORBIT_CACHE/nodejs/bin:$HOME/.cargo/bin:$PATH"
 export ORBIT_BUNDLE_REQUIRED=1
 export RUSTC_WORKSPACE_WRAPPER="$ORBIT_ROOT/scripts/rustc-wrapper"
 
+source "$ORBIT_ROOT/scripts/conda.sh"
 source "$ORBIT_ROOT/scripts/rocksdb.sh"
 
 # Only RocksDB is worth a compiler cache, and only when it is compiled here; with a ready archive the compiler stays as it is.

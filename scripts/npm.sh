@@ -14,16 +14,14 @@ download_micromamba() {
 
 # node_install: installs Node.js from conda-forge, unless a version that Vite supports is on the PATH.
 node_install() {
-  local conda
+  local installer
   if command -v npm >/dev/null &&
     node --version | awk -F '[v.]' '{ exit !($2 == 20 && $3 >= 19 || $2 * 100 + $3 >= 2212) }'; then
     return
   fi
-  conda="$(type -P micromamba || type -P mamba || type -P conda || download_micromamba)" ||
+  installer="$(find_conda || download_micromamba)" ||
     die "install Node.js 20.19, 22.12 or later with npm, or micromamba to have it installed"
-  "$conda" create --yes --quiet --prefix "$ORBIT_CACHE/nodejs" --override-channels --channel conda-forge nodejs=20 \
-    </dev/null >&2
-  hash -r
+  PATH="${installer%/*}:$PATH" conda_install "$ORBIT_CACHE/nodejs" nodejs=20
 }
 
 # npm_install: installs the locked packages of the current directory, and Node.js if necessary.

@@ -8,21 +8,6 @@
 rocksdb_version="$(sed -n '/^name = "librocksdb-sys"/{n;s/.*+\([0-9.]*\)".*/\1/p;}' "$ORBIT_ROOT/Cargo.lock")"
 rocksdb_prefix="$ORBIT_CACHE/rocksdb-$rocksdb_version"
 
-install_rocksdb() {
-  local conda
-  [ ! -e "$rocksdb_prefix/.installed" ] || return 0
-  conda="$(type -P micromamba || type -P mamba || type -P conda)" || return 1
-  mkdir -p "$ORBIT_CACHE"
-  (
-    flock 9
-    [ ! -e "$rocksdb_prefix/.installed" ] || exit 0
-    echo "Installing RocksDB $rocksdb_version from conda-forge into $rocksdb_prefix"
-    rm -rf "$rocksdb_prefix"
-    "$conda" create --yes --quiet --prefix "$rocksdb_prefix" --override-channels --channel conda-forge \
-      "rocksdb=$rocksdb_version" </dev/null && touch "$rocksdb_prefix/.installed"
-  ) 9>"$ORBIT_CACHE/rocksdb.lock" >&2
-}
-
 # add_rpath VARIABLE: cargo ignores its configured flags when RUSTFLAGS or RUSTDOCFLAGS is set.
 add_rpath() {
   local name="$1" flag="-Clink-arg=-Wl,-rpath,$ROCKSDB_LIB_DIR"
@@ -31,7 +16,7 @@ add_rpath() {
 }
 
 if [ -z "${ROCKSDB_LIB_DIR:-}" ] && [ "${ORBIT_ROCKSDB:-}" != source ]; then
-  if install_rocksdb; then
+  if conda_install "$rocksdb_prefix" "rocksdb=$rocksdb_version"; then
     export ROCKSDB_LIB_DIR="$rocksdb_prefix/lib"
   else
     # Exported, so that nested scripts neither try again nor repeat the notice.
