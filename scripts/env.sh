@@ -40,6 +40,10 @@ process_tests() { # process_tests MODULE[|MODULE…]: the nextest filter for the
   say "binary_id(orbit-cluster-tests::integration) and test(/^($1)::/)"
 }
 
+tests_of() { # tests_of NAME…: the nextest filter for these parts or long suites of ci/filters.txt
+  awk -v names=" $* " 'NF && index(names, " " $1 " ") { $1 = ""; printf "%s(%s)", n++ ? " or " : "", $0 }' "$ORBIT_ROOT/ci/filters.txt"
+}
+
 test_threads() { # for the tests of the crates, which spend half of their time waiting for timers and syncs
   say "${NEXTEST_TEST_THREADS:-$((2 * $(getconf _NPROCESSORS_ONLN)))}"
 }
