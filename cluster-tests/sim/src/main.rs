@@ -66,6 +66,9 @@ enum Command {
         /// The number of parallel runs.
         #[arg(long, default_value_t = 2)]
         jobs: usize,
+        /// Also runs all scenarios. Together with the seeds, they must cover every required situation.
+        #[arg(long)]
+        with_scenarios: bool,
         /// Writes the results to this file, as JSON.
         #[arg(long)]
         figures: Option<PathBuf>,
@@ -110,11 +113,15 @@ fn main() -> ExitCode {
         Command::Plan { file } => run_plan_file(&file),
         Command::Jepsen { file } => jepsen(&file).map(|()| true),
         Command::Show { name } => plan_named(&name).and_then(|plan| show(&plan)).map(|()| true),
-        Command::Many { from, seeds, minutes, jobs, figures } => {
+        Command::Many { from, seeds, minutes, jobs, with_scenarios, figures } => {
             let time = Duration::from_secs(60 * minutes);
-            many(&Batch { time, jobs, ..Batch::of(from, seeds) }, figures.as_deref())
+            let batch = Batch { time, jobs, ..Batch::of(from, seeds) };
+            let verdicts = if with_scenarios { scenarios(None, None, None) } else { Ok(Vec::new()) };
+            verdicts.and_then(|verdicts| many(&batch, &verdicts, figures.as_deref()))
         }
-        Command::Scenarios { name, failpoint, seeds } => scenarios(name.as_deref(), failpoint.as_deref(), seeds),
+        Command::Scenarios { name, failpoint, seeds } => {
+            scenarios(name.as_deref(), failpoint.as_deref(), seeds).map(|verdicts| all_valid(&verdicts))
+        }
         Command::Scale { nodes, figures } => scale(nodes.into(), figures.as_deref()),
         Command::Planted { seeds } => planted(seeds),
         Command::Shrink { seed } => shrink(Plan::of(seed)).map(|()| true),
@@ -182,7 +189,7 @@ fn run_in_child(plan: &Plan, log: Stdio, plant: Option<&str>) -> Result<Verdict,
     }))
 }
 
-/// A batch with at least this many seeds must cover every required situation.
+/// A batch with at least this many seeds must cover every required situation, even without the scenarios.
 const FULL_COVERAGE_SEEDS: usize = 50;
 
 /// Plans that run in parallel.
@@ -229,7 +236,7 @@ impl Batch<'_> {
 }
 
 #[allow(clippy::disallowed_methods, reason = "how long the machine works, not what is simulated")]
-fn many(batch: &Batch<'_>, figures: Option<&Path>) -> Result<bool, Failure> {
+fn many(batch: &Batch<'_>, scenario_verdicts: &[Verdict], figures: Option<&Path>) -> Result<bool, Failure> {
     let began = std::time::Instant::now();
     let verdicts = batch.run()?;
     let seconds = began.elapsed().as_secs().max(1);
@@ -246,7 +253,9 @@ fn many(batch: &Batch<'_>, figures: Option<&Path>) -> Result<bool, Failure> {
         "{seeds} seeds in {seconds} s: {valid} valid, {invalid} invalid, {unknown} unknown; {simulated_s} s simulated"
     );
     println!("{}", serde_json::to_string(&coverage)?);
-    let missing = if seeds < FULL_COVERAGE_SEEDS { Vec::new() } else { coverage.missing() };
+    let total = scenario_verdicts.iter().fold(coverage.clone(), |sum, verdict| sum + &verdict.coverage);
+    let needs_full_coverage = seeds >= FULL_COVERAGE_SEEDS || !scenario_verdicts.is_empty();
+    let missing = if needs_full_coverage { total.missing() } else { Vec::new() };
     if !missing.is_empty() {
         println!("these runs say little, for none of them had {}", missing.join(", or "));
     }
@@ -267,13 +276,17 @@ fn many(batch: &Batch<'_>, figures: Option<&Path>) -> Result<bool, Failure> {
         let seeds = format!("{first}..{}", first + seeds as u64);
         std::fs::write(file, json!({"seeds": seeds, "figures": figures}).to_string())?;
     }
-    Ok(invalid == 0 && repeated && missing.is_empty())
+    Ok(invalid == 0 && repeated && missing.is_empty() && all_valid(scenario_verdicts))
+}
+
+fn all_valid(verdicts: &[Verdict]) -> bool {
+    verdicts.iter().all(|verdict| verdict.outcome == Outcome::Valid)
 }
 
 /// A scenario gets this many seeds to detect a failpoint, because any change to the nodes shifts the timing of a race.
 const FAILPOINT_SEEDS: u64 = 20;
 
-fn scenarios(name: Option<&str>, plant: Option<&str>, seeds: Option<u64>) -> Result<bool, Failure> {
+fn scenarios(name: Option<&str>, plant: Option<&str>, seeds: Option<u64>) -> Result<Vec<Verdict>, Failure> {
     if let Some(plant) = plant.filter(|plant| cfg!(not(feature = "planted")) || bugs().all(|bug| bug != *plant)) {
         return Err(format!("this build has no failpoint named {plant}").into());
     }
@@ -292,7 +305,7 @@ fn scenarios(name: Option<&str>, plant: Option<&str>, seeds: Option<u64>) -> Res
         println!("{name:34} seed {seed:<4} {outcome:?}");
         faults.iter().take(5).for_each(|fault| println!("    {fault}"));
     }
-    Ok(verdicts.iter().all(|verdict| verdict.outcome == Outcome::Valid))
+    Ok(verdicts)
 }
 
 fn scale(nodes: usize, file: Option<&Path>) -> Result<bool, Failure> {
@@ -356,7 +369,7 @@ fn planted(seeds: u64) -> Result<bool, Failure> {
         println!("| `{bug}` | {by} | {} |", faults.first().map_or_else(String::new, |fault| brief(fault)));
     }
     let plans = ALL.map(|(_, plan)| plan()).into_iter().chain((1..=needed).map(Plan::of)).collect();
-    let clean = Batch { plans, ..Batch::of(0, 0) }.run()?.iter().all(|verdict| verdict.outcome == Outcome::Valid);
+    let clean = all_valid(&Batch { plans, ..Batch::of(0, 0) }.run()?);
     let is = if clean { "valid" } else { "NOT VALID" };
     let and_seeds = if needed == 0 { String::new() } else { format!(" and seeds up to {needed}") };
     println!("\nWithout failpoints, the scenarios{and_seeds} are {is}.");

@@ -15,7 +15,7 @@ pub use moves::at_scale;
 type Scenario = fn() -> Plan;
 
 /// All scenarios by name.
-pub const ALL: [(&str, Scenario); 37] = [
+pub const ALL: [(&str, Scenario); 38] = [
     ("ack-before-disk", ack_before_disk),
     ("sync-good-after-bad", sync_good_after_bad),
     ("lost-disk-votes", lost_disk_votes),
@@ -32,6 +32,7 @@ pub const ALL: [(&str, Scenario); 37] = [
     ("successor-ready-late", successor_ready_late),
     ("half-of-the-nodes-back", half_of_the_nodes_back),
     ("format-raised-too-early", format_raised_too_early),
+    ("format-raised-after-upgrade", format_raised_after_upgrade),
     ("commit-after-its-deadline", commit_after_its_deadline),
     ("message-overtakes-a-cut", message_overtakes_a_cut),
     ("response-overtakes-a-cut", response_overtakes_a_cut),
@@ -230,6 +231,13 @@ fn format_raised_too_early() -> Plan {
     let upgrades = [0, 1].map(|node: usize| (1_000 + 5_000 * node as u64, 700, Fault::Upgrade { node }));
     let kill = (10_000, 500, Fault::Kill { node: 2 });
     Plan { documents: 9, ..plan(16, upgrades.into_iter().chain(raises).chain([kill])) }
+}
+
+/// All nodes are upgraded, and then the cluster format. Few seeds get that far, and the coverage check requires it.
+fn format_raised_after_upgrade() -> Plan {
+    let upgrades = [0, 1, 2].map(|node: usize| (500 + 1_500 * node as u64, 700, Fault::Upgrade { node }));
+    let raises = [7_000, 9_000, 11_000].map(|at_ms| (at_ms, 0, Fault::Raise { node: 0 }));
+    Plan { callers: 2, contestants: 0, ..plan(39, upgrades.into_iter().chain(raises)) }
 }
 
 /// All disks stall for longer than callers wait for a commit. The leaders do not change, and must still act on the
