@@ -13,17 +13,16 @@ traces: ## run one order with a retry and compensations, and show its trace in J
 	@scripts/traces
 
 test: ## run everything that CI runs: checks, tests in all languages and short versions of the slow suites
-	@ci/run-parts deps format lint deny build +clippy +sim +sdk-rust +workflow +planted test remote-shards doctest rust-api kill harness cluster power chaos linear model python tracing monitoring security backup helm \
-	  sdk-python sdk-go sdk-typescript sdk-java clients ui conformance polyglot examples demo
+	@ci/run-parts --target test
 
-quick: ## run `make check` and the fast tests; do this before each commit
-	@ci/run-parts deps format lint clippy deny build quick
+quick: ## run `make check`, the check of the Rust API and the fast tests; do this before each commit
+	@ci/run-parts --target quick
 
 try: ## build and run the tests of one crate, such as CRATE=actors TEST=limits; KIND=unit or integration
 	@scripts/try "$(CRATE)" $(TEST)
 
 check: ## check formatting, lints, dependencies and house rules
-	@ci/run-parts deps format lint clippy deny tidy
+	@ci/run-parts --target check
 
 fix: ## format the code and apply Clippy's fixes
 	@scripts/fix
@@ -35,7 +34,7 @@ bench: ## run the Criterion benchmarks; BENCH=name selects one
 	@scripts/bench $(BENCH)
 
 chaos: ## inject faults into real clusters for 15 minutes, with a report per run; MINUTES=…, SEED=first seed
-	@scripts/deps
+	@scripts/deps rust network disks vde go
 	@scripts/chaos many --minutes $(or $(MINUTES),15) --from $(or $(SEED),1)
 
 long: ## run the long suite PART=name and write docs/runs/name.json; without PART, list the suites

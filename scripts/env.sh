@@ -6,9 +6,10 @@ ORBIT_TOOLS="$ORBIT_CACHE/tools"
 ORBIT_PYTHON="$ORBIT_CACHE/python"
 export ORBIT_ROOT ORBIT_CACHE ORBIT_TOOLS ORBIT_PYTHON
 export CARGO_TARGET_DIR="${CARGO_TARGET_DIR:-$ORBIT_CACHE/target}"
-export PATH="$ORBIT_TOOLS/bin:$ORBIT_CACHE/nodejs/bin:$HOME/.cargo/bin:$PATH"
+export PATH="$ORBIT_TOOLS/bin:$ORBIT_CACHE/nodejs/bin:$ORBIT_CACHE/shellcheck/usr/bin:$HOME/.cargo/bin:$PATH"
 # Fail a build that cannot include the web UI.
 export ORBIT_BUNDLE_REQUIRED=1
+# Cargo hashes this path into its file names, so no checkout takes the crates of another as fresh.
 export RUSTC_WORKSPACE_WRAPPER="$ORBIT_ROOT/scripts/rustc-wrapper"
 
 source "$ORBIT_ROOT/scripts/conda.sh"
@@ -30,6 +31,8 @@ TESTED=("${CARGO_LOCKED[@]}" --workspace --features "$TESTED_FEATURES")
 # The same build, limited to the packages that further `--package` options name. See ci/features.
 TESTED_PACKAGES=("${CARGO_LOCKED[@]}" --package orbit-features --features "$TESTED_FEATURES")
 ALL_TESTS=("${TESTED[@]}" --cargo-profile checked --config-file ci/nextest.toml --tests)
+# Clippy replaces the wrapper, so all checkouts share its results. Other arguments make it check again.
+CLIPPY_CHECKOUT=(--remap-path-prefix "$ORBIT_ROOT=.")
 # A fresh clone gains nothing from it, and it takes as much room as all that is built.
 [ -z "${CI:-}" ] || export CARGO_INCREMENTAL="${CARGO_INCREMENTAL:-0}"
 
@@ -42,6 +45,10 @@ process_tests() { # process_tests MODULE[|MODULE…]: the nextest filter for the
 
 tests_of() { # tests_of NAME…: the nextest filter for these parts or long suites of ci/filters.txt
   awk -v names=" $* " 'NF && index(names, " " $1 " ") { $1 = ""; printf "%s(%s)", n++ ? " or " : "", $0 }' "$ORBIT_ROOT/ci/filters.txt"
+}
+
+package_in() { # package_in FOLDER: the name of its Cargo package
+  sed -n '/^name = /{s/.*"\(.*\)"/\1/p;q}' "$1/Cargo.toml"
 }
 
 test_threads() { # for the tests of the crates, which spend half of their time waiting for timers and syncs

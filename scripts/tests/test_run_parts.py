@@ -9,12 +9,23 @@ from pathlib import Path
 import pytest
 
 ROOT = Path(__file__).parents[2]
+DEPS = """#!/bin/sh
+echo "$1" >>installed
+case "$1" in
+  privileged) echo needs root; exit 3 ;;
+  broken) exit 1 ;;
+esac
+"""
 
 
-def start(directory, arguments, **parts):
+def start(directory, arguments, table="", **parts):
     (directory / "ci/parts").mkdir(parents=True)
     (directory / "scripts").mkdir()
-    (directory / "scripts/env.sh").write_text('say() { echo "$*"; }\n')
+    (directory / "scripts/env.sh").write_text('say() { echo "$*"; }\ndie() { say "$*"; exit 1; }\n')
+    (directory / "scripts/deps").write_text(DEPS)
+    (directory / "scripts/deps").chmod(0o755)
+    (directory / "ci/parts.txt").write_text(table)
+    shutil.copy(ROOT / "ci/skip", directory / "ci")
     shutil.copy(ROOT / "ci/run-parts", directory / "ci")
     os.mkfifo(directory / "pipe")
     for name, body in parts.items():
@@ -46,10 +57,55 @@ def test_summary_repeats_the_first_failures_of_each_failed_part(tmp_path):
     assert output.endswith(f"min\nfailed: b\nfailed: a\n{shown}  and 2 more\n\n1 passed, 2 failed, 0 skipped\n")
 
 
-def test_interrupt_ends_background_parts(tmp_path):
-    run = start(tmp_path, ["+a"], a="{ sleep 300; echo survived; } >pipe")
+@pytest.mark.parametrize("argument", ["+a", "%a,a"])
+def test_interrupt_ends_background_parts(tmp_path, argument):
+    run = start(tmp_path, [argument], a="{ sleep 300; echo survived; } >pipe")
     with (tmp_path / "pipe").open() as pipe:
         run.send_signal(signal.SIGTERM)
         assert pipe.read() == ""
     run.communicate(timeout=300)
     assert run.returncode == 130
+
+
+def test_target_runs_its_lanes_in_order_and_installs_only_their_tools(tmp_path):
+    table = "d clients test x\ne clients test\nc faults test\nb alone test x\na first test,quick\nz first quick y\n"
+    parts = {name: f"printf {name} >>order" for name in "abez"}
+    parts |= {"c": "printf c >>order; echo >pipe", "d": "cat pipe; printf d >>order; false"}
+    output, _ = start(tmp_path, ["--target", "test"], table, **parts).communicate(timeout=300)
+    assert output.endswith("failed: d\n\n4 passed, 1 failed, 0 skipped\n")
+    assert ((tmp_path / "order").read_text(), (tmp_path / "installed").read_text()) == ("abcde", "x\n")
+
+
+def test_misspelled_lane_is_refused(tmp_path):
+    run = start(tmp_path, ["--target", "test"], "a first test\nb fault test\n", a="true", b="true")
+    assert "unknown lane 'fault'" in run.communicate(timeout=300)[0]
+    assert run.returncode == 1
+
+
+@pytest.mark.parametrize(
+    ("ci", "tool", "status", "text"),
+    [
+        ("", "privileged", 0, "== skipped\na: needs root\n"),
+        ("true", "privileged", 1, "failed: a"),
+        ("", "broken", 1, "scripts/deps broken failed"),
+        ("", "present", 0, "== skipped\na: 2 tests"),
+        ("true", "present", 1, "CI must not skip tests"),
+    ],
+)
+def test_skips_are_listed_and_fail_in_ci(tmp_path, monkeypatch, ci, tool, status, text):
+    monkeypatch.setenv("CI", ci)
+    run = start(tmp_path, ["a"], f"a first test {tool}\n", a='echo 1 0 2 >"$ORBIT_COUNTS"')
+    assert text in run.communicate(timeout=300)[0]
+    assert run.returncode == status
+
+
+def test_twenty_slowest_tests_are_listed(tmp_path):
+    output, _ = start(tmp_path, ["a"], a="seq -f '%g case' 30 >$ORBIT_DURATIONS").communicate(timeout=300)
+    listed = "".join(f"{seconds:7.1f} s  a: case\n" for seconds in range(30, 10, -1))
+    assert f"== slowest tests\n{listed}\n" in output
+
+
+def test_make_test_has_every_part_that_no_other_one_repeats():
+    rows = [line.split() for line in (ROOT / "ci/parts.txt").read_text().splitlines() if line[:1].isalpha()]
+    assert sorted(row[0] for row in rows) == sorted(os.listdir(ROOT / "ci/parts"))
+    assert {row[0] for row in rows if "test" not in row[2].split(",")} == {"quick", "tidy"}
