@@ -13,7 +13,7 @@ traces: ## run one order with a retry and compensations, and show its trace in J
 	@scripts/traces
 
 test: ## run everything that CI runs: checks, tests in all languages and short versions of the slow suites
-	@ci/run-parts --target test
+	@$(if $(CI),scripts/deps cargo && exec ci/mirror) ci/run-parts --target test
 
 quick: ## run `make check`, the check of the Rust API and the fast tests; do this before each commit
 	@ci/run-parts --target quick
