@@ -1,4 +1,4 @@
-"""Service account sign-in, the values for particular platforms, and an upgrade from the released chart."""
+"""Service account sign-in, the values for particular platforms, and an upgrade from each released chart."""
 
 import json
 import shlex
@@ -7,6 +7,8 @@ from kube import HERE, ORBIT, STATE, Release, documented, get, refused, run, she
 from workload import Workload
 
 ROOT = HERE.parents[1]
+# 0.7.0 and 0.8.0.
+RELEASED_COMMITS = ("37919bdc", "1bef81ee")
 SHOP_WORKFLOW = {
     "name": "shop",
     "version": "1.0.0",
@@ -44,10 +46,14 @@ def service_account(_: Workload) -> None:
 
 def released_chart(_: Workload) -> None:
     """Kubernetes refuses changes to most fields of a StatefulSet, and to the pod of a Job."""
-    commit = (ROOT / "compat/0.7.0/commit").read_text().strip()
+    for commit in RELEASED_COMMITS:
+        upgrade_chart_of(commit)
+
+
+def upgrade_chart_of(commit: str) -> None:
     archive = shlex.quote(str(STATE / "released.tgz"))
     run(f"git archive --output {archive} --prefix orbit/ {commit}:helm/orbit")
-    release = Release("orbit-released")
+    release = Release(f"orbit-{commit}")
     # The cluster has no image with the old chart's default tag.
     run(f"helm install {release.name} {archive} --set replicas=1,shards=2,image.tag=next --wait")
     before = release.orbit("cluster")["cluster"], release.token()

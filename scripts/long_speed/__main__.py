@@ -3,6 +3,7 @@
 import argparse
 import subprocess
 import sys
+from dataclasses import replace
 from pathlib import Path
 
 from demo_stories import Failed
@@ -17,6 +18,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--baseline", type=Path, required=True)
     parser.add_argument("--baseline-name", required=True)
+    parser.add_argument("--no-targets", action="store_true")
     options = set_up(parser, STEPS)
     both = Comparison(options.baseline, options.orbit, options.scale, options.rounds)
     figures: Figures = {"baseline": options.baseline_name, "baseline_version": version(options.baseline)}
@@ -24,7 +26,8 @@ def main() -> None:
     print(HEADING, flush=True)
     for name in options.steps:
         try:
-            for row in STEPS[name](both):
+            for measured in STEPS[name](both):
+                row = replace(measured, target=None) if options.no_targets else measured
                 print(row, flush=True)
                 figures.setdefault(name, {})[row.name] = row.figures()
         except (Failed, OSError, subprocess.TimeoutExpired) as error:
