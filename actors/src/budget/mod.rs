@@ -29,7 +29,7 @@ mod worker_threads;
 
 pub(crate) use background::BackgroundBudget;
 pub(crate) use bytes::ByteBudget;
-pub(crate) use decisions::DecisionBudget;
+pub(crate) use decisions::{DecisionBudget, LARGE_CACHE_BYTES};
 pub use parsing::parse_within_budget;
 pub(crate) use reads::ReadBudget;
 pub(crate) use worker_threads::share_woken_task;

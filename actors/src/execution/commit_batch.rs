@@ -13,6 +13,7 @@ use super::claims::ClaimBatch;
 use super::failed_commit::Obligation;
 use super::mailbox::{Input, Permit, Reply};
 use super::{Request, Response};
+use crate::budget::Share;
 use crate::context::Context;
 use crate::dispatch::Slot;
 use crate::error::Error;
@@ -74,6 +75,8 @@ pub(crate) struct CommitBatch {
     pub(crate) reported: Vec<Token>,
     /// The queue permits of the handled inputs. They are released when the batch is finished.
     pub(crate) permits: Vec<Permit>,
+    /// The share of the decision budget that covers the parsed payloads until the batch is finished.
+    pub(crate) memory: Option<Share>,
     /// Number of runs that this batch has begun by continue-as-new.
     pub(crate) runs_begun: usize,
     /// Number of inputs handled.

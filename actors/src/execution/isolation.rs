@@ -17,6 +17,7 @@ use workflow::state::RunStatus;
 use super::commit_batch::{CommitBatch, Ending};
 use super::decide::Interrupt;
 use super::{ExecutionActorState, Input, Request, Response};
+use crate::budget::LARGE_CACHE_BYTES;
 use crate::context::Reason;
 use crate::storage::read::has_ended;
 
@@ -38,7 +39,7 @@ impl ExecutionActorState {
         self.queue.begin_waiting();
         let is_suspect = context.journal.is_suspect(&id);
         let _turn = if is_suspect { context.journal.turn().await } else { None };
-        let workflow = self.workflow();
+        let (workflow, bytes, mut cached_bytes) = (self.workflow(), self.readable_bytes(), 0);
         let decide = || {
             if !self.queue.begin_decision() {
                 return;
@@ -47,14 +48,24 @@ impl ExecutionActorState {
                 let unfinished = if is_unfinished { Input::Proceed.kind() } else { 0 };
                 context.journal.record(&id, self.queue.fold(unfinished, |kinds, input| kinds | input.kind()))
             });
-            let cached_bytes = measure_cached(|| {
+            cached_bytes = measure_cached(|| {
                 self.fill_batch(commit);
                 self.close(commit);
             });
             self.loaded.iter_mut().for_each(|loaded| loaded.cached_bytes += cached_bytes);
         };
-        context.budgets.decisions.run(workflow, decide).await;
+        let share = context.budgets.decisions.run(workflow, bytes, decide).await;
+        commit.memory = share.filter(|_| cached_bytes > LARGE_CACHE_BYTES);
         self.queue.end_decision()
+    }
+
+    /// An upper estimate of the payload bytes that the next decision can read.
+    fn readable_bytes(&self) -> usize {
+        let history_bytes = self.loaded.as_ref().map_or(0, |loaded| loaded.run.state().head.history_bytes as usize);
+        self.queue.fold(history_bytes, |bytes, input| match input {
+            Input::Request(request) => bytes + request.payload_bytes(),
+            _ => bytes,
+        })
     }
 
     /// True if a decision that was split over several commits must continue before any other input is handled.

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use orbit_wire::engine;
 use orbit_wire::store::precondition::Check;
 use orbit_wire::store::{Blank, Position, Precondition};
+use tokio::sync::OwnedSemaphorePermit;
 use workflow::command::{Run, Start};
 use workflow::decide::Limits;
 use workflow::internal::PayloadRef;
@@ -13,6 +14,7 @@ use workflow::state::{Execution, ReadRows};
 use workflow::value::Payload;
 
 use super::pending_rows::PendingRows;
+use crate::budget::{DecisionBudget, LARGE_CACHE_BYTES};
 use crate::storage::index::{self, Index};
 use crate::storage::read::status;
 
@@ -82,6 +84,8 @@ pub(crate) struct LoadedRun {
     pub(crate) bytes: usize,
     /// Approximate memory of the rows that it has read, and of its parsed payloads.
     pub(crate) cached_bytes: usize,
+    /// The reservation for `cached_bytes`, if they are many.
+    pub(crate) cache_permit: Option<OwnedSemaphorePermit>,
 }
 
 impl LoadedRun {
@@ -107,8 +111,20 @@ impl LoadedRun {
             notes: RunNotes::default(),
             waiting_claims: 0,
             bytes: 0,
+            cache_permit: None,
             cached_bytes: 0,
         }
+    }
+
+    /// Returns false if the node has no room to keep this run's cache while it is idle.
+    pub(super) fn reserve_cache(&mut self, budget: &DecisionBudget) -> bool {
+        if self.cached_bytes <= LARGE_CACHE_BYTES {
+            return true;
+        }
+        // Return the former reservation first.
+        self.cache_permit = None;
+        self.cache_permit = budget.reserve_idle(self.cached_bytes);
+        self.cache_permit.is_some()
     }
 
     /// Wraps a run that was loaded from storage.
@@ -134,6 +150,7 @@ impl LoadedRun {
             notes: RunNotes { annotations: record.annotations, next_version: record.next_version, is_changed: false },
             waiting_claims: 0,
             bytes: 0,
+            cache_permit: None,
             cached_bytes: state.head.input.as_ref().map_or(0, Payload::len),
             run,
         }

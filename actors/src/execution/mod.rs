@@ -418,7 +418,9 @@ impl ExecutionActorState {
             self.flush = Flush::Armed;
             self.schedule_flush(myself);
         }
-        let (bytes, evictable) = self.loaded.as_ref().map_or((0, true), |loaded| (loaded.bytes, loaded.is_evictable()));
+        let (bytes, evictable) = self.loaded.as_mut().map_or((0, true), |loaded| {
+            (loaded.bytes, loaded.is_evictable() || !loaded.reserve_cache(&self.context.budgets.decisions))
+        });
         let eviction = match self.flush {
             Flush::Armed | Flush::Due => Eviction::Never,
             Flush::No if evictable => Eviction::Now,
