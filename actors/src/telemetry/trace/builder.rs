@@ -55,6 +55,10 @@ impl SpanBuilder {
         Self { factory, open: BTreeMap::new(), finished: Vec::new(), generation: 1, seq: 0, now_ms: 0 }
     }
 
+    pub(super) fn open_units(&self) -> usize {
+        self.open.len()
+    }
+
     /// Forgets all events.
     pub(super) fn reset(&mut self) {
         self.open.clear();
@@ -139,7 +143,9 @@ impl SpanBuilder {
                 let success = Outcome::Success("succeeded", event.result.as_ref());
                 self.close(&key, event.error.as_ref().map_or(success, Outcome::failed));
             }
-            Event::StepClosing(event) => self.unit(&key).1.failure.clone_from(&event.error),
+            Event::StepClosing(event) => {
+                self.unit(&key).1.failure = event.error.clone().map(|error| TaskError { details: None, ..error });
+            }
             Event::RetryScheduled(event) => {
                 let failure = self.unit(&key).1.failure.take();
                 self.close_attempt(&key, failure.as_ref().map_or(Outcome::CANCELLED, Outcome::failed));

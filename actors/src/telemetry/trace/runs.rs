@@ -34,6 +34,8 @@ use crate::storage::{annotations, read, table};
 const IDLE_MAX: Duration = Duration::from_secs(30);
 /// Runs kept per shard.
 const RUNS_MAX: usize = 1_024;
+/// Open units kept per shard for runs that had no event in the last round. Each takes 1 to 5 KiB.
+const OPEN_UNITS_MAX: usize = 4_096;
 /// A history up to this length is replayed from its start, without looking for a later starting point.
 const SHORT_HISTORY: Seq = 64;
 /// Events read at a time while rebuilding.
@@ -46,6 +48,7 @@ pub(crate) struct ActiveRuns {
     definitions: Definitions,
     tracing: Tracing,
     runs: HashMap<String, ActiveRun>,
+    round_began: Instant,
 }
 
 struct ActiveRun {
@@ -60,12 +63,18 @@ struct ActiveRun {
 
 impl ActiveRuns {
     pub(crate) fn new(group: GroupHandle, definitions: Definitions, tracing: Tracing) -> Self {
-        Self { group, definitions, tracing, runs: HashMap::new() }
+        Self { group, definitions, tracing, runs: HashMap::new(), round_began: Instant::now() }
     }
 
+    /// Ends a round of the exporter.
     pub(crate) fn evict_idle(&mut self) {
         let now = Instant::now();
-        self.runs.retain(|_, run| now - run.last_used < IDLE_MAX);
+        let round_began = std::mem::replace(&mut self.round_began, now);
+        // Keep the runs of this round whatever their size, because rebuilding one reads its history.
+        let idle = self.runs.values().filter(|run| run.last_used < round_began);
+        let excess =
+            newest_excess(idle.filter_map(|run| Some((run.last_used, run.builder.as_ref()?.open_units()))).collect());
+        self.runs.retain(|_, run| now - run.last_used < IDLE_MAX && Some(run.last_used) > excess);
     }
 
     fn make_room(&mut self) {
@@ -215,5 +224,28 @@ fn first_seq(part: &Part) -> Option<Seq> {
     match part.preconditions.first()?.check.as_ref()? {
         Check::Position(position) if position.run == part.run => Some(position.seq + 1),
         _ => Some(1),
+    }
+}
+
+/// The last use of the newest run whose open units no longer fit.
+fn newest_excess(mut runs: Vec<(Instant, usize)>) -> Option<Instant> {
+    runs.sort_unstable();
+    let mut total = 0;
+    runs.into_iter().rev().find_map(|(last_used, units)| {
+        total += units;
+        (total > OPEN_UNITS_MAX).then_some(last_used)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn oldest_runs_are_evicted_when_their_open_units_exceed_the_limit() {
+        let (began, half) = (Instant::now(), OPEN_UNITS_MAX / 2);
+        let at = |seconds| began + Duration::from_secs(seconds);
+        assert_eq!(newest_excess(vec![(at(1), half), (at(2), half)]), None);
+        assert_eq!(newest_excess(vec![(at(2), half), (at(0), 1), (at(3), 1), (at(1), half)]), Some(at(1)));
     }
 }
