@@ -13,11 +13,12 @@ use orbit_wire::node::Stall;
 use tokio::time::Instant;
 
 use super::outbox_lanes::visit_first_messages;
-use crate::context::{Attempt, Context, STALLS_MAX};
+use crate::context::{Attempt, Context, Reason, STALLS_MAX};
 use crate::error::Result;
 use crate::failure::of_storage;
 use crate::settings::millis;
 use crate::shard::Shard;
+use crate::storage::schedule;
 use crate::storage::table::{self, Timer};
 
 const SCANS_PER_TIMEOUT: u32 = 6;
@@ -83,7 +84,10 @@ fn publish(context: &Context, stalled: Vec<(String, String, Instant)>) {
             continue;
         }
         let known = context.stalls.get(&execution_id);
-        if known.is_none() && context.set_aside.reason(&execution_id).is_none() {
+        let reason = context.set_aside.reason(&execution_id);
+        // The overdue work of an execution that is set aside is only a symptom.
+        let cause = reason.as_ref().map_or(cause, Reason::clause);
+        if known.is_none() && reason.is_none() {
             tracing::warn!(execution = execution_id, cause, "an execution is stalled");
         }
         let since_ms = known.map_or(now_ms.saturating_sub(millis(since.elapsed())), |known| known.since_ms);
@@ -93,7 +97,19 @@ fn publish(context: &Context, stalled: Vec<(String, String, Instant)>) {
 }
 
 fn find_due_work(context: &Context, reader: &Reader<'_>, due: &mut Vec<DueWork>) -> Result<()> {
-    find_split_decisions(reader, due).and(find_timers(context, reader, due)).and(find_messages(reader, due))
+    let of_executions = find_split_decisions(reader, due).and(find_timers(context, reader, due));
+    of_executions.and(find_messages(reader, due)).and(find_schedule(context, reader, due))
+}
+
+/// Adds the schedule that has been due the longest.
+fn find_schedule(context: &Context, reader: &Reader<'_>, due: &mut Vec<DueWork>) -> Result<()> {
+    if let Some((due_ms, id)) =
+        schedule::due_from(reader, (0, ""), 1)?.pop_if(|first| first.0 <= context.group.now_ms())
+    {
+        let (execution_id, cause) = (format!("schedule/{id}"), "its next occurrence is overdue".to_owned());
+        due.push(DueWork { identity: format!("{execution_id}/{due_ms}").into(), execution_id, cause });
+    }
+    Ok(())
 }
 
 fn find_split_decisions(reader: &Reader<'_>, due: &mut Vec<DueWork>) -> Result<()> {

@@ -58,6 +58,18 @@ impl Reason {
         Some(format!("its next event cannot be committed: {message}{remedy}"))
     }
 
+    /// A short form of the cause, for lists.
+    pub(crate) fn clause(&self) -> String {
+        match self {
+            Self::Slow => "a slow decision is still running".to_owned(),
+            Self::Starved => "it waits for the slow decisions of other executions".to_owned(),
+            Self::Abandoned => "a slow decision was abandoned".to_owned(),
+            Self::Panicked(error) => format!("it hit an internal error: {error}"),
+            Self::KilledNode => "the leader's process died twice while running its rules".to_owned(),
+            Self::CommitRefused { .. } => self.refused_commit().unwrap_or_default(),
+        }
+    }
+
     pub(crate) fn cause(&self) -> String {
         match self {
             Self::Slow => format!(

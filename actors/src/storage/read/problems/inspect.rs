@@ -181,7 +181,7 @@ impl<'a> Inspector<'a> {
             };
             found.add(ProblemKind::InternalError, message, Some(Code::Internal.as_str()), head.updated_at_ms);
         } else if let Some(stall) = context.stalls.get(run.id) {
-            found.add(ProblemKind::Stalled, &format!("Stalled: {}", excerpt(&stall.cause)), None, stall.since_ms);
+            found.add(ProblemKind::Stalled, &format!("No progress: {}", excerpt(&stall.cause)), None, stall.since_ms);
         }
         if let Some(refused) = refused_migration(&found.record) {
             let message = format!("Could not continue on version {}: {}", refused.version, excerpt(&refused.message));
