@@ -28,6 +28,7 @@ use crate::failure::of_storage;
 use crate::format;
 use crate::limit::Catalog;
 use crate::peer::PeerClient;
+use crate::storage::catalog::CatalogCache;
 use crate::storage::table;
 use cache::Cache;
 use index::Index;
@@ -51,7 +52,7 @@ pub(crate) struct Definitions {
     index: Arc<Mutex<Index>>,
     /// Memory of the summaries in the index.
     summary_bytes: Arc<tokio::sync::Mutex<usize>>,
-    limits: Arc<Mutex<Arc<Catalog>>>,
+    limits: Arc<CatalogCache<Catalog>>,
     read_index: shared_read::SharedRead,
 }
 

@@ -7,7 +7,9 @@ use orbit_wire::store::write::Op;
 use super::{Findings, Rule, Scope};
 use crate::error::Result;
 use crate::failure::of_storage;
+use crate::storage::catalog::MetadataCatalog;
 use crate::storage::webhooks;
+use crate::webhook::Catalog;
 
 const CHUNK_ROWS: usize = 500;
 
@@ -28,7 +30,7 @@ pub(super) fn scan_chunk(reader: &Reader<'_>, from: Vec<u8>, findings: &mut Find
 
 /// Checks the webhooks in the metadata group.
 pub(super) fn check_catalog(meta: &Reader<'_>, findings: &mut Findings) {
-    let catalog = webhooks::catalog(meta).unwrap_or_else(|error| {
+    let catalog = Catalog::read(meta).unwrap_or_else(|error| {
         findings.add(Rule::Webhook, Scope::SHARD, "webhooks", error.message, "readable webhooks");
         Default::default()
     });

@@ -1,23 +1,16 @@
 //! This node's view of the limits.
 
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 
 use super::Definitions;
 use crate::error::Result;
 use crate::limit::Catalog;
-use crate::storage::limits;
+use crate::storage::catalog::MetadataCatalog;
 
 impl Definitions {
     /// The limits in the local replica. It reads one row unless they have changed.
     pub(crate) fn limits(&self) -> Result<Arc<Catalog>> {
-        self.meta.read(|reader| {
-            let revision = limits::revision(reader)?;
-            let mut cached = self.limits.lock().unwrap_or_else(PoisonError::into_inner);
-            if cached.revision < revision {
-                *cached = Arc::new(limits::catalog(reader)?);
-            }
-            Ok(Arc::clone(&cached))
-        })
+        self.meta.read(|reader| self.limits.get(reader, |_| {}))
     }
 
     /// The limits at a revision that another node has seen, or at a later one.
@@ -34,7 +27,7 @@ impl Definitions {
     pub(crate) async fn limits_changed(&self, revision: u64) {
         loop {
             let applied = self.meta.read(|reader| reader.applied()).ok().flatten();
-            if self.meta.read(limits::revision).is_ok_and(|current| current > revision) {
+            if self.meta.read(Catalog::read_revision).is_ok_and(|current| current > revision) {
                 return;
             }
             if self.meta.wait_applied(applied.map_or(0, |applied| applied.log_id.index + 1)).await.is_none() {

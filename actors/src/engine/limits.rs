@@ -16,6 +16,7 @@ use prost::Message;
 
 use super::EngineCore;
 use super::definitions::check_writable;
+use super::update::{commit_record, update_with_retry};
 use crate::cluster::members;
 use crate::definitions::Definitions;
 use crate::error::{Code, Error, Result};
@@ -24,14 +25,12 @@ use crate::format;
 use crate::limit::settings::{self, refused};
 use crate::limit::{Catalog, KEY_BYTES_MAX, Limit, Target};
 use crate::routing::Router;
-use crate::storage::{limits, table};
+use crate::storage::table;
 
 /// Maximum number of limits in a cluster.
 pub const LIMITS_MAX: usize = 200;
 /// Maximum stored size of all limits. Every node reloads them after a change, and one response lists them.
 const CATALOG_BYTES_MAX: usize = 1 << 20;
-/// Maximum attempts of a conditional write.
-const ATTEMPTS_MAX: usize = 100;
 /// Maximum time that a change waits for the nodes to apply it.
 const ANNOUNCE_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -59,16 +58,17 @@ impl EngineCore {
         settings::check_name(&request.name)?;
         let (router, name, given) = (self.router()?, request.name.clone(), request.settings.clone());
         let parse = move || settings::parse(&given.unwrap_or_default()).map(|record| Limit::new(name, record));
-        let mut limit = self.compile_within_budget(request.encoded_len(), parse).await??;
+        let limit = self.compile_within_budget(request.encoded_len(), parse).await??;
         check_scope(&limit, scope)?;
         let unused = unused_warning(&limit, &router.definitions).await?;
-        let warnings = unused.into_iter().chain(override_warning(&limit.record)).collect();
-        for _ in 0..ATTEMPTS_MAX {
+        let warnings: Vec<_> = unused.into_iter().chain(override_warning(&limit.record)).collect();
+        let attempt = || async {
             let (catalog, meta) = (current(&router).await?, router.definitions.meta());
             let cluster = meta.read(|reader| reader.get(&table::cluster())).map_err(of_storage)?;
             format::require(format::LIMITS, cluster.as_deref())?;
             let old = find(&catalog, &limit.name, scope)?.map(|old| &old.record);
             check_revision(request, old)?;
+            let mut limit = limit.clone();
             limit.record = next_record(limit.record, old, catalog.revision + 1, meta.now_ms());
             let outcome = if old == Some(&limit.record) {
                 // Announce the revision anyway: this request may repeat a change that was committed but not announced.
@@ -78,13 +78,17 @@ impl EngineCore {
                 check_size(&catalog, &limit)?;
                 check_writable(&router)?;
                 if !request.dry_run && !commit(&router, catalog.revision, &limit.name, Some(&limit.record)).await? {
-                    continue;
+                    return Ok(None);
                 }
                 if old.is_some() { "updated" } else { "created" }
             };
-            return Ok(pb::SetLimitResponse { limit: Some(settings::view(&limit)), outcome: outcome.into(), warnings });
-        }
-        Err(contended())
+            Ok(Some(pb::SetLimitResponse {
+                limit: Some(settings::view(&limit)),
+                outcome: outcome.into(),
+                warnings: warnings.clone(),
+            }))
+        };
+        update_with_retry("the limits are", attempt).await
     }
 
     pub async fn limits_in(&self, scope: &Scope<'_>) -> Result<pb::ListLimitsResponse> {
@@ -116,14 +120,13 @@ impl EngineCore {
     pub async fn delete_limit_in(&self, name: &str, scope: &Scope<'_>) -> Result<()> {
         settings::check_name(name)?;
         let router = self.router()?;
-        for _ in 0..ATTEMPTS_MAX {
+        let attempt = || async {
             let catalog = current(&router).await?;
             find(&catalog, name, scope)?.ok_or_else(|| missing(name))?;
-            if commit(&router, catalog.revision, name, None).await? {
-                return Ok(());
-            }
-        }
-        Err(contended())
+            let is_applied = commit(&router, catalog.revision, name, None).await?;
+            Ok(is_applied.then_some(()))
+        };
+        update_with_retry("the limits are", attempt).await
     }
 }
 
@@ -151,18 +154,11 @@ fn next_record(new: LimitRecord, old: Option<&LimitRecord>, revision: u64, now_m
 
 /// Writes or deletes a limit. Returns false if the limits are no longer at `revision`.
 async fn commit(router: &Router, revision: u64, name: &str, record: Option<&LimitRecord>) -> Result<bool> {
-    let parts = vec![limits::change_part(revision, name, record)];
-    match router.peers.propose(router.definitions.meta(), "", parts).await {
-        Ok(applied) if applied.contains(&false) => Ok(false),
-        Ok(_) => {
-            announce(router, revision + 1).await;
-            Ok(true)
-        }
-        Err(Error { code: Code::OutcomeUnknown, .. }) => {
-            Err(Error::new(Code::OutcomeUnknown, format!("limit {name} may have been changed; read it, or retry")))
-        }
-        Err(error) => Err(error),
+    let is_applied = commit_record::<Catalog>(router, revision, name, record).await?;
+    if is_applied {
+        announce(router, revision + 1).await;
     }
+    Ok(is_applied)
 }
 
 /// Waits until the reachable nodes have a revision, so that it applies to work that starts after the response.
@@ -210,10 +206,6 @@ fn check_size(catalog: &Catalog, limit: &Limit) -> Result<()> {
 
 fn missing(name: &str) -> Error {
     Error::new(Code::NotFound, format!("there is no limit {name}; check the name"))
-}
-
-fn contended() -> Error {
-    Error::new(Code::Overloaded, "the limits are changing too often; retry later")
 }
 
 /// A warning if the concurrency is 0, but overrides still let some keys run.

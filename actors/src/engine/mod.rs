@@ -7,6 +7,7 @@
 //! - `status`, `telemetry`, `ownership`: health, trace ids and lookups for access control
 //! - `open`: start-up; shutdown is in this file; `replica_manager`: creates and deletes replicas
 //! - `peer_server`: passes requests from other nodes to the layers below
+//! - `update`: conditional writes
 //! - `typed`: the released handle, which names its environment
 
 use std::fmt;
@@ -52,6 +53,7 @@ mod status;
 pub(crate) mod stream;
 mod telemetry;
 mod typed;
+mod update;
 mod versions;
 mod warnings;
 mod webhooks;

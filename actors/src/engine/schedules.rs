@@ -14,6 +14,7 @@ use orbit_wire::engine::ScheduleSettings;
 use workflow::command::{self, Run};
 
 use super::EngineCore;
+use super::update::update_with_retry;
 use crate::error::{Code, Error, Result};
 use crate::failure::of_refusal;
 use crate::format;
@@ -22,8 +23,6 @@ use crate::schedule::settings::{self, Desired};
 use crate::schedule::{Schedule, view};
 use crate::storage::schedule::StoredSchedule;
 
-/// Maximum attempts of a conditional write.
-const ATTEMPTS_MAX: usize = 100;
 /// A page ends at this size, which keeps its JSON form within the response size limit.
 const PAGE_BYTES_MAX: usize = 1 << 20;
 /// Maximum time that a trigger waits for its execution to exist.
@@ -39,11 +38,11 @@ impl EngineCore {
         request: pb::CreateScheduleRequest,
         scope: &ScheduleScope<'_>,
     ) -> Result<pb::Schedule> {
-        let (id, mut desired) = (&request.schedule_id, Desired::parse(&request)?);
+        let (id, desired) = (&request.schedule_id, Desired::parse(&request)?);
         let shard = self.schedule_shard(id)?;
         check_scope(id, &desired.settings, scope)?;
         shard.require_format(format::SCHEDULES)?;
-        for _ in 0..ATTEMPTS_MAX {
+        let attempt = || async {
             let (stored, change) = match shard.schedule(id).await? {
                 (None, now_ms) => {
                     self.check_start(id, &desired.settings, &desired.input, now_ms).await?;
@@ -51,11 +50,12 @@ impl EngineCore {
                 }
                 (Some(mut stored), now_ms) => {
                     check_scope(id, &stored.schedule.settings, scope)?;
+                    let mut desired = desired.clone();
                     desired.settings.paused = request.paused.unwrap_or(stored.schedule.settings.paused);
                     if desired.is_met_by(&stored.schedule) {
                         (stored, "unchanged")
                     } else if request.replace {
-                        self.edit(&mut stored.schedule, desired.clone(), now_ms).await?;
+                        self.edit(&mut stored.schedule, desired, now_ms).await?;
                         (stored, "updated")
                     } else {
                         let message = format!("schedule {id} exists with other settings");
@@ -63,11 +63,10 @@ impl EngineCore {
                     }
                 }
             };
-            if shard.write_schedules(std::slice::from_ref(&stored)).await? {
-                return Ok(pb::Schedule { change: Some(change.to_owned()), ..stored.schedule.view() });
-            }
-        }
-        Err(contended(id))
+            let is_applied = shard.write_schedules(std::slice::from_ref(&stored)).await?;
+            Ok(is_applied.then(|| pb::Schedule { change: Some(change.to_owned()), ..stored.schedule.view() }))
+        };
+        update_with_retry(&format!("schedule {id} is"), attempt).await
     }
 
     pub async fn update_schedule(
@@ -76,7 +75,7 @@ impl EngineCore {
         scope: &ScheduleScope<'_>,
     ) -> Result<pb::Schedule> {
         let id = &request.schedule_id;
-        for _ in 0..ATTEMPTS_MAX {
+        let attempt = || async {
             let (shard, mut stored, now_ms) = self.read_schedule(id, scope).await?;
             let revision = stored.schedule.state.revision;
             if let Some(stale) = request.revision.filter(|expected| *expected != revision) {
@@ -91,11 +90,10 @@ impl EngineCore {
                 // Pausing a paused schedule stops its backfills.
                 stored.schedule.discard_waiting(now_ms)?;
             }
-            if shard.write_schedules(std::slice::from_ref(&stored)).await? {
-                return Ok(stored.schedule.view());
-            }
-        }
-        Err(contended(id))
+            let is_applied = shard.write_schedules(std::slice::from_ref(&stored)).await?;
+            Ok(is_applied.then(|| stored.schedule.view()))
+        };
+        update_with_retry(&format!("schedule {id} is"), attempt).await
     }
 
     pub async fn schedule(&self, id: &str, scope: &ScheduleScope<'_>) -> Result<pb::Schedule> {
@@ -128,13 +126,12 @@ impl EngineCore {
     }
 
     pub async fn delete_schedule(&self, id: &str, scope: &ScheduleScope<'_>) -> Result<()> {
-        for _ in 0..ATTEMPTS_MAX {
+        let attempt = || async {
             let (shard, stored, _) = self.read_schedule(id, scope).await?;
-            if shard.delete_schedule(&stored).await? {
-                return Ok(());
-            }
-        }
-        Err(contended(id))
+            let is_applied = shard.delete_schedule(&stored).await?;
+            Ok(is_applied.then_some(()))
+        };
+        update_with_retry(&format!("schedule {id} is"), attempt).await
     }
 
     /// Starts an execution now, and returns its id.
@@ -164,17 +161,17 @@ impl EngineCore {
         scope: &ScheduleScope<'_>,
         change: impl Fn(&mut Schedule, u64) -> Result<T>,
     ) -> Result<T> {
-        for attempt in 0..ATTEMPTS_MAX {
+        let checked = tokio::sync::OnceCell::new();
+        let attempt = || async {
             let (shard, mut stored, now_ms) = self.read_schedule(id, scope).await?;
-            if attempt == 0 {
-                self.check_start(id, &stored.schedule.settings, &stored.schedule.input, now_ms).await?;
-            }
+            checked
+                .get_or_try_init(|| self.check_start(id, &stored.schedule.settings, &stored.schedule.input, now_ms))
+                .await?;
             let result = change(&mut stored.schedule, now_ms)?;
-            if shard.write_schedules(&[stored]).await? {
-                return Ok(result);
-            }
-        }
-        Err(contended(id))
+            let is_applied = shard.write_schedules(&[stored]).await?;
+            Ok(is_applied.then_some(result))
+        };
+        update_with_retry(&format!("schedule {id} is"), attempt).await
     }
 
     async fn edit(&self, schedule: &mut Schedule, desired: Desired, now_ms: u64) -> Result<()> {
@@ -222,8 +219,4 @@ fn check_scope(id: &str, settings: &ScheduleSettings, scope: &ScheduleScope<'_>)
         return Ok(());
     }
     Err(Error::new(Code::Forbidden, format!("the caller may not access the workflow of schedule {id}")))
-}
-
-fn contended(id: &str) -> Error {
-    Error::new(Code::Overloaded, format!("schedule {id} is changing too often; retry later"))
 }

@@ -9,18 +9,17 @@ use orbit_wire::engine::WebhookRecord;
 
 use super::EngineCore;
 use super::definitions::check_writable;
+use super::update::{commit_record, update_with_retry};
 use crate::cluster::members;
 use crate::error::{Code, Error, Result};
 use crate::failure::of_storage;
 use crate::format;
 use crate::routing::Router;
-use crate::storage::{table, webhooks};
+use crate::storage::table;
 use crate::webhook::{Catalog, Webhook, settings};
 
 /// Maximum number of webhooks in a cluster. Every node keeps them in memory, and one response lists them.
 const WEBHOOKS_MAX: usize = 200;
-/// Maximum attempts of a conditional write.
-const ATTEMPTS_MAX: usize = 100;
 
 impl EngineCore {
     /// Validates and normalizes all settings except those of the signature.
@@ -41,21 +40,20 @@ impl EngineCore {
     ) -> Result<Option<WebhookRecord>, X> {
         settings::check_name(name)?;
         let router = self.router()?;
-        for _ in 0..ATTEMPTS_MAX {
+        let attempt = || async {
             let catalog = router.current_webhooks().await?;
             let (old, now_ms) = (catalog.webhooks.get(name).map(Arc::as_ref), router.now_ms());
             let new = change(old, now_ms)?;
             if new.as_ref() == old.map(|old| &old.record) {
-                return Ok(new);
+                return Ok(Some(new));
             }
             let revision = catalog.revision + 1;
             let (id, created_at_ms) = old.map_or((revision, now_ms), |old| (old.record.id, old.record.created_at_ms));
             let new = new.map(|new| WebhookRecord { id, revision, created_at_ms, updated_at_ms: now_ms, ..new });
-            if commit(&router, &catalog, name, new.as_ref()).await? {
-                return Ok(new);
-            }
-        }
-        Err(Error::new(Code::Overloaded, "the webhooks are changing too often; retry later").into())
+            let is_applied = commit(&router, &catalog, name, new.as_ref()).await?;
+            Ok(is_applied.then_some(new))
+        };
+        update_with_retry("the webhooks are", attempt).await
     }
 
     /// All webhooks, ordered by name.
@@ -99,10 +97,5 @@ async fn commit(router: &Router, catalog: &Catalog, name: &str, record: Option<&
             return Err(Error::new(Code::InvalidRequest, message));
         }
     }
-    match router.peers.propose(meta, "", vec![webhooks::change_part(catalog.revision, name, record)]).await {
-        Err(Error { code: Code::OutcomeUnknown, .. }) => {
-            Err(Error::new(Code::OutcomeUnknown, format!("webhook {name} may have been changed; read it")))
-        }
-        applied => Ok(applied? == [true]),
-    }
+    commit_record::<Catalog>(router, catalog.revision, name, record).await
 }

@@ -27,7 +27,7 @@ pub(crate) enum Target<'a> {
     Workflow(&'a str),
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Limit {
     pub(crate) name: String,
     pub(crate) record: LimitRecord,

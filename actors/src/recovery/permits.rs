@@ -15,22 +15,23 @@ use crate::failure::of_storage;
 use crate::id::{ShardId, shard_of};
 use crate::limit::Catalog;
 use crate::permits::{Ledger, Progress, request, revision_of};
-use crate::storage::{claims, limits, permits, table};
+use crate::storage::catalog::MetadataCatalog;
+use crate::storage::{claims, permits, table};
 
 const REQUESTS_PER_COMMIT: usize = 2_000;
 
 pub(super) async fn reconcile(meta: &GroupHandle, shards: &[Replica]) -> Result<()> {
     // The cast is lossless: the shard count is a `u16`.
     let mut found =
-        Survey { shards: shards.len() as u16, revision: meta.read(limits::revision)?, requests: BTreeMap::new() };
+        Survey { shards: shards.len() as u16, revision: meta.read(Catalog::read_revision)?, requests: BTreeMap::new() };
     for Replica { group, .. } in shards {
         commit(group, group.read(|reader| found.add_shard(reader))?).await?;
     }
     if found.revision == 0 {
         return Ok(());
     }
-    commit(meta, new_revision(&meta.read(limits::catalog)?, found.revision)).await?;
-    let catalog = meta.read(limits::catalog)?;
+    commit(meta, new_revision(&meta.read(Catalog::read)?, found.revision)).await?;
+    let catalog = meta.read(Catalog::read)?;
     for (owner, requests) in found.requests {
         rebuild(&shards[usize::from(owner)].group, &catalog, requests).await?;
     }
@@ -100,9 +101,9 @@ impl Survey {
 fn new_revision(catalog: &Catalog, highest: u64) -> Vec<Write> {
     let changes = catalog.limits.iter().flat_map(|limit| {
         let record = LimitRecord { revision: highest + 1, ..limit.record.clone() };
-        limits::change_part(highest, &limit.name, Some(&record)).writes
+        Catalog::change_part(highest, &limit.name, Some(&record)).writes
     });
-    changes.chain([limits::put_revision(highest + 1)]).collect()
+    changes.chain([Catalog::put_revision(highest + 1)]).collect()
 }
 
 /// Runs an owner's ledger. All holders precede the waiters, so that only permits which are free are granted.

@@ -6,7 +6,8 @@
 //! - `read_cancellation`: stops a forwarded read whose caller has left
 //! - `forward`: finds the leader and retries; `leader`: handles a request there; `wire`: its protobuf form
 //! - `epoch`: backup epochs and cuts; `schedules`: reads and writes of schedules
-//! - `list`: lists and counts over all shards; `limits`: the holders and waiters of limits; `topics`: keyed signals
+//! - `list`: lists and counts over all shards; `limits`: the holders and waiters of limits
+//! - `topics`: keyed signals; `refresh`: the quorum read that unauthenticated requests share
 //! - `webhooks`: the cached webhooks, and their deliveries
 //! - `results`: sends task results to the leader, together with the worker's free slots
 //! - `worker_directory`: shares worker sessions and demand between nodes
@@ -23,7 +24,7 @@ use crate::id::{ShardId, shard_of};
 use crate::peer::PeerClient;
 use crate::settings::{Settings, millis};
 use crate::telemetry::Telemetry;
-use crate::webhook::refresh::SharedRefresh;
+use refresh::SharedRefresh;
 use worker_directory::WorkerDirectory;
 
 mod client;
@@ -40,6 +41,7 @@ pub(crate) mod query;
 mod queues;
 mod read_cancellation;
 mod reads;
+mod refresh;
 mod registrations;
 mod replicas;
 mod results;

@@ -15,11 +15,12 @@ use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 
 use super::list::{first_items, merge_first};
+use super::refresh::SharedRefresh;
 use super::{LocalReplica, ReadRegistry, Router, ScatterRead, ShardClient, ShardRead};
 use crate::error::Result;
 use crate::failure::read_only;
+use crate::storage::catalog::CatalogCache;
 use crate::storage::webhooks;
-use crate::webhook::refresh::SharedRefresh;
 use crate::webhook::{Catalog, Webhook};
 use crate::wire_format::Proto;
 
@@ -35,48 +36,39 @@ pub(crate) fn register(reads: &mut ReadRegistry) {
 
 #[derive(Default)]
 pub(crate) struct WebhookState {
-    cache: Mutex<Cache>,
+    catalog: CatalogCache<Catalog>,
+    refusals: Mutex<Refusals>,
     refresh: SharedRefresh,
     sequence: AtomicU64,
 }
 
-#[derive(Default)]
-struct Cache {
-    catalog: Arc<Catalog>,
-    /// The requests that were not stored, by webhook id, newest first.
-    refusals: BTreeMap<u64, VecDeque<WebhookDelivery>>,
-}
+/// The requests that were not stored, by webhook id, newest first.
+type Refusals = BTreeMap<u64, VecDeque<WebhookDelivery>>;
 
 impl WebhookState {
-    fn cache(&self) -> MutexGuard<'_, Cache> {
-        self.cache.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock_refusals(&self) -> MutexGuard<'_, Refusals> {
+        self.refusals.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(crate) fn add_refusal(&self, webhook: &Webhook, refusal: WebhookDelivery) {
-        let mut cache = self.cache();
-        let refusals = cache.refusals.entry(webhook.record.id).or_default();
+        let mut all = self.lock_refusals();
+        let refusals = all.entry(webhook.record.id).or_default();
         refusals.push_front(refusal);
         refusals.truncate(REFUSALS_MAX);
     }
 
     pub(crate) fn refusals(&self, id: u64) -> ListWebhookDeliveriesResponse {
-        ListWebhookDeliveriesResponse { deliveries: self.cache().refusals.get(&id).cloned().unwrap_or_default().into() }
+        ListWebhookDeliveriesResponse { deliveries: self.lock_refusals().get(&id).cloned().unwrap_or_default().into() }
     }
 }
 
 impl Router {
     /// The webhooks in the local replica. It reads one row unless they have changed.
     pub(crate) fn local_webhooks(&self) -> Result<Arc<Catalog>> {
-        self.definitions.meta().read(|reader| {
-            let revision = webhooks::revision(reader)?;
-            let mut cache = self.webhooks.cache();
-            if cache.catalog.revision < revision {
-                let catalog = webhooks::catalog(reader)?;
-                cache.refusals.retain(|id, _| catalog.webhooks.values().any(|webhook| webhook.record.id == *id));
-                cache.catalog = Arc::new(catalog);
-            }
-            Ok(Arc::clone(&cache.catalog))
-        })
+        let forget_deleted = |catalog: &Catalog| {
+            self.webhooks.lock_refusals().retain(|id, _| catalog.webhooks.values().any(|one| one.record.id == *id));
+        };
+        self.definitions.meta().read(|reader| self.webhooks.catalog.get(reader, forget_deleted))
     }
 
     /// Reads the webhooks linearizably.

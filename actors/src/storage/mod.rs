@@ -5,6 +5,7 @@
 //! - `payloads`: the large payloads of a run; `annotations`: its migrations and its origin
 //! - `search_index`, `expiry`: the indexes for lists and retention
 //! - `batch`: records of batch operations; `schedule`: schedules and their due index; `backup`: epochs and progress
+//! - `catalog`: named records that share a revision
 //! - `limits`: limits; `permits`: their holders and waiters; `claims`: the permits of each task and execution
 //! - `webhooks`: webhooks and their deliveries; `placement`: where the replicas of each shard belong
 //! - `topics`: correlation keys; `completions`: the tokens of deferred tasks
@@ -21,11 +22,12 @@ pub(crate) mod annotations;
 pub(crate) mod awaited;
 pub(crate) mod backup;
 pub(crate) mod batch;
+pub(crate) mod catalog;
 pub(crate) mod claims;
 pub(crate) mod completions;
 pub(crate) mod expiry;
 pub(crate) mod index;
-pub(crate) mod limits;
+mod limits;
 pub(crate) mod payloads;
 pub(crate) mod permits;
 pub(crate) mod placement;

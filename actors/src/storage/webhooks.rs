@@ -9,7 +9,6 @@
 //!
 //! A receipt says that a delivery has had its effect. Rows of table 24 are written once, each with an expiry hint.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -19,48 +18,32 @@ use orbit_raft::state_store::key::{Table, ordered};
 use orbit_raft::state_store::read::Reader;
 use orbit_raft::{NodeId, Part, Write};
 use orbit_wire::api::WebhookDelivery;
-use orbit_wire::engine::{WebhookDeliveryRecord, WebhookRecord, WebhookRevision};
+use orbit_wire::engine::{WebhookDeliveryRecord, WebhookRecord};
 
+use super::catalog::MetadataCatalog;
 use super::expiry::{self, Subject};
 use super::table::{self, put, table};
 use crate::error::Result;
 use crate::failure::of_storage;
 use crate::webhook::{Catalog, Webhook};
 
-const WEBHOOKS: Table = table(39);
 const DELIVERIES: Table = table(24);
 /// Lifetimes of the rows. They are part of the format, because the consistency check derives the hints from them.
 const LOG_RETENTION_MS: u64 = 7 * 86_400_000;
 const RECEIPT_RETENTION_MS: u64 = 30 * 86_400_000;
 
-fn webhook_key(name: &str) -> Vec<u8> {
-    ordered(WEBHOOKS, &[b"w", name.as_bytes()].concat())
-}
+impl MetadataCatalog for Catalog {
+    type Record = WebhookRecord;
+    const NOUN: &'static str = "webhook";
+    const NAME: &'static str = "webhooks";
+    const TABLE: Table = table(39);
+    const TAG: u8 = b'w';
+    const PART: PartKind = PartKind::Webhook;
 
-fn revision_key() -> Vec<u8> {
-    ordered(WEBHOOKS, b"r")
-}
-
-/// The revision of the webhooks. It is 0 until the first one is created.
-pub(crate) fn revision(reader: &Reader<'_>) -> Result<u64> {
-    Ok(table::get::<WebhookRevision>(reader, "webhooks", &revision_key())?.unwrap_or_default().revision)
-}
-
-pub(crate) fn catalog(reader: &Reader<'_>) -> Result<Catalog> {
-    let (prefix, mut webhooks) = (webhook_key(""), BTreeMap::new());
-    for (key, row) in reader.range(&KeyRange::prefix(&prefix), usize::MAX).map_err(of_storage)? {
-        let name = String::from_utf8_lossy(&key[prefix.len()..]).into_owned();
-        let record = table::decode("webhooks", &row).map_err(of_storage)?;
-        webhooks.insert(name.clone(), Arc::new(Webhook::new(name, record)));
+    fn from_records(revision: u64, records: Vec<(String, WebhookRecord)>) -> Self {
+        let webhooks = records.into_iter().map(|(name, record)| (name.clone(), Arc::new(Webhook::new(name, record))));
+        Self { revision, webhooks: webhooks.collect() }
     }
-    Ok(Catalog { revision: revision(reader)?, webhooks })
-}
-
-/// The part that writes or deletes a webhook and increments the revision, if that still equals `revision`.
-pub(crate) fn change_part(revision: u64, name: &str, record: Option<&WebhookRecord>) -> Part {
-    let row = |revision| table::encode(&WebhookRevision { revision });
-    let writes = vec![table::put_or_delete(webhook_key(name), record), put(revision_key(), row(revision + 1))];
-    super::part_if(PartKind::Webhook, revision_key(), (revision > 0).then(|| row(revision)), writes)
 }
 
 pub(crate) fn all_deliveries() -> KeyRange {

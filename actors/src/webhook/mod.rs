@@ -1,7 +1,7 @@
 //! Webhooks and the identity of their deliveries (decision 0606). The gateway checks the signatures.
 //!
 //! - `mapping`: the expressions that turn a request into a start or a signal; `headers`: the header names in them
-//! - `settings`: validation; `refresh`: the quorum read that unauthenticated requests share
+//! - `settings`: validation
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -16,7 +16,6 @@ use mapping::Mapping;
 
 pub(crate) mod headers;
 pub(crate) mod mapping;
-pub(crate) mod refresh;
 pub(crate) mod settings;
 
 /// A stored webhook.

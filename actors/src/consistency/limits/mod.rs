@@ -18,8 +18,10 @@ use orbit_raft::state_store::read::Reader;
 use super::{Findings, Rule, Scope};
 use crate::error::Result;
 use crate::failure::of_storage;
+use crate::limit::Catalog;
 use crate::routing::Router;
 use crate::storage;
+use crate::storage::catalog::MetadataCatalog;
 use links::Link;
 
 pub(super) use claims::check_run;
@@ -72,7 +74,7 @@ impl LimitCheck {
         router.peers.read_index(meta, None).await?;
         let mut report =
             |found: String, expected: &str| findings.add(Rule::Limit, Scope::SHARD, "limits", found, expected);
-        match meta.read(storage::limits::catalog) {
+        match meta.read(Catalog::read) {
             Err(error) => report(error.message, "readable limits"),
             Ok(catalog) => {
                 let records = || catalog.limits.iter().map(|limit| &limit.record);
