@@ -5,7 +5,7 @@ import globals from "globals";
 import typescript from "typescript-eslint";
 
 export default defineConfig(
-  { ignores: ["dist"] },
+  { ignores: ["dist", "src/gen"] },
   js.configs.recommended,
   typescript.configs.recommended,
   svelte.configs.recommended,

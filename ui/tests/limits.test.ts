@@ -1,7 +1,7 @@
 // Concurrency and rate limits. Each test has workflows and limits of its own.
 import assert from "node:assert/strict";
 import { after } from "node:test";
-import type { LimitDetails, LimitSettings } from "../src/pages/limits/types.ts";
+import type { GetLimitResponse, SetLimitRequest } from "../src/lib/schemas.ts";
 import { MARKUP } from "./fixture/seed.ts";
 import { startShop } from "./fixture/shop.ts";
 import { accessFlags, READER_TOKEN, signIn } from "./support/access.ts";
@@ -13,12 +13,12 @@ const PER_CUSTOMER = { key: "input.customer", concurrency: 1 };
 const { client, uiTest, stop } = await startShop(accessFlags("own", ["read"]));
 after(stop);
 
-const setLimit = (name: string, settings: LimitSettings) =>
+const setLimit = (name: string, settings: SetLimitRequest) =>
   client.send("PUT", `limits/${name}`, JSON.stringify(settings));
-const getLimit = async (name: string) => (await client.get<LimitDetails>(`limits/${name}`)).limit;
+const getLimit = async (name: string) => (await client.get<GetLimitResponse>(`limits/${name}`)).limit;
 
 /** Starts `NAME-1`, `NAME-2` and so on. They reach the limit in that order. */
-async function seed(name: string, settings: LimitSettings, customers: (string | undefined)[]) {
+async function seed(name: string, settings: SetLimitRequest, customers: (string | undefined)[]) {
   // No worker serves the task, so each holder keeps its permit.
   const steps = [{ id: "work", task: name, input: "${input}" }];
   await client.post("workflows", { name, version: "1.0.0", tasks: { [name]: { version: "1.0.0" } }, steps });

@@ -1,8 +1,8 @@
 // The dry run of a bulk action. It fixes the ids that the batch acts on.
 import { get, send } from "../lib/api";
+import type { Executions } from "../lib/schemas";
 import { session } from "../lib/session.svelte";
 import type { Filter } from "../pages/executions/filter";
-import type { ExecutionPage } from "../pages/executions/types";
 import type { BulkAction } from "./actions";
 
 export interface BulkRequest {
@@ -53,7 +53,7 @@ async function listMatches(filter: Filter, task: string | undefined): Promise<Pr
   const ids: string[] = [];
   let cursor: string | undefined;
   for (let pages = 0; pages < MAX_PAGES; pages++) {
-    const page: ExecutionPage = await get("executions", { ...filter, limit: 1000, cursor });
+    const page: Executions = await get("executions", { ...filter, limit: 1000, cursor });
     for (const { execution_id, problems = [] } of page.executions ?? []) {
       const hasTask = problems.some(({ kind, task_name }) => kind === filter.problem && task_name === task);
       if (!task || hasTask) ids.push(execution_id);

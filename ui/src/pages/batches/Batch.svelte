@@ -12,16 +12,16 @@
   import { formatCount, formatDuration } from "../../lib/format";
   import { resource, type Resource } from "../../lib/resource.svelte";
   import { href } from "../../lib/router.svelte";
+  import type { BatchMessage } from "../../lib/schemas";
   import { canCall } from "../../lib/session.svelte";
   import ExecutionLink from "../executions/ExecutionLink.svelte";
   import BatchProgress from "./BatchProgress.svelte";
   import BatchStatus from "./BatchStatus.svelte";
-  import type { Batch } from "./types";
 
   let { id }: { id: string } = $props();
 
   const path = $derived(`batches/${encodeURIComponent(id)}`);
-  const batch: Resource<Batch> = resource((signal) => get(path, {}, signal), {
+  const batch: Resource<BatchMessage> = resource((signal) => get(path, {}, signal), {
     intervalMs: () => (running ? 1000 : undefined),
   });
   const running = $derived(batch.data?.status === "RUNNING");

@@ -1,8 +1,8 @@
 <script lang="ts">
   import { formatCount } from "../../lib/format";
-  import type { Batch } from "./types";
+  import type { BatchMessage } from "../../lib/schemas";
 
-  let { batch }: { batch: Batch } = $props();
+  let { batch }: { batch: BatchMessage } = $props();
 
   const processed = $derived(batch.done + batch.failed);
   // The total is counted at the start, and can be a lower bound.

@@ -1,8 +1,8 @@
 <script lang="ts">
   import Status from "../../components/Status.svelte";
-  import type { Batch } from "./types";
+  import type { BatchMessage } from "../../lib/schemas";
 
-  let { batch }: { batch: Batch } = $props();
+  let { batch }: { batch: BatchMessage } = $props();
 </script>
 
 {#if batch.stopped}

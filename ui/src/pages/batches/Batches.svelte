@@ -8,13 +8,13 @@
   import { get } from "../../lib/api";
   import { resource } from "../../lib/resource.svelte";
   import { href, route } from "../../lib/router.svelte";
+  import type { ListBatchesResponse } from "../../lib/schemas";
   import Pager from "../executions/Pager.svelte";
   import BatchProgress from "./BatchProgress.svelte";
   import BatchStatus from "./BatchStatus.svelte";
-  import type { BatchPage } from "./types";
 
   const cursor = $derived(route.query.get("cursor") ?? undefined);
-  const page = resource((signal) => get<BatchPage>("batches", { cursor }, signal), { intervalMs: 3000 });
+  const page = resource((signal) => get<ListBatchesResponse>("batches", { cursor }, signal), { intervalMs: 3000 });
 </script>
 
 <Page title="Batches" subtitle="Bulk actions on executions, newest first.">

@@ -3,8 +3,8 @@
   import Status from "../../components/Status.svelte";
   import Time from "../../components/Time.svelte";
   import { formatBytes, formatCount } from "../../lib/format";
+  import type { Backup } from "../../lib/schemas";
   import { canCall } from "../../lib/session.svelte";
-  import type { Backup } from "./types";
   import VerifyDialog from "./VerifyDialog.svelte";
 
   let { backups, cluster, target }: { backups: Backup[]; cluster?: string; target?: string } = $props();

@@ -9,14 +9,14 @@
   import { get, send } from "../../lib/api";
   import { resource, type Resource } from "../../lib/resource.svelte";
   import { route, setQuery } from "../../lib/router.svelte";
+  import type { Backup, ListBackupsResponse } from "../../lib/schemas";
   import { canCall } from "../../lib/session.svelte";
   import { toast } from "../../lib/toast.svelte";
   import BackupTable from "./BackupTable.svelte";
   import PruneDialog from "./PruneDialog.svelte";
-  import type { Backup, BackupList } from "./types";
 
   const target = $derived(route.query.get("target") || undefined);
-  const list: Resource<BackupList> = resource((signal) => get("backups", { target }, signal), { intervalMs });
+  const list: Resource<ListBackupsResponse> = resource((signal) => get("backups", { target }, signal), { intervalMs });
   let open = $state<"create" | "prune">();
   const onclose = () => (open = undefined);
 

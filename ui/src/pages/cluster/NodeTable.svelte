@@ -3,8 +3,8 @@
   import Status from "../../components/Status.svelte";
   import Time from "../../components/Time.svelte";
   import { formatDuration } from "../../lib/format";
+  import type { ClusterNode, NodePlacement } from "../../lib/schemas";
   import { urgentFirst } from "./placement";
-  import type { ClusterNode, NodePlacement } from "./types";
 
   let { nodes, stale }: { nodes: (ClusterNode & { placed?: NodePlacement })[]; stale: boolean } = $props();
   const items = $derived(urgentFirst(nodes, (node) => node.leaving || nodeStatus(node).status !== "healthy"));

@@ -7,8 +7,8 @@
   import { get } from "../../lib/api";
   import { formatCount, formatDuration, plural } from "../../lib/format";
   import { resource } from "../../lib/resource.svelte";
+  import type { ClusterPlan } from "../../lib/schemas";
   import { blockers } from "./placement";
-  import type { Plan } from "./types";
 
   const CHANGES: Record<string, string> = {
     learn: "Add as a learner",
@@ -21,7 +21,7 @@
   };
 
   let { nodeName }: { nodeName: (id: number) => string } = $props();
-  const plan = resource((signal) => get<Plan>("cluster/plan", {}, signal), { intervalMs: 5000 });
+  const plan = resource((signal) => get<ClusterPlan>("cluster/plan", {}, signal), { intervalMs: 5000 });
   const group = (shard?: number) => (typeof shard === "number" ? `Shard ${shard}` : "Metadata");
 </script>
 

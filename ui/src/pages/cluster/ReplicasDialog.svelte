@@ -5,8 +5,8 @@
   import Banner from "../../components/Banner.svelte";
   import { send } from "../../lib/api";
   import { plural } from "../../lib/format";
+  import type { ClusterPlacement } from "../../lib/schemas";
   import { toast } from "../../lib/toast.svelte";
-  import type { Placement } from "./types";
 
   const CHOICES = [
     [1, "A stopped node stops its shards, and a lost disk loses their data."],
@@ -14,7 +14,8 @@
     [5, "A shard survives two failed nodes."],
   ] as const;
 
-  let { placement, onchange, onclose }: { placement: Placement; onchange: () => void; onclose: () => void } = $props();
+  let { placement, onchange, onclose }: { placement: ClusterPlacement; onchange: () => void; onclose: () => void } =
+    $props();
   // While every node stores every shard, a shard has three voters.
   const current = $derived(placement.replicas ?? 3);
   let replicas = $state(untrack(() => current));

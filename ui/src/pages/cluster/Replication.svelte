@@ -7,12 +7,12 @@
   import Status from "../../components/Status.svelte";
   import { plural } from "../../lib/format";
   import type { Resource } from "../../lib/resource.svelte";
+  import type { ClusterPlacement } from "../../lib/schemas";
   import { canCall } from "../../lib/session.svelte";
   import { urgentFirst, zoneTotals } from "./placement";
   import ReplicasDialog from "./ReplicasDialog.svelte";
-  import type { Placement } from "./types";
 
-  let { placement }: { placement: Resource<Placement> } = $props();
+  let { placement }: { placement: Resource<ClusterPlacement> } = $props();
   let changing = $state(false);
   const zones = $derived(urgentFirst(zoneTotals(placement.data?.nodes ?? []), (zone) => zone.down > 0));
 </script>

@@ -7,9 +7,9 @@
   import { get } from "../../lib/api";
   import { formatBytes } from "../../lib/format";
   import { resource } from "../../lib/resource.svelte";
+  import type { Restore } from "../../lib/schemas";
   import { canCall } from "../../lib/session.svelte";
   import ResumeDialog from "./ResumeDialog.svelte";
-  import type { Restore } from "./types";
 
   const current = resource((signal) => get<Restore>("cluster/restore", {}, signal), { intervalMs: 5000 });
   const restore = $derived(current.data);

@@ -6,8 +6,8 @@
   import { send } from "../../lib/api";
   import { formatCount } from "../../lib/format";
   import { resource } from "../../lib/resource.svelte";
+  import type { PendingWork } from "../../lib/schemas";
   import { toast } from "../../lib/toast.svelte";
-  import type { PendingWork } from "./types";
 
   const WORK = {
     overdue_timers: "Timers that fire",

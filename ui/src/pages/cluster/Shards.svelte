@@ -5,9 +5,9 @@
   import Status from "../../components/Status.svelte";
   import { formatCount } from "../../lib/format";
   import type { Health } from "../../lib/health";
+  import type { ClusterNode, ShardReplicas } from "../../lib/schemas";
   import { nodesIn, urgentFirst } from "./placement";
   import { shardFault } from "./shard";
-  import type { ClusterNode, ShardReplicas } from "./types";
 
   interface Props {
     health: Health;

@@ -8,16 +8,16 @@
   import { orbit } from "../../lib/cli";
   import { getHealth } from "../../lib/health";
   import { resource } from "../../lib/resource.svelte";
+  import type { Cluster, ClusterPlacement } from "../../lib/schemas";
   import NodeTable from "./NodeTable.svelte";
   import Rebalancing from "./Rebalancing.svelte";
   import Replication from "./Replication.svelte";
   import { shardFault } from "./shard";
   import Shards from "./Shards.svelte";
-  import type { Cluster, Placement } from "./types";
 
   const cluster = resource((signal) => get<Cluster>("cluster", {}, signal), { intervalMs: 5000 });
   const health = resource(getHealth, { intervalMs: 5000 });
-  const placement = resource((signal) => get<Placement>("cluster/placement", {}, signal), { intervalMs: 5000 });
+  const placement = resource((signal) => get<ClusterPlacement>("cluster/placement", {}, signal), { intervalMs: 5000 });
   const placed = (id: number) => placement.data?.nodes.find(({ node }) => node === id);
   const nodes = $derived((cluster.data?.nodes ?? []).map((node) => ({ ...node, placed: placed(node.id) })));
   const down = $derived(nodes.filter((node) => !node.answers).map((node) => node.id));

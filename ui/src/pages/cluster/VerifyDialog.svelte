@@ -5,13 +5,13 @@
   import Banner from "../../components/Banner.svelte";
   import { send } from "../../lib/api";
   import { formatBytes, plural } from "../../lib/format";
-  import type { Verification } from "./types";
+  import type { VerifyBackupResponse } from "../../lib/schemas";
 
   const TIMEOUT_MS = 3_600_000;
 
   let { id, target, onclose }: { id: string; target?: string; onclose: () => void } = $props();
   const verify = () =>
-    send<Verification>("POST", `backups/${encodeURIComponent(id)}/verify`, { target }, {}, TIMEOUT_MS);
+    send<VerifyBackupResponse>("POST", `backups/${encodeURIComponent(id)}/verify`, { target }, {}, TIMEOUT_MS);
   let verification = $state(verify());
 </script>
 

@@ -1,6 +1,6 @@
 // Views of the placement of replicas.
 
-import type { Move, NodePlacement, ShardReplicas } from "./types";
+import type { NodePlacement, PlannedMove, ShardReplicas } from "../../lib/schemas";
 
 /** Totals per zone, ordered by name. Nodes without a zone have the empty name. */
 export function zoneTotals(nodes: NodePlacement[]) {
@@ -26,7 +26,7 @@ export function urgentFirst<T>(items: T[], urgency: (item: T) => number | boolea
 }
 
 /** Each reason that blocks a move, with the number of groups that it blocks. The most common is first. */
-export function blockers(moves: Move[]) {
+export function blockers(moves: PlannedMove[]) {
   const reasons = [...new Set(moves.flatMap((move) => move.waits_for ?? []))].map((reason) => ({
     reason,
     groups: new Set(moves.filter((move) => move.waits_for === reason).map((move) => move.shard)).size,

@@ -2,10 +2,10 @@
 <script lang="ts">
   import Message from "../../components/Message.svelte";
   import { href } from "../../lib/router.svelte";
+  import type { Annotation } from "../../lib/schemas";
   import { canCall } from "../../lib/session.svelte";
   import { diffLink } from "../workflows/load";
   import { getRun } from "./run.svelte";
-  import type { Annotation } from "./types";
 
   let { annotation }: { annotation: Annotation } = $props();
   const run = getRun();

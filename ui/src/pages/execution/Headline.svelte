@@ -4,6 +4,7 @@
   import { get } from "../../lib/api";
   import { formatCount } from "../../lib/format";
   import { href } from "../../lib/router.svelte";
+  import type { Explanation } from "../../lib/schemas";
   import { canCall } from "../../lib/session.svelte";
   import { statusStyle } from "../../lib/status";
   import AwaitedLimit from "../limits/AwaitedLimit.svelte";
@@ -12,7 +13,6 @@
   import { hasFailed, suggestedAction, wasCompensated } from "./actions/rules";
   import { getRun } from "./run.svelte";
   import { selectUnit } from "./selection.svelte";
-  import type { Explanation } from "./types";
   import UnitList from "./unit/UnitList.svelte";
 
   const run = getRun();

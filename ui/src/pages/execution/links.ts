@@ -1,4 +1,4 @@
-import type { Explanation } from "./types";
+import type { Explanation } from "../../lib/schemas";
 
 /** Log lines are not written at the exact time of their events. */
 const MARGIN_MS = 60_000;

@@ -4,10 +4,10 @@ import { untrack } from "svelte";
 import { on } from "svelte/events";
 import { SvelteMap } from "svelte/reactivity";
 import type { Json } from "../../lib/json";
+import type { ExecutionUpdate } from "../../lib/schemas";
 import { canCall, session } from "../../lib/session.svelte";
 import { subscribe } from "../../lib/stream";
 import type { Run } from "./run.svelte";
-import type { ExecutionUpdate } from "./types";
 
 export class LiveUpdates {
   connected = $state(false);

@@ -7,11 +7,11 @@ import { orbit } from "../../lib/cli";
 import { shellQuote } from "../../lib/format";
 import { resource, type Resource } from "../../lib/resource.svelte";
 import { route } from "../../lib/router.svelte";
+import type { Explanation } from "../../lib/schemas";
 import { canCall } from "../../lib/session.svelte";
 import { isPossible, operationOf, type Action } from "./actions/rules";
 import { LiveUpdates } from "./live.svelte";
 import { indexSteps } from "./steps";
-import type { Explanation } from "./types";
 
 const POLL_MS = 2000;
 /** Shortest pause between reloads. All events within it share one. */

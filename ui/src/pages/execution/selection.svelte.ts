@@ -1,8 +1,8 @@
 // The selected unit or step. It lives in the URL.
 
 import { route, setQuery } from "../../lib/router.svelte";
+import type { StepSummary } from "../../lib/schemas";
 import { stepOf } from "./keys";
-import type { StepSummary } from "./types";
 
 class Selection {
   readonly unit = $derived(route.query.get("unit") || undefined);

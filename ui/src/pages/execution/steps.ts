@@ -2,7 +2,7 @@
 
 import type { Step, WorkflowDocument } from "../../graph/document";
 import { formatCount } from "../../lib/format";
-import type { StepSummary, UnitSummary } from "./types";
+import type { StepSummary, UnitSummary } from "../../lib/schemas";
 
 const BY_URGENCY =
   "SUSPENDED FAILED RETRY_WAIT DISPATCHED RUNNING SCHEDULED WAITING PENDING CANCELLED SUCCEEDED SKIPPED".split(" ");

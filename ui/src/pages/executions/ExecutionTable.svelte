@@ -6,29 +6,29 @@
   import { formatDuration } from "../../lib/format";
   import { formatJson } from "../../lib/json";
   import { setQuery } from "../../lib/router.svelte";
+  import type { Summary } from "../../lib/schemas";
   import ExecutionLink from "./ExecutionLink.svelte";
-  import type { ExecutionSummary } from "./types";
 
   interface Props {
-    rows: ExecutionSummary[];
+    rows: Summary[];
     columns?: string[];
     /** Absent if the order is fixed. */
     oldestFirst?: boolean;
     /** The selected executions by id. Absent if the caller has no bulk action. */
-    selection?: SvelteMap<string, ExecutionSummary>;
+    selection?: SvelteMap<string, Summary>;
   }
   let { rows, columns = [], oldestFirst, selection }: Props = $props();
 
   const selectedHere = $derived(rows.filter((row) => selection?.has(row.execution_id)).length);
 
-  function select(changed: ExecutionSummary[], selected: boolean) {
+  function select(changed: Summary[], selected: boolean) {
     for (const row of changed) {
       if (selected) selection?.set(row.execution_id, row);
       else selection?.delete(row.execution_id);
     }
   }
 
-  function attribute({ attributes = {} }: ExecutionSummary, name: string): string {
+  function attribute({ attributes = {} }: Summary, name: string): string {
     const value = Object.hasOwn(attributes, name) ? attributes[name] : "–";
     return typeof value === "string" ? value : formatJson(value);
   }

@@ -10,12 +10,12 @@
   import { formatCount } from "../../lib/format";
   import { resource } from "../../lib/resource.svelte";
   import { href, route } from "../../lib/router.svelte";
+  import type { Counted, Summary } from "../../lib/schemas";
   import ExecutionTable from "./ExecutionTable.svelte";
   import { possibleStatuses, readFilter, STATUSES, type Filter } from "./filter";
   import Filters from "./Filters.svelte";
   import { loadPage } from "./load";
   import Pager from "./Pager.svelte";
-  import type { Count, ExecutionSummary } from "./types";
 
   // Text compares by value, so a change of page or columns does not count as a new filter.
   const filterText = $derived(JSON.stringify(readFilter(route.query)));
@@ -28,7 +28,7 @@
   // Each filter starts with an empty selection.
   const selection = $derived.by(() => {
     void filter;
-    return new SvelteMap<string, ExecutionSummary>();
+    return new SvelteMap<string, Summary>();
   });
   let request = $state.raw<BulkRequest>();
 
@@ -36,7 +36,7 @@
   const page = resource((signal) => loadPage({ ...filter, cursor, oldest_first: String(oldestFirst) }, signal), {
     intervalMs: () => (selection.size > 0 || request ? undefined : 5000),
   });
-  const count = resource((signal) => get<Count>("executions:count", filter, signal), { intervalMs: 10_000 });
+  const count = resource((signal) => get<Counted>("executions:count", filter, signal), { intervalMs: 10_000 });
 
   const rows = $derived(page.data?.executions ?? []);
   const attributes = $derived(

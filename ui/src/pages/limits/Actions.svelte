@@ -6,10 +6,10 @@
   import { orbit } from "../../lib/cli";
   import { plural } from "../../lib/format";
   import { href, navigate } from "../../lib/router.svelte";
+  import type { Limit } from "../../lib/schemas";
   import { canCall } from "../../lib/session.svelte";
   import { toast } from "../../lib/toast.svelte";
   import EditDialog from "./EditDialog.svelte";
-  import type { Limit } from "./types";
 
   let { limit, onchange }: { limit: Limit; onchange: () => void } = $props();
   let open = $state<"edit" | "delete">();

@@ -3,12 +3,12 @@
   import Time from "../../components/Time.svelte";
   import { formatCount } from "../../lib/format";
   import { href } from "../../lib/router.svelte";
+  import type { LimitWait } from "../../lib/schemas";
   import { session } from "../../lib/session.svelte";
   import HolderLinks from "./HolderLinks.svelte";
   import KeyLink from "./KeyLink.svelte";
   import { formatKey } from "../../lib/keys";
   import { formatCapacity } from "./labels";
-  import type { LimitWait } from "./types";
 
   let { wait }: { wait: LimitWait } = $props();
   const { name, key, key_error, usage } = $derived(wait);

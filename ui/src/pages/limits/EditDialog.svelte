@@ -7,11 +7,11 @@
   import TextField from "../../components/TextField.svelte";
   import { send } from "../../lib/api";
   import { watchDryRun } from "../../lib/dryRun.svelte";
+  import type { Limit } from "../../lib/schemas";
   import { toast } from "../../lib/toast.svelte";
   import { toDraft, toSettings } from "./draft";
   import { formatCapacity, WHEN_FULL } from "./labels";
   import OverrideFields from "./OverrideFields.svelte";
-  import type { Limit } from "./types";
 
   type SetResponse = { limit: Omit<Limit, "usage">; warnings?: string[] };
 

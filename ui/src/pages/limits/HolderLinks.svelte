@@ -2,7 +2,7 @@
 <script lang="ts">
   import { formatCount, plural } from "../../lib/format";
   import { href } from "../../lib/router.svelte";
-  import type { LimitKey } from "./types";
+  import type { LimitKey } from "../../lib/schemas";
 
   let { usage, first }: { usage: LimitKey; first: number } = $props();
   const shown = $derived(usage.holders?.slice(0, first) ?? []);

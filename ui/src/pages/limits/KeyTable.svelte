@@ -6,11 +6,11 @@
   import Table from "../../components/Table.svelte";
   import { formatCount } from "../../lib/format";
   import { href } from "../../lib/router.svelte";
+  import type { Limit, LimitKey } from "../../lib/schemas";
   import { can } from "../../lib/session.svelte";
   import HolderLinks from "./HolderLinks.svelte";
   import KeyLink from "./KeyLink.svelte";
   import { formatCapacity } from "./labels";
-  import type { Limit, LimitKey } from "./types";
 
   const KEY_BYTES_MAX = 256;
 

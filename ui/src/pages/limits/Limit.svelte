@@ -9,6 +9,7 @@
   import { formatCount } from "../../lib/format";
   import { resource } from "../../lib/resource.svelte";
   import { href, route } from "../../lib/router.svelte";
+  import type { GetLimitResponse } from "../../lib/schemas";
   import Actions from "./Actions.svelte";
   import KeyLink from "./KeyLink.svelte";
   import KeyTable from "./KeyTable.svelte";
@@ -16,14 +17,13 @@
   import PartialUsage from "./PartialUsage.svelte";
   import Permits from "./Permits.svelte";
   import Settings from "./Settings.svelte";
-  import type { LimitDetails } from "./types";
 
   let { id }: { id: string } = $props();
   const current = resource((signal) => load(route.query.get("key") ?? undefined, signal), { intervalMs: 3000 });
   const deleted = $derived(current.error?.code === "LIMIT_NOT_FOUND");
 
-  async function load(key: string | undefined, signal: AbortSignal): Promise<LimitDetails & { selected?: string }> {
-    const details = await get<LimitDetails>(`limits/${encodeURIComponent(id)}`, { key }, signal);
+  async function load(key: string | undefined, signal: AbortSignal): Promise<GetLimitResponse & { selected?: string }> {
+    const details = await get<GetLimitResponse>(`limits/${encodeURIComponent(id)}`, { key }, signal);
     // A link to a key can outlive the key expression.
     return key && !details.limit.settings.key ? load(undefined, signal) : { ...details, selected: key };
   }

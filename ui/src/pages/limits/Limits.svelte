@@ -10,11 +10,11 @@
   import { formatCount } from "../../lib/format";
   import { resource } from "../../lib/resource.svelte";
   import { href, navigate } from "../../lib/router.svelte";
+  import type { Limit } from "../../lib/schemas";
   import { canCall, session } from "../../lib/session.svelte";
   import EditDialog from "./EditDialog.svelte";
   import { formatCapacity, limitStatus } from "./labels";
   import PartialUsage from "./PartialUsage.svelte";
-  import type { Limit } from "./types";
 
   const list = resource((signal) => get<{ limits?: Limit[] }>("limits", {}, signal), { intervalMs: 5000 });
   const isScoped = $derived(!session.caller?.workflows?.includes("*"));

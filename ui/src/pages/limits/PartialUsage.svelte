@@ -1,7 +1,7 @@
 <!-- @component A warning if the use of a limit is only partly known. -->
 <script lang="ts">
   import Banner from "../../components/Banner.svelte";
-  import type { Limit } from "./types";
+  import type { Limit } from "../../lib/schemas";
 
   let { limits }: { limits: Limit[] } = $props();
 </script>

@@ -5,8 +5,8 @@
   import LongTable from "../../components/LongTable.svelte";
   import Time from "../../components/Time.svelte";
   import { formatCount } from "../../lib/format";
+  import type { LimitKey, Permit } from "../../lib/schemas";
   import ExecutionLink from "../executions/ExecutionLink.svelte";
-  import type { LimitKey, Permit } from "./types";
 
   let { usage }: { usage?: LimitKey } = $props();
 </script>

@@ -4,9 +4,9 @@
   import LongTable from "../../components/LongTable.svelte";
   import Time from "../../components/Time.svelte";
   import { href } from "../../lib/router.svelte";
+  import type { Limit } from "../../lib/schemas";
   import KeyLink from "./KeyLink.svelte";
   import { formatCapacity, WHEN_FULL } from "./labels";
-  import type { Limit } from "./types";
 
   let { limit }: { limit: Limit } = $props();
   const { name, settings } = $derived(limit);

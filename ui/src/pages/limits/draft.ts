@@ -1,13 +1,13 @@
 // The fields of the limit form, and the settings that they become.
 
 import { formatKey, parseKey } from "../../lib/keys";
-import type { Capacity, LimitSettings } from "./types";
+import type { LimitOverride, LimitSettings } from "../../lib/schemas";
 
 export type Draft = ReturnType<typeof toDraft>;
 export type OverrideDraft = ReturnType<typeof toOverrideDraft>;
-type CapacityDraft = Record<keyof Capacity, string>;
+type CapacityDraft = Record<keyof LimitOverride, string>;
 
-export function toDraft(settings: LimitSettings = {}) {
+export function toDraft(settings: Partial<LimitSettings> = {}) {
   return {
     kind: settings.workflow ? "workflow" : "task",
     target: settings.workflow ?? settings.task ?? "",
@@ -19,17 +19,17 @@ export function toDraft(settings: LimitSettings = {}) {
 }
 
 /** One row of overrides. `savedKey` is absent in a new row. */
-export function toOverrideDraft(savedKey?: string, capacity: Capacity = {}) {
+export function toOverrideDraft(savedKey?: string, capacity: LimitOverride = {}) {
   return { savedKey, key: savedKey ?? "", ...toCapacityDraft(capacity) };
 }
 
-function toCapacityDraft({ concurrency, rate = "", burst }: Capacity): CapacityDraft {
+function toCapacityDraft({ concurrency, rate = "", burst }: LimitOverride): CapacityDraft {
   return { concurrency: String(concurrency ?? ""), rate, burst: String(burst ?? "") };
 }
 
 /** Throws on the mistakes that a request cannot express. The node checks the rest. */
 export function toSettings(draft: Draft): LimitSettings {
-  const overrides = new Map<string, Capacity>();
+  const overrides = new Map<string, LimitOverride>();
   for (const row of draft.overrides) {
     if (!row.key.trim()) throw new Error('Each override needs a key. For the empty key, enter "".');
     const key = parseKey(row.key);
@@ -45,7 +45,7 @@ export function toSettings(draft: Draft): LimitSettings {
   };
 }
 
-function toCapacity({ concurrency, rate, burst }: CapacityDraft): Capacity {
+function toCapacity({ concurrency, rate, burst }: CapacityDraft): LimitOverride {
   return {
     concurrency: toCount("Concurrency", concurrency.trim()),
     rate: rate.trim() || undefined,

@@ -1,7 +1,7 @@
 // The settings and the use of limits, in words.
 
 import { formatCount } from "../../lib/format";
-import type { Capacity, Limit } from "./types";
+import type { Limit, LimitOverride } from "../../lib/schemas";
 
 /** The key that all work shares whose key expression fails. */
 export const INVALID_KEY = "(invalid)";
@@ -13,7 +13,7 @@ export const WHEN_FULL: Record<string, string> = {
 };
 
 /** A capacity, such as `20 at once, 50/s, burst 10`. */
-export function formatCapacity({ concurrency, rate, burst = 1 }: Capacity): string {
+export function formatCapacity({ concurrency, rate, burst = 1 }: LimitOverride): string {
   const parts = [
     concurrency !== undefined && `${formatCount(concurrency)} at once`,
     rate,

@@ -2,11 +2,11 @@
 <script lang="ts">
   import Card from "../../components/Card.svelte";
   import { href } from "../../lib/router.svelte";
+  import type { Summary } from "../../lib/schemas";
   import ExecutionTable from "../executions/ExecutionTable.svelte";
   import type { Filter } from "../executions/filter";
-  import type { ExecutionSummary } from "../executions/types";
 
-  let { rows, scope }: { rows: ExecutionSummary[]; scope: Filter } = $props();
+  let { rows, scope }: { rows: Summary[]; scope: Filter } = $props();
 </script>
 
 <Card title="Latest executions">

@@ -3,13 +3,13 @@
   import Command from "../../components/Command.svelte";
   import { orbit } from "../../lib/cli";
   import { shellQuote } from "../../lib/format";
-  import type { Queue } from "./types";
+  import type { QueueSummary } from "../../lib/schemas";
 
-  let { task, queues }: { task: string; queues: Queue[] } = $props();
+  let { task, queues }: { task: string; queues: QueueSummary[] } = $props();
 
   // The queues tell the version and the language, but not every caller may read them.
   const unserved = $derived(queues.filter((queue) => queue.task_name === task && !queue.workers));
-  const needs: Partial<Queue>[] = $derived(unserved.length > 0 ? unserved : [{}]);
+  const needs: Partial<QueueSummary>[] = $derived(unserved.length > 0 ? unserved : [{}]);
 </script>
 
 {#each needs as { contract_version, language }, index (index)}

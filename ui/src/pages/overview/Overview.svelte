@@ -9,6 +9,7 @@
   import { formatCount } from "../../lib/format";
   import { resource } from "../../lib/resource.svelte";
   import { href, route, setQuery } from "../../lib/router.svelte";
+  import type { Cluster, QueueSummary } from "../../lib/schemas";
   import { can } from "../../lib/session.svelte";
   import type { Filter } from "../executions/filter";
   import { loadWorkflows } from "../workflows/load";
@@ -18,7 +19,6 @@
   import ProblemCard from "./ProblemCard.svelte";
   import Tiles from "./Tiles.svelte";
   import { byUrgency, isComplete, isStuck } from "./triage";
-  import type { Cluster, Queue } from "./types";
 
   const PERIODS = [
     { id: "", label: "Failures of any age" },
@@ -36,12 +36,15 @@
   const needsQueues = $derived(can("inspect") && affected.some((group) => group.kind === "no_worker"));
 
   const workflows = resource(loadWorkflows, { intervalMs: 30_000 });
-  const cluster = resource<Cluster>(async (signal) => (can("inspect") ? get("cluster", {}, signal) : {}), {
+  const cluster = resource<Partial<Cluster>>(async (signal) => (can("inspect") ? get("cluster", {}, signal) : {}), {
     intervalMs: 15_000,
   });
-  const queues = resource<{ queues?: Queue[] }>(async (signal) => (needsQueues ? get("queues", {}, signal) : {}), {
-    intervalMs: 15_000,
-  });
+  const queues = resource<{ queues?: QueueSummary[] }>(
+    async (signal) => (needsQueues ? get("queues", {}, signal) : {}),
+    {
+      intervalMs: 15_000,
+    },
+  );
   const clusterRuns = $derived(cluster.data && !cluster.error && !cluster.data.paused);
 
   /** The list filter that matches a group as it is shown. */

@@ -6,17 +6,17 @@
   import Time from "../../components/Time.svelte";
   import { formatCount, plural } from "../../lib/format";
   import { href } from "../../lib/router.svelte";
+  import type { ProblemCause, ProblemGroup, QueueSummary } from "../../lib/schemas";
   import { statusStyle } from "../../lib/status";
   import ExecutionLink from "../executions/ExecutionLink.svelte";
   import type { Filter } from "../executions/filter";
   import MissingWorker from "./MissingWorker.svelte";
   import { REMEDIES } from "./remedies";
-  import type { ProblemCause, ProblemGroup, Queue } from "./types";
 
   interface Props {
     group: ProblemGroup;
     filter: Filter;
-    queues: Queue[];
+    queues: QueueSummary[];
     onaction: (request: BulkRequest) => void;
   }
   let { group, filter, queues, onaction }: Props = $props();

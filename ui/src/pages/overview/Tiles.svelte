@@ -3,9 +3,9 @@
   import Icon from "../../components/Icon.svelte";
   import { formatCount } from "../../lib/format";
   import { href } from "../../lib/router.svelte";
+  import type { ProblemGroup } from "../../lib/schemas";
   import { statusStyle } from "../../lib/status";
   import type { Filter } from "../executions/filter";
-  import type { ProblemGroup } from "./types";
 
   let { groups, filterOf }: { groups: ProblemGroup[]; filterOf: (kind: string) => Filter } = $props();
 </script>

@@ -1,7 +1,6 @@
 import { get } from "../../lib/api";
+import type { Counted, Executions, ListProblemsResponse } from "../../lib/schemas";
 import type { Filter } from "../executions/filter";
-import type { Count, ExecutionPage } from "../executions/types";
-import type { Problems } from "./types";
 
 const LATEST = 8;
 
@@ -9,11 +8,11 @@ export async function loadOverview(workflow: string | undefined, periodMs: numbe
   const scope: Filter = workflow ? { workflow } : {};
   const failedSinceMs = periodMs && Date.now() - periodMs;
   const [problems, stuck, unfinished, newest] = await Promise.all([
-    get<Problems>("problems", { ...scope, failed_since_ms: failedSinceMs }, signal),
+    get<ListProblemsResponse>("problems", { ...scope, failed_since_ms: failedSinceMs }, signal),
     // An execution can be in several groups, so their sum would be too high.
-    get<Count>("executions:count", { ...scope, problem: "stuck" }, signal),
-    get<Count>("executions:count", { ...scope, statuses: "RUNNING,PAUSED" }, signal),
-    get<ExecutionPage>("executions", { ...scope, limit: LATEST }, signal),
+    get<Counted>("executions:count", { ...scope, problem: "stuck" }, signal),
+    get<Counted>("executions:count", { ...scope, statuses: "RUNNING,PAUSED" }, signal),
+    get<Executions>("executions", { ...scope, limit: LATEST }, signal),
   ]);
   const latest = newest.executions ?? [];
   const isEmpty = !workflow && !latest.length && !newest.next_cursor;

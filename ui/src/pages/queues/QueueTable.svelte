@@ -3,11 +3,11 @@
   import Status from "../../components/Status.svelte";
   import { formatCount, formatDuration } from "../../lib/format";
   import { href } from "../../lib/router.svelte";
+  import type { QueueSummary } from "../../lib/schemas";
   import { queueStatus } from "./queue";
-  import type { Queue } from "./types";
 
-  let { queues }: { queues: Queue[] } = $props();
-  const key = (queue: Queue) => `${queue.task_name} ${queue.contract_version} ${queue.language}`;
+  let { queues }: { queues: QueueSummary[] } = $props();
+  const key = (queue: QueueSummary) => `${queue.task_name} ${queue.contract_version} ${queue.language}`;
 </script>
 
 <LongTable label="Queues" items={queues} {key} first={10}>

@@ -11,17 +11,17 @@
   import { formatCount, formatDuration, plural } from "../../lib/format";
   import { resource } from "../../lib/resource.svelte";
   import { href, route, setQuery } from "../../lib/router.svelte";
+  import type { ListQueuesResponse, QueueSummary, WorkerSummary } from "../../lib/schemas";
   import { can } from "../../lib/session.svelte";
   import { byUrgency, lacksWorker } from "./queue";
   import QueueTable from "./QueueTable.svelte";
-  import type { Queue, QueueList, Worker } from "./types";
   import WorkerTable from "./WorkerTable.svelte";
 
   const snapshot = resource(
     async (signal) => {
       const [{ queues = [], unreachable_nodes = [] }, { workers = [] }] = await Promise.all([
-        get<QueueList>("queues", {}, signal),
-        get<{ workers?: Worker[] }>("workers", {}, signal),
+        get<ListQueuesResponse>("queues", {}, signal),
+        get<{ workers?: WorkerSummary[] }>("workers", {}, signal),
       ]);
       workers.sort((a, b) => Number(!a.online) - Number(!b.online));
       return { queues: queues.sort(byUrgency), workers, unreachable: unreachable_nodes };
@@ -33,7 +33,7 @@
   const setFilter = (task: string) => setQuery({ task: task || undefined }, { replace: true });
   const matches = (item: { task_name: string }) => item.task_name.toLowerCase().includes(filter.trim().toLowerCase());
 
-  function figures(queues: Queue[], workers: Worker[]) {
+  function figures(queues: QueueSummary[], workers: WorkerSummary[]) {
     const atLeast = queues.some((queue) => queue.at_least);
     const waiting = queues.reduce((sum, queue) => sum + queue.backlog, 0);
     const longest = queues.reduce((max, queue) => Math.max(max, queue.oldest_age_ms), 0);

@@ -3,9 +3,9 @@
   import Status from "../../components/Status.svelte";
   import Time from "../../components/Time.svelte";
   import { formatCount, plural } from "../../lib/format";
-  import type { Worker } from "./types";
+  import type { WorkerSummary } from "../../lib/schemas";
 
-  let { workers }: { workers: Worker[] } = $props();
+  let { workers }: { workers: WorkerSummary[] } = $props();
 </script>
 
 <LongTable label="Workers" items={workers} key={(worker) => worker.worker_id}>

@@ -6,11 +6,11 @@
   import { orbit } from "../../lib/cli";
   import { shellQuote } from "../../lib/format";
   import { href, navigate } from "../../lib/router.svelte";
+  import type { Schedule } from "../../lib/schemas";
   import { canCall } from "../../lib/session.svelte";
   import { toast } from "../../lib/toast.svelte";
   import BackfillDialog from "./BackfillDialog.svelte";
   import EditDialog from "./EditDialog.svelte";
-  import type { Schedule } from "./types";
 
   const LABELS = {
     trigger: "Trigger",

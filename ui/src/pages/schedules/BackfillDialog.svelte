@@ -7,10 +7,10 @@
   import { send } from "../../lib/api";
   import { formatCount, isoTime, plural } from "../../lib/format";
   import { resource } from "../../lib/resource.svelte";
+  import type { PreviewScheduleResponse, Schedule } from "../../lib/schemas";
   import { clock } from "../../lib/time.svelte";
   import { toast } from "../../lib/toast.svelte";
   import { formatInZone } from "./labels";
-  import type { Preview, Schedule } from "./types";
 
   const PREVIEW_MAX = 1000;
 
@@ -21,7 +21,7 @@
   const zone = $derived(clock.utc ? "UTC" : Intl.DateTimeFormat().resolvedOptions().timeZone);
   const [fromMs, toMs] = $derived([from, to].map((text) => Date.parse(clock.utc ? `${text}Z` : text)));
 
-  const preview = resource<Preview>(async () => {
+  const preview = resource<Partial<PreviewScheduleResponse>>(async () => {
     if (!(fromMs > 0)) return {};
     return send("POST", "schedules:preview", { cron, timezone, interval, after_ms: fromMs - 1, count: PREVIEW_MAX });
   });

@@ -6,12 +6,12 @@
   import TextField from "../../components/TextField.svelte";
   import { get, send } from "../../lib/api";
   import { resource } from "../../lib/resource.svelte";
+  import type { Schedule } from "../../lib/schemas";
   import { canCall } from "../../lib/session.svelte";
   import { toast } from "../../lib/toast.svelte";
   import { createRequest, timing, toDraft, updateRequest } from "./draft";
   import { OVERLAP_POLICIES } from "./labels";
   import TimingPreview from "./TimingPreview.svelte";
-  import type { Schedule } from "./types";
 
   type Catalog = { workflows?: { name: string; version: string; withdrawn_at_ms?: number }[] };
 

@@ -2,10 +2,10 @@
 <script lang="ts">
   import Banner from "../../components/Banner.svelte";
   import Time from "../../components/Time.svelte";
+  import type { PreviewScheduleResponse } from "../../lib/schemas";
   import { formatInZone } from "./labels";
-  import type { Preview } from "./types";
 
-  let { preview }: { preview: Preview & { timezone?: string } } = $props();
+  let { preview }: { preview: PreviewScheduleResponse & { timezone?: string } } = $props();
 </script>
 
 <ol>

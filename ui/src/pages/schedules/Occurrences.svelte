@@ -6,10 +6,10 @@
   import Table from "../../components/Table.svelte";
   import Time from "../../components/Time.svelte";
   import { href } from "../../lib/router.svelte";
+  import type { Schedule } from "../../lib/schemas";
   import { can } from "../../lib/session.svelte";
   import ExecutionLink from "../executions/ExecutionLink.svelte";
   import { CAUSES, formatInZone } from "./labels";
-  import type { Schedule } from "./types";
 
   let { schedule }: { schedule: Schedule } = $props();
   const { running = [], backlog = [], recent = [], buffered_at_ms } = $derived(schedule);

@@ -1,5 +1,5 @@
 <script lang="ts">
-  import type { Timing } from "./types";
+  import type { Timing } from "./draft";
 
   let { timing }: { timing: Timing } = $props();
 </script>

@@ -9,13 +9,13 @@
   import { get } from "../../lib/api";
   import { resource } from "../../lib/resource.svelte";
   import { href } from "../../lib/router.svelte";
+  import type { Schedule } from "../../lib/schemas";
   import { can } from "../../lib/session.svelte";
   import Actions from "./Actions.svelte";
   import { OVERLAP_POLICIES } from "./labels";
   import NextTimes from "./NextTimes.svelte";
   import Occurrences from "./Occurrences.svelte";
   import Repeats from "./Repeats.svelte";
-  import type { Schedule } from "./types";
 
   let { id }: { id: string } = $props();
   const current = resource((signal) => get<Schedule>(`schedules/${encodeURIComponent(id)}`, {}, signal), {

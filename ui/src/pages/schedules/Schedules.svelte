@@ -9,11 +9,11 @@
   import { get } from "../../lib/api";
   import { resource } from "../../lib/resource.svelte";
   import { href, navigate, route, setQuery } from "../../lib/router.svelte";
+  import type { Schedule } from "../../lib/schemas";
   import { canCall } from "../../lib/session.svelte";
   import EditDialog from "./EditDialog.svelte";
   import { formatInZone } from "./labels";
   import Repeats from "./Repeats.svelte";
-  import type { Schedule } from "./types";
 
   const workflow = $derived(route.query.get("workflow") || undefined);
   const cursor = $derived(route.query.get("cursor") || undefined);

@@ -2,8 +2,9 @@
 <script lang="ts">
   import { send } from "../../lib/api";
   import { resource } from "../../lib/resource.svelte";
+  import type { PreviewScheduleResponse } from "../../lib/schemas";
   import NextTimes from "./NextTimes.svelte";
-  import type { Preview, Timing } from "./types";
+  import type { Timing } from "./draft";
 
   const TYPING_PAUSE_MS = 350;
 
@@ -14,7 +15,10 @@
     if (!request.cron && !request.interval) return undefined;
     await new Promise((resolve) => setTimeout(resolve, TYPING_PAUSE_MS));
     signal.throwIfAborted();
-    return { ...(await send<Preview>("POST", "schedules:preview", request)), timezone: request.timezone };
+    return {
+      ...(await send<PreviewScheduleResponse>("POST", "schedules:preview", request)),
+      timezone: request.timezone,
+    };
   });
 </script>
 

@@ -1,7 +1,7 @@
 // The fields of the schedule form, and the requests that they become.
 
 import { formatJson, parseJson } from "../../lib/json";
-import type { Schedule, Timing } from "./types";
+import type { Schedule } from "../../lib/schemas";
 
 export type Draft = ReturnType<typeof toDraft>;
 
@@ -22,6 +22,8 @@ export function toDraft(schedule: Partial<Schedule> = {}) {
     priority: schedule.priority ?? 0,
   };
 }
+
+export type Timing = Pick<Schedule, "cron" | "timezone" | "interval">;
 
 export function timing(draft: Draft): Timing {
   if (draft.kind === "interval") return { interval: draft.interval.trim() };

@@ -8,9 +8,9 @@
   import { get } from "../../lib/api";
   import { resource } from "../../lib/resource.svelte";
   import { route, setQuery } from "../../lib/router.svelte";
+  import type { ListKeyedSignalsResponse } from "../../lib/schemas";
   import { can } from "../../lib/session.svelte";
   import SignalTable from "./SignalTable.svelte";
-  import type { KeyedSignalList } from "./types";
   import Waits from "./Waits.svelte";
 
   const KEY_BYTES_MAX = 1024;
@@ -23,10 +23,10 @@
   async function load(
     key: string | undefined,
     signal: AbortSignal,
-  ): Promise<Partial<KeyedSignalList> & { key?: string }> {
+  ): Promise<Partial<ListKeyedSignalsResponse> & { key?: string }> {
     if (!key && !can("list")) return {};
     const path = `signals/${encodeURIComponent(workflow)}`;
-    return { ...(await get<KeyedSignalList>(path, { key, limit: LIMIT }, signal)), key };
+    return { ...(await get<ListKeyedSignalsResponse>(path, { key, limit: LIMIT }, signal)), key };
   }
 </script>
 

@@ -4,9 +4,9 @@
   import Status from "../../components/Status.svelte";
   import Table from "../../components/Table.svelte";
   import Time from "../../components/Time.svelte";
+  import type { KeyedSignal } from "../../lib/schemas";
   import ExecutionLink from "../executions/ExecutionLink.svelte";
   import CorrelationKey from "./CorrelationKey.svelte";
-  import type { KeyedSignal } from "./types";
 
   let { workflow, signals }: { workflow: string; signals: KeyedSignal[] } = $props();
 </script>

@@ -5,7 +5,7 @@
   import Table from "../../components/Table.svelte";
   import Time from "../../components/Time.svelte";
   import { href } from "../../lib/router.svelte";
-  import type { KeyedWait } from "./types";
+  import type { KeyedWait } from "../../lib/schemas";
 
   let { waits }: { waits: KeyedWait[] } = $props();
 </script>

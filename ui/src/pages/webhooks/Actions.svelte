@@ -5,12 +5,12 @@
   import { send } from "../../lib/api";
   import { orbit } from "../../lib/cli";
   import { href, navigate } from "../../lib/router.svelte";
+  import type { Webhook } from "../../lib/schemas";
   import { can, canCall } from "../../lib/session.svelte";
   import { toast } from "../../lib/toast.svelte";
   import EditDialog from "./EditDialog.svelte";
   import RotateDialog from "./RotateDialog.svelte";
   import SecretDialog from "./SecretDialog.svelte";
-  import type { Webhook } from "./types";
 
   let { webhook, onchange }: { webhook: Webhook; onchange: () => void } = $props();
   let open = $state<"edit" | "rotate" | "delete">();

@@ -9,14 +9,17 @@
   import Time from "../../components/Time.svelte";
   import { get } from "../../lib/api";
   import { resource } from "../../lib/resource.svelte";
+  import type { WebhookDelivery } from "../../lib/schemas";
   import ExecutionLink from "../executions/ExecutionLink.svelte";
   import CorrelationKey from "../signals/CorrelationKey.svelte";
-  import type { Delivery } from "./types";
 
   let { name, workflow }: { name: string; workflow: string } = $props();
-  const list = resource((signal) => get<{ deliveries?: Delivery[] }>(`webhooks/${name}/deliveries`, {}, signal), {
-    intervalMs: 3000,
-  });
+  const list = resource(
+    (signal) => get<{ deliveries?: WebhookDelivery[] }>(`webhooks/${name}/deliveries`, {}, signal),
+    {
+      intervalMs: 3000,
+    },
+  );
 </script>
 
 <Card title="Recent deliveries">

@@ -5,13 +5,15 @@
   import TextField from "../../components/TextField.svelte";
   import { send } from "../../lib/api";
   import { resource } from "../../lib/resource.svelte";
+  import type { Webhook } from "../../lib/schemas";
   import { can } from "../../lib/session.svelte";
   import { toast } from "../../lib/toast.svelte";
   import { loadWorkflows } from "../workflows/load";
   import { toDraft, toSettings } from "./draft";
   import SecretField from "./SecretField.svelte";
   import SignatureFields from "./SignatureFields.svelte";
-  import type { Expression, Webhook } from "./types";
+
+  type Expression = "execution_id" | "key" | "payload" | "filter" | "dedup_id";
 
   let { webhook, onsaved, onclose }: { webhook?: Webhook; onsaved: (saved: Webhook) => void; onclose: () => void } =
     $props();

@@ -5,10 +5,10 @@
   import TextField from "../../components/TextField.svelte";
   import { send } from "../../lib/api";
   import { parseDuration } from "../../lib/format";
+  import type { Webhook } from "../../lib/schemas";
   import { clock } from "../../lib/time.svelte";
   import { toast } from "../../lib/toast.svelte";
   import SecretField from "./SecretField.svelte";
-  import type { Webhook } from "./types";
 
   let { webhook, onsaved, onclose }: { webhook: Webhook; onsaved: (saved: Webhook) => void; onclose: () => void } =
     $props();

@@ -3,8 +3,8 @@
   import Banner from "../../components/Banner.svelte";
   import CopyButton from "../../components/CopyButton.svelte";
   import Dialog from "../../components/Dialog.svelte";
+  import type { Webhook } from "../../lib/schemas";
   import { webhookUrl } from "./labels";
-  import type { Webhook } from "./types";
 
   let { webhook, onclose }: { webhook: Webhook; onclose: () => void } = $props();
   const { name, secret = "" } = $derived(webhook);

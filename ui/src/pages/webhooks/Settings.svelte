@@ -4,10 +4,10 @@
   import CopyButton from "../../components/CopyButton.svelte";
   import Time from "../../components/Time.svelte";
   import { href } from "../../lib/router.svelte";
+  import type { Webhook } from "../../lib/schemas";
   import { clock } from "../../lib/time.svelte";
   import { hasTimestamp, toDraft } from "./draft";
   import { formatAction, formatScheme, webhookUrl } from "./labels";
-  import type { Webhook } from "./types";
 
   let { webhook }: { webhook: Webhook } = $props();
   const { settings, previous_secret_until_ms = 0 } = $derived(webhook);

@@ -6,10 +6,10 @@
   import { get } from "../../lib/api";
   import { resource } from "../../lib/resource.svelte";
   import { href } from "../../lib/router.svelte";
+  import type { Webhook } from "../../lib/schemas";
   import Actions from "./Actions.svelte";
   import Deliveries from "./Deliveries.svelte";
   import Settings from "./Settings.svelte";
-  import type { Webhook } from "./types";
 
   let { id }: { id: string } = $props();
   const current = resource((signal) => get<Webhook>(`webhooks/${encodeURIComponent(id)}`, {}, signal), {

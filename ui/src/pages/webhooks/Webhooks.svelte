@@ -9,11 +9,11 @@
   import { get } from "../../lib/api";
   import { resource } from "../../lib/resource.svelte";
   import { href, navigate } from "../../lib/router.svelte";
+  import type { Webhook } from "../../lib/schemas";
   import { can, canCall } from "../../lib/session.svelte";
   import EditDialog from "./EditDialog.svelte";
   import { formatAction, formatScheme } from "./labels";
   import SecretDialog from "./SecretDialog.svelte";
-  import type { Webhook } from "./types";
 
   const list = resource((signal) => get<{ webhooks?: Webhook[] }>("webhooks", {}, signal), { intervalMs: 10_000 });
   const canCreate = $derived(canCall("createWebhook") && (can("start") || can("signal")));

@@ -1,7 +1,7 @@
 // The fields of the webhook form, and the settings that they become.
 
 import { formatExactDuration, parseDuration } from "../../lib/format";
-import type { WebhookSettings } from "./types";
+import type { WebhookSettings } from "../../lib/schemas";
 
 export type Draft = ReturnType<typeof toDraft>;
 

@@ -1,6 +1,6 @@
 // Text forms of a webhook's settings.
 
-import type { Webhook, WebhookSettings } from "./types";
+import type { Webhook, WebhookSettings } from "../../lib/schemas";
 
 export const SCHEMES: Record<string, string> = {
   standard: "Standard Webhooks",

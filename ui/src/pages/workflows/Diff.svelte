@@ -8,9 +8,9 @@
   import { formatCount } from "../../lib/format";
   import { resource } from "../../lib/resource.svelte";
   import { route, setQuery } from "../../lib/router.svelte";
+  import type { DiffWorkflowResponse, WorkflowSummary } from "../../lib/schemas";
   import DiffTable from "./DiffTable.svelte";
   import { versionLabel, workflowPath } from "./load";
-  import type { WorkflowDiff, WorkflowSummary } from "./types";
 
   interface Props {
     name: string;
@@ -22,11 +22,11 @@
   let { name, to, versions, onmigrate }: Props = $props();
   const index = $derived(versions.findIndex(({ version }) => version === to));
   const from = $derived(route.query.get("from") || ((versions[index + 1] ?? versions[index - 1])?.version ?? to));
-  const diff = resource((signal) => get<WorkflowDiff>(`${workflowPath(name)}/diff`, { from, to }, signal));
+  const diff = resource((signal) => get<DiffWorkflowResponse>(`${workflowPath(name)}/diff`, { from, to }, signal));
   const canMigrate = $derived(from !== to && !versions[index]?.withdrawn_at_ms && isPermitted("migrate"));
 </script>
 
-{#snippet side(label: string, parameter: string, value: string, counted?: WorkflowDiff["from"])}
+{#snippet side(label: string, parameter: string, value: string, counted?: DiffWorkflowResponse["from"])}
   <select aria-label={label} {value} onchange={(event) => setQuery({ from, [parameter]: event.currentTarget.value })}>
     {#each versions as row (row.version)}<option value={row.version}>{versionLabel(row, versions)}</option>{/each}
   </select>

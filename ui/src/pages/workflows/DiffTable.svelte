@@ -4,12 +4,12 @@
   import Payload from "../../components/Payload.svelte";
   import Status from "../../components/Status.svelte";
   import { formatJson, type Json } from "../../lib/json";
+  import type { DiffWorkflowResponse } from "../../lib/schemas";
   import type { Tone } from "../../lib/status";
-  import type { WorkflowDiff } from "./types";
 
   const MAX_INLINE_CHARACTERS = 600;
 
-  let { diff }: { diff: WorkflowDiff } = $props();
+  let { diff }: { diff: DiffWorkflowResponse } = $props();
 </script>
 
 {#snippet side(value: Json | undefined, name: string, tone: Tone)}

@@ -1,9 +1,9 @@
 <!-- @component The versions of a workflow, with the actions on each. -->
 <script lang="ts">
   import { isPermitted } from "../../bulk/actions";
+  import type { WorkflowSummary } from "../../lib/schemas";
   import { canCall } from "../../lib/session.svelte";
   import { diffLink, latest } from "./load";
-  import type { WorkflowSummary } from "./types";
   import WorkflowTable from "./WorkflowTable.svelte";
 
   interface Props {

@@ -6,9 +6,9 @@
   import Command from "../../components/Command.svelte";
   import { send } from "../../lib/api";
   import { orbit } from "../../lib/cli";
+  import type { WorkflowSummary } from "../../lib/schemas";
   import { toast } from "../../lib/toast.svelte";
   import { latest } from "./load";
-  import type { WorkflowSummary } from "./types";
 
   interface Props {
     summary: WorkflowSummary;

@@ -10,6 +10,7 @@
   import { get } from "../../lib/api";
   import { resource } from "../../lib/resource.svelte";
   import { href, route, setQuery } from "../../lib/router.svelte";
+  import type { WorkflowSummary } from "../../lib/schemas";
   import { can, canCall } from "../../lib/session.svelte";
   import { keyedSignals } from "../execution/steps";
   import KeyedSignals from "../signals/KeyedSignals.svelte";
@@ -18,7 +19,6 @@
   import { loadWorkflows, versionLabel, workflowPath } from "./load";
   import Source from "./Source.svelte";
   import StartDialog from "./StartDialog.svelte";
-  import type { WorkflowSummary } from "./types";
   import Versions from "./Versions.svelte";
   import WithdrawDialog from "./WithdrawDialog.svelte";
   import WorkflowGraph from "./WorkflowGraph.svelte";

@@ -11,9 +11,9 @@
   import { formatCount } from "../../lib/format";
   import { resource } from "../../lib/resource.svelte";
   import { href, route, setQuery } from "../../lib/router.svelte";
+  import type { CountStepsResponse, StepCount } from "../../lib/schemas";
   import { canCall } from "../../lib/session.svelte";
   import { workflowPath } from "./load";
-  import type { StepCount, StepCounts } from "./types";
 
   let { document }: { document: WorkflowDocument } = $props();
 
@@ -21,7 +21,7 @@
   const { name, version } = $derived(document);
   const counts = resource(
     async (signal) =>
-      canCall("countSteps") ? get<StepCounts>(`${workflowPath(name, version)}/steps`, {}, signal) : undefined,
+      canCall("countSteps") ? get<CountStepsResponse>(`${workflowPath(name, version)}/steps`, {}, signal) : undefined,
     { intervalMs: 5000 },
   );
   const steps = $derived(

@@ -8,10 +8,9 @@
   import { formatCount } from "../../lib/format";
   import { resource } from "../../lib/resource.svelte";
   import { href } from "../../lib/router.svelte";
+  import type { Counted, WorkflowSummary } from "../../lib/schemas";
   import { can } from "../../lib/session.svelte";
-  import type { Count } from "../executions/types";
   import { latest } from "./load";
-  import type { WorkflowSummary } from "./types";
 
   interface Props {
     rows: WorkflowSummary[];
@@ -37,12 +36,14 @@
   const counts = resource(
     (signal) =>
       Promise.all(
-        COLUMNS.map(({ filter }) => get<Count>("executions:count", { ...filter, workflow, group_by: groupBy }, signal)),
+        COLUMNS.map(({ filter }) =>
+          get<Counted>("executions:count", { ...filter, workflow, group_by: groupBy }, signal),
+        ),
       ),
     { intervalMs: 15_000 },
   );
 
-  function countOf({ groups = [], at_least }: Count, key: string): string {
+  function countOf({ groups = [], at_least }: Counted, key: string): string {
     const group = groups.find((candidate) => candidate[groupBy] === key);
     return formatCount(group?.count ?? 0, at_least || (!group && groups.length >= MAX_GROUPS));
   }

@@ -1,7 +1,7 @@
 import { get } from "../../lib/api";
+import type { WorkflowSummary } from "../../lib/schemas";
 import { can } from "../../lib/session.svelte";
 import { href } from "../../lib/url";
-import type { WorkflowSummary } from "./types";
 
 /** The versions of each workflow, newest first. Empty if the caller may not list them. */
 export async function loadWorkflows(signal: AbortSignal): Promise<Map<string, WorkflowSummary[]>> {

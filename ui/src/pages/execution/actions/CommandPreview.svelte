@@ -3,9 +3,9 @@
   import DryRun from "../../../components/DryRun.svelte";
   import { send } from "../../../lib/api";
   import { watchDryRun } from "../../../lib/dryRun.svelte";
+  import type { Effect } from "../../../lib/schemas";
   import { canCall } from "../../../lib/session.svelte";
   import { getRun } from "../run.svelte";
-  import type { Effect } from "../types";
   import Effects from "./Effects.svelte";
 
   let { request }: { request: object | undefined } = $props();

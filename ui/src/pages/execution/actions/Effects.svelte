@@ -1,7 +1,7 @@
 <!-- @component The consequences of an action, in order. -->
 <script lang="ts">
   import Finding from "../../../components/Finding.svelte";
-  import type { Effect } from "../types";
+  import type { Effect } from "../../../lib/schemas";
 
   const STATUSES: Record<string, string> = {
     run: "running",

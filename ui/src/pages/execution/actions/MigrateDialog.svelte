@@ -6,10 +6,10 @@
   import Finding from "../../../components/Finding.svelte";
   import { send } from "../../../lib/api";
   import { watchDryRun } from "../../../lib/dryRun.svelte";
+  import type { MigrateExecutionResponse } from "../../../lib/schemas";
   import { targetFields, targetFlags, type MigrationTarget } from "../../../migration/target";
   import TargetFields from "../../../migration/TargetFields.svelte";
   import { getRun } from "../run.svelte";
-  import type { Migration } from "../types";
   import Effects from "./Effects.svelte";
   import { perform } from "./perform";
 
@@ -18,11 +18,11 @@
   let target = $state<MigrationTarget>({ version: "", at: "now" });
   const result = watchDryRun(
     () => targetFields(target),
-    (fields) => send<Migration>("POST", `${run.path}/migrate`, { ...fields, dry_run: true }),
+    (fields) => send<MigrateExecutionResponse>("POST", `${run.path}/migrate`, { ...fields, dry_run: true }),
   );
   const canMove = $derived(["migrated", "scheduled"].includes(result.data?.outcome ?? ""));
 
-  function verdict({ outcome, from_version, version }: Migration): string {
+  function verdict({ outcome, from_version, version }: MigrateExecutionResponse): string {
     if (outcome === "refused") return `It cannot move to ${version}.`;
     if (outcome === "scheduled") return `This run stays on ${from_version}. The next run begins on ${version}.`;
     return outcome === "migrated" ? `It can move from ${from_version} to ${version}.` : `${version} is already chosen.`;

@@ -5,11 +5,11 @@
   import JsonField from "../../../components/JsonField.svelte";
   import Banner from "../../../components/Banner.svelte";
   import { jsonError, parseJson } from "../../../lib/json";
+  import type { UnitSummary } from "../../../lib/schemas";
   import { canCall } from "../../../lib/session.svelte";
   import { targetFields, targetFlags, type MigrationTarget } from "../../../migration/target";
   import TargetFields from "../../../migration/TargetFields.svelte";
   import { getRun } from "../run.svelte";
-  import type { UnitSummary } from "../types";
   import CommandPreview from "./CommandPreview.svelte";
   import { perform } from "./perform";
   import type { RedriveKind } from "./rules";

@@ -9,11 +9,11 @@
   import { send } from "../../../lib/api";
   import { watchDryRun } from "../../../lib/dryRun.svelte";
   import { href, navigate } from "../../../lib/router.svelte";
+  import type { RerunExecutionResponse, UnitSummary } from "../../../lib/schemas";
   import { toast } from "../../../lib/toast.svelte";
   import VersionField from "../../../migration/VersionField.svelte";
   import { isPlainStep } from "../keys";
   import { getRun } from "../run.svelte";
-  import type { Rerun, UnitSummary } from "../types";
 
   let { unit, onclose }: { unit?: UnitSummary; onclose: () => void } = $props();
   const run = getRun();
@@ -25,7 +25,7 @@
   let step = $state(idOf(steps.find((name) => name === suggested)));
   let version = $state("");
   let id = $state("");
-  const rerun = (body: object) => send<Rerun>("POST", `${run.path}/rerun`, body);
+  const rerun = (body: object) => send<RerunExecutionResponse>("POST", `${run.path}/rerun`, body);
   const result = watchDryRun(
     () => (step ? { from_step: step, version: version || undefined, dry_run: true } : undefined),
     rerun,

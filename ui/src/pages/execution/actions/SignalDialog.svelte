@@ -10,11 +10,10 @@
   import { shellQuote } from "../../../lib/format";
   import { formatJson, jsonError, parseJson } from "../../../lib/json";
   import { formatKey, parseKey } from "../../../lib/keys";
+  import type { KeyedSignal, Wait } from "../../../lib/schemas";
   import { toast } from "../../../lib/toast.svelte";
-  import type { KeyedSignal } from "../../signals/types";
   import { getRun } from "../run.svelte";
   import { keyedSignals } from "../steps";
-  import type { Wait } from "../types";
   import CommandPreview from "./CommandPreview.svelte";
   import { perform } from "./perform";
 

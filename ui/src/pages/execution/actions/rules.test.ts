@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Explanation, UnitSummary } from "../types";
+import type { Explanation, UnitSummary } from "../../../lib/schemas";
 import { isPossible, suggestedAction } from "./rules";
 
 const suspended = { status: "SUSPENDED" } as UnitSummary;

@@ -1,7 +1,7 @@
 // The actions that fit the state of a run. The node has the last word on each.
 
+import type { Explanation, UnitSummary, Wait } from "../../../lib/schemas";
 import { isPlainStep } from "../keys";
-import type { Explanation, UnitSummary, Wait } from "../types";
 
 export type RedriveKind = "retry" | "resolve" | "fail";
 export type ControlKind = "pause" | "resume" | "delete";

@@ -5,12 +5,12 @@
   import Time from "../../../components/Time.svelte";
   import { formatDuration } from "../../../lib/format";
   import { route, setQuery } from "../../../lib/router.svelte";
+  import type { HistoryPage } from "../../../lib/schemas";
   import AnnotationText from "../AnnotationText.svelte";
   import { unitOfEvent } from "../keys";
   import Pager from "../Pager.svelte";
   import RemotePayload from "../RemotePayload.svelte";
   import { getRun } from "../run.svelte";
-  import type { HistoryPage } from "../types";
   import UnitLink from "../unit/UnitLink.svelte";
   import { describeEvent, readEvent } from "./events";
 

@@ -1,8 +1,8 @@
 // Reading and summarising events.
 
 import { formatDuration } from "../../../lib/format";
+import type { HistoryEvent, HistoryPage } from "../../../lib/schemas";
 import type { Run } from "../run.svelte";
-import type { HistoryEvent, HistoryPage } from "../types";
 
 /** One event with its payloads. */
 export async function readEvent(run: Run, seq: number, signal: AbortSignal): Promise<HistoryEvent | undefined> {

@@ -1,6 +1,6 @@
 // The file that `orbit replay` reads.
 
-import type { Annotation } from "../types";
+import type { Annotation } from "../../../lib/schemas";
 
 interface Source {
   id: string;

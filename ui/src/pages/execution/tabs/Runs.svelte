@@ -7,9 +7,9 @@
   import { get } from "../../../lib/api";
   import { formatDuration } from "../../../lib/format";
   import { href } from "../../../lib/router.svelte";
+  import type { Runs } from "../../../lib/schemas";
   import Pager from "../Pager.svelte";
   import { getRun } from "../run.svelte";
-  import type { RunPage } from "../types";
 
   const PAGE_SIZE = 50;
 
@@ -21,7 +21,7 @@
   const page = run.watch(
     async (signal) => {
       const newest = total - from + 1;
-      const { runs = [] } = await get<RunPage>(`${run.path}/runs`, { from: total - to + 1, limit: PAGE_SIZE }, signal);
+      const { runs = [] } = await get<Runs>(`${run.path}/runs`, { from: total - to + 1, limit: PAGE_SIZE }, signal);
       return runs.filter((row) => row.run <= newest).reverse();
     },
     () => run.summary.status,

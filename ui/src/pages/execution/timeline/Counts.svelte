@@ -3,9 +3,9 @@
   import Icon from "../../../components/Icon.svelte";
   import Status from "../../../components/Status.svelte";
   import { formatCount } from "../../../lib/format";
+  import type { StepSummary } from "../../../lib/schemas";
   import { statusStyle } from "../../../lib/status";
   import { statusCounts } from "../steps";
-  import type { StepSummary } from "../types";
 
   let { step }: { step: StepSummary } = $props();
 </script>

@@ -1,7 +1,7 @@
 <!-- @component The bar of a unit with several attempts, drawn from its events. -->
 <script lang="ts">
+  import type { UnitSummary } from "../../../lib/schemas";
   import { getRun } from "../run.svelte";
-  import type { UnitSummary } from "../types";
   import { phasesFromSummary } from "../unit/phases";
   import { watchUnitHistory } from "../unit/unitHistory";
   import Bar from "./Bar.svelte";

@@ -4,9 +4,9 @@
   import { SvelteSet } from "svelte/reactivity";
   import Empty from "../../../components/Empty.svelte";
   import ErrorBanner from "../../../components/ErrorBanner.svelte";
+  import type { SearchUnitsResponse } from "../../../lib/schemas";
   import { getRun } from "../run.svelte";
   import { selection } from "../selection.svelte";
-  import type { UnitPage } from "../types";
   import { busyIntervals } from "./activity";
   import Annotations from "./Annotations.svelte";
   import Legend from "./Legend.svelte";
@@ -22,7 +22,7 @@
   const matches = run.watch(async (signal): Promise<Entry | undefined> => {
     if (!prefix) return undefined;
     const query = { prefix };
-    const { total } = await run.get<UnitPage>("units:search", { ...query, limit: 1 }, signal);
+    const { total } = await run.get<SearchUnitsResponse>("units:search", { ...query, limit: 1 }, signal);
     return { kind: "units", id: listId(query), size: total, depth: 0 };
   });
   const entries = $derived(matches.data ? [matches.data] : buildEntries(run.steps, opened));

@@ -3,11 +3,11 @@
   import Icon from "../../../components/Icon.svelte";
   import Status from "../../../components/Status.svelte";
   import { formatDuration } from "../../../lib/format";
+  import type { StepSummary, UnitSummary } from "../../../lib/schemas";
   import { compensatedKey } from "../keys";
   import { getRun } from "../run.svelte";
   import { selection, selectStep, selectUnit } from "../selection.svelte";
   import { stepStatus, unitCount, unitStatus } from "../steps";
-  import type { StepSummary, UnitSummary } from "../types";
   import { needsEvents, phasesFromSummary } from "../unit/phases";
   import Bar from "./Bar.svelte";
   import Counts from "./Counts.svelte";

@@ -1,5 +1,5 @@
 import type { Step } from "../../../graph/document";
-import type { Explanation } from "../types";
+import type { Explanation } from "../../../lib/schemas";
 import type { Interval } from "./scale";
 
 /** The periods in which a run did work, and the instants at which its steps changed. All other time is idle. */

@@ -1,13 +1,13 @@
 // Pages of units for the visible rows.
 
+import type { SearchUnitsResponse, UnitSummary } from "../../../lib/schemas";
 import type { Run } from "../run.svelte";
-import type { UnitPage, UnitSummary } from "../types";
 import type { Row } from "./rows";
 
 const PAGE_SIZE = 100;
 
 /** Pages by their search parameters, as JSON. */
-export type Pages = Map<string, UnitPage>;
+export type Pages = Map<string, SearchUnitsResponse>;
 
 function pageId({ entry, offset }: Row): string {
   return JSON.stringify({ ...JSON.parse(entry.id), offset: offset - (offset % PAGE_SIZE), limit: PAGE_SIZE });
@@ -19,7 +19,8 @@ export function neededPages(rows: Row[]): string {
 }
 
 export async function loadPages(run: Run, needed: string, signal: AbortSignal): Promise<Pages> {
-  const load = async (id: string) => [id, await run.get<UnitPage>("units:search", JSON.parse(id), signal)] as const;
+  const load = async (id: string) =>
+    [id, await run.get<SearchUnitsResponse>("units:search", JSON.parse(id), signal)] as const;
   return new Map(await Promise.all(needed.split("\n").filter(Boolean).map(load)));
 }
 

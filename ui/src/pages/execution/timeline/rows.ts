@@ -1,8 +1,8 @@
 // The rows of the timeline. A list of units is one entry, however many rows it has.
 
+import type { StepSummary } from "../../../lib/schemas";
 import { COMPENSATE, parentOf } from "../keys";
 import { unitCount } from "../steps";
-import type { StepSummary } from "../types";
 
 export type Entry = { id: string; size: number; depth: number } & (
   { kind: "step"; step: StepSummary } | { kind: "units" } | { kind: "heading" }

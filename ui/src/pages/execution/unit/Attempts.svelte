@@ -5,9 +5,9 @@
   import Time from "../../../components/Time.svelte";
   import { formatCount, formatDuration } from "../../../lib/format";
   import { href } from "../../../lib/router.svelte";
+  import type { UnitSummary } from "../../../lib/schemas";
   import Pager from "../Pager.svelte";
   import { getRun } from "../run.svelte";
-  import type { UnitSummary } from "../types";
   import { watchUnitHistory } from "./unitHistory";
 
   const PAGE_SIZE = 5;

@@ -1,13 +1,13 @@
 <!-- @component The units of a step or below a key prefix, failed and open ones first. -->
 <script lang="ts">
   import Loaded from "../../../components/Loaded.svelte";
+  import type { SearchUnitsResponse } from "../../../lib/schemas";
   import { getRun } from "../run.svelte";
-  import type { UnitPage } from "../types";
   import UnitList from "./UnitList.svelte";
 
   let { step, prefix }: { step?: string; prefix?: string } = $props();
   const run = getRun();
-  const page = run.watch((signal) => run.get<UnitPage>("units:search", { step, prefix, limit: 10 }, signal));
+  const page = run.watch((signal) => run.get<SearchUnitsResponse>("units:search", { step, prefix, limit: 10 }, signal));
 </script>
 
 <Loaded resource={page}>

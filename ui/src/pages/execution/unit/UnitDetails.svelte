@@ -6,18 +6,20 @@
   import Banner from "../../../components/Banner.svelte";
   import Payload from "../../../components/Payload.svelte";
   import Status from "../../../components/Status.svelte";
+  import type { UnitMessage } from "../../../lib/schemas";
   import ActionButton from "../actions/ActionButton.svelte";
   import Disclosure from "../Disclosure.svelte";
   import RemotePayload from "../RemotePayload.svelte";
   import { getRun } from "../run.svelte";
   import { unitStatus } from "../steps";
-  import type { PayloadName, Unit } from "../types";
   import Attempts from "./Attempts.svelte";
   import { unitRevision } from "./phases";
   import UnitFacts from "./UnitFacts.svelte";
   import WaitDetails from "./WaitDetails.svelte";
 
   const ACTIONS = ["retry", "retry_now", "resolve", "fail", "complete_task", "fail_task", "rerun"] as const;
+  type PayloadName = "input" | "output" | "error_details" | "heartbeat_details";
+
   const PAYLOADS: [PayloadName, string][] = [
     ["error_details", "Error details"],
     ["heartbeat_details", "Heartbeat details"],
@@ -32,7 +34,7 @@
     run.explanation.units?.find((unit) => unit.key === key) ?? run.steps.find(({ unit }) => unit?.key === key)?.unit,
   );
   let revision = "";
-  const details = run.watch((signal) => run.get<Unit>("unit", { key }, signal), currentRevision);
+  const details = run.watch((signal) => run.get<UnitMessage>("unit", { key }, signal), currentRevision);
 
   /** Payloads can be large, so they reload only if this unit may have changed. */
   function currentRevision(): string {
@@ -49,7 +51,7 @@
   }
 
   async function readPayload(only: PayloadName, signal: AbortSignal) {
-    return (await run.get<Unit>("unit", { key, only }, signal))[only];
+    return (await run.get<UnitMessage>("unit", { key, only }, signal))[only];
   }
 </script>
 

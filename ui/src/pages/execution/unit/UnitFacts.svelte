@@ -3,9 +3,9 @@
   import Time from "../../../components/Time.svelte";
   import { formatCount, formatDuration } from "../../../lib/format";
   import { href } from "../../../lib/router.svelte";
+  import type { UnitSummary } from "../../../lib/schemas";
   import { COMPENSATE, compensatedKey } from "../keys";
   import { getRun } from "../run.svelte";
-  import type { UnitSummary } from "../types";
   import UnitLink from "./UnitLink.svelte";
 
   let { unit, idempotencyKey }: { unit: UnitSummary; idempotencyKey?: string } = $props();

@@ -2,8 +2,8 @@
 <script lang="ts">
   import Status from "../../../components/Status.svelte";
   import { formatCount } from "../../../lib/format";
+  import type { UnitSummary } from "../../../lib/schemas";
   import { unitStatus } from "../steps";
-  import type { UnitSummary } from "../types";
   import UnitLink from "./UnitLink.svelte";
 
   let { units, total }: { units: UnitSummary[]; total: number } = $props();

@@ -2,6 +2,7 @@
 <script lang="ts">
   import Time from "../../../components/Time.svelte";
   import { formatCount } from "../../../lib/format";
+  import type { Wait } from "../../../lib/schemas";
   import { statusStyle } from "../../../lib/status";
   import AwaitedLimit from "../../limits/AwaitedLimit.svelte";
   import CorrelationKey from "../../signals/CorrelationKey.svelte";
@@ -10,7 +11,6 @@
   import { readEvent } from "../history/events";
   import RemotePayload from "../RemotePayload.svelte";
   import { getRun } from "../run.svelte";
-  import type { Wait } from "../types";
 
   const DEADLINES: Record<string, string> = { retry: "Next attempt", timer: "Wakes" };
 

@@ -1,7 +1,7 @@
 // The periods of a unit's life: queued, attempt, back-off and so on.
 
+import type { ErrorMessage, HistoryEvent, UnitSummary } from "../../../lib/schemas";
 import { unitStatus } from "../steps";
-import type { Failure, HistoryEvent, UnitSummary } from "../types";
 
 export interface Phase {
   /** A unit status. A finished attempt has its result, or `unknown` if it was lost. */
@@ -12,7 +12,7 @@ export interface Phase {
   attempt?: number;
   worker?: string;
   child?: string;
-  error?: Failure;
+  error?: ErrorMessage;
   unknown?: boolean;
 }
 

@@ -1,7 +1,7 @@
 import { untrack } from "svelte";
 import type { Resource } from "../../../lib/resource.svelte";
+import type { HistoryEvent, HistoryPage, UnitSummary } from "../../../lib/schemas";
 import type { Run } from "../run.svelte";
-import type { HistoryEvent, HistoryPage, UnitSummary } from "../types";
 import { phasesFromEvents, unitRevision, type Phase } from "./phases";
 import { unreadEvents } from "./unread";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { UnitSummary } from "../types";
+import type { UnitSummary } from "../../../lib/schemas";
 import { unreadEvents } from "./unread";
 
 const STARTED = "StepScheduled StepDispatched";

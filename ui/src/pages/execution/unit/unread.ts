@@ -1,7 +1,7 @@
 // The number of events to request for one unit. The node scans a run until it has that many, so asking for one too
 // many makes it scan to the end. A wrong estimate costs time, but loses no event.
 
-import type { HistoryEvent, UnitSummary } from "../types";
+import type { HistoryEvent, UnitSummary } from "../../../lib/schemas";
 
 /** The events with which a unit enters a status. */
 const ENTERED_BY: Record<string, string[] | undefined> = {

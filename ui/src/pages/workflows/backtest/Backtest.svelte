@@ -3,9 +3,9 @@
   import { onDestroy, untrack } from "svelte";
   import ErrorBanner from "../../../components/ErrorBanner.svelte";
   import { formatCount, plural } from "../../../lib/format";
+  import type { WorkflowSummary } from "../../../lib/schemas";
   import { statusStyle } from "../../../lib/status";
   import { STATUSES } from "../../executions/filter";
-  import type { WorkflowSummary } from "../types";
   import { backtestOf, total } from "./state.svelte";
   import Report from "./Report.svelte";
 
