@@ -2,15 +2,11 @@
 
 use std::path::Path;
 use std::process::Stdio;
-use std::time::{Duration, Instant};
 
 use serde_json::Value;
 
 use crate::fake::{Fake, Running, ok, orbit, run};
-use crate::process::NodeProcess;
-
-/// Timeout for events that must happen.
-const TIMEOUT: Duration = Duration::from_secs(60);
+use crate::process::{NodeProcess, eventually};
 
 const DOCUMENT: &str = "name: order
 version: 1.0.0
@@ -23,45 +19,9 @@ steps:
 result: \"${steps.ship.output}\"
 ";
 
-/// A node with its data in a directory.
-struct Node {
-    process: Running,
-    http: String,
-}
-
-impl Node {
-    /// Starts a node in `home`. Pass `http` to choose the HTTP address, so that a restarted node can keep its old one.
-    fn start(home: &Path, http: Option<&str>) -> Self {
-        let any = "127.0.0.1:0";
-        let mut command = orbit(&["dev", "--data-dir", "data", "--http-listen", http.unwrap_or(any)]);
-        for surface in ["--grpc-listen", "--peer-listen", "--health-listen"] {
-            command.args([surface, any]);
-        }
-        let addresses = home.join("data/addresses.json");
-        let _ = std::fs::remove_file(&addresses);
-        let process = Running(command.current_dir(home).stdout(Stdio::null()).spawn().expect("it runs"));
-        let text = until("it listens", || std::fs::read_to_string(&addresses).ok());
-        let read: Value = serde_json::from_str(&text).expect("addresses");
-        Self { process, http: read["http"].as_str().expect("an address").to_owned() }
-    }
-
-    fn orbit(&self, home: &Path, arguments: &[&str]) -> (String, String, i32) {
-        let mut command = orbit(arguments);
-        run(command.current_dir(home).env("ORBIT_ADDRESS", &self.http).args(["--retry-for", "30s"]))
-    }
-}
-
-/// Polls until `look` returns a value.
-#[allow(clippy::disallowed_methods, reason = "there is no event for another process's files")]
-fn until<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
-    let end = Instant::now() + TIMEOUT;
-    loop {
-        if let Some(found) = look() {
-            return found;
-        }
-        assert!(Instant::now() < end, "timed out waiting until {what}");
-        std::thread::sleep(Duration::from_millis(20));
-    }
+/// Runs a command against `node`. Returns stdout, stderr and the exit code.
+fn cli(node: &NodeProcess, arguments: &[&str]) -> (String, String, i32) {
+    run(node.client("--retry-for 30s").args(arguments))
 }
 
 /// The worker's command. It logs each task, and `charge` blocks until the file `go` exists.
@@ -73,33 +33,30 @@ cat
 
 #[test]
 fn command_worker_survives_a_node_restart() {
-    let home = tempfile::tempdir().expect("a directory");
-    let home = home.path();
-    std::fs::write(home.join("order.yaml"), DOCUMENT).expect("a file");
-    let mut node = Node::start(home, None);
+    let mut node = NodeProcess::new();
+    let home = node.dir.path().to_owned();
+    node.write("order.yaml", DOCUMENT);
+    node.start("dev", "");
 
     // Deploying is idempotent.
-    let (out, err, code) = node.orbit(home, &["deploy", "order.yaml"]);
+    let (out, err, code) = cli(&node, &["deploy", "order.yaml"]);
     assert_eq!((err.as_str(), code), ("", 0), "{out}");
-    let (out, _, _) = node.orbit(home, &["deploy", "order.yaml"]);
+    let (out, _, _) = cli(&node, &["deploy", "order.yaml"]);
     assert!(out.contains(" was there already\n"), "{out}");
 
     // Start a worker and an execution, and wait until the worker runs the first task.
-    let tasks = ["worker", "exec", "--task", "pay.charge", "--task", "ship.send@1.0.0", "--worker-id", "w1", "--"];
-    let mut worker = orbit(&tasks);
-    worker.args(["sh", "-c", SCRIPT]).current_dir(home).env("ORBIT_ADDRESS", &node.http);
+    let mut worker = node.client("worker exec --task pay.charge --task ship.send@1.0.0 --worker-id w1 --");
+    worker.args(["sh", "-c", SCRIPT]);
     let _worker = Running(worker.stdout(Stdio::null()).spawn().expect("it runs"));
-    let (out, err, code) = node.orbit(home, &["start", "order", "--id", "o1", "--input", r#"{"n":9007199254740993}"#]);
+    let (out, err, code) = cli(&node, &["start", "order", "--id", "o1", "--input", r#"{"n":9007199254740993}"#]);
     assert_eq!((out.as_str(), err.as_str(), code), ("o1 started\n", "", 0));
-    until("a task arrives", || std::fs::read_to_string(home.join("ran")).ok().filter(|ran| ran.ends_with('\n')));
+    eventually("a task", || std::fs::read_to_string(home.join("ran")).ok().filter(|ran| ran.ends_with('\n')));
 
     // Kill the node while the command runs, and let the command finish. The restarted node accepts the result.
-    node.process.0.kill().expect("killed");
-    node.process.0.wait().expect("gone");
-    std::fs::write(home.join("go"), "").expect("a file");
-    let http = node.http.clone();
-    node = Node::start(home, Some(&http));
-    let (out, err, code) = node.orbit(home, &["watch", "o1"]);
+    node.kill();
+    node.write("go", "");
+    node.start("dev", "");
+    let (out, err, code) = cli(&node, &["watch", "o1"]);
     assert_eq!((err.as_str(), code), ("", 0), "{out}");
     assert!(out.ends_with("o1 COMPLETED: {\"n\":9007199254740993}\n"), "{out}");
     let ran = std::fs::read_to_string(home.join("ran")).expect("notes");
@@ -107,16 +64,16 @@ fn command_worker_survives_a_node_restart() {
 
     // A repeated start returns the same execution, and the history has survived.
     let again = ["start", "order", "--id", "o1", "--input", r#"{"n":9007199254740993}"#, "--wait"];
-    let (out, _, code) = node.orbit(home, &again);
+    let (out, _, code) = cli(&node, &again);
     assert!(code == 0 && out.starts_with("o1 is there already, run 1\n"), "{out}");
-    let (out, _, code) = node.orbit(home, &["start", "order", "--id", "o1", "--input", "{}"]);
+    let (out, _, code) = cli(&node, &["start", "order", "--id", "o1", "--input", "{}"]);
     assert_eq!((out.as_str(), code), ("", 1));
-    let (out, _, code) = node.orbit(home, &["history", "o1", "--output", "json"]);
+    let (out, _, code) = cli(&node, &["history", "o1", "--output", "json"]);
     let history: Value = serde_json::from_str(&out).expect("JSON");
     assert_eq!((code, &history["definition"]["name"]), (0, &"order".into()));
-    let (out, _, code) = node.orbit(home, &["list", "--status", "completed", "--workflow", "order"]);
+    let (out, _, code) = cli(&node, &["list", "--status", "completed", "--workflow", "order"]);
     assert!(code == 0 && out.lines().count() == 2, "{out}");
-    let (out, _, code) = node.orbit(home, &["workers"]);
+    let (out, _, code) = cli(&node, &["workers"]);
     assert!(code == 0 && out.contains("w1") && out.contains("pay.charge@1.0.0 ship.send@1.0.0"), "{out}");
 }
 
@@ -124,22 +81,15 @@ fn command_worker_survives_a_node_restart() {
 /// because a second request stops the node immediately and cuts off waiting clients.
 #[test]
 fn node_stops_gracefully_when_stdin_closes() {
-    let home = tempfile::tempdir().expect("a directory");
-    let mut command = orbit(&["server", "--until-stdin-ends", "--data-dir", "data"]);
-    for surface in ["--http-listen", "--grpc-listen", "--peer-listen", "--health-listen"] {
-        command.args([surface, "127.0.0.1:0"]);
-    }
-    command.current_dir(home.path()).stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::piped());
-    let mut node = command.spawn().expect("it runs");
-    let addresses = until("it listens", || std::fs::read_to_string(home.path().join("data/addresses.json")).ok());
-    let addresses: Value = serde_json::from_str(&addresses).expect("addresses");
-    let http = addresses["http"].as_str().expect("an address");
-    let (_, err, code) = run(orbit(&["init", "--retry-for", "30s"]).env("ORBIT_ADDRESS", http));
+    let mut node = NodeProcess::new();
+    let mut command = node.command("server", "--until-stdin-ends");
+    node.start_command(command.stdin(Stdio::piped()));
+    let (_, err, code) = cli(&node, &["init"]);
     assert_eq!((err.as_str(), code), ("", 0));
-    drop(node.stdin.take());
-    let ended = node.wait_with_output().expect("its end");
-    let log = String::from_utf8_lossy(&ended.stderr);
-    assert!(ended.status.success() && log.contains("stopping") && !log.contains("stopped immediately"), "{log}");
+    node.close_stdin();
+    node.wait_for_clean_exit();
+    let log = node.log();
+    assert!(log.contains("stopping") && !log.contains("stopped immediately"), "{log}");
 }
 
 #[test]
@@ -197,7 +147,7 @@ fn a_bench_alternates_with_a_baseline_binary() {
     }
 }
 
-fn bench_in(home: &std::path::Path, arguments: &[&str]) -> (Value, String, i32) {
+fn bench_in(home: &Path, arguments: &[&str]) -> (Value, String, i32) {
     let all = [&["bench", "--data-dir", ".", "--output", "json", "--callers", "4"][..], arguments].concat();
     let (out, err, code) = run(orbit(&all).current_dir(home));
     let report: Value = serde_json::from_str(&out).unwrap_or_else(|_| panic!("{out}{err}"));

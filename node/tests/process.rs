@@ -14,7 +14,7 @@ use tempfile::TempDir;
 use crate::support::{Ask, PATIENCE};
 
 /// Polls another process until `check` yields a value.
-#[allow(clippy::disallowed_methods, reason = "the tests that use it are not async")]
+#[allow(clippy::disallowed_methods, reason = "it blocks only the test's own thread")]
 #[track_caller]
 pub fn eventually<T>(what: &str, mut check: impl FnMut() -> Option<T>) -> T {
     let start = std::time::Instant::now();
@@ -112,13 +112,30 @@ impl NodeProcess {
 
     /// Starts the node's process, and returns once it is listening.
     pub fn start(&mut self, mode: &str, settings: &str) {
+        let mut command = self.command(mode, settings);
+        self.start_command(&mut command);
+    }
+
+    /// Like `start`, for a command from `command` that the test has changed.
+    pub fn start_command(&mut self, command: &mut Command) {
         let log = File::options().create(true).append(true).open(self.dir.path().join("log")).unwrap();
-        let mut process = Guard(self.command(mode, settings).stdout(Stdio::null()).stderr(log).spawn().unwrap());
+        let mut process = Guard(command.stdout(Stdio::null()).stderr(log).spawn().unwrap());
         eventually("the node to listen", || {
             assert!(process.0.try_wait().unwrap().is_none(), "the node exited");
             TcpStream::connect(self.health).ok()
         });
         self.process = Some(process);
+    }
+
+    /// Starts an `orbit dev` command with an empty log, and returns its banner. The command may use any addresses.
+    pub fn start_with_banner(&mut self, mut command: Command) -> String {
+        let (banner, log) = (self.dir.path().join("banner"), self.dir.path().join("log"));
+        command.stdout(File::create(&banner).unwrap()).stderr(File::create(log).unwrap());
+        let process = self.process.insert(Guard(command.spawn().unwrap()));
+        eventually("the banner", || {
+            assert!(process.0.try_wait().unwrap().is_none(), "the node exited");
+            std::fs::read_to_string(&banner).ok().filter(|text| text.contains("Ctrl-C"))
+        })
     }
 
     pub fn wait_until_ready(&self) {
@@ -135,6 +152,16 @@ impl NodeProcess {
 
     pub fn stop(&mut self) {
         self.signal(Signal::TERM);
+        self.wait_for_clean_exit();
+    }
+
+    /// Closes the node's stdin, which must be a pipe.
+    pub fn close_stdin(&mut self) {
+        drop(self.process.as_mut().unwrap().0.stdin.take().unwrap());
+    }
+
+    /// Waits for the process to end, and asserts that its exit code is 0.
+    pub fn wait_for_clean_exit(&mut self) {
         let mut process = self.process.take().unwrap();
         assert!(eventually("the node to stop", || process.0.try_wait().unwrap()).success());
     }
