@@ -56,7 +56,7 @@ fn go() -> BatchAction {
     BatchAction::Signal { name: "go".to_owned(), payload: json("{}") }
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn batch_action_reaches_exactly_the_matching_executions() {
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir.path(), settings(4)).await;
@@ -185,7 +185,7 @@ async fn batch_resumes_after_a_restart() {
     close(node).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn stopped_batch_starts_no_further_actions() {
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir.path(), Settings { batch_rate: 100, ..settings(2) }).await;

@@ -50,7 +50,7 @@ async fn large_starts_are_rejected_without_effect_once_the_byte_backlog_is_full(
     cluster.end().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn background_budget_throttles_due_timers_while_the_node_serves_requests() {
     const WATCHERS: u64 = 8;
     let cluster = Cluster::start(2, settings(2)).await;
@@ -87,7 +87,7 @@ async fn background_budget_throttles_due_timers_while_the_node_serves_requests()
     cluster.end().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn a_short_sleep_overtakes_other_workflows_but_not_its_own_execution() {
     const SLEEPERS: u32 = 2_000;
     const MINUTE_MS: u64 = 60_000;

@@ -264,7 +264,7 @@ steps:
 result: "${steps.take.output.seen}"
 "#;
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn signals_arrive_once_and_in_order() {
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir.path(), settings(16)).await;

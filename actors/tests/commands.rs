@@ -321,7 +321,7 @@ async fn waiting_step_is_shown_with_its_deadline() {
     close(node).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn redrive_resumes_a_failed_execution() {
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir.path(), settings(1)).await;

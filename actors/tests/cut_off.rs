@@ -11,7 +11,7 @@ use crate::support::nodes::{Cluster, leave};
 use crate::support::{begin, deploy, eventually, settings, start, within, worker};
 
 /// With two of three nodes down, the third must not count as ready, and must name the nodes that are missing.
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn node_without_a_quorum_is_cut_off_and_names_the_missing_nodes() {
     let mut cluster = Cluster::start(3, settings(3)).await;
     assert_eq!(cluster.node(1).cut_off(), None);
@@ -35,7 +35,7 @@ async fn node_without_a_quorum_is_cut_off_and_names_the_missing_nodes() {
     cluster.end().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn removed_node_learns_of_its_removal() {
     let mut cluster = Cluster::start(3, settings(3)).await;
     leave(cluster.node(1), 3, false).await;
@@ -47,7 +47,7 @@ async fn removed_node_learns_of_its_removal() {
 }
 
 /// A round trip of 320 ms passes health checks, but votes time out. Two voters with such a link would have no leader.
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn leave_waits_while_the_remaining_voters_are_too_slow_for_elections() {
     let mut cluster = Cluster::start(3, settings(2)).await;
     cluster.wires.delay_probes(Duration::from_millis(320));
@@ -87,7 +87,7 @@ async fn stall_dispatches(cluster: &Cluster) -> Connection {
 /// A dispatch reaches a quorum only after its commit deadline. The leader must still deliver the task. Otherwise no
 /// worker would get the task, or it would be dispatched again without being marked as a redelivery. See the failpoint
 /// `late-commit-forgotten` in `docs/simulation.md`.
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn dispatch_that_commits_after_its_deadline_is_delivered() {
     // Use two nodes and two shards. Each node then leads a shard, and both are voters of both shards.
     let cluster = Cluster::start(2, settings(2)).await;

@@ -39,7 +39,7 @@ async fn drain_by_polls(node: &Node, mut remaining: usize) {
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn polls_are_bounded_by_bytes_on_the_leader_and_on_a_follower() {
     let cluster = Cluster::start(2, settings(1)).await;
     for (node, id) in [(cluster.node(1), "a"), (cluster.node(2), "b")] {
@@ -73,7 +73,7 @@ async fn many_large_dispatches_and_results_fit_into_log_entries() {
     close(node).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn task_of_an_unresponsive_worker_is_redelivered_to_a_worker_on_another_node() {
     let cluster = Cluster::start(3, settings(1)).await;
     let leader = eventually("a leader", async || (1..=3).find(|number| leads(cluster.node(*number)) == 1)).await;
@@ -89,7 +89,7 @@ async fn task_of_an_unresponsive_worker_is_redelivered_to_a_worker_on_another_no
     cluster.end().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn heartbeat_details_are_written_before_an_idle_execution_is_evicted() {
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir.path(), settings(1)).await;
@@ -102,7 +102,7 @@ async fn heartbeat_details_are_written_before_an_idle_execution_is_evicted() {
     close(node).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn heartbeat_details_are_omitted_if_they_do_not_fit_beside_the_input() {
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir.path(), settings(1)).await;
@@ -149,7 +149,7 @@ async fn heartbeat_restores_a_session_with_all_its_contracts_after_a_restart() {
     close(node).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn queue_summary_covers_all_shards_and_nodes() {
     let cluster = Cluster::start(3, settings(3)).await;
     let mut streams = Vec::new();

@@ -219,7 +219,7 @@ async fn cancelling_tells_the_worker_to_stop() {
     close(node).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn task_is_redelivered_after_a_restart_unless_its_worker_still_holds_it() {
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir.path(), settings(4)).await;
@@ -365,7 +365,7 @@ async fn internal_error_stops_only_its_execution_and_is_reported() {
 
 /// A fan-out of 1,100 elements waits for an element beyond the first thousand units. The state must still show that
 /// element.
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn waiting_unit_is_shown_even_if_other_units_are_omitted() {
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir.path(), settings(1)).await;
@@ -387,7 +387,7 @@ async fn waiting_unit_is_shown_even_if_other_units_are_omitted() {
 
 /// The new leader must also cancel the tasks of a closing block. Otherwise the worker keeps running, and the cancel
 /// waits for the whole grace period.
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn task_cancellation_reaches_the_worker_after_a_restart() {
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir.path(), settings(1)).await;

@@ -97,7 +97,7 @@ async fn format_upgrade_needs_every_node_and_rollback_works_until_then() {
     cluster.end().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn expression_extensions_are_deployed_only_after_the_upgrade_from_format_2() {
     const ROUNDS: &str = "{name: rounds, version: 1.0.0, steps: [{id: a, compute: 'math.round(2.5)'}]}";
     let both = format!("{DOCUMENT}---\n{ROUNDS}");
@@ -177,7 +177,7 @@ async fn node_rejoins_at_a_new_address() {
 
 /// A node with a wrong `peer.advertise` receives no log entries. Once the address is corrected, the node must announce
 /// the new address without waiting for entries first.
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn node_rejoins_after_its_advertised_address_is_corrected() {
     const WRONG_ADDRESS: &str = "127.0.0.1:1";
     let mut cluster = Cluster::start(3, settings(3)).await;
@@ -206,7 +206,7 @@ async fn data_of_another_node_is_not_opened() {
     assert!(error.message.contains("node.name to \"n1\""), "{error}");
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn batch_options_are_stored_only_after_the_upgrade_from_format_3() {
     let mut before = settings(3);
     before.knows = SupportedFormats { version: "0.7.0".to_owned(), format: 3, ..knows() };

@@ -16,7 +16,7 @@ const NODES: u64 = 6;
 /// Enough executions to use every shard.
 const JOBS: usize = 18;
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn six_nodes_dispatch_without_broadcasts_and_survive_the_loss_of_the_matcher() {
     let settings = Settings { receipt_timeout: Duration::from_millis(200), ..settings(6) };
     let mut cluster = Cluster::start_placed(NODES, settings, 3, &[]).await;

@@ -254,7 +254,7 @@ async fn deleted_execution_is_gone_and_its_id_is_free() {
     close(node).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn retention_removes_finished_executions_and_keeps_running_ones() {
     let dir = tempfile::tempdir().unwrap();
     let settings = Settings { retention: Duration::from_millis(1_000), ..settings(2) };
@@ -283,7 +283,7 @@ async fn retention_removes_finished_executions_and_keeps_running_ones() {
 
 /// A redrive that ends within its own commit must still record a new expiry. Otherwise the execution and its id would
 /// stay forever.
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn retention_removes_an_execution_whose_redrive_ends_at_once() {
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir.path(), Settings { retention: Duration::from_millis(2_000), ..settings(2) }).await;
@@ -305,7 +305,7 @@ steps: [{id: pay, task: pay, retry: {max_attempts: 1}}]
 
 /// An expiry row must be ignored once the execution has been redriven and has ended again, or once its id has been
 /// reused.
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn stale_expiry_does_not_remove_a_redriven_or_recreated_execution() {
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir.path(), Settings { retention: Duration::from_millis(2_500), ..settings(1) }).await;
@@ -381,7 +381,7 @@ steps: [{id: again, continue_as_new: {input: {}}}]
 
 /// Commands to an execution that is always deciding must still get a response. Otherwise a queued delete would run when
 /// the execution finally ends, long after its caller has given up.
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn commands_to_an_execution_that_never_waits_are_refused_promptly() {
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir.path(), settings(1)).await;
@@ -396,7 +396,7 @@ async fn commands_to_an_execution_that_never_waits_are_refused_promptly() {
 }
 
 /// The old runs and signal dedup ids of a long-lived execution expire, while the execution itself keeps running.
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn old_runs_of_a_running_execution_expire() {
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir.path(), settings(2)).await;

@@ -31,7 +31,7 @@ fn migration() -> MigrateExecutionRequest {
     MigrateExecutionRequest { execution_id: "a".into(), version: "latest".into(), ..Default::default() }
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn migration_without_events_survives_a_leader_change_and_followers_forward_a_rerun() {
     let mut cluster = cluster_with_two_versions(3, knows()).await;
     let leader = eventually("a leader", async || (1..=3).find(|node| leads(cluster.node(*node)) == 1)).await;

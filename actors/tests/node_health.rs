@@ -57,7 +57,7 @@ async fn led(cluster: &Cluster, wanted: [usize; 3]) {
     eventually("leaders where they belong", look).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn node_with_a_full_disk_gives_up_leadership_and_starts_still_succeed() {
     let mut cluster = Cluster::start(3, settings(6)).await;
     deploy(cluster.node(1), WORK).await;
@@ -91,7 +91,7 @@ async fn node_with_a_full_disk_gives_up_leadership_and_starts_still_succeed() {
     cluster.end().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn only_new_executions_are_refused_when_all_disks_are_full() {
     let cluster = Cluster::start(1, settings(2)).await;
     deploy(cluster.node(1), WORK).await;
@@ -150,7 +150,7 @@ async fn deletes(node: &Node) {
     eventually("a purge", done).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn shards_on_nearly_exhausted_disks_accept_only_deletes_and_lose_nothing() {
     let cluster = Cluster::start(3, settings(3)).await;
     for source in [WORK, NAP, QUICK] {
@@ -220,7 +220,7 @@ async fn shards_on_nearly_exhausted_disks_accept_only_deletes_and_lose_nothing()
     cluster.end().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn node_with_a_wrong_clock_gives_up_leadership_until_it_is_corrected() {
     let cluster = Cluster::start(3, settings(6)).await;
     deploy(cluster.node(1), NAP).await;

@@ -90,7 +90,7 @@ async fn any_node_serves_any_request() {
     cluster.end().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn worker_on_one_node_serves_all_shards() {
     let cluster = Cluster::start(3, settings(6)).await;
     deploy(cluster.node(3), CHAIN).await;
@@ -113,7 +113,7 @@ async fn worker_on_one_node_serves_all_shards() {
 }
 
 /// The response to a task result carries the next task, no matter which node leads the shard.
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn response_to_a_task_result_carries_the_next_task() {
     let cluster = Cluster::start(3, settings(6)).await;
     deploy(cluster.node(1), CHAIN).await;
@@ -175,7 +175,7 @@ async fn executions_continue_when_a_node_stops() {
     cluster.end().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn lost_node_is_replaced() {
     let mut cluster = Cluster::start(3, settings(4)).await;
     deploy(cluster.node(1), WAITS).await;
@@ -212,7 +212,7 @@ async fn lost_node_is_replaced() {
 
 /// A leader that has not noticed the loss of its quorum must not refuse requests based on its stale state. Otherwise it
 /// could report that an execution that was started under its successor does not exist.
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn leader_without_a_quorum_does_not_answer_not_found_from_stale_state() {
     // Use three nodes and three shards. Each node then leads a shard, and every node is a voter of every shard.
     let mut cluster = Cluster::start(3, settings(3)).await;
@@ -256,7 +256,7 @@ async fn every_node_lists_the_executions_that_a_leader_has_set_aside() {
     cluster.end().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn worker_that_lists_the_tokens_of_another_cannot_requeue_their_tasks() {
     let cluster = Cluster::start(3, settings(3)).await;
     let node = cluster.node(1);

@@ -68,7 +68,7 @@ async fn cluster_grows_and_shrinks_with_its_data_and_a_node_leaves_during_a_move
     cluster.end().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn dead_node_is_replaced_within_its_zone_and_returns_but_a_lost_zone_is_not_replaced() {
     let mut cluster = Cluster::empty(settings(2));
     (cluster.zones, cluster.placement.replace_after) = (vec!["a", "b", "c"], Duration::from_secs(2));
@@ -98,7 +98,7 @@ async fn dead_node_is_replaced_within_its_zone_and_returns_but_a_lost_zone_is_no
     cluster.end().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn full_node_serves_without_replicas_and_blocks_a_leave_until_it_has_space() {
     let mut cluster = Cluster::start_placed(1, settings(2), 1, &[]).await;
     write(cluster.node(1)).await;
@@ -126,7 +126,7 @@ async fn full_node_serves_without_replicas_and_blocks_a_leave_until_it_has_space
     cluster.end().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn only_copy_of_a_shard_is_never_given_up() {
     let mut cluster = Cluster::empty(settings(3));
     (cluster.placement.replicas, cluster.placement.replace_after) = (1, Duration::from_secs(1));
@@ -167,7 +167,7 @@ async fn leaving_node_hands_over_its_only_copy_from_a_new_address() {
     cluster.end().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn upgraded_cluster_keeps_all_copies_until_the_operator_sets_a_number() {
     let old = Settings { knows: SupportedFormats { format: 3, ..knows() }, ..settings(4) };
     let mut cluster = Cluster::start_placed(4, old, 3, &["a", "b"]).await;
@@ -203,7 +203,7 @@ async fn upgraded_cluster_keeps_all_copies_until_the_operator_sets_a_number() {
     cluster.end().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn joining_node_and_replacement_are_ready_only_with_their_replicas() {
     let copied = |node: &Node| node.replicas().iter().skip(1).filter(|(_, status)| status.applied.is_some()).count();
     let mut cluster = Cluster::start_placed(1, settings(4), 3, &[]).await;
@@ -220,7 +220,7 @@ async fn joining_node_and_replacement_are_ready_only_with_their_replicas() {
     cluster.end().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn first_placement_is_refused_while_a_node_leaves() {
     let old = Settings { knows: SupportedFormats { format: 3, ..knows() }, ..settings(1) };
     let mut cluster = Cluster::start_placed(1, old, 3, &[]).await;
@@ -244,7 +244,7 @@ async fn first_placement_is_refused_while_a_node_leaves() {
     cluster.end().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn error_names_the_metadata_group_if_it_has_no_leader() {
     let mut cluster = Cluster::start_placed(2, settings(1), 3, &[]).await;
     let leader = eventually("a leader", async || cluster.node(1).replicas().remove(0).1.leader).await.0;
@@ -254,7 +254,7 @@ async fn error_names_the_metadata_group_if_it_has_no_leader() {
     cluster.end().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn metadata_voter_does_not_coalesce_reads() {
     const READS: usize = 20;
     let cluster = Cluster::start_placed(2, settings(1), 3, &[]).await;
@@ -267,7 +267,7 @@ async fn metadata_voter_does_not_coalesce_reads() {
     cluster.end().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn move_that_fills_its_target_is_delayed() {
     let mut cluster = Cluster::start_placed(2, settings(6), 1, &[]).await;
     // Node 3 gets one shard from each node, and the copy from node 2 never finishes.

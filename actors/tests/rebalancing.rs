@@ -112,7 +112,7 @@ async fn lost_node_is_replaced_under_load() {
     cluster.end().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn previewing_the_plan_for_a_node_removal_changes_nothing() {
     let cluster = Cluster::start(3, settings(3)).await;
     // After any election, a demotion waits until the new leader has heard from the remaining voters.
@@ -152,7 +152,7 @@ async fn one_of_two_concurrent_node_removals_is_refused() {
     cluster.end().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn node_removal_completes_after_the_loss_of_the_node_that_received_the_request() {
     let mut cluster = Cluster::start(4, settings(6)).await;
     deploy(cluster.node(2), QUICK).await;
@@ -186,7 +186,7 @@ async fn transfer_when_caught_up(node: &Node, shard: Option<u32>, to: u64) -> Re
     eventually("a voter that has caught up", transfer).await
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn transferred_leadership_is_not_moved_back_until_it_is_released_or_its_node_stops() {
     let mut cluster = Cluster::start(3, settings(3)).await;
     deploy(cluster.node(1), QUICK).await;
@@ -222,7 +222,7 @@ async fn transferred_leadership_is_not_moved_back_until_it_is_released_or_its_no
     cluster.end().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn transfer_to_a_node_that_cannot_lead_is_refused() {
     let mut cluster = Cluster::start(4, settings(6)).await;
     let refused = async |shard: Option<u32>, to: u64, hold: Duration| {

@@ -133,7 +133,7 @@ async fn forwarded_reads_equal_local_ones_for_extreme_payloads() {
     cluster.end().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn backtest_and_migration_work_without_a_local_replica() {
     let (cluster, nodes) = cluster_with_outsider(1).await;
     fail(&nodes[0], start_task(&nodes[0], "x", r#"{"a": 1.10}"#).await, "null").await;
@@ -174,7 +174,7 @@ async fn backtest_and_migration_work_without_a_local_replica() {
     cluster.end().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn token_lookup_and_result_wait_work_without_a_local_replica() {
     let (cluster, [leader, outsider]) = cluster_with_outsider(1).await;
     outsider.start_delayed(start("job", "later", "{}"), StartTime::At(1 << 42)).await.unwrap();
@@ -251,7 +251,7 @@ impl Watcher {
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn stream_without_a_replica_gets_details_promptly_across_a_failover() {
     let (mut cluster, [_, outsider]) = cluster_with_outsider(3).await;
     let task = start_task(&outsider, "x", "{}").await;
@@ -269,7 +269,7 @@ async fn stream_without_a_replica_gets_details_promptly_across_a_failover() {
     cluster.end().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn streams_and_waits_continue_while_their_replica_leaves_and_returns() {
     let mut cluster = Cluster::start_placed(1, settings(2), 1, &[]).await;
     let (node, mut watched) = (cluster.node(1).clone(), Vec::new());

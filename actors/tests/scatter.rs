@@ -189,7 +189,7 @@ async fn results_stay_the_same_while_and_after_shards_move() {
     cluster.end().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn node_without_shards_reads_and_writes_everything() {
     let cluster = Cluster::start_placed(3, Settings { batch_rate: 10_000, ..settings(2) }, 1, &[]).await;
     let mut nodes = [1, 2, 3].map(|number| cluster.node(number));
@@ -219,7 +219,7 @@ async fn node_without_shards_reads_and_writes_everything() {
     cluster.end().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn pagination_skips_nothing_if_one_node_truncates_its_page() {
     let cluster = Cluster::start_placed(2, settings(2), 1, &[]).await;
     let (node, nodes) = (cluster.node(1), [cluster.node(1), cluster.node(2)]);
@@ -255,7 +255,7 @@ async fn pagination_skips_nothing_if_one_node_truncates_its_page() {
     cluster.end().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn shard_without_a_quorum_fails_a_read_or_marks_it_as_partial() {
     let settings = Settings { leader_timeout: Duration::from_secs(2), ..settings(5) };
     let mut cluster = Cluster::start_placed(5, settings, 3, &[]).await;
@@ -291,7 +291,7 @@ async fn shard_without_a_quorum_fails_a_read_or_marks_it_as_partial() {
     cluster.end().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn batch_spares_an_execution_that_stops_matching_after_the_search() {
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir.path(), Settings { batch_rate: 50, ..settings(4) }).await;

@@ -54,7 +54,7 @@ async fn single_node() -> (tempfile::TempDir, Node) {
     (dir, node)
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn execution_blocks_its_schedule_across_runs_until_it_is_cancelled() {
     let (_dir, node) = single_node().await;
     node.create_schedule(every("1s", "waits"), ALL).await.unwrap();
@@ -71,7 +71,7 @@ async fn execution_blocks_its_schedule_across_runs_until_it_is_cancelled() {
     close(node).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn backfill_through_any_node_starts_each_occurrence_once() {
     let cluster = Cluster::start(3, settings(3)).await;
     deploy(cluster.node(1), WORKFLOWS).await;
@@ -145,7 +145,7 @@ async fn check_finds_each_missing_row_of_a_schedule() {
     close(node).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn delayed_start_through_any_node_waits_and_can_be_cancelled() {
     let cluster = Cluster::start(3, settings(1)).await;
     deploy(cluster.node(1), WORKFLOWS).await;

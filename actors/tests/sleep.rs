@@ -42,7 +42,7 @@ async fn all_asleep(node: &Node) {
     within(20, "falling asleep", asleep).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn sleeping_execution_is_evicted_and_wakes_on_time() {
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir.path(), settings(4)).await;
@@ -136,7 +136,7 @@ steps:
     close(node).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn an_execution_that_never_waits_can_be_paused() {
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir.path(), settings(1)).await;

@@ -78,7 +78,7 @@ async fn stream_matches_the_histories_from_any_resume_point() {
     close(node).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn a_follower_streams_details_promptly_across_a_failover() {
     let mut cluster = Cluster::start_placed(3, settings(1), 3, &[]).await;
     let mut numbers = [1, 2, 3];

@@ -56,7 +56,7 @@ async fn assert_one_effect_each(node: &Node) {
     assert_eq!(node.keyed_signals(&request).await.unwrap().signals.len(), 1);
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn all_nodes_agree_on_duplicate_deliveries_refusals_and_secrets() {
     let cluster = Cluster::start(3, settings(3)).await;
     let node = |n: u64| cluster.node(1 + n % 3);

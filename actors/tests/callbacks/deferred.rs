@@ -127,7 +127,7 @@ async fn worker_that_was_lost_during_a_pause_cannot_defer() {
     close(node).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn lagging_node_recognizes_a_valid_completion_token() {
     let cluster = Cluster::start(3, settings(1)).await;
     deploy(cluster.node(1), JOB).await;

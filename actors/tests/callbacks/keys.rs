@@ -118,7 +118,7 @@ async fn payload_that_only_another_version_accepts_is_rejected_by_the_wait() {
     close(node).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn invalid_signals_are_refused_and_a_key_has_a_bounded_queue() {
     let (_home, node) = node().await;
     for (request, code) in [
@@ -155,7 +155,7 @@ async fn unconsumed_signal_expires_and_retention_leaves_no_row() {
     close(node).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn redrive_reopens_more_waits_than_fit_in_a_log_entry() {
     const WIDE: &str = r#"
 name: wait

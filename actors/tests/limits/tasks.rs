@@ -137,7 +137,7 @@ async fn a_worker_lost_during_a_pause_frees_its_permit_and_its_task_runs_after_t
     test.close().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn pause_resume_and_cancel_update_more_claims_than_fit_in_one_commit() {
     let (test, id) = (Setup::new().await, "x".repeat(200));
     test.set("none", per_tenant(0)).await;
@@ -153,7 +153,7 @@ async fn pause_resume_and_cancel_update_more_claims_than_fit_in_one_commit() {
     test.close().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn rate_limit_allows_its_burst_and_an_increase_applies_to_waiting_tasks() {
     let test = Setup::new().await;
     let rate =

@@ -44,7 +44,7 @@ async fn interrupted(format: u32) -> Cluster {
     cluster
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn new_leader_carries_the_remaining_signals_and_the_execution_keeps_its_permit() {
     let mut cluster = interrupted(5).await;
     let state = cluster.node(1).show("e", None).await.unwrap();
@@ -56,7 +56,7 @@ async fn new_leader_carries_the_remaining_signals_and_the_execution_keeps_its_pe
     cluster.end().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn signals_that_need_several_commits_wait_for_the_format_upgrade() {
     let mut cluster = interrupted(4).await;
     cluster.settings.knows = knows();
@@ -72,7 +72,7 @@ async fn signals_that_need_several_commits_wait_for_the_format_upgrade() {
     cluster.end().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn forced_cancel_ends_an_execution_between_its_runs() {
     for format in [4, 5] {
         let cluster = interrupted(format).await;

@@ -101,13 +101,13 @@ async fn run(seed: u8, commit_bytes_max: usize) -> (usize, usize) {
     (ended, set_aside)
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn no_execution_is_set_aside_while_each_event_fits() {
     let (ended, set_aside) = run(1, 5_000).await;
     assert!(ended >= DOCUMENTS * 3 / 4 && set_aside == 0, "{ended} ended, {set_aside} set aside");
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn executions_with_an_event_that_does_not_fit_are_reported() {
     let (ended, set_aside) = run(2, 2_000).await;
     assert!(ended > 0 && set_aside > 0, "{ended} ended, {set_aside} set aside");

@@ -96,7 +96,7 @@ async fn quorum_recovery_keeps_overtaken_messages() {
     close(node).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn receiver_that_cannot_commit_is_reported_and_overtaken_and_later_gets_each_message_once() {
     let (mut cluster, other) = overtaken(3).await;
     for node in (1..=3).map(|number| cluster.node(number)) {
@@ -124,7 +124,7 @@ async fn child_whose_start_cannot_be_committed_fails_its_step() {
     cluster.end().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn overdue_timer_and_refused_result_are_reported_until_their_cause_is_gone() {
     let progress = ProgressOptions { stall_timeout: std::time::Duration::from_secs(3), ..ProgressOptions::default() };
     let cluster = cluster(1, settings(1), progress).await;
@@ -153,7 +153,7 @@ async fn overdue_timer_and_refused_result_are_reported_until_their_cause_is_gone
     cluster.end().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn cancel_reaches_more_children_than_one_commit_can_stop_also_across_a_restart() {
     let mut cluster = cluster(1, settings(1), ProgressOptions::default()).await;
     deploy(cluster.node(1), WORKFLOWS).await;
