@@ -31,6 +31,7 @@ mod assertions;
 mod budget;
 mod compile;
 mod compile_budget;
+mod constants;
 mod fill;
 mod graph;
 mod pattern;

@@ -52,6 +52,8 @@ struct SortedEnum {
 pub(super) struct Assertions {
     validator: Validator,
     sorted_enum: Option<SortedEnum>,
+    /// The value of `const`, if there is no other assertion than `type`.
+    pub(super) constant: Option<Json>,
     /// The cost of comparing a scalar with the values of `const` and `enum`.
     scalar_steps: usize,
     /// The cost of comparing an array or object with the values of `const` and `enum`.
@@ -98,7 +100,9 @@ impl Assertions {
             let others = others.map(|(name, value)| (name.clone(), value.clone())).collect();
             validator(&others, draft, formats).map(|others| SortedEnum { options, others })
         });
+        let is_constant = keywords.as_object().is_some_and(|all| all.len() == 1 + usize::from(has("type")));
         Ok(Self {
+            constant: keywords.get("const").filter(|_| is_constant && draft != Draft::Draft4).cloned(),
             validator: validator(keywords, draft, formats)?,
             sorted_enum: sorted_enum.transpose()?,
             scalar_steps: compared().map(|value| value.as_str().map_or(1, text_steps)).sum::<usize>()

@@ -93,6 +93,11 @@ impl Budget {
         self.spend(text_steps(text))
     }
 
+    /// Charges for subschemas without entering them. Returns false, and charges nothing, if they exceed a limit.
+    pub(super) fn spend_on_subschemas(&mut self, steps: usize) -> bool {
+        self.nesting < NESTING_MAX && self.spend(steps).is_ok()
+    }
+
     /// Enters a subschema. [`leave`](Self::leave) must follow, unless a limit is exceeded.
     pub(super) fn enter(&mut self) -> Result<(), Exceeded> {
         self.nesting += 1;

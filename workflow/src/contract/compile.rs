@@ -10,6 +10,7 @@ use serde_json::{Map, Value as Json};
 use super::assertions::{Assertions, steps_to_walk};
 use super::budget::text_steps;
 use super::compile_budget::Patterns;
+use super::constants::Constants;
 use super::graph::{ANYTHING, Graph, Keyword, NOTHING, NodeId, Properties, Reach};
 use super::pattern::SchemaPattern;
 use super::{ContractFault, Formats, short};
@@ -52,7 +53,8 @@ pub(super) fn compile(schema: &Json, formats: Formats, patterns: &mut Patterns<'
     while let Some((id, subschema)) = compiler.pending.pop() {
         compiler.nodes[id] = compiler.keywords(&subschema)?.into();
     }
-    Ok(Graph { footprint: compiler.footprint(), reach: Reach::of(&compiler.nodes), nodes: compiler.nodes, root })
+    let (reach, constants) = (Reach::of(&compiler.nodes), Constants::of_unions(&compiler.nodes));
+    Ok(Graph { footprint: compiler.footprint(), reach, constants, nodes: compiler.nodes, root })
 }
 
 /// A subschema in object form (not `true` or `false`), with its reference resolver and draft.
@@ -292,7 +294,7 @@ impl<'s> Compiler<'s, '_, '_> {
     }
 
     fn footprint(&self) -> Footprint {
-        // Assertions hold up to three copies of an `enum`.
+        // Assertions hold up to three copies of an `enum` or a `const`.
         let assertions = self.assertions.keys().map(|(_, text)| VALIDATOR_BYTES + 3 * estimated_bytes(text));
         let mut footprint = Footprint::new(self.nodes.len() * NODE_BYTES + assertions.sum::<usize>());
         self.patterns.compiled.values().for_each(|pattern| pattern.add_to(&mut footprint));

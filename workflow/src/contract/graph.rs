@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::assertions::Assertions;
 use super::budget::NESTING_MAX;
+use super::constants::Constants;
 use super::pattern::SchemaPattern;
 use crate::footprint::Footprint;
 
@@ -20,6 +21,8 @@ pub(super) struct Graph {
     /// The keywords of each subschema, in the order in which they are applied.
     pub(super) nodes: Vec<Box<[Keyword]>>,
     pub(super) root: NodeId,
+    /// The unions of constants, by their last branch.
+    pub(super) constants: BTreeMap<NodeId, Constants>,
     pub(super) reach: Reach,
     pub(super) footprint: Footprint,
 }

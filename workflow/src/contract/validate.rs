@@ -11,6 +11,7 @@ use serde_json::Value as Json;
 
 use super::assertions::Assertions;
 use super::budget::{Budget, Exceeded, Limits};
+use super::constants::SCANNED_BRANCHES_MAX;
 use super::graph::{ANYTHING, Graph, Keyword, NOTHING, NodeId, Properties};
 use super::pattern::SchemaPattern;
 use super::report::{Path, Report, Segment, Violation};
@@ -66,6 +67,9 @@ pub(super) struct Validation<'g> {
     cache: HashMap<(NodeId, usize), bool>,
     /// The references being followed, as (target, instance id). They are tracked only if the graph has cycles.
     open: Vec<(NodeId, usize)>,
+    /// The number of subschemas applied.
+    #[cfg(test)]
+    pub(super) applied: usize,
 }
 
 impl<'g> Validation<'g> {
@@ -78,6 +82,8 @@ impl<'g> Validation<'g> {
             pattern_work: limits.pattern_work,
             cache: HashMap::new(),
             open: Vec::new(),
+            #[cfg(test)]
+            applied: 0,
         }
     }
 
@@ -93,6 +99,10 @@ impl<'g> Validation<'g> {
 
     pub(super) fn apply(&mut self, node: NodeId, instance: Instance<'_>) -> Flow {
         self.budget.enter()?;
+        #[cfg(test)]
+        {
+            self.applied += 1;
+        }
         let graph = self.graph;
         let mut flow = Ok(());
         for keyword in &graph.nodes[node] {
@@ -279,13 +289,18 @@ impl<'g> Validation<'g> {
         }
     }
 
-    /// The index of the first valid branch.
+    /// The index of the first valid branch. `branches` must end with the last branch of their union.
     pub(super) fn first_valid(
         &mut self,
         branches: &[NodeId],
         instance: Instance<'_>,
     ) -> Result<Option<usize>, Exceeded> {
-        for (index, branch) in branches.iter().enumerate() {
+        let last = branches.last().filter(|_| branches.len() > SCANNED_BRANCHES_MAX);
+        let constants = last.and_then(|last| self.graph.constants.get(last));
+        let (skipped, steps) = constants.map_or((0, 0), |index| index.mismatches(instance.value, branches.len()));
+        // Near a limit, try every branch, so that validation stops at the same one.
+        let skipped = if skipped > 0 && self.budget.spend_on_subschemas(steps) { skipped } else { 0 };
+        for (index, branch) in branches.iter().enumerate().skip(skipped) {
             if self.is_valid(*branch, instance)? {
                 return Ok(Some(index));
             }
