@@ -7,7 +7,7 @@
 //! - `recording`: splits a history into decisions and outside inputs, without its definition
 //! - `start`: creates the candidate's run
 //! - `simulation`, `mocks`, `inputs`: run the candidate, find the recorded answers to its requests, and apply them
-//! - `keyed`: delivers signals that were sent by key
+//! - `correlation`: delivers signals that were sent by key
 //! - `compare`, `report`: find and describe the differences
 //!
 //! A call that the history does not contain has an *unknown result*, and is never answered. The simulation then goes
@@ -20,8 +20,8 @@ use crate::event::Recorded;
 use crate::stop::is_stopped;
 
 mod compare;
+mod correlation;
 mod inputs;
-mod keyed;
 mod mocks;
 mod recording;
 mod report;

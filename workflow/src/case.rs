@@ -16,7 +16,7 @@
 //! - `file`, `scalar`, `wording`: parse the test file; `names`: checks its names against the documents
 //! - `world`, `simulated_run`: the queue, the executions and each run's scheduled actions
 //! - `effects`, `outbox`, `worker`: timers, messages and mock workers; `next_version`: the next run's version
-//! - `script`, `rejection`: client requests and their responses; `topics`: signals that are sent by key
+//! - `script`, `rejection`: client requests and their responses; `correlation`: signals that are sent by key
 //! - `compare`, `waiting`, `report`: the comparison with the expectations, and its report
 
 use std::sync::Arc;
@@ -24,6 +24,7 @@ use std::sync::Arc;
 use crate::definition::Definition;
 
 mod compare;
+mod correlation;
 mod effects;
 mod file;
 mod names;
@@ -34,7 +35,6 @@ mod report;
 mod scalar;
 mod script;
 mod simulated_run;
-mod topics;
 mod verify;
 mod waiting;
 mod wording;

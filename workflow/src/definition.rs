@@ -12,10 +12,10 @@ use crate::contract::Contract;
 use crate::expression::{Expression, Template};
 use crate::value::Value;
 
+pub(crate) mod correlation;
 mod default_failure;
 mod extensions;
 pub(crate) mod extras;
-pub(crate) mod keyed;
 pub(crate) mod progress;
 
 /// A registered workflow document, immutable.

@@ -7,7 +7,7 @@ use super::scalar::{Ms, Sent};
 use super::world::World;
 use crate::command::{Cancel, Pause, Redrive, Resume};
 use crate::decide::BlockScope;
-use crate::definition::keyed::is_keyed_signal;
+use crate::definition::correlation::is_keyed_signal;
 use crate::event::RedriveAction;
 use crate::key::Key;
 use crate::value::{Payload, Value};

@@ -1,7 +1,7 @@
 //! Describes what an unfinished run waits for.
 
 use super::simulated_run::SimulatedRun;
-use crate::decide::keyed::keyed_wait;
+use crate::decide::correlation::keyed_wait;
 use crate::definition::Kind;
 use crate::key::{self, Key};
 use crate::state::{Status, Unit, Work};

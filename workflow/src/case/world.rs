@@ -5,6 +5,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use super::Checks;
+use super::correlation::{TopicId, Topics};
 use super::file::Case;
 use super::next_version::NextVersions;
 use super::outbox::OutboxMessage;
@@ -12,7 +13,6 @@ use super::rejection::Rejection;
 use super::report::{self, Difference, TimelineEvent};
 use super::script::Step;
 use super::simulated_run::{Cause, Offer, RunIndex, SimulatedRun};
-use super::topics::{TopicId, Topics};
 use super::verify;
 use super::worker::{MockResult, Mocks};
 use crate::command::{Accepted, Command, Expire, Expiry, Refusal, Run, SendSignal, Start, TimeoutDue, TimerDue, Token};

@@ -1,7 +1,7 @@
 //! Delivers a signal that was sent by key (L7). The run never buffers such a signal.
 
 use super::{Command, CommandContext, Refusal};
-use crate::decide::keyed::keyed_wait;
+use crate::decide::correlation::keyed_wait;
 use crate::event::{SignalConsumed, SignalReceived};
 use crate::key::Key;
 use crate::value::Payload;

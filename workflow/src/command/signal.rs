@@ -4,7 +4,7 @@
 use super::{Command, CommandContext, Refusal};
 use crate::contract::ValueFault;
 use crate::definition::Definition;
-use crate::definition::keyed::is_keyed_signal;
+use crate::definition::correlation::is_keyed_signal;
 use crate::event::{CloseReason, Seq, SignalReceived};
 use crate::key::ROOT;
 use crate::value::Payload;

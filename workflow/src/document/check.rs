@@ -5,13 +5,13 @@
 pub(super) mod advice;
 pub(super) mod compensations;
 pub(super) mod contracts;
+pub(super) mod correlation;
 pub(super) mod failures;
 pub(super) mod graph;
 pub(super) mod hyphens;
 pub(super) mod ids;
 pub(super) mod interpolation;
 pub(super) mod ir_version;
-pub(super) mod keys;
 pub(super) mod kinds;
 pub(super) mod limits;
 pub(super) mod literals;
@@ -109,7 +109,7 @@ pub(super) fn check<'a>(document: &'a Marked, report: &mut Report) -> Option<Che
     contracts::check(document, report);
     tasks::check(&outline, report);
     signals::check(&outline, report);
-    keys::check(&outline, report);
+    correlation::check(&outline, report);
     let ir_version = ir_version::check(&outline, report);
     let json = document.to_json();
     let shapes = types::Shapes::default();

@@ -2,7 +2,7 @@
 
 use super::Checker;
 use crate::contract::{Contract, ValueFault};
-use crate::definition::keyed::is_keyed_signal;
+use crate::definition::correlation::is_keyed_signal;
 use crate::definition::{Definition, Kind, Step};
 use crate::event::Queue;
 use crate::value::Payload;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::mem::discriminant;
 
 use super::{Checker, data, settings};
-use crate::decide::keyed::keyed_wait;
+use crate::decide::correlation::keyed_wait;
 use crate::decide::{Action, step_name};
 use crate::definition::{Definition, DurationSpec, Kind, Step};
 use crate::key::{self, COMPENSATE};

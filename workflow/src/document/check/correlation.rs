@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::Report;
 use super::uses::place_inside;
-use crate::definition::keyed::correlation_key;
+use crate::definition::correlation::correlation_key;
 use crate::document::marked::{Marked, join};
 use crate::document::outline::{BlockOwner, Outline, StepNode};
 use crate::expression::{References, Template};

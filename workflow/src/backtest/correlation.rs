@@ -3,8 +3,8 @@
 
 use super::inputs::Input;
 use super::simulation::Simulation;
-use crate::decide::keyed::keyed_wait;
-use crate::definition::keyed::is_keyed_signal;
+use crate::decide::correlation::keyed_wait;
+use crate::definition::correlation::is_keyed_signal;
 use crate::event::{Event, Recorded, Seq, SignalConsumed, SignalReceived};
 use crate::key::Key;
 

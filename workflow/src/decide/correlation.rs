@@ -2,7 +2,7 @@
 
 use super::work_queue::Memo;
 use super::{Corrections, Facts, Walk};
-use crate::definition::keyed::{correlation_key, is_keyed_step};
+use crate::definition::correlation::{correlation_key, is_keyed_step};
 use crate::event::TaskError;
 use crate::expression::{Scope, Template};
 use crate::key::Key;
