@@ -20,7 +20,8 @@ use serde_json::json;
 use workflow::definition::{Definition, Kind, UndoAction};
 use workflow::document::{Compiled, Format};
 use workflow::expression::Template;
-use workflow::internal::{CompiledDocument, DefinitionExtras, LoadedDefinition, compile_documents};
+use workflow::internal::working::LoadedDefinition;
+use workflow::internal::{CompiledDocument, compile_documents};
 
 use crate::api::{RegisteredWorkflow, StoredWorkflow};
 use crate::error::{Code, Error, Result};
@@ -91,7 +92,7 @@ impl Definitions {
     }
 
     /// The definition with the given hash, if this node has it.
-    pub(crate) fn by_hash(&self, hash: &str) -> Result<Option<Arc<Definition>>> {
+    pub(crate) fn by_hash(&self, hash: &str) -> Result<Option<Arc<LoadedDefinition>>> {
         if let Some(known) = self.cached(hash) {
             return Ok(Some(known));
         }
@@ -104,15 +105,8 @@ impl Definitions {
         }
     }
 
-    /// The newer document fields of the definition with the given hash, if this node has it.
-    pub(crate) fn extras(&self, hash: &str) -> Result<Option<DefinitionExtras>> {
-        // Hold a reference to the definition, so that it is not evicted from the cache during the lookup.
-        let _held = self.by_hash(hash)?;
-        Ok(self.cache().by_hash(hash).map(|loaded| loaded.extras.clone()))
-    }
-
     /// Finds a definition by name and version, even a withdrawn one. Without a version, returns the latest.
-    pub(crate) async fn resolve(&self, name: &str, version: Option<&str>) -> Result<Arc<Definition>> {
+    pub(crate) async fn resolve(&self, name: &str, version: Option<&str>) -> Result<Arc<LoadedDefinition>> {
         if let Some(version) = version
             && let Some(known) = self.local(name, version)?
         {
@@ -122,7 +116,7 @@ impl Definitions {
         self.resolve_locally(name, version)
     }
 
-    pub(crate) fn resolve_locally(&self, name: &str, version: Option<&str>) -> Result<Arc<Definition>> {
+    pub(crate) fn resolve_locally(&self, name: &str, version: Option<&str>) -> Result<Arc<LoadedDefinition>> {
         let latest = if version.is_none() { self.latest(name)? } else { None };
         let found = version.or(latest.as_deref()).map(|version| self.local(name, version)).transpose()?;
         found.flatten().ok_or_else(|| not_registered(name, version))
@@ -183,11 +177,11 @@ impl Definitions {
         row.map(|row| table::decode("definitions", &row).map_err(of_storage)).transpose()
     }
 
-    fn cached(&self, hash: &str) -> Option<Arc<Definition>> {
-        self.cache().by_hash(hash).map(|loaded| Arc::clone(&loaded.definition))
+    fn cached(&self, hash: &str) -> Option<Arc<LoadedDefinition>> {
+        self.cache().by_hash(hash)
     }
 
-    fn compile(&self, record: &DefinitionRecord) -> Result<Arc<Definition>> {
+    fn compile(&self, record: &DefinitionRecord) -> Result<Arc<LoadedDefinition>> {
         if let Some(known) = self.cached(&record.hash) {
             return Ok(known);
         }
@@ -205,7 +199,7 @@ impl Definitions {
     }
 
     /// A definition that this node's replica has.
-    pub(crate) fn local(&self, name: &str, version: &str) -> Result<Option<Arc<Definition>>> {
+    pub(crate) fn local(&self, name: &str, version: &str) -> Result<Option<Arc<LoadedDefinition>>> {
         let known = self.cache().by_name(name, version);
         match known {
             Some(known) => Ok(Some(known)),

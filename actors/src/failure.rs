@@ -5,6 +5,7 @@ use orbit_raft::{Applied, ProposeError, ReadError};
 use serde_json::json;
 use workflow::command::Refusal;
 use workflow::contract::ValueFault;
+use workflow::internal::working::CommandError;
 
 use crate::error::{Code, Error};
 
@@ -90,6 +91,13 @@ pub(crate) fn of_read(error: &ReadError) -> Error {
 /// The error for stored rows that cannot be read.
 pub(crate) fn of_storage(error: impl std::fmt::Display) -> Error {
     Error::new(Code::StorageError, format!("stored data cannot be read: {error}"))
+}
+
+/// Converts the error of a run's command into the caller's error.
+pub(crate) fn of_command(error: CommandError) -> Error {
+    match error {
+        CommandError::Released(refusal) => of_refusal(&refusal),
+    }
 }
 
 /// Converts a workflow's refusal of a command into the caller's error.

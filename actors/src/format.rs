@@ -164,7 +164,7 @@ pub(crate) fn check_definition(document: &CompiledDocument, cluster: Option<&[u8
     let calendar = definition.calendar_function().map(|function| (function, SCHEDULES));
     let next_version = extras.next_version.as_ref().map(|_| ("a `version` in `continue_as_new`", MIGRATIONS));
     let on_failure = extras.has_default_on_failure.then_some(("a default `on_failure`", MIGRATIONS));
-    let key = workflow::internal::has_keyed_waits(definition).then_some("a `key` in `await`");
+    let key = extras.has_keyed_waits().then_some("a `key` in `await`");
     let callbacks = key.or(definition.progress_member()).map(|used| (used, CALLBACKS));
     let newest = callbacks.or(next_version).or(on_failure).or(calendar);
     let newest = newest.or(used.map(|extension| (extension, EXPRESSION_EXTENSIONS)));

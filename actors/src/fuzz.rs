@@ -7,8 +7,8 @@ use std::sync::{Arc, OnceLock};
 use bytes::Bytes;
 use orbit_wire::node::{self, answer, question};
 use prost::Message;
-use workflow::definition::Definition;
-use workflow::state::{Execution, ReadRows, RowError, RowKind, StoredRow};
+use workflow::internal::working::{LoadedDefinition, ReadRows, RowKind, RunState};
+use workflow::state::{RowError, StoredRow};
 
 use crate::error::{Code, Error, Result};
 use crate::history;
@@ -20,12 +20,13 @@ use crate::storage::{expiry, search_index, table};
 struct OneDefinition;
 
 impl wire::DefinitionLookup for OneDefinition {
-    fn find(&self, _: &str) -> Result<Arc<Definition>> {
-        static DEFINITION: OnceLock<Option<Arc<Definition>>> = OnceLock::new();
+    fn find(&self, _: &str) -> Result<Arc<LoadedDefinition>> {
+        static DEFINITION: OnceLock<Option<Arc<LoadedDefinition>>> = OnceLock::new();
         let definition = DEFINITION.get_or_init(|| {
             let source = "{name: a, version: 1.0.0, steps: [{id: a, sleep: 1s}]}";
-            let compiled = workflow::document::compile(source, workflow::document::Format::Yaml).ok()?.pop()?;
-            Some(Arc::new(compiled.definition))
+            let compiled =
+                workflow::internal::compile_documents(source, workflow::document::Format::Yaml).ok()?.pop()?;
+            Some(compiled.into_definition())
         });
         definition.clone().ok_or_else(|| Error::new(Code::Internal, "the definition does not compile"))
     }
@@ -61,7 +62,7 @@ pub fn frame_body(body: &Bytes) -> bool {
 /// Decodes a row as a history event. Returns true if decoding succeeds.
 pub fn event(value: &Bytes) -> bool {
     is_stable(value.clone(), |value| {
-        crate::storage::payloads::event_outline(1, &value).ok().map(|event| history::encode(&event))
+        crate::storage::payloads::event_outline(1, &value).ok().map(|event| history::encode_event(&event))
     })
 }
 
@@ -108,11 +109,11 @@ impl ReadRows for SameRow {
 pub fn state_row(value: &[u8]) -> bool {
     let load = |head: Vec<u8>| {
         let rows: Arc<dyn ReadRows> = Arc::new(SameRow { head, row: value.to_vec() });
-        Execution::asleep(&rows).ok().flatten()
+        RunState::asleep(&rows).ok().flatten()
     };
-    let head_of = |mut run: Execution| run.take_changes().into_iter().find(|row| row.kind == RowKind::Head)?.value;
+    let head_of = |mut run: RunState| run.take_changes().into_iter().find(|row| row.kind == RowKind::Head)?.value;
     let is_head = is_stable(value.to_vec(), |head| load(head).and_then(head_of));
-    let Some(run) = head_of(Execution::default()).and_then(load) else { unreachable!("an empty head is readable") };
+    let Some(run) = head_of(RunState::default()).and_then(load) else { unreachable!("an empty head is readable") };
     let counts = [
         run.units.len(),
         run.items.len(),

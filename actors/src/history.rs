@@ -16,7 +16,8 @@
 //! in an envelope, which `storage::payloads` opens.
 
 use bytes::Bytes;
-use workflow::event::{Recorded, Seq};
+use workflow::event::Seq;
+use workflow::internal::working::Recorded;
 
 mod error;
 mod events;
@@ -37,7 +38,12 @@ const TIMESTAMP_MS: u32 = 1;
 
 /// Encodes an event for storage.
 #[must_use]
-pub fn encode(recorded: &Recorded) -> Bytes {
+pub fn encode(recorded: &workflow::event::Recorded) -> Bytes {
+    encode_event(&recorded.into())
+}
+
+/// Like [`encode`], for the working type.
+pub(crate) fn encode_event(recorded: &Recorded) -> Bytes {
     encode_to_vec(recorded).into()
 }
 
@@ -65,7 +71,14 @@ fn write_head<S: Sink>(timestamp_ms: u64, kind: u32, body: Length, sink: &mut S)
 ///
 /// # Errors
 /// [`HistoryError`] if the bytes are damaged or come from a newer version.
-pub fn decode(seq: Seq, bytes: &[u8]) -> Result<Recorded, HistoryError> {
+pub fn decode(seq: Seq, bytes: &[u8]) -> Result<workflow::event::Recorded, HistoryError> {
+    let recorded = decode_event(seq, bytes)?;
+    let kind = events::number(&recorded.event);
+    recorded.into_released().ok_or(HistoryError::UnknownType(kind))
+}
+
+/// Like [`decode`], for the working type.
+pub(crate) fn decode_event(seq: Seq, bytes: &[u8]) -> Result<Recorded, HistoryError> {
     let damaged = |fault| HistoryError::from(fault).at("Event");
     let (&format, fields) = bytes.split_first().ok_or_else(|| damaged(Fault::Cut))?;
     if format != FORMAT {

@@ -13,6 +13,7 @@ pub use crate::engine::batches::{BATCH_IDS_MAX, BatchRequest, MigrationTarget};
 pub use crate::engine::limits::LIMITS_MAX;
 pub use crate::engine::open::EngineOptions;
 pub use crate::engine::query_change::QueryChange;
+pub use crate::engine::released_events::{Update, UpdateKind};
 pub use crate::engine::schedules::ScheduleScope;
 pub use crate::engine::stream::ExecutionStream;
 pub use crate::execution::request::StartTime;
@@ -21,8 +22,13 @@ pub use crate::routing::wire::{decode_register, encode_task};
 pub use crate::schedule::view::preview_schedule;
 pub use crate::storage::batch::BatchDetails;
 pub use crate::storage::completions::completion_token_execution;
-pub use crate::storage::read::updates::{Update, UpdateKind};
 pub use crate::storage::search_index::SCHEDULE_ATTRIBUTE;
 pub use crate::webhook::Webhook;
 pub use crate::webhook::headers::is_hidden_header;
 pub use crate::webhook::mapping::WebhookRequest;
+
+/// The types that hold working events.
+pub mod working {
+    pub use crate::storage::read::history::HistoryPage;
+    pub use crate::storage::read::updates::{Update, UpdateKind};
+}

@@ -15,9 +15,8 @@
 
 use std::sync::Arc;
 
-use crate::definition::Definition;
-use crate::event::Recorded;
 use crate::stop::is_stopped;
+use crate::working::{LoadedDefinition, Recorded};
 
 mod compare;
 mod correlation;
@@ -46,7 +45,7 @@ pub struct BacktestDifference {
 /// # Errors
 /// The reason why the history cannot be tested.
 pub fn backtest(
-    candidate: &Arc<Definition>,
+    candidate: &Arc<LoadedDefinition>,
     execution_id: &str,
     history: &[Recorded],
 ) -> Result<Vec<BacktestDifference>, String> {

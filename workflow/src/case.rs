@@ -19,14 +19,10 @@
 //! - `script`, `rejection`: client requests and their responses; `correlation`: signals that are sent by key
 //! - `compare`, `waiting`, `report`: the comparison with the expectations, and its report
 
-use std::sync::Arc;
-
-use crate::definition::Definition;
-
 mod compare;
 mod correlation;
 mod effects;
-mod file;
+pub(crate) mod file;
 mod names;
 mod next_version;
 mod outbox;
@@ -39,12 +35,11 @@ mod verify;
 mod waiting;
 mod wording;
 mod worker;
-mod world;
+pub(crate) mod world;
 
-pub use file::{Case, parse, parse_for};
+pub use crate::released::case::{parse_for, run};
+pub use file::{Case, parse};
 pub use report::{Difference, Report, TimelineEvent, duration};
-
-use world::World;
 
 #[allow(deprecated)]
 #[doc(hidden)]
@@ -59,14 +54,6 @@ pub enum Checks {
     /// Also check the engine's invariants after commands: the state equals the fold of the history, no decision is
     /// pending, and the state is consistent.
     Engine,
-}
-
-/// Runs one test case. A case that names no workflow runs the first of `definitions`.
-#[must_use]
-pub fn run(case: &Case, definitions: &[Arc<Definition>], checks: Checks) -> Report {
-    let mut world = World::new(case, definitions, checks);
-    world.run();
-    compare::compare(case, world)
 }
 
 #[cfg(test)]

@@ -24,17 +24,16 @@
 //! calling rules as the `Err` of a [`WalkResult`].
 
 use crate::command::next_run::NextDefinition;
-use crate::definition::Definition;
-use crate::event::{Event, TaskError};
-use crate::state::Execution;
+use crate::event::TaskError;
 use crate::value::Payload;
+use crate::working::Event;
 
 mod attempts;
 mod block;
 mod close;
 pub(crate) mod correlation;
 mod events;
-mod facts;
+pub(crate) mod facts;
 mod failure;
 mod fan_out;
 mod handlers;
@@ -52,16 +51,16 @@ mod undo_order;
 mod wait;
 mod waiting;
 mod watching;
-mod work_queue;
+pub(crate) mod work_queue;
 
+pub use crate::released::decide::{BlockScope, Facts, WorkQueue, next_event};
 pub(crate) use attempts::Action;
 pub(crate) use block::{BEFORE_FAULTS, violation};
-pub use facts::Facts;
 pub(crate) use facts::Role;
 pub(crate) use payloads::Corrections;
 pub(crate) use revise::step_name;
-pub use scope::{BlockScope, StartScope};
-pub use work_queue::{DecisionCost, WorkQueue};
+pub use scope::StartScope;
+pub use work_queue::DecisionCost;
 
 #[allow(deprecated)]
 #[doc(hidden)]
@@ -82,7 +81,7 @@ pub(crate) const EVENT_BYTES_MAX: usize = 8 << 20;
 pub struct Limits {
     /// Maximum number of events.
     pub history_events_max: u64,
-    /// Maximum size of the history in bytes, as [`Event::weight`] counts them.
+    /// Maximum size of the history in bytes, as [`Event::weight`](crate::event::Event::weight) counts them.
     pub history_bytes_max: u64,
     /// Maximum size of a worker's output in bytes; at most [`PAYLOAD_BYTES_MAX`].
     pub output_bytes_max: usize,
@@ -123,24 +122,16 @@ pub(crate) fn next<T>(event: impl Into<Event>) -> WalkResult<T> {
 
 /// One traversal of the execution's step tree, which searches for the next event.
 pub(crate) struct Walk<'a> {
-    facts: Facts<'a>,
+    facts: facts::Facts<'a>,
     memo: &'a mut work_queue::Memo,
     corrections: Corrections,
     next_definition: Option<&'a NextDefinition>,
 }
 
 impl<'a> std::ops::Deref for Walk<'a> {
-    type Target = Facts<'a>;
+    type Target = facts::Facts<'a>;
 
-    fn deref(&self) -> &Facts<'a> {
+    fn deref(&self) -> &facts::Facts<'a> {
         &self.facts
     }
-}
-
-/// The next event for `state`, found by a full walk over all open nodes. It is slow, but needs no existing queue. Used
-/// by tests, by replay and to continue a command whose events were split over several batches.
-#[must_use]
-pub fn next_event(definition: &Definition, state: &Execution, execution_id: &str, now_ms: u64) -> Option<Event> {
-    let facts = Facts { definition, state, execution_id, now_ms, limits: Limits::default() };
-    WorkQueue::of_everything(&facts, Corrections::Applied).next(facts)
 }

@@ -8,29 +8,12 @@
 //! limit has the same timer, which is due at once but is fired only when the run is admitted. Until `WorkflowStarted`,
 //! the only rule that applies is that a cancel ends the run.
 
-use crate::command::{Command, CommandContext, Refusal, Start};
-use crate::event::{Event, TimerFired, WorkflowCancelled, WorkflowStarted};
+use crate::command::CommandContext;
 use crate::state::{Execution, Head};
+use crate::working::{Event, TimerFired, WorkflowCancelled, WorkflowStarted};
 
 /// The name of the timer that ends the delay. No step can have this key.
 pub const START_TIMER: &str = "start:";
-
-/// Creates a run that starts at a given time.
-#[derive(Debug)]
-pub struct DelayedStart {
-    /// The run to create. Its `schedule` is ignored.
-    pub start: Start,
-    /// The start time. A time that is not in the future causes no delay.
-    pub at_ms: u64,
-}
-
-impl Command for DelayedStart {
-    type Answer = ();
-
-    fn decide(self, context: &mut CommandContext<'_>) -> Result<(), Refusal> {
-        Start { schedule: None, ..self.start }.create(context, Some(self.at_ms))
-    }
-}
 
 /// True if the run waits for its start time or for a workflow limit. It reads only the head row.
 #[must_use]

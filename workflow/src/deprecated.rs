@@ -54,6 +54,6 @@ impl crate::definition::Definition {
     #[doc(hidden)]
     #[must_use]
     pub fn checks_formats(&self) -> bool {
-        serde_json::from_str(&self.normal_form).is_ok_and(|json| crate::document::extras(&json).check_formats)
+        crate::definition::extras::DefinitionExtras::rebuild(self).check_formats
     }
 }

@@ -37,7 +37,6 @@ mod yaml;
 
 pub use crate::event::CODES as OWN_CODES;
 pub use build::NormalFormError;
-pub(crate) use build::extras;
 pub(crate) use data::Data;
 pub use data::yaml_payload;
 pub use fault::{FAULTS_MAX, Fault, Faults, Warning};

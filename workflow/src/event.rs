@@ -12,12 +12,14 @@ use crate::key::Key;
 use crate::value::{Payload, Value};
 
 mod error;
-mod json;
+pub(crate) mod json;
 mod line;
+mod list;
 mod parts;
 mod sparse;
 mod weight;
 
+pub use crate::released::event::Recorded;
 pub use error::{CODES, TaskError, is_own_code};
 pub use json::ReadError;
 pub use parts::{
@@ -28,67 +30,7 @@ pub use parts::{
 /// Sequence number of an event in its run's history, from 1.
 pub type Seq = u64;
 
-/// An event with its sequence number and time.
-#[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct Recorded {
-    /// Sequence number.
-    pub seq: Seq,
-    /// Shard time of the event, ms since 1970.
-    pub timestamp_ms: u64,
-    /// The event.
-    #[serde(flatten)]
-    pub event: Event,
-}
-
-macro_rules! events {
-    ($(
-        $(#[$doc:meta])*
-        $name:ident { $($(#[$field_doc:meta])* $(#![$field_attr:meta])? $field:ident: $type:ty,)* }
-    )*) => {
-        $(
-            $(#[$doc])*
-            #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-            #[serde(deny_unknown_fields)]
-            pub struct $name {
-                $($(#[$field_doc])* $(#[$field_attr])? pub $field: $type,)*
-            }
-
-            impl From<$name> for Event {
-                fn from(event: $name) -> Self {
-                    Self::$name(event)
-                }
-            }
-        )*
-
-        /// An event of any type.
-        #[derive(Clone, Debug, PartialEq, Serialize)]
-        #[serde(tag = "type")]
-        #[allow(missing_docs)] // each variant is documented at its struct
-        pub enum Event {
-            $($name($name),)*
-        }
-
-        impl Event {
-            /// The names of all event types.
-            pub const TYPES: &'static [&'static str] = &[$(stringify!($name)),*];
-
-            /// The name of the event's type.
-            #[must_use]
-            pub fn name(&self) -> &'static str {
-                match self { $(Self::$name(_) => stringify!($name),)* }
-            }
-
-            fn read(name: &str, fields: &str) -> Result<Option<Self>, serde_json::Error> {
-                Ok(Some(match name {
-                    $(stringify!($name) => Self::$name(serde_json::from_str(fields)?),)*
-                    _ => return Ok(None),
-                }))
-            }
-        }
-    };
-}
-
-events! {
+list::events! {
     /// A run was created.
     WorkflowCreated {
         /// The definition's name.
@@ -432,6 +374,9 @@ events! {
         /// Number of signals carried over to the new run.
         unconsumed_signals: u64,
     }
+
+    // Events that the released `Event` lacks.
+    @newer
 }
 
 #[allow(clippy::trivially_copy_pass_by_ref)] // the form serde asks for
@@ -439,7 +384,7 @@ fn is_false(flag: &bool) -> bool {
     !flag
 }
 
-impl Event {
+impl working::Event {
     /// True if this event ends a run.
     #[must_use]
     pub fn is_terminal(&self) -> bool {

@@ -1,16 +1,16 @@
 //! Items that only Orbit's own crates use. They are not covered by the compatibility promise.
 
-pub use crate::backtest::*;
+pub mod working;
+
+pub use crate::backtest::BacktestDifference;
 pub use crate::calendar::{Cron, Zone};
 pub use crate::command::deliver_by_key::DeliverByKey;
-pub use crate::command::migrate::Migrate;
 pub use crate::command::next_run::is_carrying_signals;
-pub use crate::command::rerun::Rerun;
 pub use crate::command::signal::require_unkeyed;
-pub use crate::decide::correlation::{KeyedWait, keyed_wait, keyed_waits};
-pub use crate::definition::correlation::*;
+pub use crate::decide::correlation::KeyedWait;
+pub use crate::definition::correlation::{CORRELATION_KEY_BYTES_MAX, correlation_key};
 pub use crate::definition::extras::{DefinitionExtras, LoadedDefinition};
-pub use crate::delay::{DelayedStart, START_TIMER, delayed_until, waits_to_start};
+pub use crate::delay::{START_TIMER, delayed_until, waits_to_start};
 pub use crate::diff::*;
 pub use crate::document::compiler::{CompiledDocument, compile_documents};
 pub use crate::document::data::yaml_payloads;
@@ -19,9 +19,9 @@ pub use crate::document::summary::DefinitionSummary;
 pub use crate::envelope::{Envelope, HasPayloads, INLINE_BYTES_MAX, PayloadRef};
 pub use crate::expression::payload_scope::PayloadScope;
 pub use crate::footprint::{Footprint, FootprintBudget};
-pub use crate::migration::{Migration, MigrationCheck, MigrationFinding, check_next_run, check_next_version};
-pub use crate::preview::{Effect, Preview, preview};
-pub use crate::replay::replay_migrated;
+pub use crate::migration::{MigrationCheck, MigrationFinding};
+pub use crate::preview::{Effect, Preview};
+pub use crate::released::internal::*;
 pub use crate::rerun::*;
 pub use crate::retry_after::with_retry_after;
 pub use crate::rfc3339::parse_rfc3339_ms;

@@ -22,6 +22,7 @@
 //! - `migration`, `rerun`: continue a run under another definition, or in a new execution
 //! - `diff`, `preview`, `backtest`: show what a definition or a command would change; `stop` ends them early
 //! - [`case`]: workflow tests with mocked tasks and simulated time
+//! - `internal::working`: the types that the engine uses; `released`: the public API as wrappers around them
 
 #![warn(missing_docs, unreachable_pub)]
 
@@ -47,6 +48,7 @@ pub mod key;
 mod migration;
 mod pattern;
 mod preview;
+mod released;
 pub mod replay;
 mod rerun;
 mod retry_after;
@@ -54,6 +56,8 @@ mod rfc3339;
 pub mod state;
 mod stop;
 pub mod value;
+
+use internal::working;
 
 #[allow(deprecated)]
 #[doc(hidden)]

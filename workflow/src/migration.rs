@@ -9,12 +9,11 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use crate::command::{Run, Start};
-use crate::decide::Facts;
-use crate::definition::{Definition, Kind};
+use crate::definition::Kind;
 use crate::event::Seq;
 use crate::key::ROOT;
 use crate::state::RunStatus;
+use crate::working::{Facts, LoadedDefinition, Run, StartRun};
 
 mod data;
 mod settings;
@@ -26,7 +25,7 @@ pub struct Migration {
     /// The last event before the change.
     pub seq: Seq,
     /// The new definition.
-    pub definition: Arc<Definition>,
+    pub definition: Arc<LoadedDefinition>,
     /// See [`MigrationCheck::revised_steps`].
     pub revised_steps: Vec<String>,
 }
@@ -88,9 +87,9 @@ pub(crate) struct Checker<'a> {
 }
 
 impl<'a> Checker<'a> {
-    pub(crate) fn new(run: &'a Run, definition: &'a Definition) -> Self {
+    pub(crate) fn new(run: &'a Run, definition: &'a LoadedDefinition) -> Self {
         let old = run.facts(run.state().head.updated_at_ms);
-        Self { old, new: Facts { definition, ..old }, found: MigrationCheck::default() }
+        Self { old, new: old.with_definition(definition), found: MigrationCheck::default() }
     }
 
     /// Checks a migration of the current run.
@@ -135,7 +134,7 @@ impl<'a> Checker<'a> {
 
 /// Checks whether `definition` may be chosen for the run after `run`, whose input is not known yet.
 #[must_use]
-pub fn check_next_version(run: &Run, definition: &Definition) -> MigrationCheck {
+pub fn check_next_version(run: &Run, definition: &LoadedDefinition) -> MigrationCheck {
     let mut checker = Checker::new(run, definition);
     checker.check_status(false);
     if !checker.found.obstacles.is_empty() {
@@ -156,7 +155,7 @@ pub fn check_next_version(run: &Run, definition: &Definition) -> MigrationCheck 
 ///
 /// # Errors
 /// The reason why it cannot.
-pub fn check_next_run(ended: &Run, definition: &Arc<Definition>) -> Result<(), String> {
+pub fn check_next_run(ended: &Run, definition: &Arc<LoadedDefinition>) -> Result<(), String> {
     let mut checker = Checker::new(ended, definition);
     checker.check_signals(data::Defaults::Filled);
     checker.check_output_contract();
@@ -164,6 +163,6 @@ pub fn check_next_run(ended: &Run, definition: &Arc<Definition>) -> Result<(), S
         return Err(obstacle.message);
     }
     let mut trial = Run::new(Arc::clone(definition), ended.execution_id());
-    let begun = trial.begin(ended.state().head.updated_at_ms, Start::next_run(ended.state()));
+    let begun = trial.begin(ended.state().head.updated_at_ms, StartRun::next_run(ended.state()));
     begun.map(drop).map_err(|refusal| refusal.to_string())
 }

@@ -3,14 +3,15 @@
 //! Compensations run one after another, so most of them are not among the events that follow at once. To find them,
 //! the preview goes on as if each compensation succeeded and no stopped task reported a result.
 
-use crate::command::{Batch, Command, CommandContext, Refusal, Run};
-use crate::event::{
-    Event, Recorded, StepAttemptFailed, StepAttemptUncertain, StepSucceeded, TaskError, UncertainReason,
-};
+use crate::command::{Command, CommandContext, Refusal};
+use crate::event::{TaskError, UncertainReason};
 use crate::key::{self, Key};
 use crate::state::{Head, Work};
 use crate::stop::is_stopped;
 use crate::value::Payload;
+use crate::working::{
+    Batch, CommandError, Event, Recorded, Run, RunCommand, StepAttemptFailed, StepAttemptUncertain, StepSucceeded,
+};
 
 mod effects;
 
@@ -42,7 +43,7 @@ pub struct Preview {
 ///
 /// # Errors
 /// The command is refused.
-pub fn preview<C: Command>(mut run: Run, now_ms: u64, command: C) -> Result<(C::Answer, Preview), Refusal> {
+pub fn preview<C: RunCommand>(mut run: Run, now_ms: u64, command: C) -> Result<(C::Answer, Preview), CommandError> {
     let before = run.state().head.clone();
     let (answer, batch) = run.handle(now_ms, command)?;
     let (effects, pending) = Default::default();

@@ -10,10 +10,10 @@ use std::collections::HashSet;
 
 use crate::definition::{Definition, Step};
 use crate::document::nearest;
-use crate::event::Event;
 use crate::key::{self, COMPENSATE, Key, ROOT};
 use crate::state::{Execution, Status, UndoOutcome, Unit};
 use crate::value::Payload;
+use crate::working::Event;
 
 mod compatibility;
 mod events;

@@ -9,23 +9,27 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::event::{Compensation, Event, Parent, Recorded, Seq, TaskError};
+use crate::event::{Compensation, Parent, Seq, TaskError};
 use crate::failpoint::{self, Failpoint};
 use crate::key::{self, Key};
 use crate::value::Payload;
+use crate::working::Event;
 
 mod check;
-mod difference;
+pub(crate) mod difference;
 mod evolve;
 mod redriven;
 pub(crate) mod references;
-mod rows;
+pub(crate) mod row_kind;
+pub(crate) mod rows;
+pub(crate) mod run_state;
 mod table;
 mod unit;
 
-pub use difference::Difference;
+pub use crate::released::state::{Difference, ReadRows, RowChange};
+pub use row_kind::RowKind;
 pub(crate) use rows::{InputRow, changes, table};
-pub use rows::{ReadRows, RowChange, RowError, RowKind, StoredRow};
+pub use rows::{RowError, StoredRow};
 pub use table::{Lookup, Source, Table};
 pub use unit::{ConsumedSignal, FanOut, Status, Unit, Work};
 
@@ -100,7 +104,7 @@ impl RunStatus {
 pub struct Head {
     /// Sequence number of the last event.
     pub seq: Seq,
-    /// Bytes of all events, as [`Event::weight`] counts them.
+    /// Bytes of all events, as [`Event::weight`](crate::event::Event::weight) counts them.
     pub history_bytes: u64,
     /// Time of the last event, ms.
     pub updated_at_ms: u64,
@@ -266,23 +270,10 @@ pub struct Signal {
 }
 
 impl Execution {
-    /// Computes the state from a history.
-    #[must_use]
-    pub fn fold(history: &[Recorded]) -> Self {
-        let mut state = Self::default();
-        for recorded in history {
-            state.evolve(recorded);
-        }
-        state.forget_changes();
-        state
-    }
-
-    /// Appends one event.
-    pub fn append(&mut self, timestamp_ms: u64, event: Event) -> Recorded {
+    /// The sequence number that `event` gets if it is appended.
+    pub(crate) fn next_seq(&self, event: &Event) -> Seq {
         let left_out = failpoint::is_active(Failpoint::HistoryGap) && matches!(event, Event::RetryScheduled(_));
-        let recorded = Recorded { seq: self.head.seq + 1 + Seq::from(left_out), timestamp_ms, event };
-        self.evolve(&recorded);
-        recorded
+        self.head.seq + 1 + Seq::from(left_out)
     }
 
     /// True if the run has finished.

@@ -18,7 +18,7 @@ use orbit_raft::{Part, Write};
 use orbit_wire::engine::{Claim, HeldRow, LimitRevision, Status};
 use workflow::command::Token;
 use workflow::event::UncertainReason;
-use workflow::state::Execution;
+use workflow::internal::working::RunState;
 
 use crate::error::Result;
 use crate::execution::{Input, Request};
@@ -118,7 +118,7 @@ impl Reviewer {
         let context = &self.shard.context;
         let open_tasks = || {
             let run = context.group.read(|reader| reader.position(id.as_bytes())).ok()??.run;
-            let state = Execution::asleep(&RunRows::outline(context.group.clone(), Arc::clone(id), run)).ok()??;
+            let state = RunState::asleep(&RunRows::outline(context.group.clone(), Arc::clone(id), run)).ok()??;
             let tasks = state.units.unresolved().filter(|(_, unit)| unit.is_task());
             Some(tasks.map(|(key, _)| UnitRef { execution_id: Arc::clone(id), run, unit: key.clone() }).collect())
         };

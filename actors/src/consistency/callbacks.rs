@@ -14,8 +14,7 @@ use orbit_raft::state_store::key::position;
 use orbit_raft::state_store::read::Reader;
 use orbit_wire::engine::{CompletionRecord, KeyedSignalRecord, KeyedSignalState, Subscription, TopicState};
 use serde::{Deserialize, Serialize};
-use workflow::decide::Facts;
-use workflow::state::RowKind;
+use workflow::internal::working::{Facts, RowKind};
 
 use super::{Findings, Rule, Scope};
 use crate::correlation;

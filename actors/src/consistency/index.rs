@@ -10,9 +10,9 @@ use std::sync::Arc;
 use orbit_raft::disk::KeyRange;
 use orbit_raft::state_store::read::Reader;
 use orbit_wire::engine::{HeldRow, ListRow, ReadyRow, RunRecord};
+use workflow::internal::working::{ReadRows, RowKind, RunState};
 use workflow::internal::{RowDetail, START_TIMER};
 use workflow::key::{Key, ROOT};
-use workflow::state::{Execution, ReadRows, RowKind};
 
 use super::{Findings, Rule, Scope};
 use crate::error::Result;
@@ -73,7 +73,7 @@ impl Indexes {
         &mut self,
         reader: &Reader<'_>,
         id: &Arc<str>,
-        state: &Execution,
+        state: &RunState,
         record: &RunRecord,
         findings: &mut Findings,
     ) -> Result<()> {
@@ -219,13 +219,13 @@ fn expected_keys(reader: &Reader<'_>, id: &str) -> Result<BTreeSet<Vec<u8>>> {
     Ok(expected_rows(reader, &Arc::from(id), &state, &record, true)?.into_iter().map(|row| row.key).collect())
 }
 
-fn stored_state(reader: &Reader<'_>, id: &str, run: u32) -> Result<Option<Execution>> {
+fn stored_state(reader: &Reader<'_>, id: &str, run: u32) -> Result<Option<RunState>> {
     let rows = RowSubset::new(RowDetail::Outline);
     for kind in [RowKind::Head, RowKind::Unit, RowKind::Timer, RowKind::Closing, RowKind::HandOver] {
         rows.load_many(reader, id, run, kind, &[], None, usize::MAX, usize::MAX).map_err(of_storage)?;
     }
     let rows: Arc<dyn ReadRows> = Arc::new(rows);
-    Ok(Execution::asleep(&rows).ok().flatten())
+    Ok(RunState::asleep(&rows).ok().flatten())
 }
 
 /// Expects the rows that a divided pause, resume or forced cancel changes only if they exist.
@@ -246,7 +246,7 @@ fn allow_pending(reader: &Reader<'_>, id: &Arc<str>, run: u32, rows: &mut Vec<Ex
 fn expected_rows(
     reader: &Reader<'_>,
     id: &Arc<str>,
-    state: &Execution,
+    state: &RunState,
     record: &RunRecord,
     searchable: bool,
 ) -> Result<Vec<ExpectedRow>> {

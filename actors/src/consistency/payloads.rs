@@ -5,7 +5,7 @@ use std::ops::ControlFlow;
 
 use orbit_raft::state_store::read::Reader;
 use sha2::{Digest, Sha256};
-use workflow::event::Recorded;
+use workflow::internal::working::Recorded;
 use workflow::internal::{HasPayloads, INLINE_BYTES_MAX, PayloadRef};
 
 use super::{Findings, Rule, Scope};

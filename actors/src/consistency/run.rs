@@ -7,11 +7,10 @@ use std::sync::Arc;
 use orbit_raft::state_store::key;
 use orbit_raft::state_store::read::Reader;
 use orbit_wire::engine::RunRecord;
-use workflow::decide::{self, Facts, Limits, RULES};
-use workflow::definition::Definition;
-use workflow::event::Event;
+use workflow::decide::RULES;
 use workflow::internal::Envelope;
-use workflow::state::{Execution, Status};
+use workflow::internal::working::{Event, Facts, LoadedDefinition, RunState};
+use workflow::state::Status;
 
 use super::payloads::HistoryPayloads;
 use super::{Findings, Rule, Scope};
@@ -31,7 +30,7 @@ const ROWS_MAX: usize = 5;
 #[derive(Debug, Default)]
 pub(super) struct RunCheck {
     /// The folded state and the run record, if the history is complete.
-    pub(super) state: Option<(Execution, RunRecord)>,
+    pub(super) state: Option<(RunState, RunRecord)>,
     pub(super) events: u64,
     /// The run's units that wait for another execution.
     pub(super) awaited: Vec<WaitingUnit>,
@@ -89,8 +88,7 @@ pub(super) fn check(
         let definition = definitions.by_hash(&record.definition_hash)?.filter(|_| rules == RULES);
         check_pending_cause(id, at, &state, definition.as_deref(), findings);
         if let Some(definition) = &definition {
-            let (now_ms, limits) = (state.head.updated_at_ms, Limits::default());
-            let facts = Facts { definition, state: &state, execution_id: id, now_ms, limits };
+            let facts = Facts::new(definition, &state, id, state.head.updated_at_ms);
             super::callbacks::check_run(reader, &facts, findings)?;
         }
         looked.awaited = awaited::of(reader, id, run, &state)?;
@@ -114,7 +112,7 @@ fn migration_fault(record: &RunRecord, first_hash: &str, last_seq: u64) -> Optio
 }
 
 struct Folded {
-    state: Execution,
+    state: RunState,
     /// The run's rules version.
     rules: u32,
     /// The hash of the definition that the run began with.
@@ -127,11 +125,11 @@ type Fault = (String, String, String);
 
 /// Folds the history of a run, event by event.
 fn fold(reader: &Reader<'_>, id: &str, run: u32, events: &mut u64) -> Result<std::result::Result<Folded, Fault>> {
-    let (mut state, mut rules, mut fault) = (Execution::default(), 0, None);
+    let (mut state, mut rules, mut fault) = (RunState::default(), 0, None);
     let (mut payloads, mut cache) = (HistoryPayloads::default(), PayloadCache::default());
     let mut first_hash = String::new();
     let mut decode = |seq, row: &[u8]| -> std::result::Result<_, Box<dyn std::error::Error>> {
-        let mut recorded = history::decode(seq, Envelope::open(row)?.outline)?;
+        let mut recorded = history::decode_event(seq, Envelope::open(row)?.outline)?;
         cache.resolve(reader, (id, run), row, &mut recorded)?;
         payloads.add(&mut recorded);
         Ok(recorded)
@@ -172,11 +170,11 @@ fn compare(
     reader: &Reader<'_>,
     at: Scope<'_>,
     (id, run): (&str, u32),
-    folded: &Execution,
+    folded: &RunState,
     findings: &mut Findings,
 ) -> Result<()> {
     let rows = RowSubset::whole_state(reader, id, run).map_err(of_storage)?;
-    let stored = match Execution::asleep(&rows) {
+    let stored = match RunState::asleep(&rows) {
         Ok(Some(stored)) => stored,
         Ok(None) => {
             findings.add(Rule::Fold, at, "head", "nothing", "the head of the run");
@@ -208,12 +206,12 @@ fn compare(
 fn check_pending_cause(
     id: &str,
     at: Scope<'_>,
-    state: &Execution,
-    definition: Option<&Definition>,
+    state: &RunState,
+    definition: Option<&LoadedDefinition>,
     findings: &mut Findings,
 ) {
     let Some(definition) = definition.filter(|_| !state.is_over() && !state.head.paused) else { return };
-    if let Some(event) = decide::next_event(definition, state, id, state.head.updated_at_ms) {
+    if let Some(event) = Facts::new(definition, state, id, state.head.updated_at_ms).next_event() {
         let expected = format!("{event} as the next event");
         findings.add(Rule::Cause, at, "history", format!("it ends with event {}", state.head.seq), expected);
         return;

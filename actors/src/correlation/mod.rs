@@ -12,8 +12,7 @@ pub(crate) mod view;
 
 use orbit_wire::engine::message::Body;
 use orbit_wire::engine::{Message, Subscription};
-use workflow::decide::Facts;
-use workflow::internal::keyed_wait;
+use workflow::internal::working::{Facts, keyed_wait};
 use workflow::value::Payload;
 
 use crate::storage::topics;

@@ -5,7 +5,8 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use workflow::definition::Definition;
-use workflow::internal::{Footprint, FootprintBudget, LoadedDefinition};
+use workflow::internal::working::LoadedDefinition;
+use workflow::internal::{Footprint, FootprintBudget};
 
 /// Estimated memory of the definitions that nothing else refers to. Evicting any other would free nothing.
 const IDLE_BYTES_MAX: usize = 64 << 20;
@@ -20,41 +21,42 @@ pub(super) struct Cache {
 
 #[derive(Debug)]
 struct Entry {
-    loaded: LoadedDefinition,
+    definition: Arc<LoadedDefinition>,
     footprint: Footprint,
     last_use: u64,
 }
 
 impl Cache {
-    pub(super) fn by_hash(&mut self, hash: &str) -> Option<&LoadedDefinition> {
+    pub(super) fn by_hash(&mut self, hash: &str) -> Option<Arc<LoadedDefinition>> {
         let entry = self.by_hash.get_mut(hash)?;
         self.uses += 1;
         entry.last_use = self.uses;
-        Some(&entry.loaded)
+        Some(Arc::clone(&entry.definition))
     }
 
-    pub(super) fn by_name(&mut self, name: &str, version: &str) -> Option<Arc<Definition>> {
+    pub(super) fn by_name(&mut self, name: &str, version: &str) -> Option<Arc<LoadedDefinition>> {
         let hash = Arc::clone(self.hashes.get(&(name.to_owned(), version.to_owned()))?);
-        self.by_hash(&hash).map(|loaded| Arc::clone(&loaded.definition))
+        self.by_hash(&hash)
     }
 
     /// Adds a definition, unless a concurrent request has done so. Returns the cached one.
-    pub(super) fn insert(&mut self, loaded: LoadedDefinition, footprint: Footprint) -> Arc<Definition> {
+    pub(super) fn insert(&mut self, loaded: LoadedDefinition, footprint: Footprint) -> Arc<LoadedDefinition> {
         let hash = Arc::from(loaded.definition.hash.as_str());
         self.hashes.insert(name_of(&loaded.definition), Arc::clone(&hash));
         self.uses += 1;
-        let entry = self.by_hash.entry(hash).or_insert(Entry { loaded, footprint, last_use: self.uses });
-        Arc::clone(&entry.loaded.definition)
+        let entry =
+            self.by_hash.entry(hash).or_insert(Entry { definition: Arc::new(loaded), footprint, last_use: self.uses });
+        Arc::clone(&entry.definition)
     }
 
     /// Keeps the most recently used idle definitions that fit. Returns the others, to be freed without the lock.
-    pub(super) fn evict(&mut self) -> Vec<Arc<Definition>> {
-        let is_idle = |entry: &&Entry| Arc::strong_count(&entry.loaded.definition) == 1;
+    pub(super) fn evict(&mut self) -> Vec<Arc<LoadedDefinition>> {
+        let is_idle = |entry: &&Entry| Arc::strong_count(&entry.definition) == 1;
         let mut idle: Vec<_> = self.by_hash.values().filter(is_idle).collect();
         idle.sort_unstable_by_key(|entry| Reverse(entry.last_use));
         let mut budget = FootprintBudget::new(IDLE_BYTES_MAX);
         idle.retain(|entry| !budget.admit(&entry.footprint));
-        let evicted: Vec<_> = idle.iter().map(|entry| Arc::clone(&entry.loaded.definition)).collect();
+        let evicted: Vec<_> = idle.iter().map(|entry| Arc::clone(&entry.definition)).collect();
         for definition in &evicted {
             self.by_hash.remove(definition.hash.as_str());
             self.hashes.remove(&name_of(definition));
@@ -74,7 +76,7 @@ mod tests {
     use super::*;
 
     /// Caches a version whose pattern takes about a megabyte.
-    fn add(cache: &mut Cache, major: usize, suffix: usize) -> Arc<Definition> {
+    fn add(cache: &mut Cache, major: usize, suffix: usize) -> Arc<LoadedDefinition> {
         let step = json!({"id": "a", "compute": format!(r"input.a.matches(r'\w{{16}}{suffix}')")});
         let document = json!({"name": "w", "version": format!("{major}.0.0"), "steps": [step]});
         let loaded = LoadedDefinition::from_normal_form(&document.to_string()).unwrap();

@@ -9,6 +9,7 @@ use orbit_wire::engine::DefinitionRecord;
 use semver::Version;
 use serde_json::json;
 use workflow::definition::Definition;
+use workflow::internal::working::LoadedDefinition;
 
 use super::{Definitions, not_registered};
 use crate::error::{Code, Error, Result};
@@ -23,13 +24,13 @@ const WITHDRAWN: &str = "WITHDRAWN";
 
 impl Definitions {
     /// The definition to migrate to: a version or `latest`. The read is linearizable.
-    pub(crate) async fn resolve_target(&self, name: &str, version: &str) -> Result<Arc<Definition>> {
+    pub(crate) async fn resolve_target(&self, name: &str, version: &str) -> Result<Arc<LoadedDefinition>> {
         self.catch_up().await?;
         self.local_target(name, version)
     }
 
     /// Like [`Self::resolve_target`], according to this node's replica.
-    pub(crate) fn local_target(&self, name: &str, version: &str) -> Result<Arc<Definition>> {
+    pub(crate) fn local_target(&self, name: &str, version: &str) -> Result<Arc<LoadedDefinition>> {
         self.unless_withdrawn(self.resolve_locally(name, Some(version).filter(|version| *version != LATEST))?)
     }
 
@@ -37,7 +38,7 @@ impl Definitions {
     ///
     /// A start that names its version needs no quorum of the metadata group. A node therefore accepts a start of a
     /// withdrawn version until its own replica has applied the withdrawal.
-    pub(crate) async fn resolve_for_start(&self, name: &str, version: Option<&str>) -> Result<Arc<Definition>> {
+    pub(crate) async fn resolve_for_start(&self, name: &str, version: Option<&str>) -> Result<Arc<LoadedDefinition>> {
         let definition = self.resolve(name, version).await?;
         if version.is_none() || self.withdrawn_at_ms(&definition)?.is_none() {
             return Ok(definition);
@@ -47,7 +48,7 @@ impl Definitions {
         self.unless_withdrawn(definition)
     }
 
-    fn unless_withdrawn(&self, definition: Arc<Definition>) -> Result<Arc<Definition>> {
+    fn unless_withdrawn(&self, definition: Arc<LoadedDefinition>) -> Result<Arc<LoadedDefinition>> {
         if self.withdrawn_at_ms(&definition)?.is_none() {
             return Ok(definition);
         }

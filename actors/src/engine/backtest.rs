@@ -21,11 +21,12 @@ impl EngineCore {
     /// Compiles the document to backtest: the only one in `source`, or the only one of `workflow`.
     pub async fn compile_candidate(&self, source: String, format: Format, workflow: Option<&str>) -> Result<Candidate> {
         let compiled = self.compile_within_budget(source.len(), move || compile_source(&source, format)).await;
-        let documents = compiled??.into_iter().map(|one| one.compiled);
-        let mut candidates = documents.filter(|one| workflow.is_none_or(|name| name == one.definition.name));
+        let documents = compiled??.into_iter();
+        let mut candidates = documents.filter(|one| workflow.is_none_or(|name| name == one.compiled.definition.name));
         let message = match (candidates.next(), candidates.next()) {
             (Some(only), None) => {
-                return Ok(Candidate { definition: Arc::new(only.definition), normal_form: only.normal_form.into() });
+                let definition = only.into_definition();
+                return Ok(Candidate { normal_form: Arc::clone(&definition.normal_form), definition });
             }
             (Some(_), Some(_)) => "`source` has several documents; send one, or select it with `filter.workflow`",
             (None, _) => "`filter.workflow` is not the workflow of the document; leave it out",

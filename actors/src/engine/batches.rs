@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use orbit_wire::api as pb;
 use orbit_wire::engine::{BatchMigrate, BatchRecord};
-use workflow::definition::Definition;
+use workflow::internal::working::LoadedDefinition;
 
 use super::EngineCore;
 use super::commands::valid_name;
@@ -150,7 +150,7 @@ impl EngineCore {
         query: &ExecutionQuery,
         ids: Option<&[String]>,
         version: &str,
-    ) -> Result<Arc<Definition>> {
+    ) -> Result<Arc<LoadedDefinition>> {
         let workflows: Vec<String> = match (&query.filter.workflow, ids) {
             (None, Some(ids)) => self.workflows_of(distinct_ids(ids)?).await?.into_keys().collect(),
             (workflow, _) => workflow.iter().cloned().collect(),

@@ -9,9 +9,7 @@ use workflow::value::Payload;
 
 use super::EngineCore;
 use crate::api::query::{ExecutionQuery, ExplainedPage, GroupBy};
-use crate::api::{
-    ExecutionPage, ExecutionState, HistoryPage, ListExecutions, RunPage, StartExecution, Started, UnitPage,
-};
+use crate::api::{ExecutionPage, ExecutionState, ListExecutions, RunPage, StartExecution, Started, UnitPage};
 use crate::error::{Code, Error, Result};
 use crate::execution::request::{Start, StartTime};
 use crate::execution::{Request, Response};
@@ -20,6 +18,7 @@ use crate::format;
 use crate::id::valid_new_id;
 use crate::routing::Router;
 use crate::schedule::timing::TIME_MAX_MS;
+use crate::storage::read::history::HistoryPage;
 use crate::storage::read::{Page, fit_runs};
 
 /// A wait confirms the leadership after this long at the latest, so that a node without a quorum fails it early.
@@ -182,7 +181,7 @@ impl EngineCore {
     ///
     /// # Errors
     /// `NOT_FOUND`.
-    pub async fn history(&self, id: &str, run: Option<u32>, from: u64, limit: usize) -> Result<HistoryPage> {
+    pub async fn history_page(&self, id: &str, run: Option<u32>, from: u64, limit: usize) -> Result<HistoryPage> {
         self.shard(id)?.history(id, run, from, limit, None).await
     }
 

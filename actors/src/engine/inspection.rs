@@ -6,11 +6,10 @@ use orbit_wire::api as pb;
 use tokio::time::{Instant, timeout_at};
 
 use super::EngineCore;
-use crate::api::HistoryPage;
 use crate::error::Result;
 use crate::limit::Target;
 use crate::routing::query::Evaluate;
-use crate::storage::read::history::EventFilter;
+use crate::storage::read::history::{EventFilter, HistoryPage};
 
 /// Maximum generations of children that are followed to a root cause.
 const DEPTH_MAX: usize = 32;
@@ -80,7 +79,7 @@ impl EngineCore {
     }
 
     /// A page of events. With `omit_payloads`, mandatory payload fields are null or empty.
-    pub async fn filtered_history(&self, request: &pb::GetHistoryRequest) -> Result<HistoryPage> {
+    pub async fn filtered_history_page(&self, request: &pb::GetHistoryRequest) -> Result<HistoryPage> {
         let filter = EventFilter { unit: request.unit.clone(), omit_payloads: request.omit_payloads };
         let (id, from, limit) = (&request.execution_id, request.from.unwrap_or(1), request.limit() as usize);
         self.shard(id)?.history(id, request.run, from, limit, Some(filter)).await

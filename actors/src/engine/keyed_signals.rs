@@ -5,8 +5,8 @@ use std::ops::RangeInclusive;
 
 use orbit_wire::api as pb;
 use workflow::command::Refusal;
-use workflow::definition::Definition;
-use workflow::internal::{CORRELATION_KEY_BYTES_MAX, is_keyed_signal};
+use workflow::internal::CORRELATION_KEY_BYTES_MAX;
+use workflow::internal::working::{LoadedDefinition, is_keyed_signal};
 use workflow::value::Payload;
 
 use super::EngineCore;
@@ -98,7 +98,7 @@ async fn check_versions(definitions: &Definitions, signal: &KeyedSignal) -> Resu
     error.map_or(Ok(()), Err)
 }
 
-fn check(definition: &Definition, name: &str, payload: &Payload) -> Result<()> {
+fn check(definition: &LoadedDefinition, name: &str, payload: &Payload) -> Result<()> {
     let contract =
         definition.signals.get(name).ok_or_else(|| of_refusal(&Refusal::unknown_signal(definition, name)))?;
     if !is_keyed_signal(definition, name) {

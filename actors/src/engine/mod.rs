@@ -46,6 +46,7 @@ pub(crate) mod open;
 mod ownership;
 mod peer_server;
 pub(crate) mod query_change;
+pub(crate) mod released_events;
 mod replica_manager;
 mod rerun;
 pub(crate) mod schedules;

@@ -11,7 +11,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use orbit_wire::api as pb;
 use orbit_wire::engine::ScheduleSettings;
-use workflow::command::{self, Run};
+use workflow::command;
+use workflow::internal::working::{Run, StartRun};
 
 use super::EngineCore;
 use super::update::update_with_retry;
@@ -192,7 +193,7 @@ impl EngineCore {
         let (id, bytes, input) = (id.to_owned(), input.len(), input.clone());
         let begin = move || {
             let (mut run, start) = (Run::new(definition, &*id), command::Start::with_input(settings::payload(&input)?));
-            let begun = run.begin(now_ms, command::Start { schedule: Some((id, now_ms)), ..start });
+            let begun = run.begin(now_ms, StartRun::new(command::Start { schedule: Some((id, now_ms)), ..start }));
             begun.map(drop).map_err(|refusal| of_refusal(&refusal))
         };
         self.compile_within_budget(bytes, begin).await?

@@ -61,7 +61,7 @@ impl ExecutionStream {
     ///
     /// # Errors
     /// `NOT_FOUND` if the run was deleted, and `NO_LEADER` if the stream must be resumed on another node.
-    pub async fn next(&mut self) -> Result<Option<Update>> {
+    pub async fn next_update(&mut self) -> Result<Option<Update>> {
         while !self.has_ended {
             if let Some(update) = self.pending.next() {
                 self.position = (update.run, update.seq);

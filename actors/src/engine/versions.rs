@@ -5,6 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use orbit_wire::api as pb;
 use workflow::definition::Definition;
+use workflow::internal::working::LoadedDefinition;
 use workflow::internal::{DefinitionChange, diff_definitions};
 
 use super::EngineCore;
@@ -76,7 +77,7 @@ impl EngineCore {
         workflow: &str,
         version: Option<&str>,
         id: Option<&str>,
-    ) -> Result<Arc<Definition>> {
+    ) -> Result<Arc<LoadedDefinition>> {
         let router = self.router()?;
         let refusal = match router.definitions.resolve_for_start(workflow, version).await {
             Ok(definition) => return Ok(definition),

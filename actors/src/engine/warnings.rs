@@ -23,7 +23,7 @@ impl Registry for NodeRegistry<'_> {
     }
 
     fn definition(&self, name: &str, version: &Version) -> Option<Arc<Definition>> {
-        self.definitions.local(name, &version.to_string()).ok().flatten()
+        self.definitions.local(name, &version.to_string()).ok()?.map(|loaded| Arc::clone(&loaded.definition))
     }
 }
 

@@ -7,12 +7,12 @@ use orbit_raft::internal::PartKind;
 use orbit_raft::{Part, Write};
 use orbit_wire::engine::message::Body;
 use orbit_wire::engine::{HeldRow, ReadyRow, RunRecord};
-use workflow::command::{Run, Token};
+use workflow::command::Token;
 use workflow::decide::Limits;
-use workflow::event::{Event, Recorded, StepDispatched, WorkflowCreated};
 use workflow::failpoint::{self, Failpoint};
+use workflow::internal::working::{Event, Recorded, RowChange, Run, RunState, StepDispatched, WorkflowCreated};
 use workflow::key::Key;
-use workflow::state::{Execution, RowChange, RunStatus, Work};
+use workflow::state::{RunStatus, Work};
 use workflow::value::{Payload, Value};
 
 use super::commit_batch::{CommitBatch, PendingDispatch};
@@ -199,7 +199,7 @@ impl ExecutionActorState {
     }
 }
 
-fn add_index_writes(id: &str, state: &Execution, events: &[Recorded], changes: &[Change], writes: &mut Vec<Write>) {
+fn add_index_writes(id: &str, state: &RunState, events: &[Recorded], changes: &[Change], writes: &mut Vec<Write>) {
     let (run, is_ended) = (state.head.run, |change: &&Change| matches!(change, Change::NotInFlight(..)));
     let deletes_range = state.is_over() && changes.iter().filter(is_ended).count() > POINT_DELETES_MAX;
     if deletes_range {
@@ -228,7 +228,7 @@ pub(super) fn index_write(id: &str, run: u32, change: &Change, held: impl Fn(u64
     }
 }
 
-fn in_flight_row(events: &[Recorded], state: &Execution, seq: u64) -> HeldRow {
+fn in_flight_row(events: &[Recorded], state: &RunState, seq: u64) -> HeldRow {
     let dispatched = events.iter().find(|recorded| recorded.seq == seq).and_then(|recorded| match &recorded.event {
         Event::StepDispatched(event) => Some(event),
         _ => None,
@@ -274,7 +274,7 @@ fn list_writes(id: &str, loaded: &mut LoadedRun, events: &[Recorded], writes: &m
 }
 
 /// Builds the expiry index row that tells retention when to delete a finished run.
-fn expiry_write(id: &str, state: &Execution, retention_ms: u64) -> Write {
+fn expiry_write(id: &str, state: &RunState, retention_ms: u64) -> Write {
     let (ended_at_ms, run) = (state.head.updated_at_ms, state.head.run);
     let subject = Subject::Run { id: id.to_owned(), run };
     expiry::hint(ended_at_ms.saturating_add(retention_ms), &subject, ended_at_ms)

@@ -6,7 +6,7 @@ use orbit_raft::Part;
 use orbit_wire::engine::{CompletionRecord, SignalReceipt, SignalRecord};
 use orbit_wire::store::Precondition;
 use workflow::command::Token;
-use workflow::event::Recorded;
+use workflow::internal::working::Recorded;
 use workflow::key::Key;
 
 use super::claims::ClaimBatch;

@@ -1,14 +1,15 @@
 //! Turns each input into a workflow command and adds its outcome to the commit batch.
 
 use workflow::command::{
-    BATCH_EVENTS_MAX, Cancel, Command, Complete, DispatchTask, Expire, Expiry, Fail, Heartbeat, HeartbeatAnswer,
-    Redrive, ResultAnswer, Run, TimeoutDue, TimerDue, Token, Uncertain,
+    BATCH_EVENTS_MAX, Cancel, Complete, DispatchTask, Expire, Expiry, Fail, Heartbeat, HeartbeatAnswer, Redrive,
+    ResultAnswer, TimeoutDue, TimerDue, Token, Uncertain,
 };
 use workflow::decide::Limits;
-use workflow::event::{Event, Recorded, UncertainReason};
+use workflow::event::UncertainReason;
+use workflow::internal::working::{Event, Recorded, RowKind, Run, RunCommand};
 use workflow::internal::{START_TIMER, is_carrying_signals};
 use workflow::key::Key;
-use workflow::state::{RowKind, RunStatus, Status};
+use workflow::state::{RunStatus, Status};
 use workflow::value::Payload;
 
 use super::commit_batch::{BYTES_MAX, CommitBatch, PendingDispatch};
@@ -20,7 +21,7 @@ use super::{ExecutionActorState, Request, Response, close, migrate};
 use crate::dispatch::Slot;
 use crate::dispatch::flow_control::task_bytes;
 use crate::error::{Code, Error, Result};
-use crate::failure::{of_refusal, of_storage};
+use crate::failure::{of_command, of_storage};
 use crate::format;
 use crate::storage::table::{Timer, TimerKind};
 use crate::storage::{Ready, index};
@@ -129,13 +130,13 @@ impl ExecutionActorState {
     }
 
     /// Applies a command to the newest run and records the resulting events.
-    pub(super) fn command<C: Command>(&mut self, commit: &mut CommitBatch, command: C) -> Result<C::Answer> {
+    pub(super) fn command<C: RunCommand>(&mut self, commit: &mut CommitBatch, command: C) -> Result<C::Answer> {
         self.command_at(commit, self.context.group.now_ms(), command)
     }
 
     /// Like `command`, at a given time. Use it for a command that was computed from that time, because the clock may
     /// have advanced since.
-    pub(super) fn command_at<C: Command>(
+    pub(super) fn command_at<C: RunCommand>(
         &mut self,
         commit: &mut CommitBatch,
         now_ms: u64,
@@ -196,7 +197,7 @@ impl ExecutionActorState {
     }
 
     /// Handles a task result for the newest run or an older one.
-    pub(super) fn handle_result<C: Command<Answer = ResultAnswer>>(
+    pub(super) fn handle_result<C: RunCommand<Answer = ResultAnswer>>(
         &mut self,
         commit: &mut CommitBatch,
         token: &Token,
@@ -212,7 +213,7 @@ impl ExecutionActorState {
 
     /// Handles a task result for an older run. The run is not changed, except to record the result if it is the task's
     /// first.
-    fn late_result<C: Command<Answer = ResultAnswer>>(
+    fn late_result<C: RunCommand<Answer = ResultAnswer>>(
         &mut self,
         commit: &mut CommitBatch,
         token: &Token,
@@ -222,7 +223,7 @@ impl ExecutionActorState {
             return Ok(ResultAnswer { accepted: false, reason: Some("unknown token".to_owned()) });
         };
         let now_ms = self.context.group.now_ms();
-        let (answer, _) = run.handle(now_ms, command).map_err(|refusal| of_refusal(&refusal))?;
+        let (answer, _) = run.handle(now_ms, command).map_err(of_command)?;
         let kept = run.take_changes().into_iter().filter(|change| change.kind == RowKind::FirstResult);
         commit.extra_writes.extend(kept.map(|change| close::row(&self.id, token.run, change)));
         Ok(answer)

@@ -2,9 +2,9 @@
 
 use bytes::Bytes;
 use orbit_raft::Write;
-use workflow::event::{Recorded, Seq};
+use workflow::event::Seq;
+use workflow::internal::working::{Recorded, RowChange, RowKind};
 use workflow::internal::{Envelope, PayloadRef};
-use workflow::state::{RowChange, RowKind};
 use workflow::value::Payload;
 
 use super::loaded::LoadedRun;
@@ -14,7 +14,7 @@ use crate::{format, history};
 impl LoadedRun {
     pub(super) fn encode_events(&mut self, mut events: Vec<Recorded>, writes: &mut Vec<Write>) -> Vec<Bytes> {
         if !self.run.uses_references() {
-            return events.iter().map(history::encode).collect();
+            return events.iter().map(history::encode_event).collect();
         }
         let mut large = Vec::new();
         let seal = |event| Envelope::seal(event, history::encode_to_vec, &mut large).into();

@@ -5,8 +5,9 @@ use opentelemetry::TraceId;
 use orbit_raft::failpoint::{self, Failpoint};
 use orbit_wire::engine::message::Body;
 use orbit_wire::engine::{Answer, Message, ParentOf, SendSignal, StartChild, StopChild, answer};
-use workflow::command::{Cancel, DeliveryResult, Run, SendSignal as Signal, undeliverable, unstartable};
+use workflow::command::{Cancel, DeliveryResult, SendSignal as Signal, undeliverable, unstartable};
 use workflow::event::{Parent, TaskError};
+use workflow::internal::working::Run;
 use workflow::key::Key;
 use workflow::value::Payload;
 

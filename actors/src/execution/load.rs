@@ -3,8 +3,7 @@
 use std::sync::Arc;
 
 use orbit_wire::engine;
-use workflow::command::Run;
-use workflow::definition::Definition;
+use workflow::internal::working::{LoadedDefinition, Run};
 
 use super::ExecutionActorState;
 use super::loaded::LoadedRun;
@@ -54,7 +53,7 @@ impl ExecutionActorState {
         table::decode("runs", &record).map_err(of_storage)
     }
 
-    fn definition_and_record(&self, run: u32) -> Result<(Arc<Definition>, engine::RunRecord)> {
+    fn definition_and_record(&self, run: u32) -> Result<(Arc<LoadedDefinition>, engine::RunRecord)> {
         let record = self.stored_record(run)?;
         format::check_rules(record.rules)?;
         let definition = self.context.definitions.by_hash(&record.definition_hash)?;

@@ -7,10 +7,9 @@ use orbit_wire::engine;
 use orbit_wire::store::precondition::Check;
 use orbit_wire::store::{Blank, Position, Precondition};
 use tokio::sync::OwnedSemaphorePermit;
-use workflow::command::{Run, Start};
 use workflow::decide::Limits;
 use workflow::internal::PayloadRef;
-use workflow::state::{Execution, ReadRows};
+use workflow::internal::working::{ReadRows, Run, RunState, StartRun};
 use workflow::value::Payload;
 
 use super::pending_rows::PendingRows;
@@ -60,7 +59,7 @@ pub(crate) struct LoadedRun {
     /// True if the run has begun but has made no decision yet.
     pub(crate) begun: bool,
     /// The cached start of a run that has not received all its carried signals yet.
-    pub(crate) pending_start: Option<Box<Start>>,
+    pub(crate) pending_start: Option<Box<StartRun>>,
     /// The stop messages that later commits must send. `None` if they are unknown.
     pub(crate) pending_stops: Option<VecDeque<engine::Message>>,
     pub(crate) pending_rows: PendingRows,
@@ -173,7 +172,7 @@ pub(crate) fn list_row(run: &Run) -> engine::ListRow {
 #[derive(Debug)]
 pub(crate) struct StoredState {
     rows: Option<Arc<dyn ReadRows>>,
-    state: Option<Option<Execution>>,
+    state: Option<Option<RunState>>,
 }
 
 impl StoredState {
@@ -183,10 +182,10 @@ impl StoredState {
 }
 
 impl index::PreviousState for StoredState {
-    fn state(&mut self) -> Option<&Execution> {
+    fn state(&mut self) -> Option<&RunState> {
         let rows = self.rows.as_ref()?;
         let read = || {
-            Execution::asleep(rows).unwrap_or_else(|error| {
+            RunState::asleep(rows).unwrap_or_else(|error| {
                 rows.fail(error);
                 None
             })

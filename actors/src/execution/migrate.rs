@@ -5,9 +5,9 @@ use std::sync::Arc;
 use orbit_wire::api as pb;
 use orbit_wire::engine::run_annotation::Fact;
 use orbit_wire::engine::{Migration, RefusedMigration, RunAnnotation};
-use workflow::command::Run;
 use workflow::definition::Definition;
-use workflow::internal::{self, MigrationCheck, MigrationFinding, check_next_run, check_next_version};
+use workflow::internal::working::{self, LoadedDefinition, Run, check_next_run, check_next_version};
+use workflow::internal::{MigrationCheck, MigrationFinding};
 
 use super::ExecutionActorState;
 use super::commit_batch::CommitBatch;
@@ -22,10 +22,10 @@ use crate::storage::annotations::ANNOTATIONS_MAX;
 const FINDINGS_MAX: usize = 20;
 
 impl Migrate {
-    pub(crate) fn command(&self) -> Result<internal::Migrate> {
+    pub(crate) fn command(&self) -> Result<working::Migrate> {
         let redrive = self.redrive.as_ref().map(redrive_command).transpose()?;
         let definition = Arc::clone(&self.definition);
-        Ok(internal::Migrate { definition, drop_compensations: self.drop_compensations, redrive })
+        Ok(working::Migrate { definition, drop_compensations: self.drop_compensations, redrive })
     }
 
     /// Builds the part of the response that is known without running [`command`](Self::command). Only a migration in
@@ -106,7 +106,7 @@ impl ExecutionActorState {
     }
 
     /// The definition and the notes of the run that follows `ended`.
-    pub(super) fn next_definition(&self, ended: &LoadedRun) -> Result<(Arc<Definition>, RunNotes)> {
+    pub(super) fn next_definition(&self, ended: &LoadedRun) -> Result<(Arc<LoadedDefinition>, RunNotes)> {
         let (definitions, old) = (&self.context.definitions, ended.run.definition());
         let mut notes = RunNotes::default();
         let version = chosen_version(definitions, old, ended.notes.next_version.as_deref())?;
@@ -135,7 +135,7 @@ impl ExecutionActorState {
 /// The version that is chosen for the next run. An operator's choice overrides the document's.
 fn chosen_version(
     definitions: &Definitions,
-    current: &Definition,
+    current: &LoadedDefinition,
     by_operator: Option<&str>,
 ) -> Result<Option<String>> {
     match by_operator {
@@ -144,16 +144,16 @@ fn chosen_version(
             Err(Error::new(Code::NoLeader, message))
         }
         Some(version) => Ok(Some(version.to_owned())),
-        None => Ok(definitions.extras(&current.hash)?.and_then(|extras| extras.next_version)),
+        None => Ok(current.extras.next_version.clone()),
     }
 }
 
 /// The definition of [`chosen_version`], or else the current one.
 pub(super) fn chosen_definition(
     definitions: &Definitions,
-    current: &Arc<Definition>,
+    current: &Arc<LoadedDefinition>,
     by_operator: Option<&str>,
-) -> Result<Arc<Definition>> {
+) -> Result<Arc<LoadedDefinition>> {
     let Some(version) = chosen_version(definitions, current, by_operator)? else { return Ok(Arc::clone(current)) };
     match definitions.local_target(&current.name, &version) {
         Err(error) if error.code == Code::WorkflowNotFound => Ok(Arc::clone(current)),

@@ -5,9 +5,8 @@
 
 use std::sync::Arc;
 
-use workflow::command::{Run, Start};
 use workflow::internal::is_carrying_signals;
-use workflow::state::Execution;
+use workflow::internal::working::{Run, RunState, StartRun};
 
 use super::ExecutionActorState;
 use super::commit_batch::CommitBatch;
@@ -23,7 +22,7 @@ impl ExecutionActorState {
         commit.runs_begun += 1;
         let Some(loaded) = self.loaded.as_ref() else { return };
         let state = loaded.run.state();
-        let pending_start = Some(Box::new(Start::next_run(state)));
+        let pending_start = Some(Box::new(StartRun::next_run(state)));
         let (definition, notes) = match self.next_definition(loaded) {
             Ok(next) => next,
             Err(error) => return commit.error = Some(error),
@@ -77,9 +76,9 @@ impl ExecutionActorState {
 }
 
 /// Rebuilds the start of a run from the rows of the run before it.
-fn read_start(context: &Context, id: &Arc<str>, run: u32) -> Result<Box<Start>> {
+fn read_start(context: &Context, id: &Arc<str>, run: u32) -> Result<Box<StartRun>> {
     let rows = RunRows::shared(context.group.clone(), Arc::clone(id), run - 1);
-    let ended = Execution::asleep(&rows).map_err(of_storage)?;
-    let start = Start::next_run(&ended.ok_or_else(|| of_storage("the previous run is missing"))?);
+    let ended = RunState::asleep(&rows).map_err(of_storage)?;
+    let start = StartRun::next_run(&ended.ok_or_else(|| of_storage("the previous run is missing"))?);
     rows.failure().map_or(Ok(Box::new(start)), |error| Err(of_storage(error)))
 }

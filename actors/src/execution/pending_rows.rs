@@ -9,8 +9,8 @@ use std::sync::Arc;
 
 use orbit_raft::Write;
 use orbit_wire::engine::HeldRow;
-use workflow::event::WorkflowCancelled;
-use workflow::state::{Execution, RowChange, RowKind, RunStatus};
+use workflow::internal::working::{RowChange, RowKind, RunState, WorkflowCancelled};
+use workflow::state::RunStatus;
 
 use super::ExecutionActorState;
 use super::close::{index_write, row};
@@ -84,15 +84,15 @@ impl LoadedRun {
     }
 
     /// Calls `read` with a copy of the stored state, if there is one.
-    fn read_stored<T: Default>(&self, context: &Context, read: impl FnOnce(&mut Execution) -> T) -> Result<T> {
+    fn read_stored<T: Default>(&self, context: &Context, read: impl FnOnce(&mut RunState) -> T) -> Result<T> {
         let rows = RunRows::outline(context.group.clone(), Arc::from(self.run.execution_id()), self.number);
-        let result = Execution::asleep(&rows).map_err(of_storage)?.as_mut().map(read).unwrap_or_default();
+        let result = RunState::asleep(&rows).map_err(of_storage)?.as_mut().map(read).unwrap_or_default();
         rows.failure().map_or(Ok(result), |error| Err(of_storage(error)))
     }
 }
 
 /// The changes that the end of a run makes to the state rows of its timers.
-fn stop_timers(state: &mut Execution) -> VecDeque<RowChange> {
+fn stop_timers(state: &mut RunState) -> VecDeque<RowChange> {
     let end = WorkflowCancelled { compensation: state.compensation(), unconsumed_signals: 0 };
     state.append(state.head.updated_at_ms, end.into());
     state.take_changes().into_iter().filter(|row| row.kind == RowKind::Timer).collect()

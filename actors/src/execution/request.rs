@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use prost::Message as _;
 use workflow::command::{self, HeartbeatAnswer, Token};
-use workflow::definition::Definition;
-use workflow::event::{Event, RedriveAction, TaskError, UncertainReason};
+use workflow::event::{RedriveAction, TaskError, UncertainReason};
+use workflow::internal::working::{Event, LoadedDefinition};
 use workflow::key::Key;
 use workflow::value::Payload;
 
@@ -27,7 +27,7 @@ pub(crate) struct FreeSlots {
 #[derive(Clone, Debug)]
 pub(crate) struct Start {
     pub(crate) request: api::StartExecution,
-    pub(crate) definition: Arc<Definition>,
+    pub(crate) definition: Arc<LoadedDefinition>,
     pub(crate) time: Option<StartTime>,
 }
 
@@ -61,7 +61,7 @@ pub(crate) struct Signal {
 /// A migration, with its definition resolved.
 #[derive(Clone, Debug)]
 pub(crate) struct Migrate {
-    pub(crate) definition: Arc<Definition>,
+    pub(crate) definition: Arc<LoadedDefinition>,
     pub(crate) at_next_run: bool,
     pub(crate) drop_compensations: bool,
     pub(crate) redrive: Option<api::Redrive>,

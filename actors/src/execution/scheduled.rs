@@ -2,7 +2,8 @@
 
 use orbit_wire::engine::message::Body;
 use orbit_wire::engine::{CheckScheduled, Message, OccurrenceOutcome, ScheduleReport, StartScheduled};
-use workflow::command::{Cancel, Run};
+use workflow::command::Cancel;
+use workflow::internal::working::Run;
 
 use super::commit_batch::CommitBatch;
 use super::inbox::payload;

@@ -2,10 +2,10 @@
 
 use orbit_wire::engine;
 use orbit_wire::engine::run_annotation::Fact;
-use workflow::command::{self, CarriedSignal, Run};
+use workflow::command::{self, CarriedSignal};
 use workflow::definition::Definition;
-use workflow::event::{Event, Parent};
-use workflow::internal::{self, DelayedStart};
+use workflow::event::Parent;
+use workflow::internal::working::{Event, Run, StartRun};
 use workflow::value::Payload;
 
 use super::ExecutionActorState;
@@ -76,13 +76,14 @@ impl ExecutionActorState {
             ..command::Start::with_input(request.input.clone())
         };
         commit.claims.ancestor_permits = origin.ancestor_permits;
+        let command = StartRun::new(command);
         let started = match (origin.rerun, start.time) {
             (Some((fact, kept)), _) => {
                 loaded.notes.annotate(0, now_ms, fact);
-                self.command(commit, internal::Rerun { start: command, kept })
+                self.command(commit, StartRun { kept, ..command })
             }
             (None, Some(time)) => {
-                self.command_at(commit, now_ms, DelayedStart { start: command, at_ms: time.at_ms(now_ms) })
+                self.command_at(commit, now_ms, StartRun { at_ms: Some(time.at_ms(now_ms)), ..command })
             }
             (None, None) => self.command(commit, command),
         };

@@ -6,9 +6,10 @@ use orbit_raft::Write;
 use orbit_wire::engine::message::Body;
 use orbit_wire::engine::{KeyedSignalState, SignalOffer, SignalReceipt, Subscription};
 use prost::Message as _;
-use workflow::internal::{DeliverByKey, has_keyed_waits, is_keyed_step, keyed_waits};
+use workflow::internal::working::{RowChange, RowKind, is_keyed_step, keyed_waits};
+use workflow::internal::{DeliverByKey, has_keyed_waits};
 use workflow::key::Key;
-use workflow::state::{RowChange, RowKind, RunStatus};
+use workflow::state::RunStatus;
 
 use super::ExecutionActorState;
 use super::commit_batch::{BYTES_MAX, CommitBatch};

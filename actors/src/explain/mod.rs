@@ -9,8 +9,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use orbit_wire::api as pb;
-use workflow::definition::Definition;
 use workflow::event::{Queue, Seq};
+use workflow::internal::working::LoadedDefinition;
 use workflow::key::ROOT;
 use workflow::state::RunStatus;
 
@@ -71,7 +71,7 @@ impl ServedQueues {
 pub(crate) struct Inspector<'a> {
     run: RunSnapshot<'a>,
     summary: Summary,
-    definition: Arc<Definition>,
+    definition: Arc<LoadedDefinition>,
     cluster: &'a ClusterFacts,
     /// Unconsumed signals by name, read on first use.
     signals: OnceCell<BTreeMap<String, Vec<Seq>>>,
@@ -82,7 +82,7 @@ impl<'a> Inspector<'a> {
     pub(crate) fn new(
         run: RunSnapshot<'a>,
         summary: Summary,
-        definition: Arc<Definition>,
+        definition: Arc<LoadedDefinition>,
         cluster: &'a ClusterFacts,
     ) -> Self {
         Self { run, summary, definition, cluster, signals: OnceCell::new(), depends_on_workers: Cell::new(false) }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use orbit_wire::api as pb;
 use workflow::definition::Kind;
 use workflow::event::{Queue, Seq};
-use workflow::internal::is_keyed_step;
+use workflow::internal::working::is_keyed_step;
 use workflow::key;
 use workflow::state::{Status, Unit, Work};
 

@@ -1,6 +1,6 @@
 //! The events and their fields, with the numbers that `history.proto` gives them.
 
-use workflow::event::*;
+use workflow::internal::working::*;
 
 use super::error::HistoryError;
 use super::field::{Field, Message, One, message};

@@ -5,9 +5,9 @@
 use std::cmp::Reverse;
 
 use orbit_wire::engine::{Capacity, LimitKey, LimitRecord};
-use workflow::command::Run;
 use workflow::decide::StartScope;
 use workflow::expression::Expression;
+use workflow::internal::working::Run;
 use workflow::value::{Payload, Value};
 
 pub(crate) mod rate;

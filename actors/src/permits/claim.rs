@@ -2,7 +2,7 @@
 
 use orbit_wire::engine::message::Body;
 use orbit_wire::engine::{Claim, ClaimedPermit, LimitKey, Message, PermitAction, PermitRequest};
-use workflow::command::Run;
+use workflow::internal::working::Run;
 use workflow::value::Payload;
 
 use crate::limit::{Catalog, INVALID_KEY, Limit, Target, address};

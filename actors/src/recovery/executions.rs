@@ -14,7 +14,7 @@ use orbit_raft::internal::GroupHandle;
 use orbit_wire::engine::message::Body;
 use orbit_wire::engine::{ListRow, Message, RunRecord, Status};
 use workflow::event::Parent;
-use workflow::state::Execution;
+use workflow::internal::working::RunState;
 
 use super::messages::LostSend;
 use super::{AffectedExecution, Replica, commit};
@@ -99,8 +99,8 @@ impl<'a> Repairs<'a> {
         &self.shards[usize::from(self.shard(id))].group
     }
 
-    fn load(&self, id: &str, run: u32) -> Result<Option<Execution>> {
-        Execution::asleep(&RunRows::shared(self.group(id).clone(), Arc::from(id), run)).map_err(of_storage)
+    fn load(&self, id: &str, run: u32) -> Result<Option<RunState>> {
+        RunState::asleep(&RunRows::shared(self.group(id).clone(), Arc::from(id), run)).map_err(of_storage)
     }
 
     fn report(&mut self, id: &str, reason: &'static str, message: String) {
@@ -115,7 +115,7 @@ impl<'a> Repairs<'a> {
     /// Reports an execution that may have received a message of which the sending shard `source` has lost its record.
     /// An inbox watermark covers all executions of a slot, so this can also report executions that only share a slot
     /// with the message's receiver.
-    fn check_received(&mut self, id: &str, state: &Execution, source: ShardId) {
+    fn check_received(&mut self, id: &str, state: &RunState, source: ShardId) {
         if state.head.updated_at_ms + CLOCK_SKEW_MS >= self.shards[usize::from(source)].last_write_ms {
             let message = format!(
                 "it received a message that shard {source} has lost; a signal or child that it sent there may be \
@@ -137,7 +137,7 @@ impl<'a> Repairs<'a> {
     }
 
     /// Resends the request of each waiting unit whose target execution would otherwise never answer.
-    fn check_waits(&mut self, id: &Arc<str>, state: &Execution) -> Result<()> {
+    fn check_waits(&mut self, id: &Arc<str>, state: &RunState) -> Result<()> {
         for wait in self.group(id).read(|reader| awaited::of(reader, id, state.head.run, state))? {
             let (unit, target) = (&wait.unit, &wait.target);
             if self.group(target).read(|reader| wait.target_will_answer(reader))? {
@@ -189,7 +189,7 @@ impl<'a> Repairs<'a> {
 
     /// Compares a running child with the parent's step that started it. Resends a lost cancel, and reports any other
     /// mismatch.
-    fn check_parent(&mut self, id: &str, child: &Execution, parent: &Parent) -> Result<()> {
+    fn check_parent(&mut self, id: &str, child: &RunState, parent: &Parent) -> Result<()> {
         let Parent { execution_id: parent_id, run, step, attempt, created_at_ms } = parent;
         let state = self.load(parent_id, *run)?.filter(|state| state.head.first_created_at_ms == *created_at_ms);
         let unit = state.as_ref().and_then(|state| Some((state, state.unit(step)?)));

@@ -6,7 +6,7 @@ use opentelemetry::TraceId;
 use orbit_raft::failpoint::named as failpoints;
 use orbit_wire::node;
 use tokio::time::Instant;
-use workflow::definition::Definition;
+use workflow::internal::working::LoadedDefinition;
 
 use super::results::with_tasks;
 use super::{LocalReplica, Router, wire};
@@ -169,7 +169,7 @@ fn may_be_from_memory(answer: &Result<Response>) -> bool {
 }
 
 impl wire::DefinitionLookup for Definitions {
-    fn find(&self, hash: &str) -> Result<Arc<Definition>> {
+    fn find(&self, hash: &str) -> Result<Arc<LoadedDefinition>> {
         let missing =
             || Error::new(Code::WorkflowNotFound, "the definition has not reached this node yet; retry the request");
         self.by_hash(hash)?.ok_or_else(missing)

@@ -7,9 +7,9 @@ use orbit_raft::state_store::read::Reader;
 use orbit_wire::api as pb;
 use orbit_wire::engine::RunRecord;
 use serde::{Deserialize, Serialize};
-use workflow::command::{Cancel, Command, Run, SendSignal};
-use workflow::definition::Definition;
-use workflow::internal::{Effect, MigrationFinding, Preview, StopFlag, preview};
+use workflow::command::{Cancel, SendSignal};
+use workflow::internal::working::{LoadedDefinition, Run, RunCommand, preview};
+use workflow::internal::{Effect, MigrationFinding, Preview, StopFlag};
 use workflow::state::Execution;
 use workflow::value::Payload;
 
@@ -22,7 +22,7 @@ use crate::error::{Code, Error, Result};
 use crate::execution::migrate::add_findings;
 use crate::execution::request::{Migrate, redrive_command};
 use crate::execution::{Request, Response};
-use crate::failure::{of_refusal, of_storage, unexpected_response};
+use crate::failure::{of_command, of_storage, unexpected_response};
 use crate::format;
 use crate::storage::rows::RowSubset;
 use crate::storage::{annotations, read, table};
@@ -123,7 +123,7 @@ impl CheckMigration {
                 let message = "checking the migration takes too long; simplify the expressions of the target version";
                 return Err(Error::new(Code::InvalidRequest, message));
             }
-            let (mut check, mut preview) = previewed.map_err(|refusal| of_refusal(&refusal))?;
+            let (mut check, mut preview) = previewed.map_err(of_command)?;
             let warnings = check.warnings.clone().into_iter().map(|MigrationFinding { step, message }| Effect {
                 kind: "warning",
                 step,
@@ -203,16 +203,16 @@ impl ShardRead for PreviewCommand {
     }
 }
 
-async fn try_command(replica: &LocalReplica, id: &str, command: impl Command + Send + 'static) -> Result<Preview> {
+async fn try_command(replica: &LocalReplica, id: &str, command: impl RunCommand + Send + 'static) -> Result<Preview> {
     let trial = |run, _: &RunRecord, now_ms, stop: &StopFlag| match stop.scope(|| preview(run, now_ms, command)) {
         Ok((_, preview)) => Ok(preview),
-        Err(refusal) => Err(of_refusal(&refusal)),
+        Err(refusal) => Err(of_command(refusal)),
     };
     run_trial(replica, id, trial).await
 }
 
 /// A definition that the calling node has resolved. It may have been deployed too recently for this node to have it.
-async fn target_definition(replica: &LocalReplica, hash: &str) -> Result<Arc<Definition>> {
+async fn target_definition(replica: &LocalReplica, hash: &str) -> Result<Arc<LoadedDefinition>> {
     let definitions = &replica.router.definitions;
     if let Some(definition) = definitions.by_hash(hash)? {
         return Ok(definition);
@@ -272,7 +272,7 @@ fn public_preview(id: &str, preview: Preview) -> pb::PreviewCommandResponse {
     pb::PreviewCommandResponse {
         execution_id: id.to_owned(),
         run: state.head.run,
-        status: read::state::status_name(read::status(&state)).to_owned(),
+        status: read::state::status_name(read::status(&state.into())).to_owned(),
         effects: preview.effects.iter().map(public_effect).collect(),
         events: preview.events.iter().map(|recorded| recorded.to_json().into()).collect(),
         event_count: preview.event_count,

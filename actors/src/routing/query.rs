@@ -6,11 +6,10 @@ use orbit_raft::internal::{GroupHandle, block_in_place};
 use orbit_wire::engine::RunRecord;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
-use workflow::command::{Run, declared};
-use workflow::decide::BlockScope;
+use workflow::command::declared;
 use workflow::definition::Definition;
 use workflow::expression::Expression;
-use workflow::state::ReadRows;
+use workflow::internal::working::{ReadRows, Run};
 use workflow::value::Value;
 
 use super::wait::{Position, position};
@@ -151,7 +150,7 @@ fn evaluate(
     let (run, rows) = load_run(&shard.context.group, &shard.context.definitions, id)?;
     let expression = select(run.definition())?;
     let facts = run.facts(shard.context.group.now_ms());
-    let value = block_in_place(|| BlockScope::root(facts).query(&expression));
+    let value = block_in_place(|| facts.query(&expression));
     // Check for read errors, because the expression treats an unreadable row as a missing one.
     if let Some(failure) = rows.failure() {
         return Err(of_storage(failure));

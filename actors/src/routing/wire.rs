@@ -6,8 +6,8 @@ use bytes::Bytes;
 use orbit_wire::api::SignalByKeyRequest;
 use orbit_wire::{node as wire, worker};
 use workflow::command::{HeartbeatAnswer, Token};
-use workflow::definition::Definition;
-use workflow::event::{Event, Recorded, RedriveAction, TaskError, UncertainReason};
+use workflow::event::{RedriveAction, TaskError, UncertainReason};
+use workflow::internal::working::{Event, LoadedDefinition, Recorded};
 use workflow::key::Key;
 use workflow::value::Payload;
 
@@ -86,7 +86,7 @@ pub(crate) fn encode_request(id: &str, request: &Request) -> wire::Ask {
 /// Looks up a workflow definition by the hash in a start request.
 pub(crate) trait DefinitionLookup {
     /// The definition with this hash.
-    fn find(&self, hash: &str) -> Result<Arc<Definition>>;
+    fn find(&self, hash: &str) -> Result<Arc<LoadedDefinition>>;
 }
 
 pub(crate) fn decode_request(what: wire::ask::What, id: &str, definitions: &impl DefinitionLookup) -> Result<Request> {
@@ -243,14 +243,14 @@ fn decode_migrate(migrate: wire::Migrate, id: &str, definitions: &impl Definitio
 }
 
 fn encode_rerun(rerun: &Rerun) -> wire::Rerun {
-    let encode = |event: &Event| history::encode(&Recorded { seq: 1, timestamp_ms: 0, event: event.clone() });
+    let encode = |event: &Event| history::encode_event(&Recorded { seq: 1, timestamp_ms: 0, event: event.clone() });
     let kept = rerun.kept.iter().map(encode).collect();
     wire::Rerun { start: Some(encode_start(&rerun.start)), origin: Some(rerun.origin.clone()), kept }
 }
 
 fn decode_rerun(rerun: wire::Rerun, id: &str, definitions: &impl DefinitionLookup) -> Result<Rerun> {
     let (start, origin) = rerun.start.zip(rerun.origin).ok_or_else(|| malformed("a rerun"))?;
-    let decode = |event: &Bytes| Ok(history::decode(1, event).map_err(|_| malformed("an event"))?.event);
+    let decode = |event: &Bytes| Ok(history::decode_event(1, event).map_err(|_| malformed("an event"))?.event);
     let kept = rerun.kept.iter().map(decode).collect::<Result<_>>()?;
     Ok(Rerun { start: decode_start(start, id, definitions)?, origin, kept })
 }

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ractor::{ActorProcessingErr, ActorRef};
-use workflow::state::Execution;
+use workflow::internal::working::RunState;
 
 use super::ShardState;
 use crate::context::{Context, Reason, SLOW_DECISION};
@@ -63,7 +63,7 @@ pub(super) fn restore_culprits(context: &Context) {
     let culprits = context.journal.culprits().into_iter();
     for (id, crashed_at_ms) in culprits.filter(|(id, _)| shard_of(id, context.shards) == context.shard) {
         // Forget the execution's crashes if it has ended, or if its id belongs to a newer execution by now.
-        let is_gone = |state: &Execution| read::has_ended(state) || state.head.first_created_at_ms > crashed_at_ms;
+        let is_gone = |state: &RunState| read::has_ended(state) || state.head.first_created_at_ms > crashed_at_ms;
         if read::load(&context.group, &id, None, None).is_ok_and(|stored| is_gone(&stored.state)) {
             context.journal.release(&id);
         } else {

@@ -12,7 +12,7 @@ use ractor::ActorRef;
 use tokio::time::Instant;
 use workflow::command::Token;
 use workflow::event::Queue;
-use workflow::state::Execution;
+use workflow::internal::working::RunState;
 
 use super::handle::ActorHandle;
 use crate::context::Context;
@@ -84,7 +84,7 @@ fn restore_in_flight(context: &Context) -> Result<()> {
 /// True if a step that encloses the unit is closing.
 fn should_stop(context: &Context, token: &Token, unit: &str) -> Result<bool> {
     let rows = RunRows::shared(context.group.clone(), Arc::from(&*token.execution_id), token.run);
-    let state = Execution::asleep(&rows).map_err(of_storage)?;
+    let state = RunState::asleep(&rows).map_err(of_storage)?;
     let stop = state.is_some_and(|state| state.outermost_closing(unit).is_some());
     rows.failure().map_or(Ok(stop), |error| Err(of_storage(error)))
 }

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ractor::ActorRef;
+use workflow::internal::working::RunState;
 use workflow::key::Key;
-use workflow::state::Execution;
 
 use crate::context::Context;
 use crate::execution::{Input, Permit, ShardMsg};
@@ -83,7 +83,7 @@ fn take_chunk(context: &Context, now_ms: u64, limit: usize) -> Option<Vec<Timer>
 /// timer table.
 fn timers_of_run(context: &Context, unit: &UnitRef) -> Option<BTreeSet<Timer>> {
     let rows = RunRows::outline(context.group.clone(), Arc::clone(&unit.execution_id), unit.run);
-    let state = Execution::asleep(&rows).ok()??;
+    let state = RunState::asleep(&rows).ok()??;
     if state.head.seq > OVERTAKING_EVENTS_MAX || state.head.history_bytes > OVERTAKING_BYTES_MAX {
         return None;
     }

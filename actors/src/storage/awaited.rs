@@ -29,7 +29,8 @@ use orbit_wire::engine::Message;
 use orbit_wire::engine::message::Body;
 use serde::{Deserialize, Serialize};
 use workflow::internal::RowDetail;
-use workflow::state::{Execution, ReadRows, RowKind, RunStatus, Status, Work};
+use workflow::internal::working::{ReadRows, RowKind, RunState};
+use workflow::state::{RunStatus, Status, Work};
 
 use super::rows::RowSubset;
 use super::table;
@@ -50,7 +51,7 @@ pub(crate) struct WaitingUnit {
 
 /// Step 1 of the check in the module documentation: finds the units of a run that wait for another execution and whose
 /// request has left the outbox.
-pub(crate) fn of(reader: &Reader<'_>, id: &Arc<str>, run: u32, state: &Execution) -> Result<Vec<WaitingUnit>> {
+pub(crate) fn of(reader: &Reader<'_>, id: &Arc<str>, run: u32, state: &RunState) -> Result<Vec<WaitingUnit>> {
     let mut awaited = Vec::new();
     if state.is_over() {
         return Ok(awaited);
@@ -71,7 +72,7 @@ pub(crate) fn of(reader: &Reader<'_>, id: &Arc<str>, run: u32, state: &Execution
 
 impl WaitingUnit {
     /// The parent unit that must be waiting for `child`, if `child` is a running child execution.
-    pub(crate) fn of_child(id: &str, child: &Execution) -> Option<Self> {
+    pub(crate) fn of_child(id: &str, child: &RunState) -> Option<Self> {
         let parent = child.head.parent.as_ref().filter(|_| !child.is_over())?;
         let (run, unit, attempt) = (parent.run, parent.step.to_string(), parent.attempt);
         Some(Self { id: Arc::from(&*parent.execution_id), run, unit, attempt, target: id.to_owned() })
@@ -127,8 +128,8 @@ impl WaitingUnit {
         };
         let state = state(reader, &self.target, position.run, None)?;
         // Treat a `Continued` run as still running, because its next run may begin in a separate commit.
-        let goes_on = |state: &Execution| !state.is_over() || state.head.status == RunStatus::Continued;
-        let ours = state.filter(goes_on).and_then(|state| state.head.parent);
+        let goes_on = |state: &RunState| !state.is_over() || state.head.status == RunStatus::Continued;
+        let ours = state.filter(goes_on).and_then(|state| state.base.head.parent);
         let ours = ours.is_some_and(|parent| {
             (&*parent.execution_id, parent.run, &*parent.step, parent.attempt)
                 == (&*self.id, self.run, &*self.unit, self.attempt)
@@ -143,7 +144,7 @@ impl WaitingUnit {
             return Ok(false);
         }
         let Some(state) = state(reader, &self.id, self.run, Some(&self.unit))? else { return Ok(false) };
-        let waits = |state: &Execution| {
+        let waits = |state: &RunState| {
             let unit = state.unit(&self.unit);
             unit.is_some_and(|unit| unit.status == Status::Scheduled && unit.attempt == self.attempt)
         };
@@ -152,7 +153,7 @@ impl WaitingUnit {
 }
 
 /// Loads only a run's head row and, if `unit` is given, that unit's row.
-fn state(reader: &Reader<'_>, id: &str, run: u32, unit: Option<&str>) -> Result<Option<Execution>> {
+fn state(reader: &Reader<'_>, id: &str, run: u32, unit: Option<&str>) -> Result<Option<RunState>> {
     let rows = RowSubset::new(RowDetail::Outline);
     rows.load_head(reader, id, run).map_err(of_storage)?;
     if let Some(unit) = unit {
@@ -160,7 +161,7 @@ fn state(reader: &Reader<'_>, id: &str, run: u32, unit: Option<&str>) -> Result<
     }
     let rows: Arc<dyn ReadRows> = Arc::new(rows);
     // Treat an unreadable run as missing; another check reports its rows.
-    Ok(Execution::asleep(&rows).unwrap_or_default())
+    Ok(RunState::asleep(&rows).unwrap_or_default())
 }
 
 /// True if the outbox has a matching message for an execution.

@@ -8,8 +8,9 @@ use std::sync::Arc;
 
 use workflow::event::{Queue, Seq};
 use workflow::internal::waits_to_start;
+use workflow::internal::working::{RowChange, RowKind, RunState};
 use workflow::key::{Key, ROOT};
-use workflow::state::{Execution, RowChange, RowKind, RunStatus, Status, Unit, Work};
+use workflow::state::{RunStatus, Status, Unit, Work};
 
 use super::table::{self, Timer, TimerKind};
 use super::{Order, Ready, UnitRef};
@@ -74,7 +75,7 @@ impl Change {
 /// The state of a run before a commit, if it was stored.
 pub(crate) trait PreviousState {
     /// The state as it is stored.
-    fn state(&mut self) -> Option<&Execution>;
+    fn state(&mut self) -> Option<&RunState>;
 }
 
 impl Index {
@@ -84,7 +85,7 @@ impl Index {
     }
 
     /// Creates the cache of a run that was loaded from storage.
-    pub(crate) fn of_stored_run(state: &Execution) -> Self {
+    pub(crate) fn of_stored_run(state: &RunState) -> Self {
         Self { run_timeout: run_timeout(state), ..Self::default() }
     }
 
@@ -98,7 +99,7 @@ impl Index {
         &mut self,
         id: &Arc<str>,
         before: &mut impl PreviousState,
-        after: &Execution,
+        after: &RunState,
         changes: &[RowChange],
         everything: bool,
     ) -> Vec<Change> {
@@ -126,7 +127,7 @@ impl Index {
     }
 
     /// The units and timers whose entries may have changed.
-    fn touched(&self, after: &Execution, changes: &[RowChange], everything: bool) -> (BTreeSet<Key>, BTreeSet<Key>) {
+    fn touched(&self, after: &RunState, changes: &[RowChange], everything: bool) -> (BTreeSet<Key>, BTreeSet<Key>) {
         let (mut units, mut timers) = (BTreeSet::new(), BTreeSet::new());
         for change in changes {
             let set = match change.kind {
@@ -187,14 +188,14 @@ impl Index {
 
 /// True if a commit paused, resumed, finished or reopened the run, which affects all its index entries. `before` holds
 /// the earlier `(paused, finished)` flags.
-pub(crate) fn needs_full_diff(before: (bool, bool), after: &Execution) -> bool {
+pub(crate) fn needs_full_diff(before: (bool, bool), after: &RunState) -> bool {
     before != (after.head.paused, after.is_over())
 }
 
 /// The changes that add the queue and timer entries of all units of an active run, or remove those of an inactive one.
-pub(crate) fn status_changes(id: &Arc<str>, state: &mut Execution) -> Vec<Change> {
+pub(crate) fn status_changes(id: &Arc<str>, state: &mut RunState) -> Vec<Change> {
     let (removes, actual) = (is_inactive(state), (state.head.status, state.head.paused));
-    (state.head.status, state.head.paused) = (RunStatus::Running, false);
+    (state.base.head.status, state.base.head.paused) = (RunStatus::Running, false);
     let (none, mut out) = (UnitEntries::default(), Vec::new());
     let units = state.units.unresolved().map(|(key, _)| (key, unit_entries(state, key)));
     let timers = state.timers.iter().map(|(name, _)| {
@@ -205,16 +206,16 @@ pub(crate) fn status_changes(id: &Arc<str>, state: &mut Execution) -> Vec<Change
         let (was, now) = if removes { (&active, &none) } else { (&none, &active) };
         compare(was, now, &UnitRef { execution_id: Arc::clone(id), run: state.head.run, unit: key.clone() }, &mut out);
     }
-    (state.head.status, state.head.paused) = actual;
+    (state.base.head.status, state.base.head.paused) = actual;
     out
 }
 
-fn is_inactive(state: &Execution) -> bool {
+fn is_inactive(state: &RunState) -> bool {
     state.head.paused || state.is_over()
 }
 
 /// The index entries that a unit must have.
-pub(crate) fn unit_entries(state: &Execution, key: &Key) -> UnitEntries {
+pub(crate) fn unit_entries(state: &RunState, key: &Key) -> UnitEntries {
     let Some(unit) = state.unit(key).filter(|unit| unit.is_task() && !state.is_over()) else {
         return UnitEntries::default();
     };
@@ -236,7 +237,7 @@ pub(crate) fn unit_entries(state: &Execution, key: &Key) -> UnitEntries {
 }
 
 /// The queue, order and attempt of a ready task.
-pub(crate) fn queue_entry(state: &Execution, unit: &Unit) -> Option<(Queue, Order, u32)> {
+pub(crate) fn queue_entry(state: &RunState, unit: &Unit) -> Option<(Queue, Order, u32)> {
     let Some(Work::Task(queue)) = &unit.work else { return None };
     let order = Order {
         priority: state.head.priority.unwrap_or(DEFAULT_PRIORITY),
@@ -248,12 +249,12 @@ pub(crate) fn queue_entry(state: &Execution, unit: &Unit) -> Option<(Queue, Orde
 }
 
 /// The due time of a workflow timer, if it is active.
-pub(crate) fn timer(state: &Execution, name: &Key) -> Option<u64> {
+pub(crate) fn timer(state: &RunState, name: &Key) -> Option<u64> {
     state.timers.get(name).and_then(|timer| timer.fire_at_ms).filter(|_| !is_inactive(state))
 }
 
 /// The due time of the run timeout, if it is active.
-pub(crate) fn run_timeout(state: &Execution) -> Option<u64> {
+pub(crate) fn run_timeout(state: &RunState) -> Option<u64> {
     state.head.timeout_at_ms.filter(|_| !is_inactive(state) && !waits_to_start(state) && state.closing(ROOT).is_none())
 }
 

@@ -13,7 +13,8 @@ use orbit_raft::Write;
 use orbit_raft::disk::KeyRange;
 use orbit_raft::state_store::read::Reader;
 use sha2::{Digest, Sha256};
-use workflow::event::{Recorded, Seq};
+use workflow::event::Seq;
+use workflow::internal::working::{Recorded, RowKind};
 use workflow::internal::{Envelope, HasPayloads, INLINE_BYTES_MAX, PayloadRef, WeakPayload, note_cached};
 use workflow::state::RowError;
 use workflow::value::Payload;
@@ -23,14 +24,11 @@ use crate::error::Result;
 use crate::failure::of_storage;
 use crate::history;
 
-/// The row kind of payloads. It continues the numbering of [`RowKind`](workflow::state::RowKind), which is released API
-/// and cannot get a new variant.
-const KIND: u8 = 13;
 const FORMAT: u8 = 1;
 
 /// The key of a payload.
 pub(crate) fn key(id: &str, run: u32, sha256: &[u8]) -> Vec<u8> {
-    [&table::run_states_of(id, run).from[..], &[KIND], sha256].concat()
+    table::run_state(id, run, RowKind::Payload, sha256)
 }
 
 /// All payloads of a run.
@@ -57,7 +55,7 @@ pub(crate) fn decode(reference: &PayloadRef, row: Option<&[u8]>) -> Result<Paylo
 
 /// Decodes an event with `null` in place of the payloads that it refers to.
 pub(crate) fn event_outline(seq: Seq, row: &[u8]) -> Result<Recorded> {
-    history::decode(seq, Envelope::open(row).map_err(of_storage)?.outline).map_err(of_storage)
+    history::decode_event(seq, Envelope::open(row).map_err(of_storage)?.outline).map_err(of_storage)
 }
 
 /// Reads the payloads of one run. A payload that is still in memory is shared instead of read again.

@@ -9,8 +9,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use orbit_raft::disk::KeyRange;
 use orbit_raft::internal::GroupHandle;
 use orbit_raft::state_store::read::Reader;
+use workflow::internal::working::{NewerTables, ReadRows, RowKind};
 use workflow::internal::{Envelope, PayloadRef, RowDetail, note_cached};
-use workflow::state::{Head, ReadRows, RowError, RowKind, StoredRow};
+use workflow::state::{Head, RowError, StoredRow};
 use workflow::value::Payload;
 
 use super::payloads::{self, PayloadCache};
@@ -122,7 +123,7 @@ pub(crate) struct RowSubset {
     failure: Failure,
 }
 
-/// The row kinds derived from the history.
+/// The released row kinds that are derived from the history.
 const FOLDED: [RowKind; 10] = [
     RowKind::Head,
     RowKind::Unit,
@@ -144,7 +145,7 @@ impl RowSubset {
         run: u32,
     ) -> Result<Arc<dyn ReadRows>, orbit_raft::state_store::Error> {
         let rows = Self::new(RowDetail::Complete);
-        for kind in FOLDED {
+        for kind in FOLDED.iter().chain(NewerTables::KINDS).copied() {
             rows.load_many(reader, id, run, kind, &[], None, usize::MAX, usize::MAX)?;
         }
         Ok(Arc::new(rows))

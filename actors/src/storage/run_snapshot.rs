@@ -1,4 +1,4 @@
-//! Reads the rows of a run from one snapshot. Unlike the tables of an [`Execution`], it caches nothing, so a scan holds
+//! Reads the rows of a run from one snapshot. Unlike the tables of a [`RunState`], it caches nothing, so a scan holds
 //! only one row at a time. Large payloads read as `null`, unless a method says otherwise.
 
 use std::hash::Hash;
@@ -10,10 +10,9 @@ use orbit_raft::state_store::read::Reader;
 use orbit_wire::engine::{Claim, Subscription};
 use workflow::event::Seq;
 use workflow::internal::RowDetail;
+use workflow::internal::working::{ReadRows, RowKind, RunState};
 use workflow::key::{self, Key};
-use workflow::state::{
-    Closing, Dispatch, Execution, Head, Lookup, ReadRows, RowError, RowKind, StoredRow, Table, Unit,
-};
+use workflow::state::{Closing, Dispatch, Head, Lookup, RowError, StoredRow, Table, Unit};
 use workflow::value::Payload;
 
 use super::payloads::PayloadCache;
@@ -45,7 +44,7 @@ impl<'a> RunSnapshot<'a> {
         let head = RowSubset::new(RowDetail::Outline);
         head.load_head(reader, id, run).map_err(of_storage)?;
         let current = Arc::new(CurrentRow { head, row: Mutex::default() });
-        let state = Execution::asleep(&(Arc::clone(&current) as Arc<dyn ReadRows>)).map_err(of_storage)?;
+        let state = RunState::asleep(&(Arc::clone(&current) as Arc<dyn ReadRows>)).map_err(of_storage)?;
         let state = state.ok_or_else(|| of_storage("the head of the run is missing"))?;
         let view = RunView { run, record, state, definition: None, more: false };
         Ok(Self { reader, id, view, current, latest_run })

@@ -41,8 +41,8 @@ use orbit_raft::state_store::key::{Table, hashed, ordered, slot_of};
 use orbit_raft::state_store::read::Reader;
 use orbit_wire::store::{Put, write};
 use workflow::event::Queue;
+use workflow::internal::working::RowKind;
 use workflow::key::Key;
-use workflow::state::RowKind;
 
 use super::{Order, UnitRef};
 use crate::failure::of_storage;

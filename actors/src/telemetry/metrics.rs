@@ -6,10 +6,10 @@ use std::sync::{Arc, Mutex, PoisonError};
 use opentelemetry::KeyValue;
 use opentelemetry::metrics::{Counter, Histogram, Meter};
 use orbit_raft::telemetry::{LATENCY_BUCKETS, seconds};
-use workflow::command::Run;
-use workflow::event::{Event, Recorded, is_own_code};
+use workflow::event::is_own_code;
+use workflow::internal::working::{Event, Recorded, Run, RunState};
 use workflow::key::COMPENSATE;
-use workflow::state::{Execution, Work};
+use workflow::state::Work;
 
 use super::limits::LimitMetrics;
 use super::schedules::ScheduleMetrics;
@@ -68,7 +68,7 @@ impl Measurements {
         measurements
     }
 
-    fn add(&mut self, state: &Execution, recorded: &Recorded) {
+    fn add(&mut self, state: &RunState, recorded: &Recorded) {
         let since = |start_ms| recorded.timestamp_ms.saturating_sub(start_ms);
         let ended = |key: &str, status| {
             Some(Measurement::StepEnded { step: step_name(key), status, ms: since(state.unit(key)?.started_at_ms) })

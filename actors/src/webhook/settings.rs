@@ -5,8 +5,7 @@ use std::ops::RangeInclusive;
 use orbit_wire::api::WebhookSettings;
 use prost::Message;
 use workflow::command::Refusal;
-use workflow::definition::Definition;
-use workflow::internal::is_keyed_signal;
+use workflow::internal::working::{LoadedDefinition, is_keyed_signal};
 
 use super::headers::is_hidden_header;
 use super::mapping::Mapping;
@@ -61,7 +60,7 @@ fn check_combination(settings: &WebhookSettings) -> Result<()> {
 }
 
 /// Checks that the workflow can receive the signal in the way that the webhook sends it.
-pub(crate) fn check_signal(settings: &WebhookSettings, definition: &Definition) -> Result<()> {
+pub(crate) fn check_signal(settings: &WebhookSettings, definition: &LoadedDefinition) -> Result<()> {
     let Some(signal) = &settings.signal else { return Ok(()) };
     if !definition.signals.contains_key(signal) {
         return Err(of_refusal(&Refusal::unknown_signal(definition, signal)));

@@ -3,7 +3,8 @@
 use orbit_actors::api::{ExecutionState, Register, StoredWorkflow, TaskVersion};
 use orbit_actors::internal::ExecutionQuery;
 use orbit_wire::api as pb;
-use workflow::document::{self, Format};
+use workflow::document::Format;
+use workflow::internal::compile_documents;
 
 use super::Service;
 use crate::auth::{self, Right, WorkerScope, token_digest};
@@ -107,9 +108,9 @@ impl Service {
     pub(super) async fn with_visible_source(&self, mut stored: StoredWorkflow) -> StoredWorkflow {
         if !self.sees_all_workflows() {
             let source = stored.source.clone();
-            let compile = move || document::compile(&source, Format::Yaml).ok();
+            let compile = move || compile_documents(&source, Format::Yaml).ok();
             let compiled = self.engine().compile_within_budget(stored.source.len(), compile).await.ok().flatten();
-            if !compiled.is_some_and(|all| all.iter().all(|one| self.sees(&one.definition.name))) {
+            if !compiled.is_some_and(|all| all.iter().all(|one| self.sees(&one.compiled.definition.name))) {
                 stored.source.clone_from(&stored.normal_form);
             }
         }
@@ -120,9 +121,10 @@ impl Service {
         let Some(client) = self.access().client() else { return Ok(()) };
         let source = source.to_owned();
         let compiled =
-            self.engine().compile_within_budget(source.len(), move || document::compile(&source, format)).await?;
+            self.engine().compile_within_budget(source.len(), move || compile_documents(&source, format)).await?;
         // Skip the check if the source does not compile: the engine will refuse it and list its errors.
-        let checked = compiled.iter().flatten().try_for_each(|one| auth::deploy::check(client, &one.definition));
+        let checked =
+            compiled.iter().flatten().try_for_each(|one| auth::deploy::check(client, &one.compiled.definition));
         checked.map_err(|what| self.access().forbidden(what))
     }
 

@@ -55,7 +55,7 @@ pub(crate) enum Error {
     #[error("NO_HISTORY: {file} is not a history file: {why}; export one with `orbit history ID --output json`")]
     NoHistory { file: String, why: String },
     #[error("NOT_REPLAYED: {0}")]
-    NotReplayed(workflow::replay::Error),
+    NotReplayed(workflow::internal::working::ReplayError),
     #[error(
         "DIFFERENT: event {seq} of {id} differs on replay; the history was modified, or this version behaves \
          differently"

@@ -40,6 +40,16 @@ pub struct Parts<E: Environment> {
     pub counters: Arc<Counters>,
 }
 
+async fn history(
+    service: &service::Service,
+    id: &str,
+    run: Option<u32>,
+    from: Option<u64>,
+    limit: Option<u64>,
+) -> crate::error::Result<HistoryPage> {
+    Ok(runs::history(service, id, run, from, limit).await?.into_released())
+}
+
 /// Declares deprecated methods that ignore their `Caller` argument and pass the other arguments to `$function`.
 macro_rules! forward {
     ($($name:ident($($argument:ident: $type:ty),*) -> $output:ty = $function:path;)+) => {$(
@@ -78,7 +88,7 @@ impl<E: Environment> Service<E> {
         units(id: &str, run: Option<u32>, prefix: &str, cursor: Option<&str>) -> UnitPage = runs::units;
         input(id: &str, run: Option<u32>) -> Payload = runs::input;
         output(id: &str, run: Option<u32>) -> Payload = runs::output;
-        history(id: &str, run: Option<u32>, from: Option<u64>, limit: Option<u64>) -> HistoryPage = runs::history;
+        history(id: &str, run: Option<u32>, from: Option<u64>, limit: Option<u64>) -> HistoryPage = history;
         signal(request: SendSignal) -> Signalled = signals::signal;
         query(id: &str, query: &str, wait_ms: Option<u64>) -> QueryAnswer = signals::query;
         cancel(id: &str, reason: &str, force: bool) -> ExecutionState = commands::cancel;

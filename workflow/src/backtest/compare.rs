@@ -5,10 +5,11 @@ use std::collections::HashSet;
 use super::report::{bare, change, is_same, payload_change, subject};
 use super::simulation::Simulation;
 use crate::definition::Step;
-use crate::event::{Event, TaskError};
+use crate::event::TaskError;
 use crate::key::{self, Key};
 use crate::state::{Execution, Head, RunStatus, Status, Unit};
 use crate::value::Payload;
+use crate::working::Event;
 
 impl Simulation<'_> {
     /// Compares an event before it is applied. `outcome` is the unit that it resolves or suspends.

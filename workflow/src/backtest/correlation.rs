@@ -5,8 +5,9 @@ use super::inputs::Input;
 use super::simulation::Simulation;
 use crate::decide::correlation::keyed_wait;
 use crate::definition::correlation::is_keyed_signal;
-use crate::event::{Event, Recorded, Seq, SignalConsumed, SignalReceived};
+use crate::event::Seq;
 use crate::key::Key;
+use crate::working::{Event, Recorded, SignalConsumed, SignalReceived};
 
 impl<'a> Simulation<'a> {
     /// The unit that the signal at `seq` reaches by key. A signal that was buffered was sent by execution id.

@@ -2,18 +2,22 @@
 
 use std::sync::Arc;
 
-use crate::command::{Command, Complete, DispatchTask, Fail, Run, SendSignal, Start, TimerDue, Token};
-use crate::definition::Definition;
-use crate::document::{Format, compile};
-use crate::event::{Recorded, TaskError};
+use crate::command::{Command, Complete, DispatchTask, Fail, SendSignal, Start, TimerDue, Token};
+use crate::document::Format;
+use crate::document::compiler::compile_documents;
+use crate::event::TaskError;
 use crate::state::Status;
 use crate::value::Payload;
+use crate::working::{LoadedDefinition, Recorded, Run};
 
 /// Compiles `body` with a name, a version and, unless it declares tasks, the tasks `t` and `undo`.
-pub(crate) fn definition(body: &str) -> Arc<Definition> {
+pub(crate) fn definition(body: &str) -> Arc<LoadedDefinition> {
     let tasks = if body.contains("tasks:") { "" } else { "tasks: {t: {version: 1.0.0}, undo: {version: 1.0.0}}\n" };
     let source = format!("name: w\nversion: 1.0.0\n{tasks}{body}");
-    Arc::new(compile(&source, Format::Yaml).unwrap_or_else(|faults| panic!("{faults}\n{source}")).remove(0).definition)
+    compile_documents(&source, Format::Yaml)
+        .unwrap_or_else(|faults| panic!("{faults}\n{source}"))
+        .remove(0)
+        .into_definition()
 }
 
 /// `body` with one edit.

@@ -4,12 +4,13 @@ use super::simulation::{Simulation, UNRECORDED};
 use crate::command::signal::require_unkeyed;
 use crate::command::{Redrive, Refusal};
 use crate::decide::violation;
-use crate::event::{
-    CloseReason, Event, Recorded, RedriveAction, SignalReceived, StepAttemptFailed, StepAttemptUncertain,
-    StepSucceeded, TimerFired, UncertainReason, WorkflowRedriven, WorkflowTimeoutReached,
-};
+use crate::event::{CloseReason, RedriveAction, UncertainReason};
 use crate::key::{Key, ROOT};
 use crate::state::{Status, Work};
+use crate::working::{
+    Event, Recorded, SignalReceived, StepAttemptFailed, StepAttemptUncertain, StepSucceeded, TimerFired,
+    WorkflowRedriven, WorkflowTimeoutReached,
+};
 
 pub(super) enum Input<'a> {
     /// A signal, an operator's command, the end of a delayed start, or the recorded timeout of the run.

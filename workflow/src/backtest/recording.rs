@@ -4,10 +4,11 @@ use std::collections::{HashMap, HashSet};
 
 use crate::decide::RULES;
 use crate::delay::START_TIMER;
-use crate::event::{Event, Recorded, RedriveAction, Seq, StepScheduled, UncertainReason, WorkflowCreated};
+use crate::event::{RedriveAction, Seq, UncertainReason};
 use crate::key::{self, COMPENSATE, DEADLINE, GRACE, Key};
-use crate::state::{Execution, Status, Unit};
+use crate::state::{Status, Unit};
 use crate::value::Payload;
+use crate::working::{Event, Recorded, RunState, StepScheduled, WorkflowCreated};
 
 pub(super) struct Recording<'a> {
     pub history: &'a [Recorded],
@@ -15,7 +16,7 @@ pub(super) struct Recording<'a> {
     /// The events of the start command: `WorkflowCreated`, carried signals, kept results, and the start or its timer.
     pub opening: &'a [Recorded],
     /// The state after the last event.
-    pub state: Execution,
+    pub state: RunState,
     /// Inputs that answer no request, such as signals and cancels.
     pub commands: Vec<&'a Recorded>,
     pub calls: HashMap<&'a str, Vec<Call<'a>>>,
@@ -68,7 +69,7 @@ impl<'a> Recording<'a> {
             history,
             created,
             opening,
-            state: Execution::fold(opening),
+            state: RunState::fold(opening),
             commands: Vec::new(),
             calls: HashMap::new(),
             timers: HashMap::new(),

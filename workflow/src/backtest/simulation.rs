@@ -6,12 +6,11 @@ use std::sync::Arc;
 use super::inputs::Input;
 use super::recording::{Recording, couples_steps, outcome_key};
 use super::report::{Report, subject};
-use crate::decide::{Facts, Limits, WorkQueue};
-use crate::definition::Definition;
-use crate::event::{Event, Recorded, Seq};
+use crate::decide::Limits;
+use crate::event::Seq;
 use crate::key::Key;
-use crate::state::Execution;
 use crate::stop::is_stopped;
+use crate::working::{Event, Facts, LoadedDefinition, Recorded, RunState, WorkQueue};
 
 /// The candidate may write twice the recorded history, plus this many events and bytes.
 const EXTRA_EVENTS_MAX: u64 = 10_000;
@@ -21,10 +20,10 @@ const EXTRA_BYTES_MAX: u64 = 16 << 20;
 pub(super) const UNRECORDED: Seq = Seq::MAX;
 
 pub(super) struct Simulation<'a> {
-    pub candidate: &'a Arc<Definition>,
+    pub candidate: &'a Arc<LoadedDefinition>,
     pub execution_id: &'a str,
     pub recording: &'a Recording<'a>,
-    pub state: Execution,
+    pub state: RunState,
     pub report: Report,
     pub now_ms: u64,
     /// Time of the current input. `now_ms` is later if the recorded decisions took several batches.
@@ -53,13 +52,17 @@ pub(super) struct Simulation<'a> {
 }
 
 impl<'a> Simulation<'a> {
-    pub(super) fn new(candidate: &'a Arc<Definition>, execution_id: &'a str, recording: &'a Recording<'a>) -> Self {
+    pub(super) fn new(
+        candidate: &'a Arc<LoadedDefinition>,
+        execution_id: &'a str,
+        recording: &'a Recording<'a>,
+    ) -> Self {
         let now_ms = recording.state.head.created_at_ms;
         Self {
             candidate,
             execution_id,
             recording,
-            state: Execution::default(),
+            state: RunState::default(),
             report: Report::default(),
             now_ms,
             cause_ms: now_ms,
@@ -189,7 +192,7 @@ impl<'a> Simulation<'a> {
         self.is_aligned = self.counterpart(&event).is_some();
         let (count, recorded) = (self.state.head.seq + 1, Recorded { seq, timestamp_ms: self.now_ms, event });
         self.state.evolve(&recorded);
-        self.state.head.seq = count;
+        self.state.base.head.seq = count;
         let (facts, work_queue) = self.facts_and_queue();
         work_queue.note(&facts, &recorded);
     }
@@ -197,6 +200,6 @@ impl<'a> Simulation<'a> {
     pub(super) fn facts_and_queue(&mut self) -> (Facts<'_>, &mut WorkQueue) {
         let limits = Limits { history_events_max: u64::MAX, history_bytes_max: u64::MAX, ..Limits::default() };
         let Self { candidate, execution_id, now_ms, .. } = *self;
-        (Facts { definition: candidate, state: &self.state, execution_id, now_ms, limits }, &mut self.work_queue)
+        (Facts { limits, ..Facts::new(candidate, &self.state, execution_id, now_ms) }, &mut self.work_queue)
     }
 }

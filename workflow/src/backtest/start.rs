@@ -5,11 +5,11 @@ use std::sync::Arc;
 use super::inputs::Input;
 use super::simulation::Simulation;
 use crate::command::signal::require_unkeyed;
-use crate::command::{Refusal, Run, Start};
-use crate::decide::{Facts, Role};
+use crate::command::{Refusal, Start};
+use crate::decide::Role;
 use crate::delay::timeout_origin_ms;
-use crate::event::{Event, WorkflowCreated};
 use crate::key;
+use crate::working::{Event, Facts, Run, StartRun, WorkflowCreated};
 
 impl Simulation<'_> {
     /// Returns false if the candidate refuses the input.
@@ -50,7 +50,7 @@ impl Simulation<'_> {
             ..Start::with_input(recorded.input.clone())
         };
         let mut run = Run::new(Arc::clone(self.candidate), self.execution_id);
-        run.begin(timeout_origin_ms(&self.recording.state.head), start)?;
+        run.begin(timeout_origin_ms(&self.recording.state.head), StartRun::new(start))?;
         let head = &run.state().head;
         let input = head.input.clone().unwrap_or_default();
         Ok(WorkflowCreated { input, timeout_at_ms: head.timeout_at_ms, ..recorded.clone() })

@@ -2,8 +2,9 @@ use super::fixture::{TestRun, definition, edited, start};
 use super::*;
 use crate::command::migrate::Migrate;
 use crate::command::{Cancel, Pause, Redrive, Resume, Start};
-use crate::delay::{DelayedStart, START_TIMER};
+use crate::delay::START_TIMER;
 use crate::event::RedriveAction;
+use crate::internal::DelayedStart;
 use crate::value::Payload;
 
 const ORDER: &str = "

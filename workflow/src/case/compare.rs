@@ -6,9 +6,9 @@ use super::script::MAIN;
 use super::simulated_run::SimulatedRun;
 use super::waiting::waiting_for;
 use super::world::World;
-use crate::event::{Event, Recorded};
 use crate::state::RunStatus;
 use crate::value::{Payload, Value};
+use crate::working::{Event, Recorded};
 
 /// Maximum number of similar lines shown for an unmet expectation.
 const NEAREST_MAX: usize = 5;

@@ -11,11 +11,11 @@ use super::world::{Action, World};
 use crate::command::Refusal;
 use crate::command::deliver_by_key::DeliverByKey;
 use crate::decide::correlation::{keyed_wait, keyed_waits};
-use crate::definition::Definition;
 use crate::definition::correlation::{correlation_key, is_keyed_signal};
-use crate::event::{Event, Seq};
+use crate::event::Seq;
 use crate::key::Key;
 use crate::value::{Payload, Value};
+use crate::working::{Event, LoadedDefinition};
 
 const DAY_MS: u64 = 86_400_000;
 const TTL_MS: RangeInclusive<u64> = 1_000..=90 * DAY_MS;
@@ -110,7 +110,7 @@ impl World<'_> {
     }
 
     /// A version of the addressed workflow that awaits the signal by key, and accepts its payload.
-    fn receiver(&self, step: &SignalStep, payload: &Payload) -> Result<Arc<Definition>, Rejection> {
+    fn receiver(&self, step: &SignalStep, payload: &Payload) -> Result<Arc<LoadedDefinition>, Rejection> {
         let first = self.definitions.first().map(|definition| &definition.name);
         let workflow = step.workflow.as_ref().or(first).filter(|name| self.definition(name, None).is_some());
         let workflow = workflow.ok_or("WORKFLOW_NOT_FOUND")?;

@@ -8,11 +8,11 @@ use serde::Deserialize;
 use super::names::Names;
 use super::scalar::{Moments, Ms, OneOrMany, Output, Sent, Times, When, present};
 use super::wording;
-use crate::definition::Definition;
 use crate::document::invisible::naming_invisible;
 use crate::document::{Data, Fault, FaultCollector, Faults, Format};
 use crate::event::UncertainReason;
 use crate::value::Value;
+use crate::working::LoadedDefinition;
 
 /// A test case: its input, mocks, scripted requests and expectations.
 #[derive(Clone, Debug, Deserialize)]
@@ -314,7 +314,7 @@ pub fn parse(source: &str) -> Result<Vec<Case>, Faults> {
 ///
 /// # Errors
 /// Those of [`parse`], and each unknown name with its position.
-pub fn parse_for(source: &str, definitions: &[Arc<Definition>]) -> Result<Vec<Case>, Faults> {
+pub fn parse_cases(source: &str, definitions: &[Arc<LoadedDefinition>]) -> Result<Vec<Case>, Faults> {
     naming_invisible(source, |source| read(source, Some(&Names::of(definitions))))
 }
 

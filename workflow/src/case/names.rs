@@ -5,11 +5,10 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::file::{Case, Expect};
-use crate::definition::Definition;
 use crate::document::{BUILT_IN_TASKS, Data, FAULTS_MAX, FaultCollector, join, nearest};
-use crate::event::Event;
 use crate::key::{self, COMPENSATE, DEADLINE, GRACE};
 use crate::state::RunStatus;
+use crate::working::{Event, LoadedDefinition};
 
 /// The name that stands for the workflow itself where an event line would name a step.
 const WORKFLOW: &str = "(workflow)";
@@ -33,7 +32,7 @@ pub(super) struct Names<'d> {
 type NameError = (String, Option<String>);
 
 impl<'d> Names<'d> {
-    pub(super) fn of(definitions: &'d [Arc<Definition>]) -> Self {
+    pub(super) fn of(definitions: &'d [Arc<LoadedDefinition>]) -> Self {
         let mut names = Self {
             tasks: BTreeSet::from(BUILT_IN_TASKS),
             steps: BTreeSet::new(),

@@ -3,23 +3,26 @@
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
-use crate::definition::Definition;
+use crate::working::LoadedDefinition;
 
 /// Chooses the definition of the next run after a continue-as-new.
 #[derive(Default)]
 pub(super) struct NextVersions {
-    by_hash: HashMap<String, Arc<Definition>>,
+    by_hash: HashMap<String, Arc<LoadedDefinition>>,
     /// A note for each version that is not among the documents.
     pub(super) notes: BTreeSet<String>,
 }
 
 impl NextVersions {
     /// The definition of the run that follows a run of `current`.
-    pub(super) fn after(&mut self, current: &Arc<Definition>, all: &[Arc<Definition>]) -> Arc<Definition> {
+    pub(super) fn after(
+        &mut self,
+        current: &Arc<LoadedDefinition>,
+        all: &[Arc<LoadedDefinition>],
+    ) -> Arc<LoadedDefinition> {
         let next = self.by_hash.entry(current.hash.clone()).or_insert_with(|| {
-            let document = serde_json::from_str(&current.normal_form).unwrap_or_default();
-            let Some(wanted) = crate::document::extras(&document).next_version else { return Arc::clone(current) };
-            let Definition { name, version, .. } = &**current;
+            let Some(wanted) = current.extras.next_version.as_deref() else { return Arc::clone(current) };
+            let (name, version) = (&current.name, &current.version);
             let found = all
                 .iter()
                 .filter(|other| other.name == *name && (wanted == "latest" || other.version.to_string() == wanted))

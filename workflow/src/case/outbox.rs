@@ -5,12 +5,13 @@ use std::sync::Arc;
 use super::report::Difference;
 use super::simulated_run::{MessageId, RunIndex};
 use super::world::{Action, World};
-use crate::command::{Cancel, DeliveryResult, Start, end_of_child, undeliverable, unstartable};
+use crate::command::{Cancel, DeliveryResult, undeliverable, unstartable};
 use crate::event::{Parent, TaskError};
 use crate::key::Key;
 use crate::migration::check_next_run;
 use crate::state::{RunStatus, Unit, Work};
 use crate::value::{Payload, Value};
+use crate::working::{LoadedDefinition, StartRun, end_of_child};
 
 /// A message to another execution.
 #[derive(Clone, Debug)]
@@ -68,7 +69,7 @@ impl World<'_> {
 
     /// Finds the definition with this name and version. If `version` is `None`, returns the first definition with this
     /// name.
-    pub(super) fn definition(&self, name: &str, version: Option<&str>) -> Option<Arc<crate::definition::Definition>> {
+    pub(super) fn definition(&self, name: &str, version: Option<&str>) -> Option<Arc<LoadedDefinition>> {
         let is_match = |version: &str, wanted: Option<&str>| wanted.is_none_or(|wanted| wanted == version);
         let found = self
             .definitions
@@ -146,7 +147,7 @@ impl World<'_> {
     /// Creates the next run, carries over unconsumed signals and starts the run, all in one commit (L10).
     fn next_run(&mut self, at: RunIndex) {
         let run = &self.runs[at.0].run;
-        let command = Start::next_run(run.state());
+        let command = StartRun::next_run(run.state());
         let definition = self.next_versions.after(run.definition(), self.definitions);
         let id = run.execution_id().to_owned();
         if definition.hash != run.definition().hash

@@ -1,6 +1,7 @@
 //! The error that a caller receives for a refused command.
 
 use crate::command::Refusal;
+use crate::working::CommandError;
 
 /// A public error code and its message.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -19,6 +20,14 @@ impl Rejection {
 impl From<&'static str> for Rejection {
     fn from(code: &'static str) -> Self {
         Self::because(code, "")
+    }
+}
+
+impl From<CommandError> for Rejection {
+    fn from(error: CommandError) -> Self {
+        match error {
+            CommandError::Released(refusal) => refusal.into(),
+        }
     }
 }
 

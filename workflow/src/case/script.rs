@@ -6,7 +6,6 @@ use super::report::{self, Difference};
 use super::scalar::{Ms, Sent};
 use super::world::World;
 use crate::command::{Cancel, Pause, Redrive, Resume};
-use crate::decide::BlockScope;
 use crate::definition::correlation::is_keyed_signal;
 use crate::event::RedriveAction;
 use crate::key::Key;
@@ -185,7 +184,7 @@ impl World<'_> {
                 match run.definition().queries.get(&query.name) {
                     None => Err("the workflow declares no such query".to_owned()),
                     Some(expression) => {
-                        let scope = BlockScope::root(run.facts(self.now_ms));
+                        let scope = run.facts(self.now_ms);
                         scope.query(expression).map_err(|error| format!("EXPRESSION_ERROR: {}", error.message))
                     }
                 }

@@ -5,10 +5,10 @@ use std::rc::Rc;
 
 use super::worker::MockResult;
 use super::world::Action;
-use crate::command::Run;
-use crate::event::{Event, Recorded, Seq};
+use crate::event::Seq;
 use crate::key::Key;
 use crate::state::{Status, Unit};
+use crate::working::{Event, Recorded, Run};
 
 /// Index of a run in the simulation's list of runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

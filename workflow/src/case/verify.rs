@@ -2,8 +2,7 @@
 
 use super::report::{self, Difference};
 use super::simulated_run::SimulatedRun;
-use crate::decide;
-use crate::state::Execution;
+use crate::working::{Facts, RunState};
 
 /// Histories up to this length are checked after every command. Longer histories are checked only occasionally, because
 /// a check takes time proportional to the length.
@@ -20,10 +19,10 @@ pub(super) fn fault(simulated: &SimulatedRun, now_ms: u64) -> Option<Difference>
         let what = format!("the engine, {} at {}", run.execution_id(), report::duration(now_ms));
         Some(Difference::new(what, expected, actual))
     };
-    if Execution::fold(&simulated.history) != *state {
+    if RunState::fold(&simulated.history) != *state {
         return fault("the state that the history adds up to", "another one".to_owned());
     }
-    if let Some(event) = decide::next_event(run.definition(), state, run.execution_id(), now_ms) {
+    if let Some(event) = Facts::new(run.definition(), state, run.execution_id(), now_ms).next_event() {
         return fault("nothing more to decide", event.to_string());
     }
     let faults = state.check();

@@ -15,11 +15,11 @@ use super::script::Step;
 use super::simulated_run::{Cause, Offer, RunIndex, SimulatedRun};
 use super::verify;
 use super::worker::{MockResult, Mocks};
-use crate::command::{Accepted, Command, Expire, Expiry, Refusal, Run, SendSignal, Start, TimeoutDue, TimerDue, Token};
-use crate::definition::Definition;
+use crate::command::{Accepted, Expire, Expiry, SendSignal, Start, TimeoutDue, TimerDue, Token};
 use crate::event::{Parent, TaskError, UncertainReason};
 use crate::key::Key;
 use crate::value::{Payload, Value};
+use crate::working::{CommandError, LoadedDefinition, Run, RunCommand, StartRun};
 
 /// Maximum actions per case. A workflow that needs more is treated as endless.
 const STEPS_MAX: usize = if cfg!(test) { 5_000 } else { 400_000 };
@@ -57,7 +57,7 @@ pub(super) enum Action {
 }
 
 pub(super) struct World<'c> {
-    pub(super) definitions: &'c [Arc<Definition>],
+    pub(super) definitions: &'c [Arc<LoadedDefinition>],
     pub(super) next_versions: NextVersions,
     pub(super) script: Vec<Step>,
     pub(super) mocks: Mocks<'c>,
@@ -87,7 +87,7 @@ pub(super) struct World<'c> {
 }
 
 impl<'c> World<'c> {
-    pub(super) fn new(case: &'c Case, definitions: &'c [Arc<Definition>], checks: Checks) -> Self {
+    pub(super) fn new(case: &'c Case, definitions: &'c [Arc<LoadedDefinition>], checks: Checks) -> Self {
         let mut world = Self {
             definitions,
             next_versions: NextVersions::default(),
@@ -193,7 +193,7 @@ impl<'c> World<'c> {
     // ---- commands
 
     /// Sends a command to a run, and records all resulting events.
-    pub(super) fn send_to_run<C: Command>(&mut self, at: RunIndex, command: C) -> Result<C::Answer, Refusal> {
+    pub(super) fn send_to_run<C: RunCommand>(&mut self, at: RunIndex, command: C) -> Result<C::Answer, CommandError> {
         let (now_ms, first_event) = (self.now_ms, self.runs[at.0].history.len());
         let (answer, mut batch) = self.runs[at.0].run.handle(now_ms, command)?;
         let mut sizes = Vec::new();
@@ -237,7 +237,7 @@ impl<'c> World<'c> {
     pub(super) fn start(
         &mut self,
         id: &str,
-        definition: &Arc<Definition>,
+        definition: &Arc<LoadedDefinition>,
         input: Payload,
         parent: Option<Parent>,
     ) -> Result<(), Rejection> {
@@ -245,7 +245,7 @@ impl<'c> World<'c> {
             return Err("EXECUTION_EXISTS".into());
         }
         let at = self.add_run(definition, id);
-        let command = Start { parent, ..Start::with_input(input) };
+        let command = StartRun::new(Start { parent, ..Start::with_input(input) });
         if let Err(refusal) = self.send_to_run(at, command) {
             self.runs.pop();
             return Err(refusal.into());
@@ -255,7 +255,7 @@ impl<'c> World<'c> {
         Ok(())
     }
 
-    pub(super) fn add_run(&mut self, definition: &Arc<Definition>, id: &str) -> RunIndex {
+    pub(super) fn add_run(&mut self, definition: &Arc<LoadedDefinition>, id: &str) -> RunIndex {
         let mut run = Run::new(Arc::clone(definition), id);
         if !definition.attributes.is_empty() {
             let (current, all) = (Arc::clone(definition), self.definitions.to_vec());
@@ -270,7 +270,7 @@ impl<'c> World<'c> {
     }
 
     /// Sends a command to the latest run of an execution.
-    pub(super) fn send_to_execution<C: Command>(&mut self, id: &str, command: C) -> Result<C::Answer, Rejection> {
+    pub(super) fn send_to_execution<C: RunCommand>(&mut self, id: &str, command: C) -> Result<C::Answer, Rejection> {
         let at = self.newest(id).ok_or("NOT_FOUND")?;
         let answer = self.send_to_run(at, command).map_err(Rejection::from);
         self.effects(at);
@@ -300,4 +300,12 @@ impl<'c> World<'c> {
         }
         Ok(accepted)
     }
+}
+
+/// Runs one test case. A case that names no workflow runs the first of `definitions`.
+#[must_use]
+pub fn run_case(case: &Case, definitions: &[Arc<LoadedDefinition>], checks: Checks) -> report::Report {
+    let mut world = World::new(case, definitions, checks);
+    world.run();
+    super::compare::compare(case, world)
 }

@@ -1,9 +1,10 @@
 //! Cancels a run (L10).
 
 use super::{Command, CommandContext, Refusal};
-use crate::event::{CancelRequested, CloseReason, WorkflowResumed};
+use crate::event::CloseReason;
 use crate::key::ROOT;
 use crate::state::RunStatus;
+use crate::working::{CancelRequested, WorkflowResumed};
 
 /// Cancels a run by closing its root block. A repeated cancel has no effect.
 #[derive(Debug)]

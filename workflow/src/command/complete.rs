@@ -5,10 +5,11 @@
 
 use super::result::digest;
 use super::{Command, CommandContext, Refusal, ResultAnswer, Token};
-use crate::event::{ResultKind, StepSucceeded, TaskError};
+use crate::event::{ResultKind, TaskError};
 use crate::key::Key;
 use crate::state::{Unit, Work};
 use crate::value::Payload;
+use crate::working::StepSucceeded;
 
 /// A task's success.
 #[derive(Debug)]

@@ -1,19 +1,17 @@
 //! Records the events of a command, and runs the rules until its batch is full.
 
 use super::next_run::NextDefinition;
-use super::{BATCH_BYTES_MAX, Batch, CommandContext, Run};
-use crate::decide::{Facts, Limits, WorkQueue};
-use crate::definition::Definition;
-use crate::event::{Event, StepScheduled};
+use super::{BATCH_BYTES_MAX, CommandContext};
+use crate::decide::Limits;
 use crate::key;
-use crate::state::Execution;
+use crate::working::{Batch, Event, Facts, LoadedDefinition, Run, RunState, StepScheduled, WorkQueue};
 
 impl CommandContext<'_> {
-    pub(crate) fn state(&self) -> &Execution {
+    pub(crate) fn state(&self) -> &RunState {
         &self.run.state
     }
 
-    pub(crate) fn definition(&self) -> &Definition {
+    pub(crate) fn definition(&self) -> &LoadedDefinition {
         &self.run.definition
     }
 
@@ -43,7 +41,7 @@ impl CommandContext<'_> {
     fn facts_and_queue(&mut self) -> (Facts<'_>, &mut WorkQueue, Option<&NextDefinition>) {
         let Run { definition, execution_id, state, work_queue, limits, next_definition, .. } = &mut *self.run;
         (
-            Facts { definition, state, execution_id, now_ms: self.now_ms, limits: *limits },
+            Facts { limits: *limits, ..Facts::new(definition, state, execution_id, self.now_ms) },
             work_queue,
             next_definition.as_ref(),
         )

@@ -3,17 +3,17 @@
 use std::sync::Arc;
 
 use super::redrive::unsafe_retry;
-use super::{Command, CommandContext, Redrive, Refusal, Run};
-use crate::decide::{Corrections, Facts, WorkQueue};
-use crate::definition::Definition;
+use super::{Command, CommandContext, Redrive, Refusal};
+use crate::decide::Corrections;
 use crate::migration::{Checker, MigrationCheck};
+use crate::working::{LoadedDefinition, Run, WorkQueue};
 
 /// Changes a run's definition, unless the answer has obstacles. The history does not show the change, so the caller
 /// must store it as a [`Migration`](crate::migration::Migration) with the batch.
 #[derive(Debug)]
 pub struct Migrate {
     /// The new definition.
-    pub definition: Arc<Definition>,
+    pub definition: Arc<LoadedDefinition>,
     /// Allows started work to lose its compensation.
     pub drop_compensations: bool,
     /// If this is refused, the run is not migrated either.
@@ -35,7 +35,7 @@ impl Command for Migrate {
         let revised = context.run.work_queue.revised_steps() | &check.revised_steps;
         let events = redrive.map(|redrive| redrive.events_after_migrations(context.state(), &revised));
         let events = events.transpose()?.unwrap_or_default();
-        let facts = Facts { definition: &definition, ..context.run.facts(context.now_ms) };
+        let facts = context.run.facts(context.now_ms).with_definition(&definition);
         if let Some(step) = unsafe_retry(&facts, &revised, &events) {
             check.refuse_step(&step, "may have taken effect, and its input would change; resolve or fail it");
             return Ok(check);
@@ -49,7 +49,6 @@ impl Command for Migrate {
 
 impl Run {
     /// Restores the revised steps of all migrations of a stored run.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_revised_steps(self, steps: impl IntoIterator<Item = String>) -> Self {
         Self { work_queue: self.work_queue.with_revised_steps(steps.into_iter().collect()), ..self }

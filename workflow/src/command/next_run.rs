@@ -7,20 +7,20 @@ use std::fmt;
 use std::sync::Arc;
 
 use super::start::accept_input;
-use super::{Batch, Command, Run, Start};
+use super::{Command, Start};
 use crate::contract::ValueFault;
-use crate::decide::{EVENT_BYTES_MAX, Facts, violation};
-use crate::definition::Definition;
+use crate::decide::{EVENT_BYTES_MAX, violation};
 use crate::delay::waits_to_start;
-use crate::event::{TaskError, WorkflowCreated, WorkflowStarted};
+use crate::event::TaskError;
 use crate::state::Execution;
 use crate::value::Payload;
+use crate::working::{Batch, Facts, LoadedDefinition, Run, StartRun, WorkflowCreated, WorkflowStarted};
 
 /// Maximum size of a run's attributes, which its first commit stores twice.
 const ATTRIBUTE_BYTES_MAX: usize = EVENT_BYTES_MAX / 2;
 
 /// A lookup of the definition that is chosen for the next run. It returns `None` if that is not known now.
-pub(crate) struct NextDefinition(Box<dyn Fn() -> Option<Arc<Definition>> + Send + Sync>);
+pub(crate) struct NextDefinition(Box<dyn Fn() -> Option<Arc<LoadedDefinition>> + Send + Sync>);
 
 impl fmt::Debug for NextDefinition {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -31,8 +31,8 @@ impl fmt::Debug for NextDefinition {
 /// Checks that the next run can begin with `input`, which has passed the current definition's contract.
 pub(crate) fn check(facts: &Facts<'_>, next: Option<&NextDefinition>, input: &Payload) -> Result<(), TaskError> {
     let invalid = |faults: Vec<ValueFault>| violation("INPUT_CONTRACT_VIOLATION", "the next input", &faults);
-    let check_attributes = |definition: &Definition, input: &Payload| {
-        let (values, faults) = Start::after(&facts.state.head).attributes(&Facts { definition, ..*facts }, input, None);
+    let check_attributes = |facts: &Facts<'_>, input: &Payload| {
+        let (values, faults) = Start::after(&facts.state.head).attributes(facts, input, None);
         if values.values().filter_map(|value| value.as_str()).map(str::len).sum::<usize>() > ATTRIBUTE_BYTES_MAX {
             let message = format!("the attributes of the next run exceed {ATTRIBUTE_BYTES_MAX} bytes");
             return Err(TaskError::permanent("PAYLOAD_TOO_LARGE", message));
@@ -42,10 +42,11 @@ pub(crate) fn check(facts: &Facts<'_>, next: Option<&NextDefinition>, input: &Pa
     if facts.definition.input.is_none() {
         accept_input(facts.definition, input.clone()).map_err(invalid)?;
     }
-    let accepts = |other: Arc<Definition>| {
-        accept_input(&other, input.clone()).is_ok_and(|input| check_attributes(&other, &input).is_ok())
+    let accepts = |other: Arc<LoadedDefinition>| {
+        accept_input(&other, input.clone())
+            .is_ok_and(|input| check_attributes(&facts.with_definition(&other), &input).is_ok())
     };
-    match check_attributes(facts.definition, input) {
+    match check_attributes(facts, input) {
         Err(_) if next.is_some_and(|next| next.0().is_none_or(accepts)) => Ok(()),
         checked => checked,
     }
@@ -57,16 +58,16 @@ pub fn is_carrying_signals(state: &Execution) -> bool {
     state.head.run > 1 && waits_to_start(state)
 }
 
-#[doc(hidden)]
 impl Run {
     /// Lets `continue_as_new` pass an input that fits only the attributes of the next run's version.
-    pub fn set_next_definition(&mut self, lookup: impl Fn() -> Option<Arc<Definition>> + Send + Sync + 'static) {
+    pub fn set_next_definition(&mut self, lookup: impl Fn() -> Option<Arc<LoadedDefinition>> + Send + Sync + 'static) {
         self.next_definition = Some(NextDefinition(Box::new(lookup)));
     }
 
     /// Like [`begin`](Self::begin) for a [next run](Start::next_run), but writes only one batch. Repeat it with the
-    /// same `start` while [`is_carrying_signals`] holds. Also returns the faults despite which the run begins.
-    pub fn begin_next(&mut self, at_ms: u64, start: &Start) -> (Batch, Vec<ValueFault>) {
+    /// same `next` while [`is_carrying_signals`] holds. Also returns the faults despite which the run begins.
+    pub fn begin_next(&mut self, at_ms: u64, next: &StartRun) -> (Batch, Vec<ValueFault>) {
+        let start = &next.start;
         let (mut context, mut faults) = (self.context(at_ms), Vec::new());
         if context.state().head.seq == 0 {
             let input = accept_input(context.definition(), start.input.clone()).unwrap_or_else(|found| {
@@ -75,7 +76,7 @@ impl Run {
             });
             let (attributes, omitted) = start.attributes(&context.run.facts(context.now_ms), &input, None);
             faults.extend(omitted);
-            context.emit(WorkflowCreated { input, attributes, ..start.event(&context, None) });
+            context.emit(WorkflowCreated { input, attributes, ..next.event(&context) });
         }
         for carried in start.carried.iter().skip(context.state().head.unconsumed_signals as usize) {
             if context.is_full() {

@@ -4,12 +4,13 @@
 use std::collections::{BTreeSet, HashSet};
 
 use super::{Command, CommandContext, Refusal};
-use crate::decide::{Facts, step_name};
-use crate::event::{Event, RedriveAction, TimerFired, WorkflowRedriven};
+use crate::decide::step_name;
+use crate::event::RedriveAction;
 use crate::failpoint::{self, Failpoint};
 use crate::key::{self, COMPENSATE, Key, ROOT};
 use crate::state::{Execution, RunStatus, Status};
 use crate::value::Payload;
+use crate::working::{Event, Facts, TimerFired, WorkflowRedriven};
 
 /// Retries, resolves or fails units that failed, were cancelled or are suspended. A named unit that waits for a
 /// retry is retried now.

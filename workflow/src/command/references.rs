@@ -1,10 +1,9 @@
 //! Rows and batch sizes of a run that stores its large payloads by reference.
 
-use super::{CommandContext, Run};
+use super::CommandContext;
 use crate::envelope::{HasPayloads, INLINE_BYTES_MAX};
-use crate::event::Event;
-use crate::state::RowChange;
 use crate::value::Payload;
+use crate::working::{Event, RowChange, Run};
 
 /// The first use of a large payload counts half its size towards a batch, because it is stored once. An inline payload
 /// is stored twice, in its event and in a row.
@@ -12,13 +11,13 @@ const FIRST_USE_DIVISOR: usize = 2;
 /// Further uses of a payload store nothing, but count a fraction of its size to bound a batch's time and memory.
 const FURTHER_USE_DIVISOR: usize = 16;
 
-#[doc(hidden)]
 impl Run {
     /// Sizes all further batches for [`take_changes_with_references`](Self::take_changes_with_references).
     pub fn use_references(&mut self) {
         self.uses_references = true;
     }
 
+    /// True after [`use_references`](Self::use_references).
     #[must_use]
     pub fn uses_references(&self) -> bool {
         self.uses_references

@@ -4,12 +4,11 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
 use super::{CommandContext, Token};
-use crate::event::{
-    ResultKind, StaleResultIgnored, StepAttemptFailed, StepAttemptUncertain, TaskError, UncertainReason,
-};
+use crate::event::{ResultKind, TaskError, UncertainReason};
 use crate::failpoint::{self, Failpoint};
 use crate::key::Key;
 use crate::state::Unit;
+use crate::working::{StaleResultIgnored, StepAttemptFailed, StepAttemptUncertain};
 
 /// The first result for a dispatch. It is kept after the run ends, until retention deletes the run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -3,11 +3,11 @@
 
 use super::{Command, CommandContext, Refusal};
 use crate::contract::ValueFault;
-use crate::definition::Definition;
 use crate::definition::correlation::is_keyed_signal;
-use crate::event::{CloseReason, Seq, SignalReceived};
+use crate::event::{CloseReason, Seq};
 use crate::key::ROOT;
 use crate::value::Payload;
+use crate::working::{LoadedDefinition, SignalReceived};
 
 /// Maximum number of unconsumed signals.
 pub(crate) const SIGNALS_MAX: u64 = 10_000;
@@ -38,7 +38,7 @@ pub struct Accepted {
 ///
 /// # Errors
 /// [`Refusal::InvalidSignal`] for a keyed signal.
-pub fn require_unkeyed(definition: &Definition, name: &str) -> Result<(), Refusal> {
+pub fn require_unkeyed(definition: &LoadedDefinition, name: &str) -> Result<(), Refusal> {
     if !is_keyed_signal(definition, name) {
         return Ok(());
     }

@@ -4,12 +4,15 @@ use std::collections::BTreeMap;
 
 use super::{Cancel, Command, CommandContext, Refusal};
 use crate::contract::ValueFault;
-use crate::decide::{Facts, RULES, StartScope};
+use crate::decide::{RULES, StartScope};
 use crate::definition::{AttributeKind, Definition};
 use crate::delay::START_TIMER;
-use crate::event::{Event, Parent, SignalReceived, TimerStarted, WorkflowCreated, WorkflowStarted};
+use crate::event::Parent;
 use crate::state::{Execution, Head};
 use crate::value::{Digits, Payload, Source, Strings, Value, has_large_double};
+use crate::working::{
+    CommandError, Event, Facts, RunCommand, RunState, SignalReceived, TimerStarted, WorkflowCreated, WorkflowStarted,
+};
 
 /// The first command of a run.
 #[derive(Debug)]
@@ -124,70 +127,93 @@ impl Start {
         };
         attributes(&scope, input)
     }
+}
+
+/// The first command of a run, with the options that [`Start`] lacks.
+#[derive(Debug)]
+pub struct StartRun {
+    /// The released options.
+    pub start: Start,
+    /// The version of the language rules.
+    pub rules: u32,
+    /// The requested start time of a run without a schedule. A time that is not in the future causes no delay.
+    pub at_ms: Option<u64>,
+    /// The results that a rerun keeps. They precede `WorkflowStarted`, so a replay takes them as given and does not
+    /// need the other execution.
+    pub kept: Vec<Event>,
+}
+
+impl StartRun {
+    /// Starts a run at once, under the current rules.
+    #[must_use]
+    pub fn new(start: Start) -> Self {
+        Self { start, rules: RULES, at_ms: None, kept: Vec::new() }
+    }
+
+    /// Starts the run that follows a `continue_as_new`. See [`Start::next_run`].
+    #[must_use]
+    pub fn next_run(ended: &RunState) -> Self {
+        Self::new(Start::next_run(ended))
+    }
 
     /// The run's first event, without the input's defaults and the attributes.
-    pub(super) fn event(&self, context: &CommandContext<'_>, at_ms: Option<u64>) -> WorkflowCreated {
+    pub(super) fn event(&self, context: &CommandContext<'_>) -> WorkflowCreated {
+        let at_ms = self.at_ms;
         let (definition, start_ms) = (context.definition(), at_ms.unwrap_or_default().max(context.now_ms));
-        let (schedule_id, scheduled_at) = self.schedule.clone().unzip();
+        let (schedule_id, scheduled_at) = self.start.schedule.clone().unzip();
         WorkflowCreated {
             workflow: definition.name.clone(),
             version: definition.version.to_string(),
             definition_hash: definition.hash.clone(),
-            rules: RULES,
-            input: self.input.clone(),
-            run: self.run,
+            rules: self.rules,
+            input: self.start.input.clone(),
+            run: self.start.run,
             attributes: BTreeMap::new(),
-            first_created_at_ms: self.first_created_at_ms,
-            parent: self.parent.clone(),
+            first_created_at_ms: self.start.first_created_at_ms,
+            parent: self.start.parent.clone(),
             schedule_id,
             scheduled_at: scheduled_at.or(at_ms),
             timeout_at_ms: definition.timeout_ms.map(|ms| start_ms.saturating_add(ms)),
-            traceparent: self.traceparent.clone(),
-            priority: self.priority,
-            fairness_key: self.fairness_key.clone(),
+            traceparent: self.start.traceparent.clone(),
+            priority: self.start.priority,
+            fairness_key: self.start.fairness_key.clone(),
         }
     }
 
     /// Creates the run, and starts it unless `at_ms` is in the future.
-    pub(crate) fn create(self, context: &mut CommandContext<'_>, at_ms: Option<u64>) -> Result<(), Refusal> {
-        self.create_with(context, at_ms, Vec::new())
-    }
-
-    /// Like [`create`](Self::create), and records the results `kept` before the run starts.
-    pub(super) fn create_with(
-        self,
-        context: &mut CommandContext<'_>,
-        at_ms: Option<u64>,
-        kept: Vec<Event>,
-    ) -> Result<(), Refusal> {
+    pub(crate) fn create(self, context: &mut CommandContext<'_>) -> Result<(), Refusal> {
+        let at_ms = self.at_ms;
         let start_ms = at_ms.unwrap_or_default().max(context.now_ms);
         let definition = context.run.definition.clone();
-        let input = accept_input(&definition, self.input.clone()).map_err(Refusal::InvalidInput)?;
-        let (attributes, faults) = self.attributes(&context.run.facts(context.now_ms), &input, at_ms);
+        let input = accept_input(&definition, self.start.input.clone()).map_err(Refusal::InvalidInput)?;
+        let (attributes, faults) = self.start.attributes(&context.run.facts(context.now_ms), &input, at_ms);
         if !faults.is_empty() {
             return Err(Refusal::InvalidInput(faults));
         }
-        self.carried.iter().try_for_each(|carried| super::signal::require_unkeyed(&definition, &carried.signal))?;
-        context.emit(WorkflowCreated { input, attributes, ..self.event(context, at_ms) });
-        self.carried.iter().for_each(|carried| carried.record(context));
-        kept.into_iter().for_each(|event| context.emit(event));
+        self.start
+            .carried
+            .iter()
+            .try_for_each(|carried| super::signal::require_unkeyed(&definition, &carried.signal))?;
+        context.emit(WorkflowCreated { input, attributes, ..self.event(context) });
+        self.start.carried.iter().for_each(|carried| carried.record(context));
+        self.kept.into_iter().for_each(|event| context.emit(event));
         if start_ms > context.now_ms || context.run.needs_admission {
             context.emit(TimerStarted { step: START_TIMER.into(), fire_at_ms: start_ms });
         } else {
             context.emit(WorkflowStarted {});
         }
-        match self.cancel {
+        match self.start.cancel {
             Some(cancel) => cancel.decide(context),
             None => Ok(()),
         }
     }
 }
 
-impl Command for Start {
+impl RunCommand for StartRun {
     type Answer = ();
 
-    fn decide(self, context: &mut CommandContext<'_>) -> Result<(), Refusal> {
-        self.create(context, None)
+    fn apply(self, context: &mut CommandContext<'_>) -> Result<(), CommandError> {
+        Ok(self.create(context)?)
     }
 }
 

@@ -2,9 +2,10 @@
 
 use super::{Command, CommandContext, Refusal};
 use crate::delay::{self, START_TIMER, waits_to_start};
-use crate::event::{TaskError, TimerFired, WorkflowTimeoutReached};
+use crate::event::TaskError;
 use crate::key::{Key, ROOT};
 use crate::state::Status;
+use crate::working::{TimerFired, WorkflowTimeoutReached};
 
 /// Fires a timer that was started by a `TimerStarted` or `RetryScheduled` event.
 #[derive(Debug)]

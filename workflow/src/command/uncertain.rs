@@ -1,7 +1,8 @@
 //! Abandons a dispatch whose outcome is unknown, for example because the worker's session was lost.
 
 use super::{Command, CommandContext, Refusal, Token};
-use crate::event::{StepAttemptUncertain, UncertainReason};
+use crate::event::UncertainReason;
+use crate::working::StepAttemptUncertain;
 
 /// Abandons a dispatch.
 #[derive(Debug)]

@@ -1,13 +1,14 @@
 //! Evaluates the key of a wait (L7). No event records a key, so it must stay the same while its wait is open.
 
 use super::work_queue::Memo;
-use super::{Corrections, Facts, Walk};
-use crate::definition::correlation::{correlation_key, is_keyed_step};
+use super::{Corrections, Walk};
+use crate::definition::correlation::correlation_key;
 use crate::event::TaskError;
 use crate::expression::{Scope, Template};
 use crate::key::Key;
 use crate::state::Status;
 use crate::value::Value;
+use crate::working::Facts;
 
 /// An open wait for signals that are sent by key.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -21,18 +22,19 @@ pub struct KeyedWait<'a> {
 /// The wait at `unit`, if it would consume a keyed signal now.
 #[must_use]
 pub fn keyed_wait<'a>(facts: &Facts<'a>, unit: &str) -> Option<KeyedWait<'a>> {
-    if !is_keyed_step(facts.definition, unit) || facts.state.is_over() {
+    let found = facts.lookup(unit)?;
+    let (wait, template) = found.keyed_await().zip(found.extras.correlation_key.as_ref())?;
+    if !facts.definition.awaits(unit) || facts.state.is_over() {
         return None;
     }
     let row = facts.unit(unit).filter(|row| row.status == Status::Open && !facts.is_stopped(unit))?;
-    let wait = facts.step(unit)?.keyed_await()?;
     let mut memo = Memo::default();
     let walk = Walk { facts: *facts, memo: &mut memo, corrections: Corrections::Applied, next_definition: None };
     // Exclude a wait that is about to succeed or fail. It can still be open if the run is paused.
     if walk.is_satisfied(unit, row, wait).ok()? {
         return None;
     }
-    Some(KeyedWait { key: walk.evaluate_key(unit, wait.key()?).ok()?, signals: &wait.signals })
+    Some(KeyedWait { key: walk.evaluate_key(unit, template).ok()?, signals: &wait.signals })
 }
 
 /// All waits that would consume a keyed signal now, in the order in which they began.

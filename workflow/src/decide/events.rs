@@ -1,8 +1,9 @@
 //! Constructors of the events that several rules write.
 
-use crate::event::{CloseReason, Event, StepClosing, StepOpened, StepSucceeded, TaskError, TimerStarted};
+use crate::event::{CloseReason, TaskError};
 use crate::key::Key;
 use crate::value::Payload;
+use crate::working::{Event, StepClosing, StepOpened, StepSucceeded, TimerStarted};
 
 /// A `StepClosing` with an output.
 pub(super) fn closing_with_output(key: &str, reason: CloseReason, output: Option<Payload>) -> Event {

@@ -1,21 +1,29 @@
 //! The read-only inputs of every rule, and lookups in the definition by unit key.
 
+use crate::definition::extras::{DefinitionExtras, StepRef};
 use crate::definition::{Block, Compensate, Definition, DurationSpec, Kind, Step};
 use crate::event::TaskError;
 use crate::expression::{Expression, Template};
 use crate::key;
 use crate::state::{Execution, Unit};
 use crate::value::{Payload, Value};
+use crate::working::{LoadedDefinition, NewerTables, RunState};
 
 use super::scope::StepScope;
 
-/// Definition and state of one run at one moment.
+/// Definition and state of one run at one moment. It borrows their parts separately, because the released functions
+/// own neither a [`LoadedDefinition`] nor a [`RunState`].
 #[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
 pub struct Facts<'a> {
     /// The pinned definition.
     pub definition: &'a Definition,
+    /// The definition's newer fields.
+    pub extras: &'a DefinitionExtras,
     /// The run's state.
     pub state: &'a Execution,
+    /// The state's newer tables.
+    pub tables: &'a NewerTables,
     /// The execution's id.
     pub execution_id: &'a str,
     /// The shard's time, ms.
@@ -42,9 +50,26 @@ pub(crate) enum Role {
 }
 
 impl<'a> Facts<'a> {
-    /// The step that `key`'s last segment names.
+    /// The facts of a run with the default limits.
+    #[must_use]
+    pub fn new(definition: &'a LoadedDefinition, state: &'a RunState, execution_id: &'a str, now_ms: u64) -> Self {
+        let (extras, tables) = (&definition.extras, &state.tables);
+        Self { definition, extras, state, tables, execution_id, now_ms, limits: super::Limits::default() }
+    }
+
+    /// The same run under another definition.
+    pub(crate) fn with_definition(self, definition: &'a LoadedDefinition) -> Self {
+        Self { definition, extras: &definition.extras, ..self }
+    }
+
+    /// The step of the unit at `key`, with its extras. Every rule finds the step of a unit through this method.
+    pub(crate) fn lookup(&self, key: &str) -> Option<StepRef<'a>> {
+        self.extras.step_of(self.definition, key)
+    }
+
+    /// Like [`lookup`](Self::lookup), without the extras.
     pub(crate) fn step(&self, key: &str) -> Option<&'a Step> {
-        self.definition.step_named(key::last_segment(key).id)
+        self.lookup(key).map(|found| found.step)
     }
 
     /// The block whose open instance is at `path`.

@@ -3,15 +3,17 @@
 use std::cell::LazyCell;
 
 use super::events::closing_failed;
-use super::{Facts, Role, Walk, WalkResult, next};
-use crate::definition::{OnFailure, Step};
-use crate::event::{StepFailed, StepSuspended, TaskError};
+use super::{Role, Walk, WalkResult, next};
+use crate::definition::OnFailure;
+use crate::definition::extras::StepRef;
+use crate::event::TaskError;
 use crate::key::{self, Key};
+use crate::working::{Facts, StepFailed, StepSuspended};
 
 impl Walk<'_> {
     /// Handles the unit's final failure according to its `on_failure` rules.
     pub(super) fn unit_fails<T>(&mut self, key: &str, error: &TaskError) -> WalkResult<T> {
-        let then = self.step(key).map_or(OnFailure::Fail, |step| self.rule(key, step, error));
+        let then = self.lookup(key).map_or(OnFailure::Fail, |step| self.rule(key, step, error));
         self.unit_ends_badly(key, error, then)
     }
 
@@ -38,12 +40,14 @@ impl Walk<'_> {
 
     /// The action of the first matching `on_failure` rule. All rule conditions are evaluated in one scope, so they
     /// share one evaluation budget.
-    fn rule(&self, key: &str, step: &Step, error: &TaskError) -> OnFailure {
-        if step.suspends_by_default(error) && self.state.closing(key).is_none() {
-            return OnFailure::Suspend;
+    fn rule(&self, key: &str, found: StepRef<'_>, error: &TaskError) -> OnFailure {
+        if found.extras.has_default_on_failure {
+            // A closing unit has reached a limit, or passes on a failure that was not suspended.
+            let suspends = !found.step.fails_deliberately(error) && self.state.closing(key).is_none();
+            return if suspends { OnFailure::Suspend } else { OnFailure::Fail };
         }
         let scope = LazyCell::new(|| self.scope(key).with_error(error));
-        let rule = step.on_failure.iter().find(|rule| rule.when.as_ref().is_none_or(|w| self.matches(w, &scope)));
+        let rule = found.step.on_failure.iter().find(|rule| rule.when.as_ref().is_none_or(|w| self.matches(w, &scope)));
         rule.map_or(OnFailure::Fail, |rule| rule.then)
     }
 }

@@ -1,7 +1,7 @@
 //! The position of a node in the decider's walk of the unit tree.
 
-use crate::definition::Definition;
 use crate::key::{self, Key};
+use crate::working::Facts;
 
 /// A part of the execution tree that may produce an event.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -41,19 +41,25 @@ impl Node {
     }
 
     /// The node's position, or `None` if the definition has no such step.
-    pub(crate) fn place(&self, definition: &Definition) -> Option<WalkPosition> {
+    pub(crate) fn place(&self, facts: &Facts<'_>) -> Option<WalkPosition> {
         Some(WalkPosition(match self {
             Self::Root => Vec::new(),
             Self::End => vec![END],
             Self::EventHandler(handler) => vec![EVENT_HANDLERS, signal_seq(handler)],
-            Self::Unit(unit) => unit_place(unit, definition)?,
+            Self::Unit(unit) => unit_place(unit, facts)?,
         }))
     }
 }
 
-fn unit_place(unit: &str, definition: &Definition) -> Option<Vec<u64>> {
+fn unit_place(unit: &str, facts: &Facts<'_>) -> Option<Vec<u64>> {
     let mut place = Vec::with_capacity(16);
-    for text in key::segments(unit) {
+    let mut next = 0;
+    for text in unit.split('.') {
+        let path = &unit[..next + text.len()];
+        next = path.len() + 1;
+        if text.is_empty() {
+            continue;
+        }
         if key::is_handler(text) {
             if text.starts_with("on:event:") {
                 place.extend([EVENT_HANDLERS, signal_seq(text)]);
@@ -63,7 +69,7 @@ fn unit_place(unit: &str, definition: &Definition) -> Option<Vec<u64>> {
             continue;
         }
         let segment = key::Segment::parse(text);
-        let step = definition.step_named(segment.id)?;
+        let step = facts.step(path)?;
         let element = segment.element.map_or(0, |element| u64::from(element) + 1);
         let iteration = u64::from(segment.iteration.unwrap_or(0));
         place.extend([u64::from(step.position), element, iteration, u64::from(segment.attempt.unwrap_or(0))]);

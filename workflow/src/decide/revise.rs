@@ -5,11 +5,12 @@
 
 use super::attempts::Action;
 use super::work_queue::Memo;
-use super::{Corrections, Facts, Walk};
-use crate::event::{StepScheduled, TaskError};
+use super::{Corrections, Walk};
+use crate::event::TaskError;
 use crate::key::{self, COMPENSATE, Key};
 use crate::state::{Unit, Work};
 use crate::value::Payload;
+use crate::working::{Facts, StepScheduled};
 
 /// The id of the step of a unit, with the prefix of a compensation if the unit is one.
 pub(crate) fn step_name(key: &str) -> String {

@@ -3,12 +3,12 @@
 use super::events::{closing_failed, closing_unsuccessfully};
 use super::position::Node;
 use super::{Outcome, Walk, WalkResult, next};
-use crate::event::{
-    CloseReason, Event, TaskError, WorkflowCancelled, WorkflowCompleted, WorkflowContinuedAsNew, WorkflowFailed,
-    WorkflowTimedOut,
-};
+use crate::event::{CloseReason, TaskError};
 use crate::key::ROOT;
 use crate::value::Payload;
+use crate::working::{
+    Event, WorkflowCancelled, WorkflowCompleted, WorkflowContinuedAsNew, WorkflowFailed, WorkflowTimedOut,
+};
 
 impl Walk<'_> {
     /// Decides the next event of the root block. A forced cancel, a timeout and a cancel take precedence, in that

@@ -9,7 +9,8 @@ use crate::state::FanOut;
 use crate::value::{Payload, Source, Value};
 
 use super::repeat::iteration_key;
-use super::{Corrections, Facts, Walk};
+use super::{Corrections, Walk};
+use crate::working::Facts;
 
 mod progress;
 mod reader;
@@ -41,30 +42,10 @@ pub(super) enum Extra {
     Element(Key, u32),
 }
 
-/// The scope of a block's own expressions: `result`, `done_when` and, at the root, queries.
-pub struct BlockScope<'a>(Facts<'a>);
-
-impl std::fmt::Debug for BlockScope<'_> {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "BlockScope({ROOT:?})")
-    }
-}
-
-impl<'a> BlockScope<'a> {
+impl<'a> Facts<'a> {
     /// The scope of a run's queries.
-    #[must_use]
-    pub fn root(facts: Facts<'a>) -> Self {
-        Self(facts)
-    }
-
-    fn scope(&self) -> StepScope<'_> {
-        StepScope::new(self.0, ROOT, ROOT, Corrections::Applied)
-    }
-}
-
-impl Scope for BlockScope<'_> {
-    fn variable(&self, name: &str) -> Option<Operand<'_>> {
-        self.scope().lookup(name)
+    pub(crate) fn root_scope(self) -> StepScope<'a> {
+        StepScope::new(self, ROOT, ROOT, Corrections::Applied)
     }
 }
 
@@ -171,7 +152,7 @@ impl<'a> StepScope<'a> {
         (name == "index").then(|| Value::from(element))
     }
 
-    fn lookup(&self, name: &str) -> Option<Operand<'a>> {
+    pub(crate) fn lookup(&self, name: &str) -> Option<Operand<'a>> {
         if let Some((_, extra)) = self.extra.iter().rev().find(|(extra, _)| *extra == name) {
             return Some(match extra {
                 Extra::Value(value) => Operand::value(value.clone()),

@@ -5,11 +5,12 @@ use super::position::Node;
 use super::{Corrections, Walk, WalkResult, next};
 use crate::command::next_run;
 use crate::definition::{Deadline, DurationSpec, Kind, OnExpiry, Step};
-use crate::event::{CloseReason, SkipReason, StepSkipped, TaskError};
+use crate::event::{CloseReason, SkipReason, TaskError};
 use crate::expression::Template;
 use crate::key::{self, DEADLINE, Key, ROOT};
 use crate::state::{Status, Unit};
 use crate::value::{Payload, Value};
+use crate::working::{Event, StepSkipped};
 
 /// Unwraps a result, or fails the unit with its error.
 macro_rules! or_fail {
@@ -160,7 +161,7 @@ impl Walk<'_> {
         next(timer(name, self.now_ms.saturating_add(after)))
     }
 
-    fn past_deadline(&self, key: &Key, step: &Step, spec: &Deadline) -> crate::event::Event {
+    fn past_deadline(&self, key: &Key, step: &Step, spec: &Deadline) -> Event {
         if spec.on_deadline == OnExpiry::Fail {
             let error = TaskError::permanent("DEADLINE_EXCEEDED", format!("{key} took longer than its deadline"));
             return closing_unsuccessfully(key, CloseReason::DeadlineFailed, Some(error));

@@ -6,12 +6,15 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use super::attempts::{Action, Attempts};
 use super::close::CloseProgress;
 use super::events::succeeded;
-use super::{CHUNK_BYTES_MAX, Facts, Walk, WalkResult, next};
+use super::{CHUNK_BYTES_MAX, Walk, WalkResult, next};
 use crate::definition::Compensate;
-use crate::event::{CompensationCompleted, CompensationFailed, CompensationStarted, StepSuspended, TaskError};
+use crate::event::TaskError;
 use crate::key::{self, COMPENSATE, Key};
 use crate::state::{Closing, FanOut, Status};
 use crate::value::{Payload, Value};
+use crate::working::{
+    CompensationCompleted, CompensationFailed, CompensationStarted, Facts, StepScheduled, StepSuspended,
+};
 
 /// Tracks the unfinished compensations of one list. This cache keeps the cost per event independent of the list's
 /// length.
@@ -222,7 +225,7 @@ impl Walk<'_> {
         key: &Key,
         undone: &Key,
         compensate: &Compensate,
-    ) -> Result<crate::event::StepScheduled, TaskError> {
+    ) -> Result<StepScheduled, TaskError> {
         let unit = self.unit(undone);
         let succeeded = unit.filter(|unit| unit.status == Status::Succeeded);
         let output = succeeded.and_then(|unit| unit.output.as_ref()).map(Payload::value);

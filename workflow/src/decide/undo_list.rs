@@ -3,9 +3,10 @@
 
 use std::collections::BTreeSet;
 
-use super::{Facts, Role};
+use super::Role;
 use crate::key::{self, Key, ROOT};
 use crate::state::{Closing, Status, Unit};
+use crate::working::Facts;
 
 impl Facts<'_> {
     /// The units that the closing of `top` compensates, in order.

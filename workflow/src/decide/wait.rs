@@ -6,10 +6,11 @@ use super::payloads::Corrections;
 use super::step::or_fail;
 use super::{EVENT_BYTES_MAX, Walk, WalkResult, next};
 use crate::definition::{Await, OnExpiry};
-use crate::event::{SignalConsumed, TaskError};
+use crate::event::TaskError;
 use crate::key::Key;
 use crate::state::{ConsumedSignal, Unit};
 use crate::value::{DEPTH_MAX, Payload, Value};
+use crate::working::SignalConsumed;
 
 impl Walk<'_> {
     /// Decides an `await` step.
@@ -22,13 +23,14 @@ impl Walk<'_> {
             let output = if wait.until.is_some() { self.taken(unit, wait) } else { self.taken_one(last, wait) };
             return next(succeeded(key, 1, Some(or_fail!(self, key, output))));
         }
+        let correlation_key = self.lookup(key).and_then(|found| found.extras.correlation_key.as_ref());
         // Check the key of an open wait too: a redrive can reopen it under another definition.
-        if let Some(template) = wait.key() {
+        if let Some(template) = correlation_key {
             or_fail!(self, key, self.evaluate_key(key, template));
         }
         let Some(unit) = unit else { return next(opened(key, 1)) };
         let facts = self.facts;
-        if wait.key().is_none()
+        if correlation_key.is_none()
             && let Some(signal_seq) = self.memo.waiting.signal_for(&facts, key)
         {
             return next(SignalConsumed { step: key.clone(), signal_seq });

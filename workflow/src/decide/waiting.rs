@@ -15,12 +15,14 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 use super::scope::StepScope;
-use super::{Corrections, Facts, Role};
-use crate::definition::{Await, Kind, Step};
-use crate::event::{Event, Recorded, Seq};
+use super::{Corrections, Role};
+use crate::definition::extras::StepRef;
+use crate::definition::{Await, Kind};
+use crate::event::Seq;
 use crate::failpoint::{self, Failpoint};
 use crate::key::Key;
 use crate::state::{Signal, Status};
+use crate::working::{Event, Facts, Recorded};
 
 /// An index of open waits and unconsumed signals.
 #[derive(Debug, Default)]
@@ -58,8 +60,9 @@ struct Pending {
 
 impl<'a> Facts<'a> {
     fn wait_at(&self, key: &str) -> Option<&'a Await> {
-        match &self.step(key)?.kind {
-            Kind::Await(wait) if self.role(key) == Role::Await && wait.key().is_none() => Some(wait),
+        let found = self.lookup(key)?;
+        match &found.step.kind {
+            Kind::Await(wait) if self.role(key) == Role::Await && found.awaits_buffered_signals() => Some(wait),
             _ => None,
         }
     }
@@ -322,7 +325,7 @@ impl Waits {
     /// Indexes all open waits.
     fn open(facts: &Facts<'_>) -> Self {
         let mut waits = Self::default();
-        for key in facts.open_units_of(Step::awaits_buffered_signals) {
+        for key in facts.open_units_of(StepRef::awaits_buffered_signals) {
             if facts.role(&key) == Role::Await {
                 waits.add(facts, &key);
             }

@@ -4,12 +4,13 @@
 use std::collections::BTreeSet;
 use std::ops::Bound;
 
+use super::Role;
 use super::repeat::iteration_key;
-use super::{Facts, Role};
-use crate::definition::{Definition, Step, StepIndex, Watch};
-use crate::event::Event;
+use crate::definition::extras::StepRef;
+use crate::definition::{Definition, StepIndex, Watch};
 use crate::key::{self, COMPENSATE, DEADLINE, GRACE, Key, ROOT};
 use crate::state::Status;
+use crate::working::{Event, Facts};
 
 /// An index of the open units whose conditions read state outside their own step. It is not stored, but rebuilt from
 /// the execution's state when missing.
@@ -76,8 +77,9 @@ fn is_open(facts: &Facts<'_>, key: &str) -> bool {
 }
 
 fn open_watchers(facts: &Facts<'_>) -> BTreeSet<Key> {
-    let watches =
-        |step: &Step| facts.definition.watchers.iter().any(|watch| facts.definition.step(watch.step).id == step.id);
+    let watches = |StepRef { step, .. }| {
+        facts.definition.watchers.iter().any(|watch| facts.definition.step(watch.step).id == step.id)
+    };
     facts.open_units_of(watches).into_iter().collect()
 }
 
@@ -91,10 +93,11 @@ impl<'a> Facts<'a> {
     /// The keys of all open units of the selected steps, at any depth. An open unit has only open ancestors, so the
     /// search descends only into open units. It reads only the current iteration of a `repeat`, but all unresolved
     /// units of a `for`.
-    pub(super) fn open_units_of(&self, is_one: impl Fn(&Step) -> bool) -> Vec<Key> {
+    pub(super) fn open_units_of(&self, is_one: impl Fn(StepRef<'a>) -> bool) -> Vec<Key> {
         let mut wanted = StepFilter { ids: BTreeSet::new(), holders: BTreeSet::new() };
         let mut tops = BTreeSet::new();
-        for (index, step) in (0..).map(StepIndex).zip(&self.definition.steps).filter(|(_, step)| is_one(step)) {
+        let steps = (0..).map(StepIndex).zip(self.extras.steps_of(self.definition));
+        for (index, StepRef { step, .. }) in steps.filter(|(_, step)| is_one(*step)) {
             wanted.ids.insert(&step.id);
             let around = std::iter::successors(Some(index), |index| self.definition.step(*index).parent);
             wanted.holders.extend(around.clone());

@@ -7,17 +7,17 @@ use super::position::{Node, WalkPosition};
 use super::undo::UndoProgress;
 use super::waiting::SignalMatcher;
 use super::watching::WatchIndex;
-use super::{Corrections, Facts, Next, Role, Walk, WalkResult};
+use super::{Corrections, Next, Role, Walk, WalkResult};
 use crate::command::next_run::NextDefinition;
 use crate::delay::{self, waits_to_start};
-use crate::event::{Event, Recorded};
 use crate::key::{self, COMPENSATE, DEADLINE, GRACE, Key};
 use crate::state::{Execution, Status};
+use crate::working::{Event, Facts, Recorded};
 
 /// The nodes of the step tree that the decider still has to visit. The queue is not stored, and is empty whenever no
 /// rule applies.
 #[derive(Debug, Default)]
-pub struct WorkQueue {
+pub(crate) struct WorkQueue {
     nodes: BTreeMap<WalkPosition, Node>,
     memo: Memo,
     visited: u64,
@@ -64,7 +64,7 @@ impl WorkQueue {
 
     /// Returns the next event, or `None` if no rule applies. The caller must apply the event to the state and pass it
     /// to [`note`](Self::note).
-    pub fn next(&mut self, facts: Facts<'_>) -> Option<Event> {
+    pub(crate) fn next(&mut self, facts: Facts<'_>) -> Option<Event> {
         self.next_with(facts, None)
     }
 
@@ -97,18 +97,18 @@ impl WorkQueue {
 
     /// True if there is nothing left to visit.
     #[must_use]
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.nodes.is_empty()
     }
 
     /// The cost so far.
     #[must_use]
-    pub fn work(&self) -> DecisionCost {
+    pub(crate) fn work(&self) -> DecisionCost {
         DecisionCost { visited: self.visited, asked: self.memo.waiting.asked() }
     }
 
     /// Queues every node that `recorded` can affect. `facts` already includes the event.
-    pub fn note(&mut self, facts: &Facts<'_>, recorded: &Recorded) {
+    pub(crate) fn note(&mut self, facts: &Facts<'_>, recorded: &Recorded) {
         if waits_to_start(facts.state) {
             return self.add(facts, Node::Root);
         }
@@ -160,7 +160,7 @@ impl WorkQueue {
     }
 
     /// Queues all open nodes. This is needed when a run starts or resumes, and when the queue has to be rebuilt.
-    pub fn add_everything(&mut self, facts: &Facts<'_>) {
+    pub(crate) fn add_everything(&mut self, facts: &Facts<'_>) {
         self.memo.waiting.forget();
         self.memo.watching.forget();
         self.add_block(facts, "");
@@ -178,7 +178,7 @@ impl WorkQueue {
     }
 
     fn add(&mut self, facts: &Facts<'_>, node: Node) {
-        if let Some(place) = node.place(facts.definition) {
+        if let Some(place) = node.place(facts) {
             self.nodes.insert(place, node);
         }
     }
@@ -221,6 +221,14 @@ impl WorkQueue {
         for (handler, _) in facts.state.handlers.iter().filter(|(_, handler)| !handler.done) {
             self.add(facts, Node::of(handler));
         }
+    }
+}
+
+impl Facts<'_> {
+    /// The next event, found by a full walk over all open nodes. It is slow, but needs no existing queue.
+    #[must_use]
+    pub fn next_event(self) -> Option<Event> {
+        WorkQueue::of_everything(&self, Corrections::Applied).next(self)
     }
 }
 

@@ -1,54 +1,54 @@
 //! The correlation keys of a definition (L7).
-//!
-//! [`Await`] is released and cannot gain a field. A keyed wait accepts no buffered signal, so its `accept` is the
-//! condition `false`, and that opaque expression carries the key's template.
 
-use super::{Await, Definition, Kind, Step};
-use crate::expression::Template;
-use crate::key;
+use super::extras::{DefinitionExtras, LoadedDefinition, StepRef};
+use super::{Await, Definition, Kind};
 use crate::value::Value;
 
 /// Maximum length of a correlation key.
 pub const CORRELATION_KEY_BYTES_MAX: usize = 1_024;
 
-impl Await {
-    /// The template of `await.key`.
-    pub(crate) fn key(&self) -> Option<&Template> {
-        self.accept.as_ref()?.correlation_key()
-    }
-}
-
-impl Step {
+impl<'a> StepRef<'a> {
     /// The step's `await`, if it has a key.
-    pub(crate) fn keyed_await(&self) -> Option<&Await> {
-        match &self.kind {
-            Kind::Await(wait) if wait.key().is_some() => Some(wait),
+    pub(crate) fn keyed_await(self) -> Option<&'a Await> {
+        match &self.step.kind {
+            Kind::Await(wait) if self.extras.correlation_key.is_some() => Some(wait),
             _ => None,
         }
     }
 
     /// True for an `await` without a key, which consumes buffered signals.
-    pub(crate) fn awaits_buffered_signals(&self) -> bool {
-        matches!(&self.kind, Kind::Await(wait) if wait.key().is_none())
+    pub(crate) fn awaits_buffered_signals(self) -> bool {
+        matches!(self.step.kind, Kind::Await(_)) && self.extras.correlation_key.is_none()
     }
 }
 
-/// True if any `await` has a key.
-#[must_use]
-pub fn has_keyed_waits(definition: &Definition) -> bool {
-    definition.steps.iter().any(|step| step.keyed_await().is_some())
+impl DefinitionExtras {
+    /// True if any `await` has a key.
+    #[must_use]
+    pub fn has_keyed_waits(&self) -> bool {
+        self.steps.iter().any(|step| step.correlation_key.is_some())
+    }
+
+    pub(crate) fn is_keyed_signal(&self, definition: &Definition, name: &str) -> bool {
+        let waits = self.steps_of(definition).filter_map(StepRef::keyed_await);
+        waits.flat_map(|wait| &wait.signals).any(|signal| signal == name)
+    }
+
+    pub(crate) fn is_keyed_step(&self, definition: &Definition, unit: &str) -> bool {
+        self.step_of(definition, unit).and_then(StepRef::keyed_await).is_some() && definition.awaits(unit)
+    }
 }
 
 /// True if the signal is sent by key instead of by execution id.
 #[must_use]
-pub fn is_keyed_signal(definition: &Definition, name: &str) -> bool {
-    definition.steps.iter().filter_map(Step::keyed_await).flat_map(|wait| &wait.signals).any(|signal| signal == name)
+pub fn is_keyed_signal(definition: &LoadedDefinition, name: &str) -> bool {
+    definition.extras.is_keyed_signal(definition, name)
 }
 
 /// True if `unit` itself is a keyed wait, in any state. False for a `for` or `repeat` around such units.
 #[must_use]
-pub fn is_keyed_step(definition: &Definition, unit: &str) -> bool {
-    definition.step_named(key::last_segment(unit).id).and_then(Step::keyed_await).is_some() && definition.awaits(unit)
+pub fn is_keyed_step(definition: &LoadedDefinition, unit: &str) -> bool {
+    definition.extras.is_keyed_step(definition, unit)
 }
 
 /// Converts a value to a correlation key.

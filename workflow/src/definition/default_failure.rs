@@ -1,7 +1,6 @@
 //! The document's default `on_failure: suspend` (L5).
-//!
-//! [`Step`] cannot gain a field, so a step to which the default applies gets a marker as its only failure rule.
 
+use super::extras::DefinitionExtras;
 use super::{Definition, FailureRule, Kind, OnFailure, Step};
 use crate::event::TaskError;
 use crate::expression::{CompileError, Expression};
@@ -10,39 +9,44 @@ use crate::expression::{CompileError, Expression};
 const MARKER: &str = "false && steps.DEFAULT";
 
 impl Definition {
+    /// Adds the marker rule that the released API shows in a step with the default. The decider ignores it.
+    pub(crate) fn add_default_failure_markers(&mut self, extras: &DefinitionExtras) -> Result<(), CompileError> {
+        let marker = FailureRule { when: Some(Expression::compile(MARKER)?), then: OnFailure::Suspend };
+        let marked = self.steps.iter_mut().zip(&extras.steps).filter(|(_, extras)| extras.has_default_on_failure);
+        marked.for_each(|(step, _)| step.on_failure.push(marker.clone()));
+        Ok(())
+    }
+}
+
+impl DefinitionExtras {
     /// Marks the steps whose failures the document does not handle. Handlers are left out: their failures do not fail
     /// the run, and a suspended one would keep it from ending.
-    pub(crate) fn apply_default_on_failure(&mut self) -> Result<(), CompileError> {
-        let marker = FailureRule { when: Some(Expression::compile(MARKER)?), then: OnFailure::Suspend };
-        let mut pending = self.root.steps.clone();
+    pub(crate) fn apply_default_on_failure(&mut self, definition: &Definition) {
+        let mut pending = definition.root.steps.clone();
         while let Some(index) = pending.pop() {
-            let step = &mut self.steps[index.0 as usize];
-            if !step.handles_failures() {
-                step.on_failure.push(marker.clone());
+            let step = definition.step(index);
+            let extras = &mut self.steps[index.0 as usize];
+            if !extras.has_failure_rules && !step.handles_inner_failures() {
+                extras.has_default_on_failure = true;
                 pending.extend(step.block().into_iter().flat_map(|block| &block.steps));
             }
         }
-        Ok(())
     }
 }
 
 impl Step {
     /// True if the step defines its own handling of inner failures, which suspending an inner unit would bypass.
-    fn handles_failures(&self) -> bool {
-        !self.on_failure.is_empty()
-            || self.for_each.as_ref().is_some_and(|for_each| for_each.max_failures.is_some())
+    fn handles_inner_failures(&self) -> bool {
+        self.for_each.as_ref().is_some_and(|for_each| for_each.max_failures.is_some())
             || self.block().is_some() && self.retry.is_some()
     }
 
-    /// True if the default suspends a unit of this step in which `error` arises. It must not be applied to a closing
-    /// unit, which has reached a limit or passes on a failure that was not suspended.
-    pub(crate) fn suspends_by_default(&self, error: &TaskError) -> bool {
-        let is_deliberate = match &self.kind {
+    /// True if the document asks for this failure, so that the default does not suspend it.
+    pub(crate) fn fails_deliberately(&self, error: &TaskError) -> bool {
+        match &self.kind {
             Kind::Fail { code, .. } => error.code == *code,
             Kind::Await(_) => error.code == "AWAIT_TIMEOUT",
             _ => false,
-        };
-        let condition = self.on_failure.first().and_then(|rule| rule.when.as_ref());
-        !is_deliberate && condition.is_some_and(|when| when.text() == MARKER)
+        }
     }
 }

@@ -116,8 +116,8 @@ impl Extended for Kind {
         match self {
             Kind::Task(task) => task.extension(probe),
             Kind::Workflow { name, version: _, input } => first(probe, &[name, input]),
-            Kind::Await(wait @ Await { signals: _, several: _, accept, until, timeout, on_timeout: _ }) => {
-                first(probe, &[accept, until, timeout]).or_else(|| wait.key()?.extension(probe))
+            Kind::Await(Await { signals: _, several: _, accept, until, timeout, on_timeout: _ }) => {
+                first(probe, &[accept, until, timeout])
             }
             Kind::Sleep(duration) => duration.extension(probe),
             Kind::SleepUntil(template) | Kind::ContinueAsNew { input: template } => template.extension(probe),

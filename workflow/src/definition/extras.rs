@@ -1,10 +1,13 @@
 //! Document fields that were added after [`Definition`] was released. A released struct cannot gain fields, so they are
 //! kept in a companion struct.
 
+use std::ops::Deref;
 use std::sync::Arc;
 
-use super::Definition;
+use super::{Definition, Step};
+use crate::expression::{Expression, Template};
 use crate::footprint::Footprint;
+use crate::key;
 use crate::value::estimated_bytes;
 
 /// Memory of a definition without content.
@@ -25,6 +28,39 @@ pub struct DefinitionExtras {
     pub next_version: Option<String>,
     /// True if the document has the top-level `on_failure: suspend`.
     pub has_default_on_failure: bool,
+    /// The extras of each of [`Definition::steps`].
+    pub(crate) steps: Vec<StepExtras>,
+}
+
+/// The settings that [`Step`] lacks.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(crate) struct StepExtras {
+    /// The template of `await.key`.
+    pub correlation_key: Option<Template>,
+    /// True if the step has an `on_failure` of its own.
+    pub has_failure_rules: bool,
+    /// True if the document's `on_failure: suspend` applies to the step.
+    pub has_default_on_failure: bool,
+}
+
+/// A step with its extras.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct StepRef<'a> {
+    pub step: &'a Step,
+    pub extras: &'a StepExtras,
+}
+
+impl DefinitionExtras {
+    /// The step of `definition` that the last segment of a unit key names.
+    pub(crate) fn step_of<'a>(&'a self, definition: &'a Definition, unit: &str) -> Option<StepRef<'a>> {
+        let index = *definition.by_id.get(key::last_segment(unit).id)?;
+        Some(StepRef { step: definition.step(index), extras: self.steps.get(index.0 as usize)? })
+    }
+
+    /// All steps of `definition`, in order.
+    pub(crate) fn steps_of<'a>(&'a self, definition: &'a Definition) -> impl Iterator<Item = StepRef<'a>> {
+        definition.steps.iter().zip(&self.steps).map(|(step, extras)| StepRef { step, extras })
+    }
 }
 
 /// A definition that was loaded from its normal form, together with its [`DefinitionExtras`].
@@ -35,6 +71,14 @@ pub struct LoadedDefinition {
     pub definition: Arc<Definition>,
     /// The document fields that were added after [`Definition`] was released.
     pub extras: DefinitionExtras,
+}
+
+impl Deref for LoadedDefinition {
+    type Target = Definition;
+
+    fn deref(&self) -> &Definition {
+        &self.definition
+    }
 }
 
 impl LoadedDefinition {
@@ -49,10 +93,14 @@ impl LoadedDefinition {
         for contract in of_tasks.chain([input, output]).flatten().chain(signals.values()) {
             footprint.include(contract.footprint());
         }
-        self.definition.each_expression(|expression| {
+        let mut add = |expression: &Expression| {
             footprint.own_bytes += EXPRESSION_BYTES + expression.text().len() * EXPRESSION_TEXT_BYTES;
             footprint.add_patterns(expression.literal_patterns());
-        });
+        };
+        self.definition.each_expression(&mut add);
+        let keys = self.extras.steps.iter().flat_map(|step| &step.correlation_key);
+        keys.flat_map(Template::expressions).for_each(|(_, expression)| add(expression));
+        footprint.own_bytes += size_of_val(self.extras.steps.as_slice());
         footprint
     }
 }

@@ -3,6 +3,7 @@
 //! Nothing is validated again, because a registered definition must stay readable even if a later release would reject
 //! it. The only errors are structures that cannot be built.
 
+mod extras;
 mod parts;
 
 use std::collections::{BTreeMap, HashMap};
@@ -70,8 +71,7 @@ pub(super) fn build(normal_form: &str) -> Result<(Definition, DefinitionExtras)>
     let handlers = within("handlers", builder.handlers(document.get("handlers")))?;
     let steps: Option<Vec<Step>> = builder.steps.into_iter().collect();
     let Some(steps) = steps else { return wrong("a step is missing") };
-    let extras = extras(document);
-    let formats = if extras.check_formats { Formats::Checked } else { Formats::Ignored };
+    let formats = if extras::checks_formats(document) { Formats::Checked } else { Formats::Ignored };
     let mut definition = Definition {
         name: within("name", text(document, "name"))?,
         version: within("version", version(document, "version"))?,
@@ -95,20 +95,12 @@ pub(super) fn build(normal_form: &str) -> Result<(Definition, DefinitionExtras)>
         waits_watch_elsewhere: false,
         watchers: Vec::new(),
     };
-    super::watches::find(&mut definition);
+    let extras = extras::read(document, &definition);
+    super::watches::find(&mut definition, &extras);
     if extras.has_default_on_failure {
-        definition.apply_default_on_failure().or_else(|error| wrong(error.message))?;
+        definition.add_default_failure_markers(&extras).or_else(|error| wrong(error.message))?;
     }
     Ok((definition, extras))
-}
-
-pub(crate) fn extras(document: &Map<String, Json>) -> DefinitionExtras {
-    let mut steps = document.get("steps").and_then(Json::as_array).into_iter().flatten();
-    DefinitionExtras {
-        check_formats: document.get("check_formats") == Some(&Json::Bool(true)),
-        next_version: steps.find_map(|step| step["continue_as_new"]["version"].as_str()).map(str::to_owned),
-        has_default_on_failure: document.get("on_failure").and_then(Json::as_str) == Some("suspend"),
-    }
 }
 
 /// Collects all steps in one list. The steps of a block are adjacent, and come after the steps of the enclosing block.

@@ -1,9 +1,10 @@
 //! The stages of compiling a source: parse, check, normalize and build.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use super::{Compiled, Fault, FaultCollector, Faults, Format, allow, build, check, hash, marked, normal_form, read};
-use crate::definition::extras::DefinitionExtras;
+use crate::definition::extras::{DefinitionExtras, LoadedDefinition};
 
 /// A compiled document, together with its [`DefinitionExtras`].
 #[derive(Debug)]
@@ -13,6 +14,14 @@ pub struct CompiledDocument {
     pub compiled: Compiled,
     /// The document fields that were added after `Definition` was released.
     pub extras: DefinitionExtras,
+}
+
+impl CompiledDocument {
+    /// The definition with its extras.
+    #[must_use]
+    pub fn into_definition(self) -> Arc<LoadedDefinition> {
+        Arc::new(LoadedDefinition { definition: Arc::new(self.compiled.definition), extras: self.extras })
+    }
 }
 
 /// Upper limit on the source size multiplied by the number of documents in it. The limit is needed because each

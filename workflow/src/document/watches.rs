@@ -2,11 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use crate::definition::extras::DefinitionExtras;
 use crate::definition::{Definition, Kind, Step, StepIndex, Watch};
 use crate::expression::Expression;
 
 /// Fills in [`Definition::watches_elsewhere`] and the related fields.
-pub(super) fn find(definition: &mut Definition) {
+pub(super) fn find(definition: &mut Definition, extras: &DefinitionExtras) {
     let root_ids = definition.root.steps.iter().map(|&index| definition.step(index).id.as_str());
     let watcher = Watcher { definition, root_ids: root_ids.collect() };
     let mut found: Vec<Watch> =
@@ -18,7 +19,7 @@ pub(super) fn find(definition: &mut Definition) {
     if waits {
         // Some `where` condition reads state outside its step, so any event may change which `await` accepts a signal.
         // Mark every `await` without a key to be revisited after each event.
-        for (watch, step) in found.iter_mut().zip(&definition.steps) {
+        for (watch, step) in found.iter_mut().zip(extras.steps_of(definition)) {
             watch.counts |= step.awaits_buffered_signals();
         }
     }

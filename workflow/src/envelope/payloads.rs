@@ -1,9 +1,10 @@
 //! The payloads of each event and row. Their order is part of the stored format and must not change.
 
 use crate::command::FirstResult;
-use crate::event::{Event, Failure, Recorded, TaskError};
+use crate::event::{Failure, TaskError};
 use crate::state::{Closing, ConsumedSignal, Dispatch, Handler, Head, Signal, Timer, Undo, UndoList, Unit};
 use crate::value::Payload;
+use crate::working::{Event, Recorded};
 
 /// An event, a row or a part of one.
 pub trait HasPayloads {

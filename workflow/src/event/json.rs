@@ -5,11 +5,11 @@
 
 use std::collections::BTreeMap;
 
-use serde::{Deserialize, Deserializer};
+use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::value::RawValue;
 
-use super::{Event, Recorded};
-use crate::value::Payload;
+use super::Seq;
+use crate::working::Event;
 
 /// An error in parsing an event.
 #[derive(Debug, thiserror::Error)]
@@ -20,6 +20,18 @@ pub enum ReadError {
     /// This version does not know the event type.
     #[error("unknown event type {0:?}; it may need a newer version of Orbit")]
     UnknownType(String),
+}
+
+/// An event with its sequence number and time.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct Recorded {
+    /// Sequence number.
+    pub seq: Seq,
+    /// Shard time of the event, ms since 1970.
+    pub timestamp_ms: u64,
+    /// The event.
+    #[serde(flatten)]
+    pub event: Event,
 }
 
 impl Recorded {
@@ -50,6 +62,6 @@ fn take(members: &mut BTreeMap<String, Box<RawValue>>, name: &str) -> Box<RawVal
 }
 
 /// Deserializes an explicit `null` as a payload, so that it differs from an absent field.
-pub(super) fn present<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Payload>, D::Error> {
-    Payload::deserialize(deserializer).map(Some)
+pub(super) fn present<'de, D: Deserializer<'de>, T: Deserialize<'de>>(deserializer: D) -> Result<Option<T>, D::Error> {
+    T::deserialize(deserializer).map(Some)
 }

@@ -2,8 +2,9 @@
 
 use std::fmt;
 
-use super::{Event, TaskError};
+use super::TaskError;
 use crate::key::Key;
+use crate::working::Event;
 
 /// Formats the event as `Type step details…`. The root block's empty key prints as `(workflow)`.
 impl fmt::Display for Event {
@@ -17,37 +18,35 @@ impl fmt::Display for Event {
     }
 }
 
-impl Event {
-    /// The key of the event's unit, block or timer. The empty key is the workflow.
-    #[must_use]
-    pub fn step(&self) -> Option<&Key> {
-        Some(match self {
-            Self::StepOpened(e) => &e.step,
-            Self::StepFanOut(e) => &e.step,
-            Self::StepScheduled(e) => &e.step,
-            Self::StepSkipped(e) => &e.step,
-            Self::StepDispatched(e) => &e.step,
-            Self::StepSucceeded(e) => &e.step,
-            Self::StepAttemptFailed(e) => &e.step,
-            Self::StepAttemptUncertain(e) => &e.step,
-            Self::RetryScheduled(e) => &e.step,
-            Self::StepFailed(e) => &e.step,
-            Self::StepSuspended(e) => &e.step,
-            Self::StepCancelled(e) => &e.step,
-            Self::StepClosing(e) => &e.step,
-            Self::TimerStarted(e) => &e.step,
-            Self::TimerFired(e) => &e.step,
-            Self::SignalConsumed(e) => &e.step,
-            Self::StaleResultIgnored(e) => &e.step,
-            Self::CompensationStarted(e) => &e.step,
-            Self::CompensationFailed(e) => &e.step,
-            Self::CompensationCompleted(e) => &e.step,
-            Self::HandlerStarted(e) => &e.step,
-            Self::HandlerFinished(e) => &e.step,
-            _ => return None,
-        })
-    }
+/// Defines `step` for the released and the working `Event`.
+macro_rules! events_with_step {
+    ($($released:ident)* @newer $($newer:ident)*) => {
+        events_with_step!(crate::event::Event: $($released)*);
+        events_with_step!(Event: $($released)* $($newer)*);
+    };
+    ($event:ty: $($name:ident)*) => {
+        impl $event {
+            /// The key of the event's unit, block or timer. The empty key is the workflow.
+            #[must_use]
+            pub fn step(&self) -> Option<&Key> {
+                match self {
+                    $(Self::$name(event) => Some(&event.step),)*
+                    _ => None,
+                }
+            }
+        }
+    };
+}
 
+events_with_step! {
+    StepOpened StepFanOut StepScheduled StepSkipped StepDispatched StepSucceeded StepAttemptFailed
+    StepAttemptUncertain RetryScheduled StepFailed StepSuspended StepCancelled StepClosing TimerStarted TimerFired
+    SignalConsumed StaleResultIgnored CompensationStarted CompensationFailed CompensationCompleted HandlerStarted
+    HandlerFinished
+    @newer
+}
+
+impl Event {
     fn details(&self) -> String {
         match self {
             Self::StepScheduled(e) if e.redelivery => format!("attempt={} redelivery", e.attempt),

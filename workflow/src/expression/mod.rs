@@ -98,8 +98,6 @@ struct Compiled {
     text: String,
     program: Program,
     references: References,
-    /// See [`Expression::of_keyed_wait`].
-    correlation_key: Option<Template>,
 }
 
 impl Expression {
@@ -116,22 +114,20 @@ impl Expression {
     /// As [`Expression::compile`], with a budget for literal patterns that other expressions share.
     pub(crate) fn compile_within(text: &str, patterns: &mut PatternBudget) -> Result<Self, CompileError> {
         let (program, references) = parser::parse(text, patterns)?;
-        Ok(Expression(Arc::new(Compiled { text: text.to_owned(), program, references, correlation_key: None })))
+        Ok(Expression(Arc::new(Compiled { text: text.to_owned(), program, references })))
     }
 
-    /// The `accept` condition of a keyed wait. It is always false, and carries the template of the key.
-    pub(crate) fn of_keyed_wait(key: Template) -> Result<Self, CompileError> {
+    /// The condition `false`, which reports the first extensions that `others` use as its own.
+    pub(crate) fn never(others: &[&Self]) -> Result<Self, CompileError> {
         let text = "false".to_owned();
-        let (program, references) = parser::parse(&text, &mut PatternBudget::default())?;
-        Ok(Expression(Arc::new(Compiled { text, program, references, correlation_key: Some(key) })))
+        let (mut program, references) = parser::parse(&text, &mut PatternBudget::default())?;
+        program.extension = others.iter().find_map(|other| other.extension()).map(str::to_owned);
+        program.calendar_function = others.iter().find_map(|other| other.calendar_function());
+        Ok(Expression(Arc::new(Compiled { text, program, references })))
     }
 
     pub(crate) fn literal_patterns(&self) -> &[crate::pattern::Pattern] {
         &self.0.program.regexes
-    }
-
-    pub(crate) fn correlation_key(&self) -> Option<&Template> {
-        self.0.correlation_key.as_ref()
     }
 
     /// The source text.
@@ -220,7 +216,7 @@ pub(crate) fn excerpt(text: &str) -> String {
 
 impl PartialEq for Expression {
     fn eq(&self, other: &Self) -> bool {
-        self.text() == other.text() && self.correlation_key() == other.correlation_key()
+        self.text() == other.text()
     }
 }
 

@@ -2,7 +2,6 @@
 
 use super::Checker;
 use crate::contract::{Contract, ValueFault};
-use crate::definition::correlation::is_keyed_signal;
 use crate::definition::{Definition, Kind, Step};
 use crate::event::Queue;
 use crate::value::Payload;
@@ -31,7 +30,7 @@ impl Checker<'_> {
             let new = self.new.definition.signals.get(name);
             if new.is_none() {
                 self.found.refuse(format!("a signal `{name}` is buffered, but no longer declared"));
-            } else if is_keyed_signal(self.new.definition, name) {
+            } else if self.new.extras.is_keyed_signal(self.new.definition, name) {
                 self.found.refuse(format!("a signal `{name}` is buffered, but would be awaited by key"));
             } else if let Some(contract) = changed(self.old.definition.signals.get(name), new)
                 && let Some(mismatch) = mismatch(payload, contract.accept(payload.clone()), defaults)

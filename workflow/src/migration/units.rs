@@ -9,6 +9,7 @@ use crate::decide::{Action, step_name};
 use crate::definition::{Definition, DurationSpec, Kind, Step};
 use crate::key::{self, COMPENSATE};
 use crate::state::{Status, Unit, Work};
+use crate::working::Facts;
 
 /// The units of one step or compensation. Their keys lack the prefix of a compensation.
 type Units<'a> = Vec<(&'a str, &'a Unit)>;
@@ -140,7 +141,7 @@ impl Checker<'_> {
                 self.check_consumed_signal(Some(&new.id), &taken.signal, &taken.payload);
             }
             if unit.status == Status::Open {
-                self.check_keyed_wait(old, new, key);
+                self.check_keyed_wait(new, key);
             }
             if gains_computed_deadline && !unit.is_resolved() {
                 self.found.refuse_step(&new.id, "is open, and can only gain a `deadline` that is a constant");
@@ -161,12 +162,13 @@ impl Checker<'_> {
 
     /// Refuses changes to an open keyed wait. A migration writes no event, so the shard that owns the key would not
     /// learn of them.
-    fn check_keyed_wait(&mut self, old: &Step, new: &Step, key: &str) {
+    fn check_keyed_wait(&mut self, new: &Step, key: &str) {
         if !self.old.definition.awaits(key) {
             return;
         }
+        let is_keyed = |facts: &Facts<'_>| facts.lookup(key).is_some_and(|step| step.keyed_await().is_some());
         let change = match (keyed_wait(&self.old, key), keyed_wait(&self.new, key)) {
-            _ if old.keyed_await().is_some() != new.keyed_await().is_some() => "gains or loses its `key`",
+            _ if is_keyed(&self.old) != is_keyed(&self.new) => "gains or loses its `key`",
             (before, after) if before == after => return,
             (Some(before), Some(after)) if before.key == after.key => "would await other signals by key",
             (Some(_), Some(_)) => "would wait for another key",

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use crate::decide::{Action, Facts, Role};
-use crate::event::{Event, Recorded, StepScheduled};
+use crate::decide::{Action, Role};
 use crate::key::{self, COMPENSATE};
 use crate::state::Status;
+use crate::working::{Event, Facts, Recorded, StepScheduled};
 
 /// One consequence of a command, for all units of a step.
 #[derive(Clone, Debug, PartialEq, Eq)]

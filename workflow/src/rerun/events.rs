@@ -4,12 +4,13 @@ use std::collections::HashSet;
 
 use super::{Extent, KeptUnit};
 use crate::command::BATCH_BYTES_MAX;
-use crate::event::{
-    Event, RedriveAction, Seq, SkipReason, StepAttemptFailed, StepCancelled, StepFailed, StepFanOut, StepOpened,
-    StepScheduled, StepSkipped, StepSucceeded, WorkflowRedriven,
-};
+use crate::event::{RedriveAction, Seq, SkipReason};
 use crate::key::{self, Key};
 use crate::state::{Execution, FanOut, Status};
+use crate::working::{
+    Event, StepAttemptFailed, StepCancelled, StepFailed, StepFanOut, StepOpened, StepScheduled, StepSkipped,
+    StepSucceeded, WorkflowRedriven,
+};
 
 pub(super) fn write(origin: &Execution, units: &[KeptUnit<'_>]) -> Vec<Event> {
     let mut ordered: Vec<(Seq, Event)> = Vec::new();

@@ -2,7 +2,7 @@ use super::*;
 use crate::backtest::backtest;
 use crate::backtest::fixture::{TestRun, definition, edited, start};
 use crate::command::Cancel;
-use crate::command::rerun::Rerun;
+use crate::internal::Rerun;
 
 const ORDER: &str = "
 steps:

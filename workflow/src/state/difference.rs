@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 use std::fmt::{Debug, Display};
 use std::hash::Hash;
 
-use super::{Execution, Lookup, RowKind, Table};
+use super::{Execution, Lookup, Table};
+use crate::working::RowKind;
 
 /// A row that differs between two states.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Difference {
+pub struct RowDifference {
     /// The row's kind.
     pub kind: RowKind,
     /// The row's key as text. Empty for the head.
@@ -24,8 +25,7 @@ const LINES_MAX: usize = 8;
 
 impl Execution {
     /// Returns up to `limit` rows that differ between the two states. Reads all rows of both states.
-    #[must_use]
-    pub fn differences(&self, other: &Self, limit: usize) -> Vec<Difference> {
+    pub(crate) fn row_differences(&self, other: &Self, limit: usize) -> Vec<RowDifference> {
         let mut found = Vec::new();
         if self.head != other.head {
             found.push(difference(RowKind::Head, String::new(), Some(&self.head), Some(&other.head)));
@@ -43,8 +43,13 @@ impl Execution {
     }
 }
 
-fn rows<V, K>(kind: RowKind, first: &Table<V, K>, second: &Table<V, K>, limit: usize, found: &mut Vec<Difference>)
-where
+pub(super) fn rows<V, K>(
+    kind: RowKind,
+    first: &Table<V, K>,
+    second: &Table<V, K>,
+    limit: usize,
+    found: &mut Vec<RowDifference>,
+) where
     V: PartialEq + Debug,
     K: Ord + Hash + Clone + Display + Lookup<K>,
 {
@@ -60,10 +65,10 @@ where
     found.extend(differ.take(room).map(|(key, (first, second))| difference(kind, key.to_string(), first, second)));
 }
 
-fn difference<V: Debug>(kind: RowKind, key: String, first: Option<&V>, second: Option<&V>) -> Difference {
+fn difference<V: Debug>(kind: RowKind, key: String, first: Option<&V>, second: Option<&V>) -> RowDifference {
     let text = |row: Option<&V>| row.map(|row| format!("{row:#?}"));
     let (first, second) = (text(first), text(second));
-    Difference { kind, key, first: only_in(&first, &second), second: only_in(&second, &first) }
+    RowDifference { kind, key, first: only_in(&first, &second), second: only_in(&second, &first) }
 }
 
 /// The lines of `text` that are not in `other`.
@@ -88,11 +93,11 @@ mod tests {
         let mut first = Execution::default();
         first.units.insert(Key::from("a"), Unit::new(1, 5));
         let mut second = first.clone();
-        assert_eq!(first.differences(&second, 10), []);
+        assert_eq!(first.row_differences(&second, 10), []);
         second.head.attention = 7;
         second.units.insert(Key::from("a"), Unit { status: Status::Failed, ..Unit::new(1, 5) });
         second.timers.insert(Key::from("b"), Timer::default());
-        let found = first.differences(&second, 10);
+        let found = first.row_differences(&second, 10);
         let told: Vec<_> = found.iter().map(|one| (one.kind, &*one.key, one.first.as_deref())).collect();
         assert_eq!(
             told,
@@ -103,6 +108,6 @@ mod tests {
             ]
         );
         assert_eq!(found[1].second.as_deref(), Some("status: Failed,"));
-        assert_eq!(first.differences(&second, 1).len(), 1);
+        assert_eq!(first.row_differences(&second, 1).len(), 1);
     }
 }

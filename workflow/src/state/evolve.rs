@@ -4,12 +4,11 @@ use super::{
     Closing, ConsumedSignal, Dispatch, Execution, Handler, RunStatus, Signal, Status, Undo, UndoOutcome, Unit, Work,
 };
 use crate::delay::{self, START_TIMER};
-use crate::event::{
-    CompensationStarted, Event, Recorded, Seq, StepFanOut, StepScheduled, TaskError, UncertainReason, WorkflowCreated,
-};
+use crate::event::{Seq, TaskError, UncertainReason};
 use crate::failpoint::{self, Failpoint};
 use crate::key::{self, COMPENSATE, DEADLINE, GRACE, Key};
 use crate::value::Payload;
+use crate::working::{CompensationStarted, Event, Recorded, StepFanOut, StepScheduled, WorkflowCreated};
 
 /// The sequence number and time of the event being applied.
 #[derive(Clone, Copy)]
@@ -20,7 +19,7 @@ pub(super) struct EventPosition {
 
 impl Execution {
     /// Applies one event of the history.
-    pub fn evolve(&mut self, recorded: &Recorded) {
+    pub(crate) fn apply(&mut self, recorded: &Recorded) {
         let at = EventPosition { seq: recorded.seq, now_ms: recorded.timestamp_ms };
         self.head.seq = at.seq;
         self.head.updated_at_ms = at.now_ms;
@@ -124,7 +123,7 @@ impl Execution {
                     self.head.handlers_running -= u64::from(e.step.starts_with("on:event:"));
                 }
             }
-            // `StaleResultIgnored` changes nothing. The callers have handled all other events.
+            // `StaleResultIgnored` changes nothing. The callers or `NewerTables` handle all other events.
             _ => {}
         }
     }

@@ -14,10 +14,11 @@ use std::sync::Arc;
 use serde::Serialize;
 
 use super::rows::{RowKey, decode, encode, encode_without_input, head_row};
-use super::{Execution, InputRow, Lookup, ReadRows, RowChange, RowError, RowKind, Table, Unit, changes};
+use super::{InputRow, Lookup, RowError, Table, Unit, changes};
 use crate::envelope::{Envelope, HasPayloads};
 use crate::key::Key;
 use crate::value::Payload;
+use crate::working::{ReadRows, RowChange, RowKind, RunState};
 
 /// The parts of a row that a reader loads. Workflow rules need [`Complete`](Self::Complete) rows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -94,13 +95,13 @@ impl ConsumedRows {
     }
 }
 
-struct Writer<'a> {
+pub(super) struct Writer<'a> {
     changes: Vec<RowChange>,
     large: &'a mut Vec<Payload>,
 }
 
 impl Writer<'_> {
-    fn table<V, K>(&mut self, kind: RowKind, table: &mut Table<V, K>)
+    pub(super) fn table<V, K>(&mut self, kind: RowKind, table: &mut Table<V, K>)
     where
         V: Serialize + HasPayloads,
         K: RowKey + Ord + Hash + Clone + Lookup<K>,
@@ -127,8 +128,8 @@ impl Writer<'_> {
     }
 }
 
-impl Execution {
-    /// Like [`take_changes`](Self::take_changes), but the rows refer to their large payloads, which are added to
+impl RunState {
+    /// The head and all changed rows. They refer to their large payloads, which are added to
     /// `large`. An input that already has a row of its own stays there.
     pub(crate) fn take_changes_with_references(
         &mut self,
@@ -136,27 +137,29 @@ impl Execution {
         consumed: &mut ConsumedRows,
         large: &mut Vec<Payload>,
     ) -> Vec<RowChange> {
-        let head = match self.head.input.take_if(|_| input_row == InputRow::Stored) {
+        let base = &mut self.base;
+        let head = match base.head.input.take_if(|_| input_row == InputRow::Stored) {
             Some(input) => {
-                let head = Envelope::seal(&mut self.head, encode_without_input, large);
-                self.head.input = Some(input);
+                let head = Envelope::seal(&mut base.head, encode_without_input, large);
+                base.head.input = Some(input);
                 head
             }
-            None => Envelope::seal(&mut self.head, encode, large),
+            None => Envelope::seal(&mut base.head, encode, large),
         };
         let mut writer = Writer { changes: vec![head_row(&[], head)], large };
-        for key in self.units.take_changed() {
-            let value = self.units.cached_mut(&key).map(|unit| writer.unit(&key, unit, consumed));
+        for key in base.units.take_changed() {
+            let value = base.units.cached_mut(&key).map(|unit| writer.unit(&key, unit, consumed));
             writer.changes.push(RowChange { kind: RowKind::Unit, key: key.to_bytes(), value });
         }
-        writer.table(RowKind::Item, &mut self.items);
-        changes(RowKind::Timer, &mut self.timers, &mut writer.changes);
-        writer.table(RowKind::Closing, &mut self.closings);
-        changes(RowKind::UndoList, &mut self.undo_lists, &mut writer.changes);
-        changes(RowKind::Undo, &mut self.undos, &mut writer.changes);
-        writer.table(RowKind::Handler, &mut self.handlers);
-        changes(RowKind::HandOver, &mut self.hand_overs, &mut writer.changes);
-        writer.table(RowKind::Signal, &mut self.signals);
+        writer.table(RowKind::Item, &mut base.items);
+        changes(RowKind::Timer, &mut base.timers, &mut writer.changes);
+        writer.table(RowKind::Closing, &mut base.closings);
+        changes(RowKind::UndoList, &mut base.undo_lists, &mut writer.changes);
+        changes(RowKind::Undo, &mut base.undos, &mut writer.changes);
+        writer.table(RowKind::Handler, &mut base.handlers);
+        changes(RowKind::HandOver, &mut base.hand_overs, &mut writer.changes);
+        writer.table(RowKind::Signal, &mut base.signals);
+        self.tables.write(&mut writer);
         writer.changes
     }
 }

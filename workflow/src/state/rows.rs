@@ -23,6 +23,7 @@ use crate::envelope::{Envelope, HasPayloads, INLINE_BYTES_MAX, PayloadRef};
 use crate::event::Seq;
 use crate::key::Key;
 use crate::value::Payload;
+use crate::working::RowKind;
 
 /// The format of all rows, except a head without its input.
 const FORMAT: u8 = 1;
@@ -30,36 +31,6 @@ const FORMAT: u8 = 1;
 const HEAD_WITHOUT_INPUT: u8 = 2;
 /// The key of the input among the rows of the kind [`RowKind::Head`].
 const INPUT_KEY: &[u8] = b"input";
-
-/// The kinds of rows. The numbers are part of stored keys and are never reused.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-#[repr(u8)]
-pub enum RowKind {
-    /// [`Head`], whose key is empty, and the input of the run and consumed signals if they are stored separately.
-    Head = 1,
-    /// A unit.
-    Unit = 2,
-    /// An item of a `for`.
-    Item = 3,
-    /// A timer.
-    Timer = 4,
-    /// A closing.
-    Closing = 5,
-    /// The compensation list of a closing step.
-    UndoList = 6,
-    /// The compensation record of a unit.
-    Undo = 7,
-    /// A handler.
-    Handler = 8,
-    /// A dispatch.
-    HandOver = 9,
-    /// A signal.
-    Signal = 10,
-    /// The first result of a dispatch.
-    FirstResult = 11,
-    /// The last heartbeat details of a unit.
-    Heartbeat = 12,
-}
 
 /// A row that changed.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -113,13 +84,11 @@ pub trait ReadRows: std::fmt::Debug + Send + Sync {
     }
 
     /// The parts of a row that this reader loads.
-    #[doc(hidden)]
     fn detail(&self) -> RowDetail {
         RowDetail::Complete
     }
 
     /// A large payload of the run.
-    #[doc(hidden)]
     fn payload(&self, _reference: &PayloadRef) -> Result<Payload, RowError> {
         Err(RowError::Unreadable("it refers to a payload, and this store has none".to_owned()))
     }
@@ -325,14 +294,6 @@ pub(super) fn head_row(key: &[u8], value: Vec<u8>) -> RowChange {
 }
 
 impl Execution {
-    /// Opens a run that is stored in `rows`, reading only its head. Returns `None` if there is no head.
-    ///
-    /// # Errors
-    /// [`RowError`] if the head cannot be read.
-    pub fn asleep(rows: &Arc<dyn ReadRows>) -> Result<Option<Self>, RowError> {
-        Ok(Self::load(rows)?.map(|(state, _)| state))
-    }
-
     pub(crate) fn load(rows: &Arc<dyn ReadRows>) -> Result<Option<(Self, InputRow)>, RowError> {
         let Some((head, input_row)) = read_head(&**rows)? else { return Ok(None) };
         let state = Self {
@@ -354,14 +315,14 @@ impl Execution {
     }
 
     /// The head, and all rows that changed since the last call.
-    pub fn take_changes(&mut self) -> Vec<RowChange> {
+    pub(crate) fn take_rows(&mut self) -> Vec<RowChange> {
         self.with_table_changes(vec![head_row(&[], encode(&self.head))])
     }
 
-    /// Like [`take_changes`](Self::take_changes), but a large input is written once, in a row of its own.
+    /// Like [`take_rows`](Self::take_rows), but a large input is written once, in a row of its own.
     pub(crate) fn take_changes_with_input_row(&mut self, input_row: &mut InputRow) -> Vec<RowChange> {
         let Some(input) = self.head.input.take_if(|input| input.len() > INLINE_BYTES_MAX) else {
-            return self.take_changes();
+            return self.take_rows();
         };
         let mut all = vec![head_row(&[], encode_without_input(&self.head))];
         if std::mem::replace(input_row, InputRow::Stored) == InputRow::Absent {

@@ -6,7 +6,7 @@ use std::ops::ControlFlow;
 use orbit_raft::state_store::read::Reader;
 use orbit_wire::engine::{Claim, LimitRevision};
 use workflow::internal::waits_to_start;
-use workflow::state::Execution;
+use workflow::internal::working::RunState;
 
 use super::links::Link;
 use super::{LimitCheck, Row, exists};
@@ -19,7 +19,7 @@ use crate::storage::{UnitRef, claims, index, table};
 const EXPECTED: &str = "a claim that matches the execution's state";
 
 /// Compares the claims of an execution with its newest run.
-pub(crate) fn check_run(reader: &Reader<'_>, id: &str, state: &Execution, findings: &mut Findings) -> Result<()> {
+pub(crate) fn check_run(reader: &Reader<'_>, id: &str, state: &RunState, findings: &mut Findings) -> Result<()> {
     if exists(reader, &claims::review_key(id))? || table::has_pending_rows(reader, id, state.head.run)? {
         return Ok(());
     }
@@ -43,7 +43,7 @@ fn has_stopping_tasks(reader: &Reader<'_>, id: &str) -> Result<bool> {
     Ok(!reader.range(&claims::stopping_of(id), 1).map_err(of_storage)?.is_empty())
 }
 
-fn mismatch(unit: &UnitRef, claim: &Claim, state: &Execution) -> Option<&'static str> {
+fn mismatch(unit: &UnitRef, claim: &Claim, state: &RunState) -> Option<&'static str> {
     if has_ended(state) || claim.created_at_ms != state.head.first_created_at_ms {
         return Some("a claim of an execution that has ended");
     }

@@ -3,8 +3,8 @@
 
 use orbit_wire::engine::message::Body;
 use orbit_wire::engine::{Claim, Claimant, HeldRedrive, LimitKey, Message};
-use workflow::command::{Cancel, Command, Pause, Resume, TimerDue, Token};
-use workflow::event::Recorded;
+use workflow::command::{Cancel, Pause, Resume, TimerDue, Token};
+use workflow::internal::working::{Recorded, RunCommand};
 use workflow::internal::{START_TIMER, is_carrying_signals, waits_to_start};
 
 use super::new_claim;
@@ -12,7 +12,7 @@ use crate::error::Result;
 use crate::execution::ExecutionActorState;
 use crate::execution::commit_batch::CommitBatch;
 use crate::execution::decide::not_found;
-use crate::failure::of_refusal;
+use crate::failure::of_command;
 use crate::limit::{Catalog, Target};
 use crate::permits::Work;
 use crate::storage::claims::{awaited, whole_execution};
@@ -25,7 +25,7 @@ const ANCESTOR_PERMITS_MAX: usize = 16;
 
 impl ExecutionActorState {
     /// Applies a command and returns its events. If it starts or reopens a limited execution, no step runs yet.
-    pub(in crate::execution) fn apply_command<C: Command>(
+    pub(in crate::execution) fn apply_command<C: RunCommand>(
         &mut self,
         commit: &mut CommitBatch,
         now_ms: u64,
@@ -42,7 +42,7 @@ impl ExecutionActorState {
         let target = Target::Workflow(&run.definition().name);
         let is_limited = catalog.as_ref().is_some_and(|catalog| catalog.matching(target).next().is_some());
         run.set_needs_admission(is_limited);
-        let (answer, batch) = run.handle(now_ms, command).map_err(|refusal| of_refusal(&refusal))?;
+        let (answer, batch) = run.handle(now_ms, command).map_err(of_command)?;
         loaded.unfinished = batch.unfinished;
         if catalog.is_some() && !has_ended(run.state()) {
             let execution = whole_execution(&self.id);
@@ -172,7 +172,7 @@ impl ExecutionActorState {
     fn command_or_defer(
         &mut self,
         commit: &mut CommitBatch,
-        command: impl Command<Answer = ()>,
+        command: impl RunCommand<Answer = ()>,
         defer: impl FnOnce(&mut HeldRedrive),
     ) -> Result<()> {
         let execution = whole_execution(&self.id);

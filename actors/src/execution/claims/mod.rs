@@ -16,8 +16,9 @@ use std::sync::Arc;
 
 use orbit_raft::Write;
 use orbit_wire::engine::{Claim, Claimant, PermitResponse};
-use workflow::command::{Cancel, Run};
+use workflow::command::Cancel;
 use workflow::internal::START_TIMER;
+use workflow::internal::working::Run;
 use workflow::key::Key;
 
 use super::commit_batch::CommitBatch;

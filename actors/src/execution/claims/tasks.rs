@@ -2,7 +2,8 @@
 
 use orbit_raft::failpoint::named as failpoints;
 use orbit_wire::engine::{Claim, Claimant};
-use workflow::command::{Run, Token};
+use workflow::command::Token;
+use workflow::internal::working::Run;
 use workflow::key::{self, Key};
 use workflow::state;
 

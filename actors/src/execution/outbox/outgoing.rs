@@ -5,10 +5,11 @@ use orbit_wire::engine::{
     Answer, AnswerError, Message, OccurrenceOutcome, ParentOf, ScheduleReport, SendSignal, StartChild, StopChild,
     answer,
 };
-use workflow::command::{Run, end_of_child, undeliverable};
-use workflow::event::{Event, Parent, Recorded, TaskError};
+use workflow::command::undeliverable;
+use workflow::event::{Parent, TaskError};
+use workflow::internal::working::{Event, Recorded, Run, RunState, end_of_child};
 use workflow::key::{self, Key};
-use workflow::state::{Execution, RunStatus, Status, Unit, Work};
+use workflow::state::{RunStatus, Status, Unit, Work};
 use workflow::value::{Payload, Value};
 
 use crate::error::Code;
@@ -45,12 +46,12 @@ fn message(from: &str, (to, body): (String, Body)) -> Message {
 }
 
 /// Rebuilds the message with which a step started a child or sent a signal, if that attempt is still in flight.
-pub(crate) fn request(id: &str, state: &Execution, step: &str, attempt: u32) -> Option<Message> {
+pub(crate) fn request(id: &str, state: &RunState, step: &str, attempt: u32) -> Option<Message> {
     delivery(id, state, step, attempt).map(|body| message(id, body))
 }
 
 /// The message that cancels the child of a unit, if the run has decided to cancel it.
-pub(crate) fn stop_request(id: &str, state: &Execution, step: &str) -> Option<Message> {
+pub(crate) fn stop_request(id: &str, state: &RunState, step: &str) -> Option<Message> {
     let unit = state.unit(step).filter(|unit| unit.status != Status::Succeeded)?;
     let Some(Work::Child(child)) = &unit.work else { return None };
     let is_closing = !key::is_undo(step) && state.outermost_closing(step).is_some();
@@ -95,7 +96,7 @@ fn answer_body(run: u32, step: String, attempt: u32, result: Result<Payload, Tas
 pub(crate) const NO_SUCH_EXECUTION: &str = "there is no such execution";
 
 /// The receiver and body of the message that starts a child or sends a signal, if that attempt is still in flight.
-fn delivery(id: &str, state: &Execution, step: &str, attempt: u32) -> Option<(String, Body)> {
+fn delivery(id: &str, state: &RunState, step: &str, attempt: u32) -> Option<(String, Body)> {
     let unit = state.unit(step).filter(|unit| unit.attempt == attempt && unit.is_in_flight())?;
     let (head, step) = (&state.head, step.to_owned());
     match unit.work.as_ref()? {

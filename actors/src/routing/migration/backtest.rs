@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
-use workflow::definition::Definition;
-use workflow::internal::{BacktestDifference, StopFlag, backtest};
+use workflow::internal::working::{LoadedDefinition, backtest};
+use workflow::internal::{BacktestDifference, StopFlag};
 
 use crate::error::{Code, Error, Result};
 use crate::failure::of_storage;
@@ -16,7 +16,7 @@ use crate::wire_format::{Constant, constant};
 #[derive(Debug)]
 pub struct Candidate {
     /// The compiled document.
-    pub definition: Arc<Definition>,
+    pub definition: Arc<LoadedDefinition>,
     pub(crate) normal_form: Arc<str>,
 }
 
@@ -35,7 +35,7 @@ pub(super) struct Backtest {
     normal_form: Arc<str>,
     /// The compiled definition. It is not sent to other nodes, which rebuild it from the normal form.
     #[serde(skip)]
-    definition: Option<Arc<Definition>>,
+    definition: Option<Arc<LoadedDefinition>>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -63,7 +63,8 @@ impl ShardRead for Backtest {
         replica.read_immutable(|| group.read(|reader| reader.position(id.as_bytes())).map_err(of_storage)).await?;
         let trial = move |stop: &StopFlag| {
             let history = group.read(|reader| whole_history(reader, &id))?.ok_or_else(too_large)?;
-            let definition = definition.map_or_else(|| Definition::from_normal_form(&normal_form).map(Arc::new), Ok);
+            let definition =
+                definition.map_or_else(|| LoadedDefinition::from_normal_form(&normal_form).map(Arc::new), Ok);
             let definition = definition.map_err(untested)?;
             let differences = stop.scope(|| backtest(&definition, &id, &history)).map_err(untested)?;
             Ok(differences.into_iter().map(WireDifference).collect())

@@ -3,9 +3,9 @@
 use orbit_raft::internal::block_in_place;
 use orbit_wire::engine::RunRecord;
 use serde::{Deserialize, Serialize};
-use workflow::command::{Run, Start};
-use workflow::event::Recorded;
+use workflow::command::Start;
 use workflow::internal::plan_rerun;
+use workflow::internal::working::{Recorded, Run, StartRun};
 use workflow::value::Payload;
 
 use super::{prepare_copy, target_definition, with_copy};
@@ -50,7 +50,8 @@ impl ShardRead for PlanRerun {
             let plan = plan.map_err(|message| Error::new(Code::InvalidRequest, message))?;
             let head = &run.state().head;
             let input = head.input.clone().unwrap_or_default();
-            let trial = Run::new(definition, &self.new_id).begin(replica.now_ms(), Start::with_input(input.clone()));
+            let trial = Run::new(definition, &self.new_id)
+                .begin(replica.now_ms(), StartRun::new(Start::with_input(input.clone())));
             trial.map_err(|refusal| of_refusal(&refusal))?;
             let events = plan.events.into_iter().map(|event| WireEvent(Recorded { seq: 1, timestamp_ms: 0, event }));
             Ok(RerunSource {

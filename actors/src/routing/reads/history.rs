@@ -3,11 +3,10 @@
 use orbit_raft::internal::{GroupHandle, block_in_place};
 use serde::{Deserialize, Serialize};
 
-use crate::api::HistoryPage;
 use crate::error::Result;
 use crate::routing::{LocalReplica, ReadRegistry, ShardClient, ShardRead};
 use crate::storage::read;
-use crate::storage::read::history::{EventFilter, WireEvent, filtered_history};
+use crate::storage::read::history::{EventFilter, HistoryPage, WireEvent, filtered_history};
 
 pub(super) fn register(reads: &mut ReadRegistry) {
     reads.add::<GetHistory>();

@@ -9,8 +9,7 @@ use orbit_wire::engine::{ParentOf, StartRecord};
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 use workflow::command::Token;
-use workflow::event::Event;
-use workflow::state::Execution;
+use workflow::internal::working::{Event, RunState};
 
 use crate::error::Result;
 use crate::failure::of_storage;
@@ -78,7 +77,7 @@ impl ShardClient {
     /// Like [`Self::find_sampled_trace`], but only from what a replica on this node has applied.
     pub(crate) fn sampled_trace(&self, id: &str, run: u32) -> Option<TraceId> {
         let tracing = self.router.telemetry.tracing.as_ref()?;
-        let head = outline(&self.router.local_shard(self.id())?.context.group, id, run)?.head;
+        let head = outline(&self.router.local_shard(self.id())?.context.group, id, run)?.base.head;
         Some(RunIds::of(id, &head).trace).filter(|trace| tracing.samples(*trace))
     }
 
@@ -160,7 +159,7 @@ impl ShardRead for GetStartTime {
     type Output = Option<u64>;
 
     async fn run(&self, replica: &LocalReplica) -> Result<Self::Output> {
-        let lookup = || Ok(outline(replica.group(), &self.id, 1).as_ref().map(workflow::internal::delayed_until));
+        let lookup = || Ok(outline(replica.group(), &self.id, 1).as_deref().map(workflow::internal::delayed_until));
         Ok(replica.read_immutable(lookup).await?.flatten())
     }
 }
@@ -179,7 +178,7 @@ impl ShardRead for GetTrace {
 
     async fn run(&self, replica: &LocalReplica) -> Result<Self::Output> {
         let lookup = || {
-            let head = outline(replica.group(), &self.id, self.run).map(|state| state.head);
+            let head = outline(replica.group(), &self.id, self.run).map(|state| state.base.head);
             let head = head.filter(|head| self.created_at_ms.is_none_or(|at_ms| at_ms == head.first_created_at_ms));
             Ok(head.map(|head| RunIds::of(&self.id, &head).trace.to_bytes()))
         };
@@ -188,8 +187,8 @@ impl ShardRead for GetTrace {
 }
 
 /// A run without its large payloads.
-fn outline(group: &GroupHandle, id: &str, run: u32) -> Option<Execution> {
-    Execution::asleep(&RunRows::outline(group.clone(), Arc::from(id), run)).ok()?
+fn outline(group: &GroupHandle, id: &str, run: u32) -> Option<RunState> {
+    RunState::asleep(&RunRows::outline(group.clone(), Arc::from(id), run)).ok()?
 }
 
 #[cfg(test)]

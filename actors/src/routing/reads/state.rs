@@ -179,7 +179,7 @@ impl ShardRead for GetPayload {
     type Output = Payload;
 
     async fn run(&self, replica: &LocalReplica) -> Result<Payload> {
-        let select = |state: &workflow::state::Execution| match self.kind {
+        let select = |state: &workflow::internal::working::RunState| match self.kind {
             PayloadKind::Input => state.head.input.clone(),
             PayloadKind::Output => state.head.output.clone(),
         };

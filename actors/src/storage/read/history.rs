@@ -8,13 +8,12 @@ use orbit_raft::state_store::key;
 use orbit_raft::state_store::read::Reader;
 use serde::{Deserialize, Serialize};
 use workflow::command::Token;
-use workflow::event::{Event, Recorded};
+use workflow::internal::working::{Event, Recorded};
 use workflow::key::{COMPENSATE, DEADLINE, GRACE};
 use workflow::value::Payload;
 
 use super::size::Budget;
 use super::{ANSWER_BYTES_MAX, not_found};
-use crate::api::HistoryPage;
 use crate::error::Result;
 use crate::failure::of_storage;
 use crate::storage::payloads::{PayloadCache, event_outline, logical_bytes};
@@ -24,6 +23,19 @@ const SCANNED_BYTES_MAX: usize = 32 << 20;
 /// Limits of a history that is read at once.
 pub(crate) const WHOLE_EVENTS_MAX: u64 = 50_000;
 pub(crate) const WHOLE_BYTES_MAX: usize = 32 << 20;
+
+/// A page of a history.
+#[derive(Debug)]
+pub struct HistoryPage {
+    /// The execution.
+    pub execution_id: String,
+    /// The run number.
+    pub run: u32,
+    /// The events in order. The random part of each task token is removed.
+    pub events: Vec<Recorded>,
+    /// The first event of the next page; absent on the last page.
+    pub next: Option<u64>,
+}
 
 /// Selects events, and parts of them.
 #[derive(Debug, Serialize, Deserialize)]
@@ -41,17 +53,17 @@ pub(super) mod wire_event {
     use bytes::Bytes;
     use serde::de::Error as _;
     use serde::{Deserialize, Deserializer, Serialize, Serializer};
-    use workflow::event::Recorded;
+    use workflow::internal::working::Recorded;
 
-    use crate::history::{decode, encode};
+    use crate::history::{decode_event, encode_event};
 
     pub(crate) fn serialize<S: Serializer>(recorded: &Recorded, serializer: S) -> Result<S::Ok, S::Error> {
-        (recorded.seq, encode(recorded)).serialize(serializer)
+        (recorded.seq, encode_event(recorded)).serialize(serializer)
     }
 
     pub(crate) fn deserialize<'de, D: Deserializer<'de>, T: From<Recorded>>(deserializer: D) -> Result<T, D::Error> {
         let (seq, bytes) = <(u64, Bytes)>::deserialize(deserializer)?;
-        decode(seq, &bytes).map(T::from).map_err(D::Error::custom)
+        decode_event(seq, &bytes).map(T::from).map_err(D::Error::custom)
     }
 }
 

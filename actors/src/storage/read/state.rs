@@ -8,10 +8,10 @@ use orbit_raft::disk::KeyRange;
 use orbit_raft::internal::GroupHandle;
 use orbit_raft::state_store::read::Reader;
 use orbit_wire::engine::{self, RunRecord, Status as StoredStatus};
-use workflow::definition::Definition;
 use workflow::internal::RowDetail;
+use workflow::internal::working::{LoadedDefinition, ReadRows, RowKind, RunState};
 use workflow::key;
-use workflow::state::{Execution, Head, ReadRows, RowKind, RunStatus, Status, Timer, Unit};
+use workflow::state::{Head, RunStatus, Status, Timer, Unit};
 use workflow::value::{Payload, Value};
 
 use super::ANSWER_BYTES_MAX;
@@ -40,10 +40,10 @@ const URGENT_MAX: usize = 200;
 pub(crate) struct RunView {
     pub(crate) run: u32,
     pub(crate) record: RunRecord,
-    pub(crate) state: Execution,
+    pub(crate) state: RunState,
     /// The definition, which is needed to tell which open units are wait steps. Without it, those units show as
     /// `RUNNING`.
-    pub(crate) definition: Option<Arc<Definition>>,
+    pub(crate) definition: Option<Arc<LoadedDefinition>>,
     /// True if the run has more units than this view holds.
     pub(crate) more: bool,
 }
@@ -78,7 +78,7 @@ pub(crate) fn load_for_show(group: &GroupHandle, id: &str, run: Option<u32>) -> 
 ///
 /// Rows are decoded one at a time. Freeing whole pages of them would leave large extents, which jemalloc does not split
 /// for the next page's rows, so memory would grow by several times the size of the run.
-fn add_urgent_units(run: &RunSnapshot<'_>, state: &mut Execution) -> Result<()> {
+fn add_urgent_units(run: &RunSnapshot<'_>, state: &mut RunState) -> Result<()> {
     let Some(last) = state.units.iter().next_back().map(|(key, _)| key.clone()) else { return Ok(()) };
     let (mut looked_at, mut urgent, mut budget) = (0, 0, Budget::new());
     run.visit_units_after(&last, |key, unit| {
@@ -92,10 +92,10 @@ fn add_urgent_units(run: &RunSnapshot<'_>, state: &mut Execution) -> Result<()> 
                 if let Some(seq) = unit.token
                     && let Some(dispatch) = run.dispatch(seq)?
                 {
-                    state.hand_overs.insert(seq, dispatch);
+                    state.base.hand_overs.insert(seq, dispatch);
                 }
-                state.timers.insert(key.clone(), Timer { fire_at_ms: run.timer(&key)?, fired: None });
-                state.units.insert(key, Unit { input: None, ..unit });
+                state.base.timers.insert(key.clone(), Timer { fire_at_ms: run.timer(&key)?, fired: None });
+                state.base.units.insert(key, Unit { input: None, ..unit });
             }
         }
         Ok(looked_at < SCANNED_MAX && urgent < URGENT_MAX)
@@ -158,16 +158,16 @@ fn read_view(
 }
 
 /// A run with only its head, and the source of its tables.
-fn read_head(reader: &Reader<'_>, id: &str, run: u32, detail: RowDetail) -> Result<(Execution, Arc<RowSubset>)> {
+fn read_head(reader: &Reader<'_>, id: &str, run: u32, detail: RowDetail) -> Result<(RunState, Arc<RowSubset>)> {
     let rows = Arc::new(RowSubset::new(detail));
     rows.load_head(reader, id, run).map_err(of_storage)?;
-    let state = Execution::asleep(&(Arc::clone(&rows) as Arc<dyn ReadRows>)).map_err(of_storage)?;
+    let state = RunState::asleep(&(Arc::clone(&rows) as Arc<dyn ReadRows>)).map_err(of_storage)?;
     Ok((state.ok_or_else(|| of_storage("the head of the run is missing"))?, rows))
 }
 
 /// True if the execution has ended, given its newest stored run. A `Continued` run does not count, because it may be
 /// stored before its successor.
-pub(crate) fn has_ended(newest: &Execution) -> bool {
+pub(crate) fn has_ended(newest: &RunState) -> bool {
     newest.is_over() && newest.head.status != RunStatus::Continued
 }
 
@@ -224,7 +224,7 @@ pub(crate) fn attributes(object: &[u8]) -> Result<BTreeMap<String, Value>> {
     Ok(entries.map(|(name, value)| (name.to_string(), value.clone())).collect())
 }
 
-fn error_of(state: &Execution) -> Option<&workflow::event::TaskError> {
+fn error_of(state: &RunState) -> Option<&workflow::event::TaskError> {
     state.head.error.as_ref().filter(|_| state.head.status == RunStatus::Failed)
 }
 
@@ -298,7 +298,7 @@ fn unit_state(seen: &RunView, key: &str, unit: &Unit) -> UnitState {
 }
 
 /// The earlier of the in-flight attempt's timeout and the unit's `deadline`.
-fn deadline(state: &Execution, key: &str, unit: &Unit) -> Option<u64> {
+fn deadline(state: &RunState, key: &str, unit: &Unit) -> Option<u64> {
     let dispatched = unit.status == Status::Dispatched;
     let of_attempt = unit.timeout_ms.filter(|_| dispatched).map(|ms| unit.at_ms.saturating_add(ms));
     let timer = state.timers.get(&*format!("{}{key}", key::DEADLINE)).filter(|_| !unit.is_resolved());
@@ -326,7 +326,7 @@ pub(crate) fn payload_of(
     group: &GroupHandle,
     id: &str,
     run: Option<u32>,
-    which: impl FnOnce(&Execution) -> Option<Payload>,
+    which: impl FnOnce(&RunState) -> Option<Payload>,
 ) -> Result<Payload> {
     Ok(which(&load(group, id, run, None)?.state).unwrap_or_default())
 }
@@ -393,7 +393,7 @@ pub(crate) fn units_total(group: &GroupHandle, id: &str, run: u32) -> Result<u64
 }
 
 /// The status of a run as it is stored.
-pub(crate) fn status(state: &Execution) -> engine::Status {
+pub(crate) fn status(state: &RunState) -> engine::Status {
     match state.head.status {
         RunStatus::Running if state.head.paused => engine::Status::Paused,
         RunStatus::Running => engine::Status::Running,

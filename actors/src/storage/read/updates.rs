@@ -9,7 +9,7 @@ use orbit_raft::state_store::read::Reader;
 use orbit_wire::api as pb;
 use orbit_wire::engine::HeldRow;
 use serde::{Deserialize, Serialize};
-use workflow::event::Recorded;
+use workflow::internal::working::Recorded;
 use workflow::state::RunStatus;
 use workflow::value::Payload;
 use xxhash_rust::xxh3::xxh3_64;

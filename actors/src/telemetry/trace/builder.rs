@@ -6,10 +6,10 @@ use std::ops::Bound;
 use opentelemetry::KeyValue;
 use opentelemetry_sdk::trace::SpanData;
 use workflow::definition::{Definition, OnFailure};
-use workflow::event::{Event, Recorded, Seq, StepDispatched, StepScheduled, TaskError, UncertainReason};
+use workflow::event::{Seq, TaskError, UncertainReason};
 use workflow::internal::START_TIMER;
+use workflow::internal::working::{Event, Recorded, RunState, StepDispatched, StepScheduled};
 use workflow::key::{self, COMPENSATE, DEADLINE, GRACE, Key, ROOT};
-use workflow::state::Execution;
 
 use super::ids::Kind;
 use super::span::{Outcome, SpanFactory, parent_of, time};
@@ -67,7 +67,7 @@ impl SpanBuilder {
 
     /// The event from which the history must be replayed to build the spans of `events`. `state` may already include
     /// later events.
-    pub(super) fn replay_from(&self, state: &Execution, events: &[Recorded]) -> Seq {
+    pub(super) fn replay_from(&self, state: &RunState, events: &[Recorded]) -> Seq {
         // Replay from the start if the run was redriven after it had finished, because that changes all span ids.
         let Some(definition) = self.factory.definition.as_ref().filter(|_| state.head.ends == 1) else { return 1 };
         let units = events.iter().filter_map(|recorded| unit_of(&recorded.event));
@@ -324,7 +324,7 @@ fn unit_of(event: &Event) -> Option<Key> {
 }
 
 /// The first event that the spans of a unit depend on.
-fn first_event(state: &Execution, definition: &Definition, key: &str) -> Option<Seq> {
+fn first_event(state: &RunState, definition: &Definition, key: &str) -> Option<Seq> {
     if key::is_undo(key) {
         return Some(state.unit(key)?.since);
     }

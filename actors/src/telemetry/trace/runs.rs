@@ -14,9 +14,10 @@ use orbit_wire::engine::RunRecord;
 use orbit_wire::store::precondition::Check;
 use orbit_wire::store::write::Op;
 use tokio::time::Instant;
-use workflow::event::{Event, Recorded, Seq, WorkflowCreated};
+use workflow::event::Seq;
+use workflow::internal::working::{Event, Recorded, RunState, WorkflowCreated};
 use workflow::internal::{Envelope, PayloadRef};
-use workflow::state::{Execution, RowError};
+use workflow::state::RowError;
 use workflow::value::Payload;
 
 use super::Tracing;
@@ -197,7 +198,7 @@ impl ActiveRuns {
         if run.from > SHORT_HISTORY {
             let rows = RunRows::outline(self.group.clone(), Arc::from(id), run.number);
             needed =
-                Execution::asleep(&rows).map_err(of_storage)?.map_or(1, |state| builder.replay_from(&state, events));
+                RunState::asleep(&rows).map_err(of_storage)?.map_or(1, |state| builder.replay_from(&state, events));
         }
         if needed < run.from {
             // Replay at least twice as many events as last time, which keeps the total cost linear in the history

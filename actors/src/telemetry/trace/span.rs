@@ -6,8 +6,8 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use opentelemetry::trace::{Link, SpanContext, SpanKind, Status, TraceState};
 use opentelemetry::{InstrumentationScope, KeyValue, SpanId, TraceFlags};
 use opentelemetry_sdk::trace::{SpanData, SpanEvents, SpanLinks};
-use workflow::definition::Definition;
-use workflow::event::{TaskError, WorkflowCreated};
+use workflow::event::TaskError;
+use workflow::internal::working::{LoadedDefinition, WorkflowCreated};
 use workflow::key::{self, COMPENSATE, ROOT};
 use workflow::value::Payload;
 
@@ -46,7 +46,7 @@ pub(super) fn time(ms: u64) -> SystemTime {
 #[derive(Clone, Debug)]
 pub(super) struct SpanFactory {
     pub(super) ids: RunIds,
-    pub(super) definition: Option<Arc<Definition>>,
+    pub(super) definition: Option<Arc<LoadedDefinition>>,
     payloads: bool,
     workflow: Arc<str>,
     execution: Arc<str>,
@@ -60,7 +60,7 @@ impl SpanFactory {
         ids: RunIds,
         execution: &str,
         created: &WorkflowCreated,
-        definition: Option<Arc<Definition>>,
+        definition: Option<Arc<LoadedDefinition>>,
         payloads: bool,
     ) -> Self {
         Self {

@@ -7,14 +7,15 @@ use opentelemetry::SpanId;
 use opentelemetry_sdk::trace::SpanData;
 use random_documents::Tape;
 use workflow::command::{
-    Cancel, Command, Complete, DeliveryResult, DispatchTask, Fail, Redrive, Run, SendSignal, Start, TimerDue, Token,
+    Cancel, Command, Complete, DeliveryResult, DispatchTask, Fail, Redrive, SendSignal, Start, TimerDue, Token,
     Uncertain,
 };
-use workflow::document::{self, Format};
-use workflow::event::{Event, Recorded, RedriveAction, TaskError, UncertainReason};
+use workflow::document::Format;
+use workflow::event::{RedriveAction, TaskError, UncertainReason};
 use workflow::internal::DelayedStart;
+use workflow::internal::working::{Event, Recorded, Run, RunState};
 use workflow::key;
-use workflow::state::{Execution, Status};
+use workflow::state::Status;
 use workflow::value::Payload;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
@@ -32,8 +33,8 @@ impl Case {
     fn finished(seed: u64) -> Option<Self> {
         let mut tape = Tape::new((0..2_000_u32).map(|n| xxh3_64_with_seed(&n.to_le_bytes(), seed) as u32).collect());
         let source = random_documents::random(&mut tape).to_string();
-        let definition = document::compile(&source, Format::Json).ok()?.remove(0).definition;
-        let mut case = Self { seed, run: Run::new(Arc::new(definition), "x"), history: Vec::new() };
+        let definition = workflow::internal::compile_documents(&source, Format::Json).ok()?.remove(0).into_definition();
+        let mut case = Self { seed, run: Run::new(definition, "x"), history: Vec::new() };
         let start = Start::with_input(Payload::stored("{}"));
         match seed % 20 {
             0 => case.send(0, DelayedStart { start, at_ms: 100 }),
@@ -169,7 +170,7 @@ fn spans_form_one_tree_that_covers_every_dispatch_and_timer() {
 fn replaying_only_the_needed_part_of_a_history_gives_the_same_spans() {
     let (mut replayed, mut whole) = (0, 0);
     for case in cases() {
-        let mut state = Execution::default();
+        let mut state = RunState::default();
         for (at, expected) in case.spans(&case.history).into_iter().enumerate().take(200) {
             state.evolve(&case.history[at]);
             // Try the current and the final state, because the exporter may read a state that is many events ahead.

@@ -15,10 +15,9 @@ use rand::Rng;
 use rand::rngs::SmallRng;
 use serde_json::{Value, json};
 use tokio::time::sleep;
-use workflow::definition::Definition;
-use workflow::document::{Format, compile};
-use workflow::event::Recorded;
-use workflow::internal::{Migration, replay_migrated};
+use workflow::document::Format;
+use workflow::internal::compile_documents;
+use workflow::internal::working::{LoadedDefinition, Migration, Recorded, replay_migrated};
 
 use super::{RetryingClient, Shared, caller};
 use crate::Request;
@@ -66,8 +65,8 @@ pub async fn run(shared: Arc<Shared>, rng: SmallRng) {
     documents.extend(TARGETS.iter().map(|version| [DOCUMENT, ADDED_STEP].concat().replace("VERSION", version)));
     let source = documents.join("---");
     RetryingClient::of(&shared, 0).deploy(&source).await;
-    let compiled = compile(&source, Format::Yaml).unwrap_or_else(|faults| panic!("{faults}"));
-    let definitions = compiled.into_iter().map(|compiled| (compiled.hash, Arc::new(compiled.definition))).collect();
+    let compiled = compile_documents(&source, Format::Yaml).unwrap_or_else(|faults| panic!("{faults}"));
+    let definitions = compiled.into_iter().map(|one| (one.compiled.hash.clone(), one.into_definition())).collect();
     let client =
         |home| Migrator { shared: &shared, client: RetryingClient::of(&shared, home), definitions: &definitions };
     tokio::join!(client(1).singles(rng), client(2).batches());
@@ -77,7 +76,7 @@ struct Migrator<'a> {
     shared: &'a Arc<Shared>,
     client: RetryingClient,
     /// The workflow's definitions by hash.
-    definitions: &'a BTreeMap<String, Arc<Definition>>,
+    definitions: &'a BTreeMap<String, Arc<LoadedDefinition>>,
 }
 
 impl Migrator<'_> {

@@ -3,11 +3,12 @@
 use axum::http::StatusCode;
 use axum::response::Response;
 use bytes::Bytes;
-use orbit_actors::api::{HistoryPage, RunPage, RunSummary, UnitPage};
+use orbit_actors::api::{RunPage, RunSummary, UnitPage};
+use orbit_actors::internal::working::HistoryPage;
 use orbit_wire::api as pb;
 use serde::ser::Error as _;
 use serde::{Deserialize, Serialize, Serializer};
-use workflow::event::Recorded;
+use workflow::internal::working::Recorded;
 use workflow::value::Payload;
 
 use super::inspection::unit_key;
@@ -182,7 +183,7 @@ pub(crate) async fn history(
 ) -> Result<HistoryPage> {
     service.check_execution(id).await?;
     let limit = EVENTS_PER_PAGE.count("limit", limit)?;
-    Ok(service.engine().history(id, run, from.unwrap_or(1).max(1), limit as usize).await?)
+    Ok(service.engine().history_page(id, run, from.unwrap_or(1).max(1), limit as usize).await?)
 }
 
 /// A page of a history, as both protocols return it.
@@ -224,7 +225,7 @@ async fn events(service: &Service, mut request: pb::GetHistoryRequest) -> Result
         service.check_execution(&request.execution_id).await?;
         request.unit.iter().try_for_each(|key| unit_key("unit", key))?;
         request.limit = Some(EVENTS_PER_PAGE.count("limit", limit)? as u32);
-        service.engine().filtered_history(&request).await?
+        service.engine().filtered_history_page(&request).await?
     };
     let events = events.into_iter().map(|recorded| ShownEvent { recorded, omit_payloads }).collect();
     // Read the annotations last, so that they cover all events of the page.

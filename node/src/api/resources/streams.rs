@@ -6,7 +6,8 @@ use axum::response::Response;
 use bytes::Bytes;
 use futures::StreamExt;
 use futures::stream::{self, BoxStream};
-use orbit_actors::internal::{ExecutionStream, Update, UpdateKind};
+use orbit_actors::internal::ExecutionStream;
+use orbit_actors::internal::working::{Update, UpdateKind};
 use orbit_wire::api as pb;
 
 use super::runs::ShownEvent;
@@ -75,7 +76,7 @@ fn bare(kind: &str, (run, seq): (u32, u64)) -> pb::ExecutionUpdate {
 }
 
 async fn next(updates: &mut ExecutionStream, omit_payloads: bool) -> Result<Option<pb::ExecutionUpdate>> {
-    let Ok(update) = tokio::time::timeout(KEEPALIVE_INTERVAL, updates.next()).await else {
+    let Ok(update) = tokio::time::timeout(KEEPALIVE_INTERVAL, updates.next_update()).await else {
         return Ok(Some(bare("keepalive", updates.position())));
     };
     let Some(Update { run, seq, kind }) = update? else { return Ok(None) };

@@ -4,7 +4,8 @@ use std::borrow::Cow;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use workflow::document::{self, Compiled, Fault, Faults, Format};
+use workflow::document::{Fault, Faults, Format};
+use workflow::internal::{CompiledDocument, compile_documents};
 
 use crate::encoding;
 
@@ -100,7 +101,7 @@ pub(crate) fn format(path: &Path) -> Option<Format> {
 }
 
 /// Compiles the documents of a file.
-pub(crate) fn compile(path: &Path) -> Result<Result<Vec<Compiled>, Faults>, Error> {
+pub(crate) fn compile(path: &Path) -> Result<Result<Vec<CompiledDocument>, Faults>, Error> {
     let format = match format(path) {
         Some(format) => format,
         None if path.exists() && !path.is_dir() => return Err(Error::Ending(path.to_owned())),
@@ -109,7 +110,7 @@ pub(crate) fn compile(path: &Path) -> Result<Result<Vec<Compiled>, Faults>, Erro
         None => Format::Yaml,
     };
     Ok(match read(path)? {
-        Ok(text) => document::compile(&text, format),
+        Ok(text) => compile_documents(&text, format),
         Err(fault) => Err(fault.into()),
     })
 }

@@ -2,7 +2,7 @@
 
 use serde::Deserialize;
 use serde_json::value::RawValue;
-use workflow::event::Recorded;
+use workflow::internal::working::Recorded;
 
 use super::event_details::details;
 use super::json::members;

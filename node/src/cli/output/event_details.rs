@@ -4,7 +4,8 @@
 //! change.
 
 use workflow::case;
-use workflow::event::{Event, Recorded, TaskError};
+use workflow::event::TaskError;
+use workflow::internal::working::{Event, Recorded};
 
 use super::wording;
 
@@ -52,7 +53,7 @@ fn both(first: &str, second: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use workflow::event::Recorded;
+    use workflow::internal::working::Recorded;
 
     use super::details;
 

@@ -2,21 +2,22 @@
 
 use std::collections::BTreeSet;
 
-use super::{BlockScope, Extra, StepScope, progress};
+use super::{Extra, StepScope, progress};
 use crate::decide::repeat::iteration_key;
 use crate::envelope::INLINE_BYTES_MAX;
 use crate::expression::{Budget, EvalError, Expression, Host};
 use crate::key::{self, Key};
 use crate::value::{Digits, Payload, Source, Value, has_large_double};
+use crate::working::Facts;
 
-impl BlockScope<'_> {
+impl Facts<'_> {
     /// Evaluates a query.
     ///
     /// # Errors
     /// As [`Expression::evaluate`], or the value holds a rounded integer.
     pub fn query(&self, expression: &Expression) -> Result<Value, EvalError> {
-        let sees_progress = self.0.definition.progress_read_by(expression).is_some();
-        let scope = StepScope { sees_progress, ..self.scope() };
+        let sees_progress = self.definition.progress_read_by(expression).is_some();
+        let scope = StepScope { sees_progress, ..self.root_scope() };
         let value = expression.evaluate_in(&scope)?;
         let result = Payload::from(&value);
         if has_large_double(result.as_str()) {

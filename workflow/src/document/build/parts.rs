@@ -79,18 +79,18 @@ fn wait_for(node: &Json) -> Result<Await> {
         Some(Json::Array(names)) => (names.iter().filter_map(Json::as_str).map(str::to_owned).collect(), true),
         _ => return wrong("`signal` is missing"),
     };
-    let accept = match template(node, "key")? {
-        Some(key) => Some(Expression::of_keyed_wait(key).or_else(|error| wrong(error.message))?),
-        None => expression(node, "where")?,
-    };
-    Ok(Await {
-        signals,
-        several,
-        accept,
-        until: expression(node, "until")?,
-        timeout: duration(node, "timeout")?,
-        on_timeout: on_expiry(node, "on_timeout"),
-    })
+    let key = template(node, "key")?;
+    let mut accept = if key.is_none() { expression(node, "where")? } else { None };
+    let (until, timeout) = (expression(node, "until")?, duration(node, "timeout")?);
+    if let Some(key) = &key {
+        // The rules take the key from the step's extras. The released API promises the condition `false`, and that
+        // `Definition::expression_extension` covers the key.
+        let timeout = if let Some(DurationSpec::Evaluated(template)) = &timeout { Some(template) } else { None };
+        let embedded = timeout.into_iter().chain([key]).flat_map(Template::expressions).map(|(_, found)| found);
+        let all: Vec<_> = until.iter().chain(embedded).collect();
+        accept = Some(Expression::never(&all).or_else(|error| wrong(error.message))?);
+    }
+    Ok(Await { signals, several, accept, until, timeout, on_timeout: on_expiry(node, "on_timeout") })
 }
 
 pub(super) fn for_each(node: &Json) -> Result<ForEach> {

@@ -6,7 +6,8 @@ use orbit_raft::state_store::key;
 use orbit_raft::state_store::read::Reader;
 use orbit_wire::api::Problem;
 use orbit_wire::engine::RunRecord;
-use workflow::event::{Compensation, Event, TaskError};
+use workflow::event::{Compensation, TaskError};
+use workflow::internal::working::Event;
 use workflow::key::{COMPENSATE, ROOT};
 use workflow::state::{RunStatus, Status, Unit, Work};
 

@@ -7,7 +7,8 @@ use bytes::Bytes;
 use orbit_raft::disk::KeyRange;
 use orbit_raft::state_store::read::Reader;
 use workflow::internal::RowDetail;
-use workflow::state::{Execution, ReadRows, RowError, RowKind, StoredRow, Unit};
+use workflow::internal::working::{ReadRows, RowKind, RunState};
+use workflow::state::{RowError, StoredRow, Unit};
 
 use crate::error::Result;
 use crate::failure::of_storage;
@@ -76,9 +77,9 @@ impl ReadRows for Chunk {
     }
 }
 
-fn decode(head: &Bytes, units: Vec<StoredRow>) -> Result<Execution> {
+fn decode(head: &Bytes, units: Vec<StoredRow>) -> Result<RunState> {
     let rows: Arc<dyn ReadRows> = Arc::new(Chunk { head: head.clone(), units, failure: OnceLock::new() });
-    let state = Execution::asleep(&rows).map_err(of_storage)?;
+    let state = RunState::asleep(&rows).map_err(of_storage)?;
     let state = state.ok_or_else(|| of_storage("the head of the run is missing"))?;
     // Load the units now, so that an unreadable row causes an error.
     let _ = state.units.len();
@@ -90,7 +91,7 @@ pub(super) struct NewestRun<'a> {
     pub(super) id: &'a str,
     pub(super) number: u32,
     /// Only the head is loaded, without large payloads.
-    pub(super) state: Execution,
+    pub(super) state: RunState,
     head: Bytes,
 }
 

@@ -6,9 +6,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
-use workflow::definition::Definition;
-use workflow::event::{Event, Recorded};
-use workflow::internal::Migration;
+use workflow::internal::working::{Event, LoadedDefinition, Migration, Recorded};
 
 use crate::cli::Error;
 use crate::cli::args::source;
@@ -67,10 +65,10 @@ impl HistoryExport {
     }
 
     /// The first definition, and the migrations that follow it.
-    pub(crate) fn definitions(&self) -> Result<(Arc<Definition>, Vec<Migration>), String> {
+    pub(crate) fn definitions(&self) -> Result<(Arc<LoadedDefinition>, Vec<Migration>), String> {
         let mut definitions = Vec::new();
         for json in [&self.definition].into_iter().chain(&self.definitions) {
-            let definition = Definition::from_normal_form(json.get());
+            let definition = LoadedDefinition::from_normal_form(json.get());
             definitions.push(Arc::new(definition.map_err(|error| format!("its definition: {error}"))?));
         }
         let mut migrations = Vec::new();

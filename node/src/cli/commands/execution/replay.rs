@@ -3,9 +3,8 @@
 use std::path::Path;
 
 use serde::Serialize;
-use workflow::event::Event;
-use workflow::internal::replay_migrated;
-use workflow::replay::{self, Difference, Replayed};
+use workflow::internal::working::{Event, EventDifference, ReplayError, replay_migrated};
+use workflow::replay::Replayed;
 
 use super::export::HistoryExport;
 use super::history;
@@ -88,7 +87,7 @@ impl Replay {
                 self.same(export, replayed, output);
                 Ok(())
             }
-            Err(replay::Error::Difference(difference)) => {
+            Err(ReplayError::Difference(difference)) => {
                 self.different(export, &difference, output);
                 Err(Error::Different { id: export.execution_id.clone(), seq: difference.seq })
             }
@@ -110,8 +109,8 @@ impl Replay {
         }
     }
 
-    fn different(&self, export: &HistoryExport, difference: &Difference, output: &mut Output) {
-        let Difference { seq, expected, recorded } = difference;
+    fn different(&self, export: &HistoryExport, difference: &EventDifference, output: &mut Output) {
+        let EventDifference { seq, expected, recorded } = difference;
         if self.remote.output != OutputFormat::Table {
             let sides = (expected.as_ref(), recorded.as_ref());
             let report = Report { seq: Some(*seq), expected: sides.0, recorded: sides.1, ..report(export, false) };

@@ -7,6 +7,8 @@ use serde::Serialize;
 use workflow::case::{self, Case};
 use workflow::definition::Definition;
 use workflow::document::{self, Fault, Faults, Registry, Warning};
+use workflow::internal::CompiledDocument;
+use workflow::internal::working::parse_cases;
 
 use super::order::children_first;
 use crate::cli::Error;
@@ -107,7 +109,7 @@ impl Report {
         }
         match source::compile(path)? {
             Err(faults) => refused(faults.list()),
-            Ok(all) => self.documents.extend(all.into_iter().map(|compiled| Document {
+            Ok(all) => self.documents.extend(all.into_iter().map(|CompiledDocument { compiled, .. }| Document {
                 file: file.clone(),
                 name: compiled.definition.name.clone(),
                 version: compiled.definition.version.to_string(),
@@ -152,8 +154,8 @@ fn cases_of(path: &Path, text: &str) -> Result<Vec<Case>, Faults> {
     let pair = source::pairs(path).ok().and_then(|pairs| pairs.into_iter().next());
     match pair.and_then(|pair| source::compile(&pair.document).ok()) {
         Some(Ok(compiled)) => {
-            let definitions: Vec<_> = compiled.into_iter().map(|compiled| Arc::new(compiled.definition)).collect();
-            case::parse_for(text, &definitions)
+            let definitions: Vec<_> = compiled.into_iter().map(CompiledDocument::into_definition).collect();
+            parse_cases(text, &definitions)
         }
         Some(Err(_)) | None => case::parse(text),
     }

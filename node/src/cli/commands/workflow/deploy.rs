@@ -92,7 +92,8 @@ impl Deploy {
             }
             match source::compile(path)? {
                 Ok(compiled) => {
-                    let documents = compiled.into_iter().map(|one| (Arc::new(one.definition), one.warnings));
+                    let documents =
+                        compiled.into_iter().map(|one| (Arc::new(one.compiled.definition), one.compiled.warnings));
                     files.push(File { name, path: path.clone(), documents: documents.collect() });
                 }
                 Err(found) => {

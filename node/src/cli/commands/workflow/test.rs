@@ -3,9 +3,10 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use workflow::case::{self, Case, Checks, Report, duration};
-use workflow::definition::Definition;
+use workflow::case::{Case, Checks, Report, duration};
 use workflow::document::Fault;
+use workflow::internal::CompiledDocument;
+use workflow::internal::working::{LoadedDefinition, parse_cases, run_case};
 
 use super::junit;
 use crate::cli::Error;
@@ -105,19 +106,19 @@ impl Test {
     fn run_pair(&self, pair: &Pair, file: &str, output: &mut Output) -> Result<Vec<Report>, Unusable> {
         let unusable = |error: source::Error| (Box::new(error.into()), Vec::new());
         let definitions = match source::compile(&pair.document).map_err(unusable)? {
-            Ok(compiled) => compiled.into_iter().map(|compiled| Arc::new(compiled.definition)).collect::<Vec<_>>(),
+            Ok(compiled) => compiled.into_iter().map(CompiledDocument::into_definition).collect::<Vec<_>>(),
             Err(faults) => return Err(refused(&pair.document.display().to_string(), faults.list(), output)),
         };
         let cases = match source::read(&pair.cases).map_err(unusable)? {
-            Ok(text) => case::parse_for(&text, &definitions).map_err(|faults| refused(file, faults.list(), output))?,
+            Ok(text) => parse_cases(&text, &definitions).map_err(|faults| refused(file, faults.list(), output))?,
             Err(fault) => return Err(refused(file, &[fault], output)),
         };
         let wanted = |case: &&Case| self.only.as_ref().is_none_or(|part| case.name.contains(part.as_str()));
         Ok(cases.iter().filter(wanted).map(|case| self.run_case(case, &definitions, file, output)).collect())
     }
 
-    fn run_case(&self, case: &Case, definitions: &[Arc<Definition>], file: &str, output: &mut Output) -> Report {
-        let report = case::run(case, definitions, Checks::Expectations);
+    fn run_case(&self, case: &Case, definitions: &[Arc<LoadedDefinition>], file: &str, output: &mut Output) -> Report {
+        let report = run_case(case, definitions, Checks::Expectations);
         let word = if report.passed() { "ok  " } else { "FAIL" };
         let length = wording::case_length(counted(report.events, "event"), duration(report.simulated_ms));
         output.line(format_args!("{word} {file}: {} ({length})", report.name));

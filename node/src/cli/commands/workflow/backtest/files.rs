@@ -5,15 +5,17 @@ use std::sync::Arc;
 
 use orbit_actors::internal::BacktestReport;
 use orbit_wire::api as pb;
-use workflow::definition::Definition;
 use workflow::document::Format;
-use workflow::internal::backtest;
+use workflow::internal::working::{LoadedDefinition, backtest};
 
 use crate::cli::Error;
 use crate::cli::args::source;
 use crate::cli::commands::execution::export::HistoryExport;
 
-pub(super) fn test(candidate: &Arc<Definition>, paths: &[PathBuf]) -> Result<pb::BacktestWorkflowResponse, Error> {
+pub(super) fn test(
+    candidate: &Arc<LoadedDefinition>,
+    paths: &[PathBuf],
+) -> Result<pb::BacktestWorkflowResponse, Error> {
     let mut report = BacktestReport::new(&candidate.name);
     for path in paths {
         for file in history_files(path)? {

@@ -1,10 +1,9 @@
 //! `orbit backtest FILE [HISTORY…]`: runs a candidate document over recorded executions.
 
 use std::path::PathBuf;
-use std::sync::Arc;
 
 use orbit_wire::api as pb;
-use workflow::document::Compiled;
+use workflow::internal::CompiledDocument;
 
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, block_on};
@@ -49,24 +48,24 @@ impl Backtest {
         let mut conditions = filter::combine(&self.filter)?;
         let candidate = self.candidate(self.workflow.as_deref().or(conditions.get("workflow").copied()), output)?;
         if !self.histories.is_empty() {
-            return files::test(&Arc::new(candidate.definition), &self.histories);
+            return files::test(&candidate.into_definition(), &self.histories);
         }
-        let name = candidate.definition.name.as_str();
+        let name = candidate.compiled.definition.name.as_str();
         if *conditions.entry("workflow").or_insert(name) != name {
             return Err(Error::Usage("--workflow and --filter name different workflows".to_owned()));
         }
-        block_on(cluster::test(self, &candidate, &filter::message(&conditions)?, output))?
+        block_on(cluster::test(self, &candidate.compiled, &filter::message(&conditions)?, output))?
     }
 
     /// Compiles the file and selects one of its documents.
-    fn candidate(&self, workflow: Option<&str>, output: &mut Output) -> Result<Compiled, Error> {
+    fn candidate(&self, workflow: Option<&str>, output: &mut Output) -> Result<CompiledDocument, Error> {
         let file = self.file.display();
         let mut documents = source::compile(&self.file)?.map_err(|faults| {
             faults.list().iter().for_each(|fault| output.note(format_args!("{file}:{}", wording::fault(fault))));
             Error::Faults { faults: counted(faults.list().len(), "error"), files: counted(1, "file") }
         })?;
-        let names: Vec<_> = documents.iter().map(|document| document.definition.name.clone()).collect();
-        documents.retain(|document| workflow.is_none_or(|name| document.definition.name == name));
+        let names: Vec<_> = documents.iter().map(|document| document.compiled.definition.name.clone()).collect();
+        documents.retain(|document| workflow.is_none_or(|name| document.compiled.definition.name == name));
         Err(Error::Usage(match (documents.len(), workflow) {
             (1, _) => return Ok(documents.remove(0)),
             (0, Some(name)) => {

@@ -1,0 +1,24 @@
+//! The types that the engine works with. Unlike the released types that they replace or contain, they can grow
+//! (decision 0213). Orbit's own code imports them from here, even where a public module has the same name.
+
+pub use crate::backtest::backtest;
+pub use crate::case::file::parse_cases;
+pub use crate::case::world::run_case;
+pub use crate::command::delivery_result::end_of_child;
+pub use crate::command::migrate::Migrate;
+pub use crate::command::run::{Batch, CommandError, Run, RunCommand};
+pub use crate::command::start::StartRun;
+pub use crate::decide::correlation::{keyed_wait, keyed_waits};
+pub use crate::decide::facts::Facts;
+pub(crate) use crate::decide::work_queue::WorkQueue;
+pub use crate::definition::correlation::{is_keyed_signal, is_keyed_step};
+pub use crate::definition::extras::LoadedDefinition;
+pub use crate::event::json::Recorded;
+pub use crate::event::working::*;
+pub use crate::migration::{Migration, check_next_run, check_next_version};
+pub use crate::preview::preview;
+pub use crate::replay::replayer::{EventDifference, ReplayError, replay_migrated};
+pub use crate::state::difference::RowDifference;
+pub use crate::state::row_kind::working::RowKind;
+pub use crate::state::rows::{ReadRows, RowChange};
+pub use crate::state::run_state::{NewerTables, RunState};

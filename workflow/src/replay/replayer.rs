@@ -1,0 +1,261 @@
+//! Decides the events of a history again.
+
+use super::{Error, Replayed};
+use crate::decide::{self, Corrections, Limits, RULES};
+use crate::definition::Definition;
+use crate::definition::extras::{DefinitionExtras, StepRef};
+use crate::delay::START_TIMER;
+use crate::event::Seq;
+use crate::migration::Migration;
+use crate::state::Status;
+use crate::working::{Event, Facts, LoadedDefinition, Recorded, RunState, WorkQueue};
+
+/// The first position at which the rules and the history differ.
+#[derive(Clone, Debug, PartialEq)]
+pub struct EventDifference {
+    /// The sequence number, from 1.
+    pub seq: Seq,
+    /// The event that the rules decide; `None` if they wait for a command.
+    pub expected: Option<Event>,
+    /// The recorded event; `None` if the history ends earlier.
+    pub recorded: Option<Event>,
+}
+
+/// The reason that a replay failed.
+#[derive(Clone, Debug, PartialEq, thiserror::Error)]
+pub enum ReplayError {
+    /// The history is incomplete, or belongs to another definition or rules version.
+    #[error(transparent)]
+    History(#[from] Error),
+    /// The rules decide a different event.
+    #[error("event {} differs from the replayed event", .0.seq)]
+    Difference(Box<EventDifference>),
+}
+
+/// Like [`replay`](super::replay), for a run that began with `definition` and may have been migrated.
+///
+/// # Errors
+/// [`ReplayError`].
+pub fn replay_migrated(
+    definition: &LoadedDefinition,
+    migrations: &[Migration],
+    execution_id: &str,
+    history: &[Recorded],
+) -> Result<Replayed, ReplayError> {
+    replay(definition, &definition.extras, migrations, execution_id, history)
+}
+
+pub(crate) fn replay(
+    definition: &Definition,
+    extras: &DefinitionExtras,
+    migrations: &[Migration],
+    execution_id: &str,
+    history: &[Recorded],
+) -> Result<Replayed, ReplayError> {
+    let Some(Event::WorkflowCreated(created)) = history.first().map(|first| &first.event) else {
+        return Err(Error::NoBeginning.into());
+    };
+    if created.rules != RULES {
+        return Err(Error::Rules(created.rules).into());
+    }
+    if created.definition_hash != definition.hash {
+        let (recorded, given) = (created.definition_hash.clone(), definition.hash.clone());
+        return Err(Error::Definition { recorded, given }.into());
+    }
+    let mut state = RunState::default();
+    let mut again = Replayer {
+        definition,
+        extras,
+        execution_id,
+        work_queue: WorkQueue::default(),
+        earlier: [None, None],
+        since: 0,
+    };
+    let mut replayed = Replayed::default();
+    let mut migrations = migrations.iter().filter(|migration| migration.seq > 0).peekable();
+    for (expected, recorded) in (1..).zip(history) {
+        if recorded.seq != expected {
+            return Err(Error::Gap { expected, found: recorded.seq }.into());
+        }
+        // Skip the events up to `WorkflowStarted` or the start timer, because the start command writes them all.
+        let has_started = state.head.started_at_ms.is_some() || state.timer_runs(START_TIMER);
+        if has_started && !again.is_delivery_by_key(&state, recorded) {
+            let follows = |decided: Option<Event>, recorded| {
+                follows(decided.map(|decided| with_seeded_key(decided, &state, recorded)), recorded)
+            };
+            let decided = again.next(&state, recorded.timestamp_ms);
+            let earlier = |error| {
+                let mut decisions = again.uncorrected(&state, recorded.timestamp_ms);
+                decisions.find_map(|decided| follows(decided, recorded).ok()).ok_or(error)
+            };
+            replayed.decided += u64::from(follows(decided, recorded).or_else(earlier)?);
+        }
+        replayed.events += 1;
+        state.evolve(recorded);
+        again.note(&state, recorded);
+        while let Some(migration) = migrations.next_if(|migration| migration.seq == recorded.seq) {
+            again.migrate(&state, migration);
+        }
+    }
+    match again.full_walk(&state, state.head.updated_at_ms) {
+        None => Ok(replayed),
+        _ if again.uncorrected(&state, state.head.updated_at_ms).any(|decided| decided.is_none()) => Ok(replayed),
+        more => Err(differs(replayed.events + 1, more, None)),
+    }
+}
+
+/// Sets how often replay does a full walk of the step tree: once every `units / UNITS_PER_EVENT` events.
+const UNITS_PER_EVENT: usize = 64;
+
+/// The behaviours of earlier releases that replay also accepts, newest first.
+const EARLIER: [Corrections; 2] = [Corrections::Before080, Corrections::Omitted];
+
+/// Decides the events of one history again, in order.
+struct Replayer<'a> {
+    definition: &'a Definition,
+    extras: &'a DefinitionExtras,
+    execution_id: &'a str,
+    work_queue: WorkQueue,
+    /// A work queue for each release in [`EARLIER`], created when replay first finds a difference. The earlier releases
+    /// cannot share `work_queue`, because it drops nodes that produce no event under the current rules, although they
+    /// may have produced one under the older rules.
+    earlier: [Option<WorkQueue>; 2],
+    /// Events since the last full walk.
+    since: usize,
+}
+
+impl<'a> Replayer<'a> {
+    fn next(&mut self, state: &RunState, now_ms: u64) -> Option<Event> {
+        self.since += 1;
+        let by_queue = self.work_queue.next(self.facts(state, now_ms));
+        if self.since * UNITS_PER_EVENT < state.units.len() {
+            return by_queue;
+        }
+        self.since = 0;
+        self.full_walk(state, now_ms)
+    }
+
+    /// True for the `SignalConsumed` that a command writes directly after the `SignalReceived` of a keyed signal.
+    fn is_delivery_by_key(&self, state: &RunState, recorded: &Recorded) -> bool {
+        let Event::SignalConsumed(consumed) = &recorded.event else { return false };
+        let (facts, unit) = (self.facts(state, recorded.timestamp_ms), &consumed.step);
+        let Some(wait) = facts.lookup(unit).and_then(StepRef::keyed_await) else { return false };
+        consumed.signal_seq == state.head.seq
+            && self.definition.awaits(unit)
+            && facts.unit(unit).is_some_and(|row| row.status == Status::Open)
+            && state.signals.get(&consumed.signal_seq).is_some_and(|signal| wait.signals.contains(&signal.signal))
+    }
+
+    fn full_walk(&self, state: &RunState, now_ms: u64) -> Option<Event> {
+        let (facts, revised) = (self.facts(state, now_ms), self.work_queue.revised_steps().clone());
+        WorkQueue::of_everything(&facts, Corrections::Applied).with_revised_steps(revised).next(facts)
+    }
+
+    fn migrate(&mut self, state: &RunState, migration: &'a Migration) {
+        self.definition = &migration.definition;
+        self.extras = &migration.definition.extras;
+        let revised = self.work_queue.revised_steps().iter().chain(&migration.revised_steps).cloned().collect();
+        let facts = self.facts(state, state.head.updated_at_ms);
+        self.work_queue = WorkQueue::of_everything(&facts, Corrections::Applied).with_revised_steps(revised);
+        self.earlier = [None, None];
+    }
+
+    /// The next event according to each earlier release. One history may contain decisions of several releases, because
+    /// the shard's leader can change during an upgrade.
+    fn uncorrected<'b>(&'b mut self, state: &'b RunState, now_ms: u64) -> impl Iterator<Item = Option<Event>> + 'b {
+        let facts = self.facts(state, now_ms);
+        self.earlier.iter_mut().zip(EARLIER).map(move |(work_queue, corrections)| {
+            work_queue.get_or_insert_with(|| WorkQueue::of_everything(&facts, corrections)).next(facts)
+        })
+    }
+
+    fn note(&mut self, state: &RunState, recorded: &Recorded) {
+        let facts = self.facts(state, recorded.timestamp_ms);
+        for work_queue in self.earlier.iter_mut().flatten().chain([&mut self.work_queue]) {
+            work_queue.note(&facts, recorded);
+        }
+    }
+
+    fn facts<'b>(&self, state: &'b RunState, now_ms: u64) -> Facts<'b>
+    where
+        'a: 'b,
+    {
+        let Self { definition, extras, execution_id, .. } = *self;
+        Facts { definition, extras, state, tables: &state.tables, execution_id, now_ms, limits: Limits::default() }
+    }
+}
+
+/// Takes the idempotency key of a new unit from the recorded event, if a parent or a schedule started the execution.
+/// The key then derives from a seed, which a replay does not have (L11).
+fn with_seeded_key(mut decided: Event, state: &RunState, recorded: &Recorded) -> Event {
+    if let (Event::StepScheduled(decided), Event::StepScheduled(recorded)) = (&mut decided, &recorded.event)
+        && (state.head.parent.is_some() || state.head.schedule_id.is_some())
+        && state.unit(&decided.step).is_none_or(|unit| unit.idempotency_key.is_none())
+    {
+        decided.idempotency_key.clone_from(&recorded.idempotency_key);
+    }
+    decided
+}
+
+/// Compares a recorded event with the one that replay produced. Returns true on a match, false for an event that a
+/// command wrote, and an error on a mismatch.
+fn follows(decided: Option<Event>, recorded: &Recorded) -> Result<bool, ReplayError> {
+    let event = &recorded.event;
+    match decided {
+        // Accept a command's event even if a decision is due, because it may come between two batches of one split
+        // decision.
+        _ if is_command(event) => Ok(false),
+        None if may_be_command(event) => Ok(false),
+        Some(decided) if same(&decided, event) => Ok(true),
+        other => Err(differs(recorded.seq, other, Some(event.clone()))),
+    }
+}
+
+/// True if two events are equal, or equal as parsed JSON. Comparing payload bytes is not enough, because an exported
+/// history may have been reformatted.
+fn same(decided: &Event, recorded: &Event) -> bool {
+    let json = |event: &Event| {
+        let recorded = Recorded { seq: 1, timestamp_ms: 0, event: event.clone() };
+        serde_json::from_str::<serde_json::Value>(&recorded.to_json()).ok().map(without_faults)
+    };
+    decided == recorded || json(decided).is_some_and(|decided| json(recorded) == Some(decided))
+}
+
+/// Removes the list of validation errors from an event's contract violation message, because their wording depends on
+/// the release.
+fn without_faults(mut event: serde_json::Value) -> serde_json::Value {
+    if let Some(error) = event.get_mut("error").filter(|error| error.is_object())
+        && matches!(error["code"].as_str(), Some("INPUT_CONTRACT_VIOLATION" | "OUTPUT_CONTRACT_VIOLATION"))
+        && let Some((subject, _)) = error["message"].as_str().and_then(|text| text.split_once(decide::BEFORE_FAULTS))
+    {
+        error["message"] = subject.into();
+    }
+    event
+}
+
+fn differs(seq: Seq, expected: Option<Event>, recorded: Option<Event>) -> ReplayError {
+    ReplayError::Difference(Box::new(EventDifference { seq, expected, recorded }))
+}
+
+/// True for events that only a command can write.
+fn is_command(event: &Event) -> bool {
+    matches!(
+        event,
+        Event::WorkflowCreated(_)
+            | Event::WorkflowStarted(_)
+            | Event::StepDispatched(_)
+            | Event::StaleResultIgnored(_)
+            | Event::CancelRequested(_)
+            | Event::WorkflowPaused(_)
+            | Event::WorkflowResumed(_)
+            | Event::WorkflowRedriven(_)
+            | Event::WorkflowTimeoutReached(_)
+            | Event::TimerFired(_)
+            | Event::SignalReceived(_)
+    )
+}
+
+/// True for events that either a command or a rule can write.
+fn may_be_command(event: &Event) -> bool {
+    matches!(event, Event::StepSucceeded(_) | Event::StepAttemptFailed(_) | Event::StepAttemptUncertain(_))
+}
