@@ -138,9 +138,10 @@ async fn assert_schedules_are_refused(scene: &Scene<'_>) {
 }
 
 async fn upgrade_format(scene: &Scene<'_>) {
-    scene.ask(&scene.nodes[0], &Request::post("raise", "", "/v1/cluster/raise", json!({})), 200).await;
+    let raised = scene.ask(&scene.nodes[0], &Request::post("raise", "", "/v1/cluster/raise", json!({})), 200).await;
+    let format = raised["to"].as_u64().unwrap().max(SCHEDULES_FORMAT);
     for node in &scene.nodes {
-        until("each node has the new format", async || format_of(scene, node).await >= SCHEDULES_FORMAT).await;
+        until("each node has the new format", async || format_of(scene, node).await >= format).await;
     }
 }
 
