@@ -11,6 +11,3 @@ cp cluster-tests/clients/package{,-lock}.json "$ORBIT_CLIENTS"
 (cd "$ORBIT_CLIENTS" && npm_install)
 scripts/deps environment "$ORBIT_CLIENTS/python" cluster-tests/clients/requirements.txt
 PATH="$ORBIT_CLIENTS/node_modules/.bin:$ORBIT_CLIENTS/python/bin:$PATH"
-
-# run_client_tests ARGUMENT…: runs pytest, which starts nodes with the helpers of the security tests.
-run_client_tests() { ci/run-pytest --override-ini pythonpath="$ORBIT_ROOT/cluster-tests/security/tests" "$@"; }
