@@ -22,8 +22,8 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
-from demo_stories import Failed, free_ports
-from long_operations import TIMEOUT_S, Figures, Node, Run, connect, kill, request, require, since, until
+from orbit_nodes.measured import TIMEOUT_S, Failed, Figures, Node, Run, connect, request, require, since, until
+from orbit_nodes.process import free_ports, kill
 
 MIB = 1 << 20
 WRITERS = 32

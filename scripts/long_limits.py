@@ -24,10 +24,11 @@ from collections.abc import Callable
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any
 
-from demo_stories import free_ports
 from long_backup import peak_mib
 from long_measure import bench, json_of, period, record, sandbox, set_up
-from long_operations import TIMEOUT_S, Figures, Node, Run, rate, require, since, single_node, three_nodes
+from long_operations import single_node
+from orbit_nodes.measured import TIMEOUT_S, Figures, Node, Run, rate, require, since, three_nodes
+from orbit_nodes.process import free_ports
 
 API_CALLS_PER_SECOND = 100
 RATES = {"1/min": 1 / 60, "1/s": 1, "10/s": 10, "50/s": 50, "200/s": 200}

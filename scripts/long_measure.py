@@ -12,7 +12,7 @@ from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
-from long_operations import Figures, Run, require
+from orbit_nodes.measured import Figures, Run, require
 
 # Three tasks, with small inputs and outputs that all differ.
 SMALL = ("--chain=3", "--payload-bytes=32")

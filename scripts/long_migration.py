@@ -17,19 +17,8 @@ from typing import Any
 
 from long_backup import await_idle, peak_mib, reset_peak
 from long_measure import record, sandbox, set_up
-from long_operations import (
-    CONNECTIONS,
-    TIMEOUT_S,
-    Figures,
-    Node,
-    Run,
-    connect,
-    rate,
-    request,
-    require,
-    since,
-    single_node,
-)
+from long_operations import single_node
+from orbit_nodes.measured import CONNECTIONS, TIMEOUT_S, Figures, Node, Run, connect, rate, request, require, since
 
 EXECUTIONS = 10_000
 # The default of `limits.batch_rate`, and the share of it that meets the target.

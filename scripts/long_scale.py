@@ -9,9 +9,9 @@ import json
 import statistics
 import time
 
-from demo_stories import free_ports
 from long_measure import json_of, record, sandbox, set_up
-from long_operations import TIMEOUT_S, Figures, Node, Run, require, until
+from orbit_nodes.measured import TIMEOUT_S, Figures, Node, Run, require, until
+from orbit_nodes.process import free_ports
 
 EXECUTIONS = 20_000
 IDLE_S = 10

@@ -21,9 +21,9 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import urlencode
 
-from demo_stories import Failed, free_ports
 from long_backup import await_idle, peak_mib, reset_peak
-from long_operations import Figures, Node, Run, connect, kill, rate, request, require, since, until
+from orbit_nodes.measured import Failed, Figures, Node, Run, connect, rate, request, require, since, until
+from orbit_nodes.process import free_ports, kill
 
 IDLE_SCHEDULES = 100_000
 STORM_SCHEDULES = 10_000

@@ -17,7 +17,7 @@ from collections.abc import Callable, Iterator
 
 import grpc
 from long_measure import record, sandbox, set_up
-from long_operations import TIMEOUT_S, Figures, Node, Run, connect, require, since, three_nodes
+from orbit_nodes.measured import TIMEOUT_S, Figures, Node, Run, connect, require, since, three_nodes
 
 STREAMS = 1_000
 IDLE_S = 30

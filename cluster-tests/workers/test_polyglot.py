@@ -4,7 +4,7 @@ import os
 import shutil
 
 import pytest
-from nodes import ROOT, Sandbox, until
+from orbit_nodes.sandbox import ROOT, Sandbox, until
 
 LANGUAGES = os.environ["LANGUAGES"].split()
 PAYLOAD = {"cents": 9007199254740993, "text": "Grüße 🚀", "items": [None, True, 1.5]}

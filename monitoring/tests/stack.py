@@ -1,14 +1,10 @@
 """A three-node cluster under light load, with a worker, an OTLP collector and Prometheus, all on loopback."""
 
 import itertools
-import os
-import re
 import signal
-import socket
-import subprocess
 import threading
 import time
-from contextlib import ExitStack, suppress
+from contextlib import suppress
 from functools import partial
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
@@ -17,11 +13,11 @@ import grpc
 import requests
 import yaml
 from orbit.worker.v1 import worker_pb2, worker_pb2_grpc
+from orbit_nodes.process import flags
+from orbit_nodes.sandbox import ORBIT
 from shipped import RULE_FILE
 
 TIMEOUT_S = 120
-LISTENERS = ("http", "grpc", "peer", "health")
-NODE_OFFSETS = (0, 10, 20)
 
 
 def eventually(check, deadline=None):
@@ -61,56 +57,34 @@ class Collector(BaseHTTPRequestHandler):
 
 
 class Stack:
-    """Starts everything in `directory`. Closing `cleanup` stops it."""
+    """Starts everything in `sandbox`."""
 
-    def __init__(self, directory, cleanup):
-        self.directory, self.cleanup = directory, cleanup
-        self.port = self.reserve_ports()
-        self.api = f"http://{self.address('http')}"
-        self.targets = [self.address("health", offset) for offset in NODE_OFFSETS]
+    def __init__(self, sandbox):
+        self.sandbox, self.directory = sandbox, sandbox.directory
+        # Their ports are 10 apart, like those of `orbit dev --nodes`.
+        self.nodes = [sandbox.node() for _ in range(3)]
+        self.api = f"http://{self.nodes[0].address()}"
+        self.targets = [node.address("health") for node in self.nodes]
         self.start_cluster()
         self.prometheus_url = self.start_prometheus()
         self.start_load()
         # All checks share one deadline, so that several failures do not add up their timeouts.
         self.deadline = time.monotonic() + TIMEOUT_S
 
-    def address(self, listener, offset=0):
-        return f"127.0.0.1:{self.port + offset + LISTENERS.index(listener)}"
-
-    def reserve_ports(self):
-        """The first of 30 free ports, below the range that the kernel gives to outgoing connections."""
-        for first in range(14_000, 16_000, 30):
-            with suppress(OSError), ExitStack() as probes:
-                # No node uses the last port. Holding it keeps concurrent runs out of this block.
-                self.cleanup.enter_context(socket.create_server(("127.0.0.1", first + 29)))
-                for port in range(first, first + 29):
-                    probes.enter_context(socket.create_server(("127.0.0.1", port)))
-                return first
-        raise RuntimeError("no block of free loopback ports between 14000 and 16000")
-
     def spawn(self, name, *command, **variables):
-        """Starts a process group, without the user's Orbit, OpenTelemetry and proxy settings."""
-        env = {key: value for key, value in os.environ.items() if not re.search("(?i)^orbit_|^otel_|_proxy$", key)}
-        with (self.directory / f"{name}.log").open("w") as log:
-            process = subprocess.Popen(
-                command, cwd=self.directory, env=env | variables, stdout=log, stderr=log, process_group=0
-            )
-        self.cleanup.callback(process.wait)
-        self.cleanup.callback(os.killpg, process.pid, signal.SIGTERM)
+        # After SIGTERM, `orbit dev` waits for its nodes to exit.
+        self.sandbox.spawn(name, command, variables, stop=signal.SIGTERM)
 
     def start_cluster(self):
-        collector = self.cleanup.enter_context(ThreadingHTTPServer(("127.0.0.1", 0), Collector))
-        threading.Thread(target=collector.serve_forever).start()
-        self.cleanup.callback(collector.shutdown)
-        flags = [f"--{listener}-listen={self.address(listener)}" for listener in LISTENERS]
+        collector = self.sandbox.serve(ThreadingHTTPServer(("127.0.0.1", 0), Collector))
         self.spawn(
             "orbit",
-            os.environ["ORBIT_BIN"],
+            ORBIT,
             "dev",
             "--nodes=3",
             "--cluster-shards=3",
             f"--backup-target={self.directory / 'backups'}",
-            *flags,
+            *flags(self.nodes[0].listen_settings()),
             OTEL_EXPORTER_OTLP_ENDPOINT=f"http://127.0.0.1:{collector.server_port}",
             OTEL_EXPORTER_OTLP_PROTOCOL="http/protobuf",
         )
@@ -124,17 +98,17 @@ class Stack:
             "scrape_configs": [{"job_name": "test", "static_configs": [targets]}],
         }
         (self.directory / "prometheus.yml").write_text(yaml.safe_dump(config))
-        address = f"127.0.0.1:{self.port + 28}"
-        flags = ["--config.file=prometheus.yml", "--storage.tsdb.path=tsdb", f"--web.listen-address={address}"]
-        self.spawn("prometheus", "prometheus", *flags)
+        address = f"127.0.0.1:{self.sandbox.port + 28}"
+        options = ["--config.file=prometheus.yml", "--storage.tsdb.path=tsdb", f"--web.listen-address={address}"]
+        self.spawn("prometheus", "prometheus", *options)
         eventually(lambda: http("GET", f"http://{address}/-/ready"))
         return f"http://{address}"
 
     def start_load(self):
         workflows, headers = Path(__file__).with_name("load.yaml").read_bytes(), {"content-type": "application/yaml"}
         eventually(lambda: http("POST", f"{self.api}/v1/workflows", data=workflows, headers=headers))
-        flags = [f"--address={self.api}", "--task=work@1.0.0", "--slots=4", "--retry-for=2m"]
-        self.spawn("worker", os.environ["ORBIT_BIN"], "worker", "exec", *flags, "--", "sh", "-c", "! grep -q true")
+        options = [f"--address={self.api}", "--task=work@1.0.0", "--slots=4", "--retry-for=2m"]
+        self.spawn("worker", ORBIT, "worker", "exec", *options, "--", "sh", "-c", "! grep -q true")
         for task, concurrency in {"work": 4, "unserved": 1}.items():
             limit = {"task": task, "concurrency": concurrency}
             eventually(partial(http, "PUT", f"{self.api}/v1/limits/{task}", json=limit))
@@ -144,15 +118,15 @@ class Stack:
         stopped = threading.Event()
         thread = threading.Thread(target=self.run_load, args=[stopped])
         thread.start()
-        self.cleanup.callback(thread.join)
-        self.cleanup.callback(stopped.set)
+        self.sandbox.callback(thread.join)
+        self.sandbox.callback(stopped.set)
 
     def start_execution(self, workflow, name, value):
         http("POST", f"{self.api}/v1/executions", json={"workflow": workflow, "execution_id": name, "input": value})
 
     def run_load(self, stopped):
         """Runs one order at a time, at most five per second, each with a gRPC call and a rejected request."""
-        with grpc.insecure_channel(self.address("grpc"), [("grpc.enable_http_proxy", 0)]) as channel:
+        with grpc.insecure_channel(self.nodes[0].address("grpc"), [("grpc.enable_http_proxy", 0)]) as channel:
             for number in itertools.count():
                 if stopped.wait(0.2):
                     return

@@ -3,10 +3,10 @@
 import math
 import re
 import subprocess
-from contextlib import ExitStack
 from string import Template
 
 import pytest
+from orbit_nodes.sandbox import Sandbox
 from shipped import ALERTS, DASHBOARDS
 from stack import Stack, eventually, http
 
@@ -38,8 +38,8 @@ NOT_EXPORTED = {"orbit_tls_certificate_expiry_timestamp_seconds", "orbit_tls_cer
 def stack(tmp_path_factory):
     directory = tmp_path_factory.mktemp("stack")
     try:
-        with ExitStack() as cleanup:
-            yield Stack(directory, cleanup)
+        with Sandbox(directory) as sandbox:
+            yield Stack(sandbox)
     finally:
         for log in directory.glob("*.log"):
             print(f"End of {log}:\n{log.read_text()[-3000:]}")

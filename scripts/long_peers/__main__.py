@@ -6,9 +6,8 @@ import sys
 from pathlib import Path
 from statistics import median
 
-from demo_stories import Failed
 from long_measure import SMALL, bench, json_of, period, record, sandbox, set_up, version
-from long_operations import Figures
+from orbit_nodes.measured import Failed, Figures
 
 from .servers import DURABILITY, SERVERS
 

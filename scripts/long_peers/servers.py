@@ -7,8 +7,8 @@ import subprocess
 from argparse import Namespace
 from pathlib import Path
 
-from demo_stories import free_ports
-from long_operations import Run, connect, kill, require, until
+from orbit_nodes.measured import Run, connect, require, until
+from orbit_nodes.process import free_ports, spawn
 
 HOST = "127.0.0.1"
 DURABILITY = {
@@ -30,12 +30,9 @@ TEMPORAL_SETTINGS = (
 )
 
 
-def spawn(run: Run, program: Path, *arguments: str, **variables: str) -> subprocess.Popen[bytes]:
+def start_server(run: Run, program: Path, *arguments: str, **variables: str) -> subprocess.Popen[bytes]:
     environment = {"PATH": os.environ["PATH"], "HOME": str(run.home), "DO_NOT_TRACK": "1", **variables}
-    with (run.home / f"{program.name}.log").open("ab") as log:
-        process = subprocess.Popen([program, *arguments], stdout=log, stderr=log, env=environment, cwd=run.home)
-    run.cleanup.callback(kill, process)
-    return process
+    return spawn(run.cleanup, run.home / f"{program.name}.log", [program, *arguments], env=environment, cwd=run.home)
 
 
 def until_accepted(server: subprocess.Popen[bytes], port: int, path: str, body: object = None) -> None:
@@ -57,9 +54,9 @@ def until_accepted(server: subprocess.Popen[bytes], port: int, path: str, body: 
 def restate(run: Run, programs: Namespace) -> str:
     """Starts the server and the services, and returns the address of the ingress."""
     node, admin, ingress, services = free_ports(4)
-    spawn(run, programs.restate_workload, f"{HOST}:{services}")
+    start_server(run, programs.restate_workload, f"{HOST}:{services}")
     listen = "--listen-mode=tcp", f"--bind-ip={HOST}", f"--advertised-host={HOST}", f"--bind-port={node}"
-    server = spawn(
+    server = start_server(
         run,
         programs.restate,
         *listen,
@@ -82,7 +79,9 @@ def temporal(run: Run, programs: Namespace) -> str:
     arguments += [f"--db-filename={run.home / 'temporal.db'}"]
     arguments += ["--sqlite-pragma=journal_mode=WAL", "--sqlite-pragma=synchronous=FULL"]
     arguments += [f"--dynamic-config-value={setting}" for setting in TEMPORAL_SETTINGS]
-    server = spawn(run, programs.temporal, "server", "start-dev", *arguments, TEMPORAL_VERSION_CHECK_DISABLED="1")
+    server = start_server(
+        run, programs.temporal, "server", "start-dev", *arguments, TEMPORAL_VERSION_CHECK_DISABLED="1"
+    )
     until_accepted(server, api, "/api/v1/namespaces/default")
     return f"{HOST}:{grpc}"
 

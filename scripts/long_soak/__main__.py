@@ -14,7 +14,7 @@ from dataclasses import asdict
 from pathlib import Path
 
 from long_measure import version
-from long_operations import Figures, Run
+from orbit_nodes.measured import Figures, Run
 
 from . import final_checks, sampling, verdict, workloads
 from .cluster import Cluster

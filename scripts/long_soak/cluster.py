@@ -16,8 +16,8 @@ from contextlib import closing
 from pathlib import Path
 from typing import Any, TypeVar
 
-from demo_stories import Failed
-from long_operations import Node, Run, kill, require
+from orbit_nodes.measured import Failed, Node, Run, require
+from orbit_nodes.process import spawn
 from orbit_sdk import Client, OrbitError, Tls
 
 from .services import OTLP_SIGNALS, Services
@@ -167,10 +167,7 @@ class Cluster:
 
     def start_worker(self) -> subprocess.Popen[bytes]:
         command = [sys.executable, "-m", "long_soak.worker", str(self.home), *(node.grpc for node in self.nodes)]
-        with (self.home / "workers.log").open("ab") as log:
-            process = subprocess.Popen(command, stdout=log, stderr=log)
-        self.run.cleanup.callback(kill, process)
-        return process
+        return spawn(self.run.cleanup, self.home / "workers.log", command)
 
     def client(self, caller: str = "client") -> Client:
         addresses = [node.grpc for node in random.sample(self.nodes, NODES)]

@@ -7,7 +7,7 @@ import shutil
 import signal
 import subprocess
 
-from long_operations import require
+from orbit_nodes.measured import require
 
 from .cluster import Api, Cluster
 from .journal import Journal

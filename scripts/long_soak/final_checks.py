@@ -5,7 +5,7 @@ import signal
 import time
 from collections.abc import Mapping
 
-from long_operations import Figures, Node, require
+from orbit_nodes.measured import Figures, Node, require
 
 from .cluster import RETENTION_S, Api, Cluster, eventually
 from .faults import stop

@@ -5,7 +5,7 @@ import time
 from collections import defaultdict
 from typing import TextIO
 
-from long_operations import require
+from orbit_nodes.measured import require
 
 from .verdict import Sample, Timeline
 

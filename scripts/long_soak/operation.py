@@ -5,7 +5,7 @@ from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from typing import Any
 
-from demo_stories import Failed
+from orbit_nodes.measured import Failed
 from orbit_sdk import Client, Execution, ExecutionFailed, OrbitError
 
 from .cluster import Api, Cluster

@@ -4,7 +4,7 @@ import json
 import time
 from typing import Any
 
-from long_operations import require
+from orbit_nodes.measured import require
 from orbit_sdk import OrbitError
 
 from .cluster import Api, eventually

@@ -5,7 +5,7 @@ import os
 from contextlib import suppress
 from pathlib import Path
 
-from long_operations import Node, connect, require
+from orbit_nodes.measured import Node, connect, require
 
 from .cluster import Cluster
 from .journal import Journal

@@ -7,7 +7,7 @@ import json
 import random
 import time
 
-from long_operations import require
+from orbit_nodes.measured import require
 
 from .cluster import Cluster, eventually
 from .operation import Operation, Workloads, expect, expect_error, history

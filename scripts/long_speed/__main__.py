@@ -6,9 +6,8 @@ import sys
 from dataclasses import replace
 from pathlib import Path
 
-from demo_stories import Failed
 from long_measure import record, set_up, version
-from long_operations import Figures
+from orbit_nodes.measured import Failed, Figures
 
 from .rows import HEADING
 from .steps import STEPS, Comparison

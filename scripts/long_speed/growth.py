@@ -6,7 +6,8 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from long_operations import Node, Run, single_node
+from long_operations import single_node
+from orbit_nodes.measured import Node, Run
 
 # It signals the end of its loop and then waits, so that memory can be read just before it finishes.
 LOOP = """

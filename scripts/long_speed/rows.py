@@ -3,9 +3,7 @@
 from collections.abc import Sequence
 from dataclasses import dataclass
 from statistics import median
-from typing import Literal
-
-from long_operations import Figures
+from typing import Any, Literal
 
 LAYOUT = "{:<52} {:>10} {:>10} {:>7}  {}"
 HEADING = LAYOUT.format("figure", "baseline", "current", "ratio", "target")
@@ -19,14 +17,14 @@ class Row:
     samples: Sequence[float]
     target: Target | None = None
 
-    def figures(self) -> Figures:
+    def figures(self) -> dict[str, Any]:
         """Medians of the rounds. Ratios are taken within a round, so that changes in machine speed cancel out."""
         baseline, current = self.samples[::2], self.samples[1::2]
         ratios = [new / old for old, new in zip(baseline, current, strict=True) if old > 0]
         exact = {"baseline": median(baseline), "current": median(current)}
         if ratios:
             exact["ratio"] = median(ratios)
-        figures: Figures = {name: round(value, 2) for name, value in exact.items()}
+        figures: dict[str, Any] = {name: round(value, 2) for name, value in exact.items()}
         figures["ratios"] = [round(ratio, 2) for ratio in ratios]
         if self.target:
             name, relation, bound = self.target

@@ -7,7 +7,8 @@ from statistics import mean
 from typing import TypeVar
 
 from long_measure import SMALL, bench, period, sandbox
-from long_operations import Figures, Run, idle_cluster, memory
+from long_operations import idle_cluster, memory
+from orbit_nodes.measured import Figures, Run
 
 from .growth import collect_signals, finish_loop
 from .rows import Row

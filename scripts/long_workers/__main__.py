@@ -12,7 +12,7 @@ import traceback
 from contextlib import ExitStack
 from pathlib import Path
 
-from long_operations import Figures, Run
+from orbit_nodes.measured import Figures, Run
 
 from .churn import churn
 from .reconnect import reconnect

@@ -11,7 +11,7 @@ import statistics
 import time
 from argparse import Namespace
 
-from long_operations import Figures, Node, Run
+from orbit_nodes.measured import Figures, Node, Run
 
 from .support import RawWorker, cluster, dial, enqueue
 

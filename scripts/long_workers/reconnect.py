@@ -10,7 +10,8 @@ import resource
 import time
 from argparse import Namespace
 
-from long_operations import Figures, Node, Run, kill, require, since
+from orbit_nodes.measured import Figures, Node, Run, require, since
+from orbit_nodes.process import kill
 
 from .support import STREAM_ERRORS, RawWorker, cluster, dial, enqueue
 

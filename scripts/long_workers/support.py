@@ -5,8 +5,8 @@ import shutil
 from typing import Any
 
 import grpc
-from demo_stories import free_ports
-from long_operations import Node, Run, kill, require, until
+from orbit_nodes.measured import Node, Run, require, until
+from orbit_nodes.process import free_ports, kill
 from orbit_sdk._gen import worker_pb2 as pb
 
 SERVICE = "/orbit.worker.v1.WorkerService"

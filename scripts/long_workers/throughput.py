@@ -8,7 +8,8 @@ import subprocess
 import time
 from argparse import Namespace
 
-from long_operations import Figures, Node, Run, kill, require, until
+from orbit_nodes.measured import Figures, Node, Run, require, until
+from orbit_nodes.process import kill, spawn
 from orbit_sdk import Client
 
 from .support import cluster, discard
@@ -25,10 +26,7 @@ def start_worker(run: Run, node: Node, name: str, settings: dict[str, str]) -> s
         target = [f"--address=http://{node.http}", f"--grpc-address={node.grpc}"]
         return run.spawn(name, "bench", *target, "--callers=1", f"--chain={CHAIN}", f"--slots={SLOTS}", "--time=1h")
     environment = os.environ | settings | {"ORBIT_ADDRESSES": node.grpc, "ORBIT_SLOTS": str(SLOTS)}
-    with (run.home / f"{name}.log").open("ab") as log:
-        process = subprocess.Popen([f"workers/{name}/conformance/run"], env=environment, stdout=log, stderr=log)
-    run.cleanup.callback(kill, process)
-    return process
+    return spawn(run.cleanup, run.home / f"{name}.log", [f"workers/{name}/conformance/run"], env=environment)
 
 
 def chain(task: str) -> str:

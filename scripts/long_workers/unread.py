@@ -5,7 +5,7 @@ import time
 from argparse import Namespace
 from pathlib import Path
 
-from long_operations import Figures, Node, Run, since
+from orbit_nodes.measured import Figures, Node, Run, since
 from orbit_sdk import Worker
 
 from .support import STREAM_ERRORS, RawWorker, cluster, dial, discard, enqueue

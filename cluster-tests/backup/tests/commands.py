@@ -3,7 +3,7 @@
 import json
 import random
 
-from nodes import ECHO, orbit, until
+from orbit_nodes.sandbox import ECHO, orbit, until
 
 KEY = "6d0c1f7e92ab4853c7e1d09b35fa6c28e4b7091d5a3fc862b19e07d4a5c3f618"
 DEFAULTS = {"cluster_shards": 2, "backup_interval": "off", "backup_restore_point_interval": "1s"}

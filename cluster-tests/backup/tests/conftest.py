@@ -4,7 +4,7 @@ from typing import NamedTuple
 
 import pytest
 from commands import KEY, create, new_cluster, write
-from nodes import open_sandbox
+from orbit_nodes.sandbox import open_sandbox
 from s3 import Proxy, Server
 
 

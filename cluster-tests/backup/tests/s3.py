@@ -11,7 +11,8 @@ from http.client import HTTPConnection
 from pathlib import Path
 from socketserver import BaseRequestHandler, ThreadingTCPServer
 
-from nodes import ENVIRONMENT, HOST, TIMEOUT, request, until
+from orbit_nodes.process import HOST
+from orbit_nodes.sandbox import ENVIRONMENT, TIMEOUT, request, until
 
 BUCKET = "orbit"
 USER = "operator"

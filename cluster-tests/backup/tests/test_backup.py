@@ -18,7 +18,7 @@ from commands import (
     statuses,
     write,
 )
-from nodes import ADMIN, WORKER, until
+from orbit_nodes.sandbox import ADMIN, WORKER, until
 
 
 def test_automatic_backups_are_reported_and_expire(sandbox):

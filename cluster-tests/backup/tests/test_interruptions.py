@@ -14,7 +14,7 @@ from commands import (
     statuses,
     write,
 )
-from nodes import until
+from orbit_nodes.sandbox import until
 
 
 def await_replacement(node, backup):

@@ -3,7 +3,7 @@
 from typing import Any
 
 from commands import create, empty_node, new_cluster, next_restore_point, post, restore, run
-from nodes import Node, Sandbox
+from orbit_nodes.sandbox import Node, Sandbox
 
 
 def document(version: str) -> dict[str, Any]:

@@ -19,7 +19,7 @@ from commands import (
     statuses,
     write,
 )
-from nodes import REGISTRATION, until
+from orbit_nodes.sandbox import REGISTRATION, until
 
 NAP = {"name": "nap", "version": "1.0.0", "steps": [{"id": "nap", "sleep": "${input.time}"}]}
 

@@ -1,7 +1,7 @@
 """Schedules and delayed starts in a restored cluster."""
 
 from commands import create, empty_node, new_cluster, post, restore, run
-from nodes import until
+from orbit_nodes.sandbox import until
 
 SCHEDULE = {"schedule_id": "tick", "workflow": "echo", "interval": "1s", "overlap": "allow", "catch_up_window": "1h"}
 

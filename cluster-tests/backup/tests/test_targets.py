@@ -20,7 +20,7 @@ from commands import (
     statuses,
     write,
 )
-from nodes import ORBIT, TIMEOUT, until
+from orbit_nodes.sandbox import ORBIT, TIMEOUT, until
 from s3 import USER, secret_of
 
 

@@ -1,7 +1,7 @@
 import shutil
 
 import pytest
-from nodes import ADMIN, Sandbox
+from orbit_nodes.sandbox import ADMIN, Sandbox
 
 
 @pytest.fixture

@@ -9,7 +9,7 @@ import os
 import subprocess
 from pathlib import Path
 
-from nodes import ADMIN
+from orbit_nodes.sandbox import ADMIN
 
 CLIENTS = Path(__file__).parents[1]
 TOOLS = Path(os.environ["ORBIT_CLIENTS"])

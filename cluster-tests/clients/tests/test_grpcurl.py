@@ -3,7 +3,7 @@
 import base64
 import json
 
-from nodes import ADMIN
+from orbit_nodes.sandbox import ADMIN
 from scenario import WORKFLOW, run
 
 # Beyond the precision of a double, and not ASCII.

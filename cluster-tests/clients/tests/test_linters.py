@@ -1,4 +1,4 @@
-from nodes import ROOT
+from orbit_nodes.sandbox import ROOT
 from scenario import CLIENTS, run
 
 

@@ -1,7 +1,7 @@
 import json
 import os
 
-from nodes import ADMIN
+from orbit_nodes.sandbox import ADMIN
 from scenario import CLIENTS, TOOLS, WORKFLOW, run
 
 

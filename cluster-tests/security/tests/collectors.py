@@ -13,9 +13,9 @@ from typing import NamedTuple
 import grpc
 from cryptography import x509
 from google.rpc import error_details_pb2, status_pb2
-from nodes import HOST
 from opentelemetry.proto.collector.trace.v1 import trace_service_pb2 as otlp
 from opentelemetry.proto.collector.trace.v1 import trace_service_pb2_grpc as otlp_grpc
+from orbit_nodes.process import HOST
 
 
 class Reply(NamedTuple):

@@ -1,6 +1,6 @@
 import pytest
 from issuer import Issuer
-from nodes import open_sandbox
+from orbit_nodes.sandbox import open_sandbox
 from pki import Certificate
 
 

@@ -8,7 +8,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import jwt
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
-from nodes import HOST
+from orbit_nodes.process import HOST
 
 KEYS = {
     "rsa": ("RS256", rsa.generate_private_key(65537, 2048)),

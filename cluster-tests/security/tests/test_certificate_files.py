@@ -5,7 +5,8 @@ import shutil
 import subprocess
 
 import pytest
-from nodes import ADMIN, DISCONNECTED, HOST, TIMEOUT, orbit, until
+from orbit_nodes.process import HOST
+from orbit_nodes.sandbox import ADMIN, DISCONNECTED, TIMEOUT, orbit, until
 from pki import PEER_NAME
 
 NEW_KEY = "-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout key.pem"

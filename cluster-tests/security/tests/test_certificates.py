@@ -2,7 +2,8 @@ import re
 import sys
 
 import pytest
-from nodes import (
+from orbit_nodes.process import flags
+from orbit_nodes.sandbox import (
     ADMIN,
     DISCONNECTED,
     ECHO,
@@ -10,7 +11,6 @@ from nodes import (
     ROOT,
     TIMEOUT,
     WORKER,
-    flags,
     orbit,
     receive,
     request,

@@ -4,7 +4,8 @@ import socket
 from contextlib import suppress
 from socketserver import BaseRequestHandler, ThreadingTCPServer
 
-from nodes import ECHO, HOST, until
+from orbit_nodes.process import HOST
+from orbit_nodes.sandbox import ECHO, until
 
 OLD, NEW = "old-secret-31c9e07ab45f", "new-secret-d27b6f8091ce"
 

@@ -3,7 +3,7 @@
 from contextlib import suppress
 
 import pytest
-from nodes import ADMIN, request
+from orbit_nodes.sandbox import ADMIN, request
 
 
 def test_oversized_headers_are_refused(sandbox):

@@ -3,7 +3,8 @@
 import json
 import re
 
-from nodes import ENVIRONMENT, HOST, LISTENERS, ORBIT, ROOT, TIMEOUT
+from orbit_nodes.process import HOST, LISTENERS
+from orbit_nodes.sandbox import ENVIRONMENT, ORBIT, ROOT, TIMEOUT
 
 
 def follow(sandbox, heading, **env):

@@ -5,7 +5,7 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 
-from nodes import ADMIN, DISCONNECTED, ECHO, TIMEOUT, WORKER, orbit, request, until
+from orbit_nodes.sandbox import ADMIN, DISCONNECTED, ECHO, TIMEOUT, WORKER, orbit, request, until
 
 
 class Load:

@@ -9,7 +9,8 @@ from pathlib import Path
 
 import grpc
 import pytest
-from nodes import ADMIN, HOST, TIMEOUT, request, until
+from orbit_nodes.process import HOST
+from orbit_nodes.sandbox import ADMIN, TIMEOUT, request, until
 
 
 def test_cluster_forms_with_slow_dns_and_reconnects_without_dns(sandbox):

@@ -3,7 +3,7 @@ import time
 
 import pytest
 from issuer import KEYS, Issuer
-from nodes import ADMIN, REGISTRATION, TIMEOUT, receive, request, send, until
+from orbit_nodes.sandbox import ADMIN, REGISTRATION, TIMEOUT, receive, request, send, until
 
 
 def await_accepted(node, token):

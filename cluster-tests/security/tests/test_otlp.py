@@ -6,7 +6,8 @@ import re
 import pytest
 from collectors import Collector, Proxy, Reply
 from grpc import StatusCode
-from nodes import HOST, until
+from orbit_nodes.process import HOST
+from orbit_nodes.sandbox import until
 
 WORKFLOW = {"name": "copy", "version": "1.0.0", "steps": [{"id": "copy", "compute": "input"}]}
 SPANS = 2

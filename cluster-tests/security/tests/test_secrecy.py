@@ -1,7 +1,7 @@
 import subprocess
 
 import pytest
-from nodes import ADMIN, ECHO, ENVIRONMENT, TIMEOUT, WORKER, orbit, until
+from orbit_nodes.sandbox import ADMIN, ECHO, ENVIRONMENT, TIMEOUT, WORKER, orbit, until
 
 SECRET, WRONG = "cluster-secret-0be47a19", "wrong-token-c58d23f6"
 

@@ -4,7 +4,7 @@ import os
 import shutil
 
 import pytest
-from nodes import Sandbox
+from orbit_nodes.sandbox import Sandbox
 from orbit_sdk import testing
 
 os.environ["no_grpc_proxy"] = "127.0.0.1,localhost"

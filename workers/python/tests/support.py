@@ -4,7 +4,7 @@ import json
 import uuid
 
 import pytest
-from nodes import ECHO
+from orbit_nodes.sandbox import ECHO
 from orbit_sdk import Client, Failure, Worker, testing
 
 

@@ -7,7 +7,7 @@ from contextlib import asynccontextmanager
 
 import grpc
 import pytest
-from nodes import ADMIN, WORKER
+from orbit_nodes.sandbox import ADMIN, WORKER
 from orbit_sdk import Client, OrbitError, Worker
 from orbit_sdk._gen import worker_pb2 as pb
 from support import running, start

@@ -11,7 +11,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import orbit_sdk
 import pytest
-from nodes import ECHO, ORBIT, ROOT, TIMEOUT, receive, until
+from orbit_nodes.sandbox import ECHO, ORBIT, ROOT, TIMEOUT, receive, until
 from orbit_sdk import Client, ExecutionFailed
 from support import execute
 

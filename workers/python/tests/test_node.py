@@ -7,7 +7,7 @@ import threading
 from contextlib import asynccontextmanager, suppress
 
 import pytest
-from nodes import ADMIN, ECHO, WORKER, orbit, until
+from orbit_nodes.sandbox import ADMIN, ECHO, WORKER, orbit, until
 from orbit_sdk import Client, ExecutionFailed, Failure, OrbitError, Tls, Worker, events
 
 APPROVAL = """

@@ -5,7 +5,7 @@ from datetime import UTC, datetime, timedelta
 from threading import Event
 
 import pytest
-from nodes import until
+from orbit_nodes.sandbox import until
 from orbit_sdk import Client, Count, ExecutionFailed, Failure, Interceptor, OrbitError, SyncClient, Worker, api
 from support import workflow
 

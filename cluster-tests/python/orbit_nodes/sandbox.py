@@ -1,22 +1,29 @@
 """Real nodes on reserved loopback ports, and an HTTP client for them."""
 
+import itertools
 import json
 import os
 import shutil
 import signal
-import socket
 import subprocess
 import threading
 import time
-from contextlib import ExitStack, closing, contextmanager, suppress
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, closing, contextmanager
 from http.client import HTTPConnection, HTTPException, HTTPSConnection
 from pathlib import Path
-from typing import NamedTuple
+from socketserver import BaseServer
+from ssl import SSLContext
+from typing import Any, NamedTuple, Self, TypeVar
+
+from .process import LISTENERS, Command, NodeProcess, Process, flags, kill, reserve_ports, spawn
+
+T = TypeVar("T")
+Server = TypeVar("Server", bound=BaseServer)
+Variables = dict[str, str] | None
 
 ROOT = Path(__file__).parents[3]
 ORBIT = os.environ["ORBIT_BIN"]
-HOST = "127.0.0.1"
-LISTENERS = ("http", "grpc", "peer", "health")
 TIMEOUT = 60
 ADMIN = "admin-token-5d1c07e9b3a2"
 WORKER = "worker-token-86f04ab1c7de"
@@ -33,7 +40,7 @@ ECHO = {
 REGISTRATION = {"worker_id": "w", "runtime": "shell", "contracts": [{"task_name": "echo", "contract_version": "1.0.0"}]}
 
 
-def until(what, condition):
+def until(what: str, condition: Callable[[], T | None]) -> T:
     deadline, error = time.monotonic() + TIMEOUT, None
     while time.monotonic() < deadline:
         try:
@@ -45,11 +52,7 @@ def until(what, condition):
     raise AssertionError(f"timed out waiting for {what}") from error
 
 
-def flags(settings):
-    return [f"--{key.replace('_', '-')}={value}" for key, value in settings.items()]
-
-
-def orbit(*arguments, env=None, **settings):
+def orbit(*arguments: str | Path, env: Variables = None, **settings: object) -> subprocess.CompletedProcess[str]:
     command = [ORBIT, *arguments, *flags(settings)]
     return subprocess.run(
         command, env=ENVIRONMENT | (env or {}), capture_output=True, text=True, timeout=TIMEOUT, check=False
@@ -58,27 +61,29 @@ def orbit(*arguments, env=None, **settings):
 
 class Response(NamedTuple):
     status: int
-    headers: dict
+    headers: dict[str, str]
     text: str
 
-    def json(self):
+    def json(self) -> Any:
         return json.loads(self.text)
 
 
-def send(connection, path, body=None, token=None):
+def send(connection: HTTPConnection, path: str, body: object = None, token: str | None = None) -> None:
     headers = {"content-type": "application/json"} | ({"authorization": f"Bearer {token}"} if token else {})
     method, text = ("GET", None) if body is None else ("POST", json.dumps(body))
     connection.request(method, path, text, headers)
 
 
-def receive(connection):
+def receive(connection: HTTPConnection) -> Response:
     """The next response, without the headers that differ every time."""
     response = connection.getresponse()
     headers = {name: value for name, value in response.getheaders() if name not in ("date", "x-request-id")}
     return Response(response.status, headers, response.read().decode())
 
 
-def request(connection, path="/v1/workflows", body=None, token=None):
+def request(
+    connection: HTTPConnection, path: str = "/v1/workflows", body: object = None, token: str | None = None
+) -> Response:
     send(connection, path, body, token)
     return receive(connection)
 
@@ -86,63 +91,52 @@ def request(connection, path="/v1/workflows", body=None, token=None):
 class Sandbox(ExitStack):
     """A directory, a block of ports, and the processes and servers that use them."""
 
-    def __init__(self, directory):
+    def __init__(self, directory: Path) -> None:
         super().__init__()
-        self.directory, self.nodes = directory, []
-        self.port = self.reserve_ports()
+        self.directory = directory
+        self.nodes: list[Node] = []
+        self.port = reserve_ports(self)
 
-    def reserve_ports(self):
-        """The first of 100 ports, below the range that the kernel gives to outgoing connections."""
-        for first in range(16_000, 18_000, 100):
-            with suppress(OSError):
-                # No node uses the last port. Holding it keeps concurrent runs out of this block.
-                self.enter_context(socket.create_server((HOST, first + 99)))
-                for port in range(first, first + 99):
-                    socket.create_server((HOST, port)).close()
-                return first
-        raise RuntimeError("no block of free loopback ports between 16000 and 18000")
-
-    def write(self, name, text):
+    def write(self, name: str, text: str | bytes) -> Path:
         temporary = self.directory / "partial"
         temporary.write_bytes(text if isinstance(text, bytes) else text.encode())
         return temporary.replace(self.directory / name)
 
-    def log(self, name):
+    def log(self, name: str) -> str:
         return (self.directory / f"{name}.log").read_text(errors="replace")
 
-    def spawn(self, name, command, env=None):
-        with (self.directory / f"{name}.log").open("a") as log:
-            streams = {"stdin": subprocess.DEVNULL, "stdout": log, "stderr": log}
-            env = ENVIRONMENT | (env or {})
-            process = subprocess.Popen(command, cwd=self.directory, env=env, process_group=0, **streams)
+    def spawn(self, name: str, command: Command, env: Variables = None, stop: int = signal.SIGKILL) -> Process:
+        """Starts a process group, which gets the signal `stop` when the sandbox closes."""
+        log, env = self.directory / f"{name}.log", ENVIRONMENT | (env or {})
+        process = spawn(self, log, command, cwd=self.directory, env=env, stdin=subprocess.DEVNULL, process_group=0)
 
         @self.callback
-        def kill():
+        def stop_group() -> None:
             if process.poll() is None:
-                os.killpg(process.pid, signal.SIGKILL)
+                os.killpg(process.pid, stop)
                 process.wait()
 
         return process
 
-    def serve(self, server):
+    def serve(self, server: Server) -> Server:
         self.enter_context(server)
         threading.Thread(target=server.serve_forever, args=(0.05,), daemon=True).start()
         self.callback(server.shutdown)
         return server
 
-    def node(self):
+    def node(self) -> "Node":
         self.nodes.append(Node(self, len(self.nodes)))
         return self.nodes[-1]
 
-    def dev(self, **settings):
+    def dev(self, **settings: Any) -> "Node":
         return self.node().start("dev", **settings).ready()
 
-    def worker(self, **settings):
+    def worker(self, **settings: object) -> Process:
         return self.spawn("worker", [ORBIT, "worker", "exec", "--task=echo@1.0.0", *flags(settings), "--", "cat"])
 
 
 @contextmanager
-def open_sandbox(directory):
+def open_sandbox(directory: Path) -> Iterator[Sandbox]:
     """A sandbox for a pytest fixture."""
     with Sandbox(directory) as sandbox:
         yield sandbox
@@ -154,59 +148,63 @@ def open_sandbox(directory):
         shutil.rmtree(identity.parent, ignore_errors=True)
 
 
-class Node:
-    def __init__(self, sandbox, index):
-        self.sandbox, self.name = sandbox, f"node-{index}"
-        self.ports = {name: sandbox.port + 10 * index + offset for offset, name in enumerate(LISTENERS)}
+class Node(NodeProcess):
+    def __init__(self, sandbox: Sandbox, index: int) -> None:
+        super().__init__(f"node-{index}", zip(LISTENERS, itertools.count(sandbox.port + 10 * index)))
+        self.sandbox = sandbox
 
-    def address(self, listener="http"):
-        return f"{HOST}:{self.ports[listener]}"
-
-    def start(self, command="server", env=None, **settings):
-        own = {f"{name}_listen": self.address(name) for name in LISTENERS}
-        own |= {"node_name": self.name, "data_dir": self.name, "cluster_shards": 3}
+    def start(self, command: str = "server", env: Variables = None, **settings: object) -> Self:
+        own = self.listen_settings() | {"node_name": self.name, "data_dir": self.name, "cluster_shards": 3}
         self.process = self.sandbox.spawn(self.name, [ORBIT, command, *flags(own | settings)], env)
         return self
 
-    def ready(self):
-        def is_ready():
+    def ready(self) -> Self:
+        def is_ready() -> bool:
             assert self.process.poll() is None, self.log()
-            return self.call("/readyz", listener="health").status == 200
+            return self.is_ready(TIMEOUT)
 
         until(f"{self.name} to be ready", is_ready)
         return self
 
-    def init(self, **credentials):
+    def init(self, **credentials: Any) -> Self:
         until("init", lambda: self.call("/v1/cluster/init", {}, **credentials).status == 200)
         return self.ready()
 
-    def stop(self):
+    def stop(self) -> Self:
         self.process.terminate()
         assert self.process.wait(TIMEOUT) == 0
         return self
 
-    def kill(self):
-        self.process.kill()
-        self.process.wait()
+    def kill(self) -> Self:
+        kill(self.process)
         return self
 
-    def connect(self, tls=None, listener="http"):
+    def connect(self, tls: SSLContext | None = None, listener: str = "http") -> closing[HTTPConnection]:
         """A connection that fails, instead of reopening, once it is closed."""
-        kind, options = (HTTPSConnection, {"context": tls}) if tls else (HTTPConnection, {})
-        connection = kind(self.address(listener), timeout=TIMEOUT, **options)
+        address = self.address(listener)
+        connection = (
+            HTTPSConnection(address, timeout=TIMEOUT, context=tls) if tls else HTTPConnection(address, timeout=TIMEOUT)
+        )
         connection.connect()
         connection.auto_open = False
         return closing(connection)
 
-    def call(self, path="/v1/workflows", body=None, token=None, tls=None, listener="http"):
+    def call(
+        self,
+        path: str = "/v1/workflows",
+        body: object = None,
+        token: str | None = None,
+        tls: SSLContext | None = None,
+        listener: str = "http",
+    ) -> Response:
         with self.connect(tls, listener) as connection:
             return request(connection, path, body, token)
 
-    def log(self):
+    def log(self) -> str:
         return self.sandbox.log(self.name)
 
-    def await_log(self, *parts, count=1):
-        def lines():
+    def await_log(self, *parts: str, count: int = 1) -> None:
+        def lines() -> int:
             return sum(all(part in line for part in parts) for line in self.log().splitlines())
 
         until(f"{parts} in the log of {self.name}", lambda: lines() >= count)

@@ -1,0 +1,6 @@
+"""Starts real nodes for the Python tests and the long suites. Put `cluster-tests/python` on PYTHONPATH.
+
+- `process`: child processes, ports, and the flags and readiness of a node.
+- `sandbox`: nodes for pytest, with a clean environment and a client that returns every response.
+- `measured`: nodes for the long suites, with measurements and a client that raises on an error response.
+"""
