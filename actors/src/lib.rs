@@ -23,6 +23,7 @@
 //! - `storage`: keys, rows, indexes and queries; [`history`]: the encoding of events
 //! - `webhook`: the settings and expressions of webhooks
 //! - `schedule`: the rules of schedules, as a pure state machine; `limit`: the settings and keys of limits
+//! - `expression_cache`: the compiled expressions of limits and webhooks
 //! - `settings`, [`mod@format`], `failure`, [`api`], [`health`], [`disk`], `id`, `random`: shared types
 //! - `wire_format`: the encoding of forwarded reads; [`error`]: the errors that callers receive
 
@@ -45,6 +46,7 @@ pub mod engine;
 pub mod error;
 mod execution;
 mod explain;
+mod expression_cache;
 mod failure;
 pub mod format;
 #[cfg(any(test, feature = "fuzz"))]

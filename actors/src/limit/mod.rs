@@ -6,7 +6,6 @@ use std::cmp::Reverse;
 
 use orbit_wire::engine::{Capacity, LimitKey, LimitRecord};
 use workflow::decide::StartScope;
-use workflow::expression::Expression;
 use workflow::internal::working::Run;
 use workflow::value::{Payload, Value};
 
@@ -31,13 +30,11 @@ pub(crate) enum Target<'a> {
 pub(crate) struct Limit {
     pub(crate) name: String,
     pub(crate) record: LimitRecord,
-    key: Option<Result<Expression, String>>,
 }
 
 impl Limit {
     pub(crate) fn new(name: String, record: LimitRecord) -> Self {
-        let key = record.key.as_deref().map(|text| Expression::compile(text).map_err(|error| error.message));
-        Self { name, record, key }
+        Self { name, record }
     }
 
     pub(crate) fn applies_to(&self, target: Target<'_>) -> bool {
@@ -61,7 +58,7 @@ impl Limit {
 
     /// Evaluates the key for a task's or run's input. A value other than a string counts as its JSON text.
     pub(crate) fn key_of(&self, run: &Run, input: Option<&Payload>) -> Result<String, String> {
-        let Some(expression) = &self.key else { return Ok(String::new()) };
+        let Some(text) = &self.record.key else { return Ok(String::new()) };
         let head = &run.state().head;
         let scope = StartScope {
             input: input.map_or(Value::Null, Payload::value),
@@ -72,7 +69,7 @@ impl Limit {
             parent_id: head.parent.as_ref().map(|parent| parent.execution_id.as_str()),
             definition: run.definition(),
         };
-        let key = match expression.as_ref()?.evaluate(&scope) {
+        let key = match crate::expression_cache::compiled(text)?.evaluate(&scope) {
             Err(error) => return Err(error.message.chars().take(KEY_ERROR_CHARS_MAX).collect()),
             Ok(Value::Null) => return Err("the key is null".to_owned()),
             Ok(value) => value.as_str().map_or_else(|| value.to_json(), str::to_owned),
@@ -88,7 +85,7 @@ impl Limit {
     /// rules out deadlocks.
     fn order(&self) -> impl Ord + '_ {
         let prefix = self.record.task.as_deref().and_then(|task| task.strip_suffix('*'));
-        (self.key.is_none(), prefix.map(|prefix| Reverse(prefix.len())), &self.name)
+        (self.record.key.is_none(), prefix.map(|prefix| Reverse(prefix.len())), &self.name)
     }
 }
 

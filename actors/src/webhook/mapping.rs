@@ -1,5 +1,7 @@
 //! The expressions that turn an authenticated request into a start or a signal.
 
+use std::sync::Arc;
+
 use orbit_wire::api::WebhookSettings;
 use workflow::expression::{EvalError, Expression};
 use workflow::internal::{CORRELATION_KEY_BYTES_MAX, PayloadScope};
@@ -69,7 +71,7 @@ impl Mapping {
     /// Returns `None` if the request is filtered out.
     pub(crate) fn apply(&self, request: &WebhookRequest) -> Result<Option<Delivery>> {
         let scope = PayloadScope::new(&[("body", &request.body), ("headers", &request.headers)]);
-        let passes = |filter: &Field| scope.condition(&filter.expression).map_err(|error| filter.error(&error));
+        let passes = |filter: &Field| scope.condition(&*filter.expression()?).map_err(|error| filter.error(&error));
         if request.is_ping || !self.filter.as_ref().map_or(Ok(true), passes)? {
             return Ok(None);
         }
@@ -97,7 +99,7 @@ impl Mapping {
 #[derive(Debug)]
 struct Field {
     name: &'static str,
-    expression: Expression,
+    text: String,
     /// The literal header names in the expression, in lower case.
     headers: Vec<String>,
 }
@@ -112,11 +114,15 @@ impl Field {
         if let Some(variable) = expression.references().variables.keys().find(is_unknown) {
             return Err(invalid(format!("reads `{variable:.100}`; use `body` or `headers`, as in body.id")));
         }
-        Ok(Self { name, expression, headers })
+        Ok(Self { name, text, headers })
+    }
+
+    fn expression(&self) -> Result<Arc<Expression>> {
+        crate::expression_cache::compiled(&self.text).map_err(|message| self.error(&EvalError::new(message)))
     }
 
     fn value(&self, scope: &PayloadScope) -> Result<Payload> {
-        scope.evaluate(&self.expression).map_err(|error| self.error(&error))
+        scope.evaluate(&*self.expression()?).map_err(|error| self.error(&error))
     }
 
     /// The value as an id or key.

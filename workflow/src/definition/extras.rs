@@ -12,9 +12,6 @@ use crate::value::estimated_bytes;
 
 /// Memory of a definition without content.
 const DEFINITION_BYTES: usize = 8 << 10;
-/// Memory of a compiled expression, and of each byte of its text.
-const EXPRESSION_BYTES: usize = 1 << 10;
-const EXPRESSION_TEXT_BYTES: usize = 48;
 
 /// The companion of a [`Definition`]. It holds every document field that was added after that struct was released.
 ///
@@ -93,10 +90,7 @@ impl LoadedDefinition {
         for contract in of_tasks.chain([input, output]).flatten().chain(signals.values()) {
             footprint.include(contract.footprint());
         }
-        let mut add = |expression: &Expression| {
-            footprint.own_bytes += EXPRESSION_BYTES + expression.text().len() * EXPRESSION_TEXT_BYTES;
-            footprint.add_patterns(expression.literal_patterns());
-        };
+        let mut add = |expression: &Expression| footprint.include(&Footprint::of_expression(expression));
         self.definition.each_expression(&mut add);
         let keys = self.extras.steps.iter().flat_map(|step| &step.correlation_key);
         keys.flat_map(Template::expressions).for_each(|(_, expression)| add(expression));
