@@ -5,7 +5,7 @@ use orbit_raft::{Applied, ProposeError, ReadError};
 use serde_json::json;
 use workflow::command::Refusal;
 use workflow::contract::ValueFault;
-use workflow::internal::working::CommandError;
+use workflow::internal::working::{Batch, CommandError};
 
 use crate::error::{Code, Error};
 
@@ -98,6 +98,12 @@ pub(crate) fn of_command(error: CommandError) -> Error {
     match error {
         CommandError::Released(refusal) => of_refusal(&refusal),
     }
+}
+
+/// The error with which a start would fail, given a trial of its first batch.
+pub(crate) fn check_trial_start(trial: Result<Batch, Refusal>) -> Result<(), Error> {
+    let first = trial.map_err(|refusal| of_refusal(&refusal))?;
+    workflow::internal::check_creation(&first).map_err(|error| Error::new(Code::PayloadTooLarge, error.message))
 }
 
 /// Converts a workflow's refusal of a command into the caller's error.

@@ -151,3 +151,76 @@ fn event_that_can_never_be_committed_is_reported_everywhere_and_logged_once() {
     eventually("no finding", || node.cli("admin check").ok());
     assert_eq!(node.log().matches("cannot be committed").count(), 1);
 }
+
+const RELAY: &str = r#"
+name: w
+version: 1.0.0
+signals: {go: {}}
+steps:
+  - {id: go, when: execution.run == 1, await: {signal: go}}
+  - {id: again, after: [go], when: execution.run == 1, continue_as_new: {input: "${steps.go.output}"}}
+"#;
+const COPIES: &str = "attributes: {a: {type: string, value: input.text}, b: {type: string, value: input.text}}";
+
+#[test]
+fn next_input_that_does_not_fit_beside_its_attributes_fails_the_step() {
+    for (bytes, code) in [(1_800_000, json!("PAYLOAD_TOO_LARGE")), (1_677_000, Value::Null)] {
+        let node = started(&format!("{RELAY}{COPIES}"), &json!({"text": "short"}));
+        signal(&node, "go", 0, bytes);
+        assert_eq!(ended(&node)["error"]["code"], code);
+    }
+}
+
+#[test]
+fn version_whose_attributes_do_not_fit_is_refused_for_the_next_run() {
+    let node = started(RELAY, &json!({}));
+    node.deploy(&format!("{RELAY}{COPIES}").replace("1.0.0", "2.0.0"));
+    node.cli("migrate e --to 2.0.0 --at-next-run").unwrap();
+    signal(&node, "go", 0, 1_800_000);
+    assert_eq!(ended(&node)["status"], "COMPLETED");
+    let refusal = node.cli("rerun e --from go --version 2.0.0 --dry-run").unwrap_err();
+    assert!(refusal.contains("attributes"), "{refusal}");
+}
+
+/// Each input takes about 70 MiB once it is parsed, and stays parsed while its execution collects signals.
+#[test]
+fn executions_with_inputs_of_small_objects_take_turns_in_memory() {
+    let node = NodeProcess::dev("ORBIT_CLUSTER_SHARDS=16");
+    let steps = "[{id: go, await: {signal: go}}, \
+        {id: more, after: [go], when: size(input.list) > 0, await: {signal: go, until: 'false'}}]";
+    node.deploy(&format!("{{name: w, version: 1.0.0, signals: {{go: {{}}}}, steps: {steps}}}"));
+    let input = json!({"list": vec![json!({"a": 1}); 120_000]});
+    let ids = (0..32).map(|number| format!("e{number}"));
+    ids.clone().for_each(|id| post(&node, "executions", &json!({"workflow": "w", "execution_id": id, "input": input})));
+    let wake = |id: String| post(&node, &format!("executions/{id}/signals/go"), &json!({}));
+    std::thread::scope(|scope| ids.for_each(|id| drop(scope.spawn(move || wake(id)))));
+    assert!(node.peak_mib() < 1_500, "{} MiB", node.peak_mib());
+}
+
+/// With an id of 34 bytes, the items just fit in one event.
+#[test]
+fn largest_fan_out_begins_whatever_the_length_of_the_id() {
+    let steps = "[{id: all, for: {each: range(100000), concurrency: 1}, await: {signal: go}}]";
+    let node = started(&format!("{{name: w, version: 1.0.0, signals: {{go: {{}}}}, steps: {steps}}}"), &json!({}));
+    for (id, events) in [(34, 1), (35, 2), (200, 4)].map(|(bytes, events)| ("x".repeat(bytes), events)) {
+        post(&node, "executions", &json!({"workflow": "w", "execution_id": id}));
+        let history = eventually("the first element", || {
+            node.cli(&format!("history {id}")).ok().filter(|text| text.contains("all[0]"))
+        });
+        assert_eq!(history.matches("StepFanOut").count(), events, "{history}");
+    }
+}
+
+#[test]
+fn compensation_begins_although_its_rows_exceed_a_log_entry() {
+    let (id, step) = ("x".repeat(200), "s".repeat(60));
+    let undone = format!(
+        "{{id: {step}, for: {{each: range(12000)}}, steps: [{{id: a, compute: '1'}}], compensate: {{task: undo}}}}"
+    );
+    let inner = format!("{{id: {step}2, steps: [{{id: {step}3, steps: [{undone}]}}]}}");
+    let steps = format!("[{inner}, {{id: fails, after: [{step}2], compute: 1 / 0}}]");
+    let node = NodeProcess::dev("");
+    node.deploy(&format!("{{name: w, version: 1.0.0, tasks: {{undo: {{version: 1.0.0}}}}, steps: {steps}}}"));
+    post(&node, "executions", &json!({"workflow": "w", "execution_id": id}));
+    eventually("a compensation", || node.cli("queues").ok().filter(|queues| queues.contains("undo")));
+}

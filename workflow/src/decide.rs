@@ -45,6 +45,7 @@ mod revise;
 mod root;
 mod scope;
 mod step;
+mod stored_size;
 mod undo;
 mod undo_list;
 mod undo_order;

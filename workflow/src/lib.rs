@@ -10,7 +10,7 @@
 //! - [`expression`]: the expressions and templates of a document
 //! - [`contract`]: JSON Schemas of inputs and outputs
 //! - [`definition`]: a validated, compiled workflow
-//! - `footprint`: the estimated memory of a definition
+//! - `footprint`: the estimated memory of a definition; `size_limit`: the size limits of a run
 //! - [`document`]: the compiler from YAML or JSON to a definition
 //! - [`key`]: keys of units and timers, and idempotency keys
 //! - [`event`]: the events of a history
@@ -53,6 +53,7 @@ pub mod replay;
 mod rerun;
 mod retry_after;
 mod rfc3339;
+mod size_limit;
 pub mod state;
 mod stop;
 pub mod value;

@@ -9,6 +9,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use crate::command::next_run::check_creation;
 use crate::definition::Kind;
 use crate::event::Seq;
 use crate::key::ROOT;
@@ -164,5 +165,5 @@ pub fn check_next_run(ended: &Run, definition: &Arc<LoadedDefinition>) -> Result
     }
     let mut trial = Run::new(Arc::clone(definition), ended.execution_id());
     let begun = trial.begin(ended.state().head.updated_at_ms, StartRun::next_run(ended.state()));
-    begun.map(drop).map_err(|refusal| refusal.to_string())
+    check_creation(&begun.map_err(|refusal| refusal.to_string())?).map_err(|error| error.message)
 }

@@ -17,7 +17,7 @@ use workflow::internal::working::{Run, StartRun};
 use super::EngineCore;
 use super::update::update_with_retry;
 use crate::error::{Code, Error, Result};
-use crate::failure::of_refusal;
+use crate::failure::check_trial_start;
 use crate::format;
 use crate::routing::ShardClient;
 use crate::schedule::settings::{self, Desired};
@@ -194,7 +194,7 @@ impl EngineCore {
         let begin = move || {
             let (mut run, start) = (Run::new(definition, &*id), command::Start::with_input(settings::payload(&input)?));
             let begun = run.begin(now_ms, StartRun::new(command::Start { schedule: Some((id, now_ms)), ..start }));
-            begun.map(drop).map_err(|refusal| of_refusal(&refusal))
+            check_trial_start(begun)
         };
         self.compile_within_budget(bytes, begin).await?
     }

@@ -20,18 +20,20 @@ const ID: &str = concat!(
 async fn wide(format: u32, concurrency: Option<u32>) -> Cluster {
     let mut settings = settings(1);
     settings.knows.format = format;
-    let cluster = cluster(1, settings, scaled(COMMIT_BYTES)).await;
+    let mut cluster = cluster(1, settings, Default::default()).await;
     let node = cluster.node(1);
     if concurrency.is_some() {
         let settings = Some(LimitSettings { task: Some("work".into()), concurrency, ..Default::default() });
         node.set_limit(&SetLimitRequest { name: "few".into(), settings, ..Default::default() }).await.unwrap();
     }
     let each = |id, body| format!("{{id: {id}, for: {{each: range({ELEMENTS})}}, {body}}}");
-    let steps = [each("tasks", "task: work"), each("naps", "sleep: 1d")].join(", ");
-    deploy(node, &format!("{{name: wide, version: 1.0.0, steps: [{steps}]}}")).await;
+    let steps = [each("tasks", "task: work"), each("naps", "steps: [{id: nap, sleep: 1d}]")].join(", ");
+    deploy(node, &format!("{{name: wide, version: 1.0.0, tasks: {{work: {{version: 1.0.0}}}}, steps: [{steps}]}}"))
+        .await;
     begin(node, start("wide", ID, "{}")).await;
     let timers = async || events(node, ID).await.iter().filter(|line| line.starts_with("TimerStarted")).count();
     eventually("all timers", async || (timers().await == ELEMENTS).then_some(())).await;
+    restart(&mut cluster, scaled(COMMIT_BYTES)).await;
     cluster
 }
 

@@ -5,6 +5,7 @@ use orbit_actors::engine::Settings;
 use orbit_actors::internal::ProgressOptions;
 use orbit_actors::recovery::Recovery;
 use orbit_raft::state_store::key::slot_of;
+use orbit_wire::api::CreateScheduleRequest;
 use uuid::Uuid;
 
 use super::{cluster, findings, impatient, output, problem, restart, scaled, signal};
@@ -100,7 +101,10 @@ async fn quorum_recovery_keeps_overtaken_messages() {
 async fn receiver_that_cannot_commit_is_reported_and_overtaken_and_later_gets_each_message_once() {
     let (mut cluster, other) = overtaken(3).await;
     for node in (1..=3).map(|number| cluster.node(number)) {
-        assert_eq!(problem(node, "sender-2", "stalled").await, "Stalled: its message to faulty cannot be delivered");
+        assert_eq!(
+            problem(node, "sender-2", "stalled").await,
+            "No progress: its message to faulty cannot be delivered"
+        );
         let found = eventually("two findings", async || Some(findings(node).await).filter(|all| all.len() == 2)).await;
         assert!(found[0].starts_with("cause faulty: its next event cannot be committed"), "{found:?}");
         assert!(found[1].starts_with("cause sender-2: "), "{found:?}");
@@ -136,7 +140,10 @@ async fn overdue_timer_and_refused_result_are_reported_until_their_cause_is_gone
     signal(node, "nap", "go", 0, 0).await;
     cluster.disk(1, 99);
     let message = problem(node, "nap", "stalled").await;
-    assert!(message.starts_with("Stalled: the timer of naps") && message.ends_with("the disk is full"), "{message}");
+    assert!(
+        message.starts_with("No progress: the timer of naps") && message.ends_with("the disk is full"),
+        "{message}"
+    );
     assert!(node.explain("nap", None, |_| true).await.unwrap().message.starts_with("The execution is stalled"));
     let result = Complete { token: task.token.clone(), output: json("1"), ..Complete::default() };
     let resend = async { while node.complete(result.clone()).await.is_err() {} };
@@ -169,5 +176,21 @@ async fn cancel_reaches_more_children_than_one_commit_can_stop_also_across_a_res
     restart(&mut cluster, scaled(5_000)).await;
     assert_eq!(end(cluster.node(1), &ids[0].0).await, "CANCELLED");
     active(cluster.node(1), 0).await;
+    cluster.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn overdue_schedule_is_reported_until_it_fires() {
+    let cluster = cluster(1, settings(1), impatient(ProgressOptions::default())).await;
+    let node = cluster.node(1);
+    deploy(node, WORKFLOWS).await;
+    let (schedule_id, workflow, interval) = ("s".to_owned(), "job".to_owned(), Some("5s".to_owned()));
+    let schedule = CreateScheduleRequest { schedule_id, workflow, interval, ..Default::default() };
+    node.create_schedule(schedule, &|_| true).await.unwrap();
+    cluster.disk(1, 92);
+    tokio::time::sleep(std::time::Duration::from_secs(10)).await;
+    assert_eq!(findings(node).await, ["cause schedule/s: its next occurrence is overdue, and the disk is full"]);
+    cluster.disk(1, 0);
+    eventually("no finding", async || findings(node).await.is_empty().then_some(())).await;
     cluster.end().await;
 }

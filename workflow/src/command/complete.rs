@@ -7,6 +7,7 @@ use super::result::digest;
 use super::{Command, CommandContext, Refusal, ResultAnswer, Token};
 use crate::event::{ResultKind, TaskError};
 use crate::key::Key;
+use crate::size_limit::SizeLimit;
 use crate::state::{Unit, Work};
 use crate::value::Payload;
 use crate::working::StepSucceeded;
@@ -56,7 +57,7 @@ impl CommandContext<'_> {
     fn accept_output(&self, key: &Key, unit: &Unit, output: Payload) -> Result<Payload, TaskError> {
         let Some(Work::Task(queue)) = &unit.work else { return Ok(output) };
         let most = self.limits().output_bytes_max;
-        if output.len() > most {
+        if SizeLimit::TaskOutput.is_exceeded(output.len() as u64, most as u64) {
             let message = format!("the output has {} bytes, at most {most} are taken", output.len());
             return Err(TaskError::permanent("PAYLOAD_TOO_LARGE", message));
         }

@@ -12,12 +12,10 @@ use crate::contract::ValueFault;
 use crate::decide::{EVENT_BYTES_MAX, violation};
 use crate::delay::waits_to_start;
 use crate::event::TaskError;
+use crate::size_limit::SizeLimit;
 use crate::state::Execution;
-use crate::value::Payload;
-use crate::working::{Batch, Facts, LoadedDefinition, Run, StartRun, WorkflowCreated, WorkflowStarted};
-
-/// Maximum size of a run's attributes, which its first commit stores twice.
-const ATTRIBUTE_BYTES_MAX: usize = EVENT_BYTES_MAX / 2;
+use crate::value::{Payload, Value};
+use crate::working::{Batch, Event, Facts, LoadedDefinition, Run, StartRun, WorkflowCreated, WorkflowStarted};
 
 /// A lookup of the definition that is chosen for the next run. It returns `None` if that is not known now.
 pub(crate) struct NextDefinition(Box<dyn Fn() -> Option<Arc<LoadedDefinition>> + Send + Sync>);
@@ -33,10 +31,7 @@ pub(crate) fn check(facts: &Facts<'_>, next: Option<&NextDefinition>, input: &Pa
     let invalid = |faults: Vec<ValueFault>| violation("INPUT_CONTRACT_VIOLATION", "the next input", &faults);
     let check_attributes = |facts: &Facts<'_>, input: &Payload| {
         let (values, faults) = Start::after(&facts.state.head).attributes(facts, input, None);
-        if values.values().filter_map(|value| value.as_str()).map(str::len).sum::<usize>() > ATTRIBUTE_BYTES_MAX {
-            let message = format!("the attributes of the next run exceed {ATTRIBUTE_BYTES_MAX} bytes");
-            return Err(TaskError::permanent("PAYLOAD_TOO_LARGE", message));
-        }
+        check_size(input, values.values())?;
         if faults.is_empty() { Ok(()) } else { Err(invalid(faults)) }
     };
     if facts.definition.input.is_none() {
@@ -50,6 +45,28 @@ pub(crate) fn check(facts: &Facts<'_>, next: Option<&NextDefinition>, input: &Pa
         Err(_) if next.is_some_and(|next| next.0().is_none_or(accepts)) => Ok(()),
         checked => checked,
     }
+}
+
+/// Checks that a log entry can hold the creation of a run, given its first batch.
+///
+/// # Errors
+/// `PAYLOAD_TOO_LARGE`.
+pub fn check_creation(first: &Batch) -> Result<(), TaskError> {
+    match first.events.first().map(|recorded| &recorded.event) {
+        Some(Event::WorkflowCreated(created)) => check_size(&created.input, created.attributes.values()),
+        _ => Ok(()),
+    }
+}
+
+/// A run's first commit stores its input, and its attributes both as text and as JSON.
+fn check_size<'v>(input: &Payload, attributes: impl Iterator<Item = &'v Value>) -> Result<(), TaskError> {
+    let bytes =
+        input.len() + attributes.filter_map(|value| Some(value.as_str()?.len() + value.to_json().len())).sum::<usize>();
+    if SizeLimit::Creation.is_exceeded(bytes as u64, EVENT_BYTES_MAX as u64) {
+        let message = format!("the run's input and two copies of its attributes exceed {EVENT_BYTES_MAX} bytes");
+        return Err(TaskError::permanent("PAYLOAD_TOO_LARGE", message));
+    }
+    Ok(())
 }
 
 /// True if a run is still receiving the signals of the run before it. It reads only the head row.

@@ -6,6 +6,7 @@ use crate::contract::ValueFault;
 use crate::definition::correlation::is_keyed_signal;
 use crate::event::{CloseReason, Seq};
 use crate::key::ROOT;
+use crate::size_limit::SizeLimit;
 use crate::value::Payload;
 use crate::working::{LoadedDefinition, SignalReceived};
 
@@ -72,7 +73,7 @@ impl Command for SendSignal {
             return Err(Refusal::Finished);
         }
         let payload = contract.accept(self.payload).map_err(Refusal::InvalidSignal)?;
-        if state.head.unconsumed_signals >= SIGNALS_MAX {
+        if SizeLimit::Signals.is_exceeded(state.head.unconsumed_signals + 1, SIGNALS_MAX) {
             return Err(Refusal::SignalBufferFull);
         }
         let accepted = Accepted { run: state.head.run, seq: state.head.seq + 1 };

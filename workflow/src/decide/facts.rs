@@ -5,6 +5,7 @@ use crate::definition::{Block, Compensate, Definition, DurationSpec, Kind, Step}
 use crate::event::TaskError;
 use crate::expression::{Expression, Template};
 use crate::key;
+use crate::size_limit::SizeLimit;
 use crate::state::{Execution, Unit};
 use crate::value::{Payload, Value};
 use crate::working::{LoadedDefinition, NewerTables, RunState};
@@ -170,7 +171,7 @@ impl<'a> Facts<'a> {
 
 /// Fails if a payload exceeds the size limit.
 pub(crate) fn bounded(payload: Payload) -> Result<Payload, TaskError> {
-    if payload.len() > super::PAYLOAD_BYTES_MAX {
+    if SizeLimit::Payload.is_exceeded(payload.len() as u64, super::PAYLOAD_BYTES_MAX as u64) {
         let message = format!("{} bytes, at most {} are kept", payload.len(), super::PAYLOAD_BYTES_MAX);
         return Err(TaskError::permanent("PAYLOAD_TOO_LARGE", message));
     }

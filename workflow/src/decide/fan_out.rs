@@ -3,7 +3,7 @@
 
 use super::events::{closing_failed, closing_with_output, succeeded};
 use super::position::Node;
-use super::{CHUNK_BYTES_MAX, Walk, WalkResult, next};
+use super::{CHUNK_BYTES_MAX, Walk, WalkResult, next, stored_size};
 use crate::definition::{ForEach, Step};
 use crate::event::{CloseReason, TaskError};
 use crate::key::{self, Key};
@@ -127,6 +127,7 @@ impl Walk<'_> {
             chunk.push(item);
         }
         self.restore_digits(&mut chunk, [&for_each.each], &scope)?;
+        stored_size::fit_items(self.facts.execution_id, key, have.unwrap_or(0), &mut chunk);
         let more = have.unwrap_or(0) + chunk.len() < items.len();
         let (mut concurrency, mut max_failures) = (None, None);
         if have.unwrap_or(0) == 0 {

@@ -8,6 +8,7 @@ use super::{PAYLOAD_BYTES_MAX, Walk};
 use crate::contract::{Contract, Limits, ValueFault};
 use crate::event::TaskError;
 use crate::expression::{Expression, Host, Template};
+use crate::size_limit::SizeLimit;
 use crate::value::{Digits, Payload, Source, Strings, Value, has_large_double};
 
 /// The work charged for looking up large doubles in one payload.
@@ -106,7 +107,7 @@ impl Walk<'_> {
         for result in results {
             *result = digits.restore(result).map_err(TaskError::expression)?;
             bytes += result.len();
-            if bytes > PAYLOAD_BYTES_MAX {
+            if SizeLimit::Payload.is_exceeded(bytes as u64, PAYLOAD_BYTES_MAX as u64) {
                 let message = format!("the value exceeds {PAYLOAD_BYTES_MAX} bytes");
                 return Err(TaskError::permanent("PAYLOAD_TOO_LARGE", message));
             }

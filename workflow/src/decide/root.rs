@@ -5,6 +5,7 @@ use super::position::Node;
 use super::{Outcome, Walk, WalkResult, next};
 use crate::event::{CloseReason, TaskError};
 use crate::key::ROOT;
+use crate::size_limit::SizeLimit;
 use crate::value::Payload;
 use crate::working::{
     Event, WorkflowCancelled, WorkflowCompleted, WorkflowContinuedAsNew, WorkflowFailed, WorkflowTimedOut,
@@ -37,7 +38,8 @@ impl Walk<'_> {
 
     fn history_is_full(&self) -> bool {
         let (head, limits) = (&self.state.head, self.limits);
-        head.seq >= limits.history_events_max || head.history_bytes >= limits.history_bytes_max
+        SizeLimit::HistoryEvents.is_exceeded(head.seq.saturating_add(1), limits.history_events_max)
+            || SizeLimit::HistoryBytes.is_exceeded(head.history_bytes.saturating_add(1), limits.history_bytes_max)
     }
 
     /// Ends the run: runs the end handlers, then emits the terminal event.

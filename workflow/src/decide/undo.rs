@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use super::attempts::{Action, Attempts};
 use super::close::CloseProgress;
 use super::events::succeeded;
-use super::{CHUNK_BYTES_MAX, Walk, WalkResult, next};
+use super::{CHUNK_BYTES_MAX, Walk, WalkResult, next, stored_size};
 use crate::definition::Compensate;
 use crate::event::TaskError;
 use crate::key::{self, COMPENSATE, Key};
@@ -138,6 +138,7 @@ impl Walk<'_> {
         if steps.is_empty() {
             return Ok(());
         }
+        more |= stored_size::fit_compensations(self.facts.execution_id, top, have, &mut steps);
         next(CompensationStarted { step: Key::from(top), reason: closing.reason, steps, more })
     }
 

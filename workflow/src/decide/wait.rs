@@ -8,6 +8,7 @@ use super::{EVENT_BYTES_MAX, Walk, WalkResult, next};
 use crate::definition::{Await, OnExpiry};
 use crate::event::TaskError;
 use crate::key::Key;
+use crate::size_limit::SizeLimit;
 use crate::state::{ConsumedSignal, Unit};
 use crate::value::{DEPTH_MAX, Payload, Value};
 use crate::working::SignalConsumed;
@@ -70,7 +71,7 @@ impl Walk<'_> {
         let (mut items, mut bytes) = (Vec::new(), 1);
         for item in unit.taken.iter().map(|taken| self.listed(taken, wait)) {
             bytes += item.len() + 1;
-            if bytes > EVENT_BYTES_MAX {
+            if SizeLimit::AwaitOutput.is_exceeded(bytes as u64, EVENT_BYTES_MAX as u64) {
                 let message = format!("the collected signals exceed {EVENT_BYTES_MAX} bytes");
                 return Err(TaskError::permanent("PAYLOAD_TOO_LARGE", message));
             }

@@ -10,7 +10,7 @@ use workflow::value::Payload;
 
 use super::{prepare_copy, target_definition, with_copy};
 use crate::error::{Code, Error, Result};
-use crate::failure::of_refusal;
+use crate::failure::check_trial_start;
 use crate::routing::{LocalReplica, ShardRead};
 use crate::storage::read::history::WireEvent;
 
@@ -52,7 +52,7 @@ impl ShardRead for PlanRerun {
             let input = head.input.clone().unwrap_or_default();
             let trial = Run::new(definition, &self.new_id)
                 .begin(replica.now_ms(), StartRun::new(Start::with_input(input.clone())));
-            trial.map_err(|refusal| of_refusal(&refusal))?;
+            check_trial_start(trial)?;
             let events = plan.events.into_iter().map(|event| WireEvent(Recorded { seq: 1, timestamp_ms: 0, event }));
             Ok(RerunSource {
                 run: head.run,
