@@ -5,12 +5,13 @@ use std::time::Duration;
 use orbit_actors::api::{Complete, ListExecutions};
 use proptest::prelude::Rng;
 use proptest::test_runner::{RngAlgorithm, TestRng};
-use random_documents::Tape;
+use random_documents::{Tape, sizes};
 use serde_json::Value;
 use workflow::document::Format;
+use workflow::internal::SizeLimit;
 
 use super::{cluster, findings, scaled, signal_request};
-use crate::support::{Node, deploy, eventually, json, register, retry, settings, start};
+use crate::support::{Node, begin, deploy, eventually, is_paused, json, register, retry, settings, start};
 
 const DOCUMENTS: usize = 30;
 
@@ -34,10 +35,11 @@ fn shorten(value: &mut Value) {
 }
 
 async fn work(node: &Node) {
-    let session = register(node, "w", &["work", "undo", "strict"]).await.worker_session_id;
+    let session = register(node, "w", &["work", "undo", "strict", "do.step"]).await.worker_session_id;
     loop {
         for task in node.poll(&session, 10, Duration::from_millis(200)).await.unwrap_or_default() {
             let output = json(&format!(r#"{{"n":1,"text":"{}"}}"#, "x".repeat(task.step_id.len() % 5 * 300)));
+            let output = if task.task_name == "do.step" { task.input } else { output };
             let result = Complete { token: task.token, output, ..Complete::default() };
             // An execution that is set aside refuses its results.
             let _ = retry("a result", || node.complete(result.clone())).await;
@@ -111,4 +113,27 @@ async fn no_execution_is_set_aside_while_each_event_fits() {
 async fn executions_with_an_event_that_does_not_fit_are_reported() {
     let (ended, set_aside) = run(2, 2_000).await;
     assert!(ended > 0 && set_aside > 0, "{ended} ended, {set_aside} set aside");
+}
+
+#[tokio::test(start_paused = true)]
+async fn executions_end_whichever_size_limits_they_reach() {
+    const EXECUTIONS: usize = 140;
+    // The limits are scaled for one thread.
+    if is_paused() {
+        SizeLimit::scale_down();
+    }
+    let cluster = cluster(1, settings(2), scaled(if is_paused() { 10_000 } else { 100_000 })).await;
+    let (node, mut random) = (cluster.node(1), TestRng::from_seed(RngAlgorithm::ChaCha, &[3; 32]));
+    deploy(node, sizes::DOCUMENT).await;
+    for number in 0..EXECUTIONS {
+        let input = sizes::input(number, &mut Tape::new((0..8).map(|_| random.next_u32()).collect()));
+        begin(node, start("case-sizes", &format!("sizes-{number}"), &input.to_string())).await;
+    }
+    tokio::select! {
+        () = work(node) => unreachable!(),
+        () = async { assert_eq!(settle(node).await, EXECUTIONS); start_all(node, 3).await; settle(node).await; } => {}
+    }
+    assert_eq!((SizeLimit::restore(), node.broken_executions()), (Vec::new(), 0));
+    assert_eq!(findings(node).await, [""; 0]);
+    cluster.end().await;
 }

@@ -76,6 +76,7 @@ thread_local! {
 static REAL_RUNTIME: LazyLock<Option<Runtime>> =
     LazyLock::new(|| std::env::var_os("ORBIT_REAL_TIME").map(|_| Runtime::new().unwrap()));
 
+#[allow(clippy::disallowed_methods, reason = "it compares the clock of the runtime with the real one")]
 fn starts_paused() -> bool {
     let (before, real) = (Instant::now(), std::time::Instant::now());
     while real.elapsed().is_zero() {}

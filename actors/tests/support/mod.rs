@@ -18,6 +18,7 @@ pub mod nodes;
 pub mod wires;
 
 use environment::Launch;
+pub use environment::is_paused;
 
 pub type Node = orbit_actors::internal::EngineCore;
 

@@ -61,6 +61,9 @@ pub struct Plan {
     /// A limit for the commits of executions, so low that the load reaches it.
     #[serde(default)]
     pub commit_bytes_max: Option<usize>,
+    /// Scales the size limits of runs down, and adds a workload that must reach each.
+    #[serde(default)]
+    pub small_sizes: bool,
     /// The placement of replicas.
     #[serde(default)]
     pub placement: PlacementPlan,

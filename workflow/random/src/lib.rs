@@ -5,6 +5,8 @@
 
 mod document;
 pub mod schema;
+#[doc(hidden)]
+pub mod sizes;
 mod tape;
 
 pub use document::{compensate, frame, random};

@@ -34,6 +34,8 @@ pub mod migrations;
 pub mod random;
 mod retrying_client;
 pub mod schedules;
+#[doc(hidden)]
+pub mod sizes;
 pub mod workload;
 
 pub use retrying_client::{Response, RetryingClient};

@@ -13,7 +13,7 @@ use std::time::Duration;
 use orbit_cluster_tests::history::TaskToken;
 use orbit_cluster_tests::{History, race};
 use orbit_harness::load::{
-    RetryingClient, Shared, callbacks, caller, contest, limits, migrations, random, schedules, workload,
+    RetryingClient, Shared, callbacks, caller, contest, limits, migrations, random, schedules, sizes, workload,
 };
 use orbit_harness::{Job, Recorder, Worker};
 use rand::SeedableRng;
@@ -21,6 +21,7 @@ use rand::rngs::SmallRng;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
+use workflow::internal::SizeLimit;
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::Plan;
@@ -268,6 +269,10 @@ fn start_callers(state: &RunState, plan: &Plan) -> JoinSet<()> {
     if plan.callbacks {
         callers.spawn(callbacks::run(Arc::clone(&state.shared), SmallRng::seed_from_u64(plan.seed), plan.skew_ms()));
     }
+    for number in (0..sizes::CALLERS).filter(|_| plan.small_sizes) {
+        let rng = SmallRng::seed_from_u64(plan.seed ^ (number as u64) << 32);
+        callers.spawn(sizes::run(Arc::clone(&state.shared), number, rng));
+    }
     if plan.has_remote_shards() {
         callers.spawn(reader::run(Arc::clone(&state.shared)));
     }
@@ -290,11 +295,17 @@ async fn judge(state: Arc<RunState>, plan: Plan) -> turmoil::Result {
     if plan.callbacks {
         callbacks::prepare(&state.shared).await;
     }
+    if plan.small_sizes {
+        SizeLimit::scale_down();
+        RetryingClient::of(&state.shared, 0).deploy(sizes::DOCUMENT).await;
+    }
     state.phase.send_replace(Phase::Ready);
     let mut callers = start_callers(&state, &plan);
     // The wait cannot fail, because `RunState` owns the sender.
     let _ = state.phase.subscribe().wait_for(|phase| *phase == Phase::Healed).await;
-    let late = match timeout(ENDS_WITHIN, state.end(&mut callers)).await {
+    let ended = timeout(ENDS_WITHIN, state.end(&mut callers)).await;
+    let missed_limits = SizeLimit::restore();
+    let late = match ended {
         Ok(()) => state.serves().await,
         Err(_) => state.unfinished_work().await,
     };
@@ -312,6 +323,7 @@ async fn judge(state: Arc<RunState>, plan: Plan) -> turmoil::Result {
         faults.extend(state.finish_backups().await);
     }
     faults.extend(measurement.iter_mut().flat_map(|it| it.add_latencies(&histories, &lock(&state.arrivals))));
+    faults.extend(missed_limits.iter().map(|limit| format!("no execution reached the limit {limit:?}")));
     faults.extend(state.misplaced().await);
     if plan.limits || plan.callbacks || plan.has_remote_shards() {
         faults.extend(state.check_across_shards(plan.shards).await);

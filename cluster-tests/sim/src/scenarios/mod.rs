@@ -15,7 +15,7 @@ pub use moves::at_scale;
 type Scenario = fn() -> Plan;
 
 /// All scenarios by name.
-pub const ALL: [(&str, Scenario); 38] = [
+pub const ALL: [(&str, Scenario); 39] = [
     ("ack-before-disk", ack_before_disk),
     ("sync-good-after-bad", sync_good_after_bad),
     ("lost-disk-votes", lost_disk_votes),
@@ -44,6 +44,7 @@ pub const ALL: [(&str, Scenario); 38] = [
     ("callbacks-lose-their-leader", callbacks_lose_their_leader),
     ("callbacks-restored", callbacks_restored),
     ("commits-divided", commits_divided),
+    ("size-limits-reached", size_limits_reached),
     ("cluster-grows", moves::cluster_grows),
     ("cluster-shrinks", moves::cluster_shrinks),
     ("replica-count-changes", moves::replica_count_changes),
@@ -78,6 +79,7 @@ fn plan(seed: u64, faults: impl IntoIterator<Item = (u64, u64, Fault)>) -> Plan 
         limits: false,
         callbacks: false,
         commit_bytes_max: None,
+        small_sizes: false,
         placement: PlacementPlan::default(),
         measurement: None,
         faults,
@@ -370,4 +372,10 @@ fn callbacks_restored() -> Plan {
 fn commits_divided() -> Plan {
     let commit_bytes_max = Some(SMALL_COMMIT_BYTES);
     Plan { seed: 27, callers: 2, documents: 9, callbacks: true, commit_bytes_max, ..permits_lose_their_leader() }
+}
+
+/// Executions reach every size limit of a run, and that of a commit, while their leaders change.
+fn size_limits_reached() -> Plan {
+    let commit_bytes_max = Some(2 * SMALL_COMMIT_BYTES);
+    Plan { seed: 28, limits: false, small_sizes: true, commit_bytes_max, ..permits_lose_their_leader() }
 }
