@@ -22,7 +22,7 @@ use crate::error::Result;
 use crate::failure::of_storage;
 use crate::id::{ShardId, shard_of};
 use crate::routing::{LocalReplica, Router, ShardRead};
-use crate::storage::topics::{self, Kind, decode};
+use crate::storage::correlation::{self as stored, Kind, decode};
 use crate::storage::{completions, table};
 
 const CHUNK_ROWS: usize = 500;
@@ -52,11 +52,11 @@ pub(super) fn check_run(reader: &Reader<'_>, facts: &Facts<'_>, findings: &mut F
     if head.force {
         return Ok(());
     }
-    let range = KeyRange::prefix(&topics::subscription_key(id, head, ""));
+    let range = KeyRange::prefix(&stored::subscription_key(id, head, ""));
     let mut stored: BTreeMap<_, _> = reader.range(&range, usize::MAX).map_err(of_storage)?.into_iter().collect();
     let at = Scope::run(id, head.run);
     for wait in facts.state.units.unresolved().filter_map(|(unit, _)| correlation::subscription(facts, unit)) {
-        if stored.remove(&topics::subscription_key_of(&wait)[..]) != Some(table::encode(&wait)) {
+        if stored.remove(&stored::subscription_key_of(&wait)[..]) != Some(table::encode(&wait)) {
             findings.add(Rule::Callback, at, &wait.unit, "an open keyed wait", "its subscription");
         }
     }
@@ -75,7 +75,7 @@ impl CallbackCheck {
         findings: &mut Findings,
     ) -> Result<Option<Vec<u8>>> {
         let mut keys = Vec::new();
-        let scanned = reader.scan(&KeyRange { from: from.max(topics::all().from), ..completions::all() }, |key, _| {
+        let scanned = reader.scan(&KeyRange { from: from.max(stored::all().from), ..completions::all() }, |key, _| {
             keys.push(key.to_vec());
             if keys.len() > CHUNK_ROWS { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
         });
@@ -93,23 +93,23 @@ impl CallbackCheck {
 
     fn is_consistent(&mut self, reader: &Reader<'_>, key: &[u8]) -> Result<bool> {
         let row = get(reader, key)?.unwrap_or_default();
-        match topics::key_parts(key) {
+        match stored::key_parts(key) {
             Some((Kind::State, topic)) => self.check_state(reader, topic, decode(&row)?),
             Some((Kind::Wait, _)) => {
                 let wait: Subscription = decode(&row)?;
                 let has_state = get(reader, &Kind::State.key(&[&wait.topic]))?.is_some();
-                let counterpart = Some(topics::subscription_key_of(&wait));
+                let counterpart = Some(stored::subscription_key_of(&wait));
                 self.link_from_owner(reader, wait, counterpart, "a wait that has ended").map(|()| has_state)
             }
             Some((Kind::Subscription, _)) => {
                 let wait: Subscription = decode(&row)?;
-                let ends = [wait.execution_id.clone(), topics::address(&wait.topic)];
-                let (counterpart, position) = (topics::wait_keys(&wait).next(), position(ends[0].as_bytes()));
+                let ends = [wait.execution_id.clone(), stored::address(&wait.topic)];
+                let (counterpart, position) = (stored::wait_keys(&wait).next(), position(ends[0].as_bytes()));
                 let rows = vec![(position.clone(), get(reader, &position)?), (key.to_vec(), Some(row))];
                 let fault = "a wait that its key's shard does not know";
                 self.add_link(reader, Link { wait, ends, counterpart, rows, fault }).map(|()| true)
             }
-            Some(_) => topics::signal_parts(key).map_or(Ok(false), |(topic, id)| check_signal(reader, topic, id)),
+            Some(_) => stored::signal_parts(key).map_or(Ok(false), |(topic, id)| check_signal(reader, topic, id)),
             None => {
                 let record: CompletionRecord = table::decode("completion tokens", &row).map_err(of_storage)?;
                 let Some((id, run)) = completions::key_parts(key) else { return Ok(false) };
@@ -145,7 +145,7 @@ impl CallbackCheck {
         counterpart: Option<Vec<u8>>,
         fault: &'static str,
     ) -> Result<()> {
-        let (ends, key) = ([topics::address(&wait.topic), wait.execution_id.clone()], Kind::State.key(&[&wait.topic]));
+        let (ends, key) = ([stored::address(&wait.topic), wait.execution_id.clone()], Kind::State.key(&[&wait.topic]));
         let rows = vec![(key.clone(), get(reader, &key)?)];
         self.add_link(reader, Link { wait, ends, counterpart, rows, fault })
     }
@@ -219,7 +219,7 @@ fn check_signal(reader: &Reader<'_>, topic: &[u8], id: &[u8]) -> Result<bool> {
     let record: KeyedSignalRecord = decode(&row)?;
     let state: TopicState = table::get(reader, "topics", &Kind::State.key(&[topic]))?.unwrap_or_default();
     let is_queued = record.state() == KeyedSignalState::Queued;
-    let is_indexed = get(reader, &topics::undelivered_key(topic, id, &record))?.is_some();
+    let is_indexed = get(reader, &stored::undelivered_key(topic, id, &record))?.is_some();
     Ok(is_queued == state.queue.iter().any(|queued| queued.id == id)
         && is_queued == get(reader, &Kind::Payload.key(&[topic, id]))?.is_some()
         && is_indexed == (record.state() != KeyedSignalState::Delivered))

@@ -15,7 +15,7 @@ use orbit_wire::engine::{Message, Subscription};
 use workflow::internal::working::{Facts, keyed_wait};
 use workflow::value::Payload;
 
-use crate::storage::topics;
+use crate::storage::correlation;
 
 pub(crate) use topic::{Topic, TopicCommit};
 
@@ -34,7 +34,7 @@ pub(crate) struct KeyedSignal {
 pub(crate) fn subscription(facts: &Facts<'_>, unit: &str) -> Option<Subscription> {
     let (wait, row) = (keyed_wait(facts, unit)?, facts.state.unit(unit)?);
     Some(Subscription {
-        topic: topics::topic_of(&facts.definition.name, &wait.key),
+        topic: correlation::topic_of(&facts.definition.name, &wait.key),
         signals: wait.signals.to_vec(),
         execution_id: facts.execution_id.to_owned(),
         created_at_ms: facts.state.head.first_created_at_ms,
@@ -53,7 +53,11 @@ pub(crate) fn without_key(wait: Subscription) -> Subscription {
 
 /// A message from a wait to the owner of its topic.
 pub(crate) fn to_owner(wait: Subscription, body: impl FnOnce(Subscription) -> Body) -> Message {
-    Message { to: topics::address(&wait.topic), from: wait.execution_id.clone(), body: Some(body(without_key(wait))) }
+    Message {
+        to: correlation::address(&wait.topic),
+        from: wait.execution_id.clone(),
+        body: Some(body(without_key(wait))),
+    }
 }
 
 pub(crate) fn is_topic_message(message: &Message) -> bool {

@@ -21,11 +21,11 @@ use crate::error::{Code, Error, Result};
 use crate::failure::of_storage;
 use crate::id::ShardId;
 use crate::random::RandomSource;
+use crate::storage::correlation::{self, Kind, decode};
 use crate::storage::expiry::{self, Subject};
 use crate::storage::payloads::digest;
 use crate::storage::row_is;
 use crate::storage::table::{self, MessageNumber};
-use crate::storage::topics::{self, Kind, decode};
 
 /// Maximum undelivered signals per topic.
 const QUEUE_MAX: usize = 1_000;
@@ -88,7 +88,7 @@ impl<'a> Topic<'a> {
     /// Queues a signal, unless it is a duplicate.
     pub(crate) fn send(&mut self, signal: &KeyedSignal) -> Result<SignalByKeyResponse> {
         let KeyedSignal { workflow, name, key, payload, dedup_id, ttl_ms } = signal.clone();
-        let id = dedup_id.as_ref().map_or_else(|| self.random.sixteen_bytes(), |id| topics::signal_id(&name, id));
+        let id = dedup_id.as_ref().map_or_else(|| self.random.sixteen_bytes(), |id| correlation::signal_id(&name, id));
         let payload_sha256 = Bytes::copy_from_slice(&digest(&payload));
         if let Some(row) = self.guard(Kind::Signal.key(&[&self.id, &id]))? {
             let first: KeyedSignalRecord = decode(&row)?;
@@ -117,7 +117,7 @@ impl<'a> Topic<'a> {
         };
         self.put_record(&id, &record);
         self.rows.insert(Kind::Payload.key(&[&self.id, &id]), Some(payload.as_str().to_owned().into()));
-        self.rows.insert(topics::undelivered_key(&self.id, &id, &record), Some(Bytes::from_static(&[1])));
+        self.rows.insert(correlation::undelivered_key(&self.id, &id, &record), Some(Bytes::from_static(&[1])));
         let subject = Subject::KeyedSignal { topic: self.id.clone(), id: id.clone() };
         self.writes.push(expiry::hint(record.expires_at_ms, &subject, self.now_ms));
         self.offer_next()?;
@@ -126,7 +126,7 @@ impl<'a> Topic<'a> {
 
     /// Handles the messages of one shard, except duplicates.
     pub(crate) fn receive(&mut self, source: ShardId, messages: &[(MessageNumber, Message)]) -> Result<()> {
-        let inbox = table::inbox(&topics::address(&self.id), source);
+        let inbox = table::inbox(&correlation::address(&self.id), source);
         self.guard(inbox.clone())?;
         let (watermark, mut last) = (table::watermark(self.reader, &inbox)?, None);
         for (number, message) in messages.iter().filter(|(number, _)| Some(*number) > watermark) {
@@ -143,7 +143,7 @@ impl<'a> Topic<'a> {
     }
 
     fn set_wait(&mut self, wait: &Subscription, row: Option<&Bytes>) -> Result<()> {
-        for key in topics::wait_keys(wait) {
+        for key in correlation::wait_keys(wait) {
             let existed = self.get(&key)?.is_some();
             self.state.waits = (self.state.waits + u64::from(row.is_some())).saturating_sub(existed.into());
             self.rows.insert(key, row.cloned());
@@ -189,7 +189,7 @@ impl<'a> Topic<'a> {
         self.put_record(&id, &record);
         self.rows.insert(Kind::Payload.key(&[&self.id, &id]), None);
         if state == KeyedSignalState::Delivered {
-            self.rows.insert(topics::undelivered_key(&self.id, &id, &record), None);
+            self.rows.insert(correlation::undelivered_key(&self.id, &id, &record), None);
         }
         self.outcomes.push((record.workflow, state));
     }
@@ -227,7 +227,7 @@ impl<'a> Topic<'a> {
             }
             let (payload, subscription) = (self.signal_row(Kind::Payload, &id)?, Some(wait.clone()));
             let offer = SignalOffer { subscription, signal_id: id, name, payload, dedup_id: record.dedup_id };
-            let (to, from) = (wait.execution_id.clone(), topics::address(&self.id));
+            let (to, from) = (wait.execution_id.clone(), correlation::address(&self.id));
             self.writes.push(table::put_message(&Message { to, from, body: Some(Body::SignalOffer(offer)) }));
             return self.set_offer(index, Some(wait));
         }
@@ -251,7 +251,7 @@ impl<'a> Topic<'a> {
         if self.now_ms < delete_at_ms {
             return Ok(Some(delete_at_ms));
         }
-        self.rows.extend([(key, None), (topics::undelivered_key(&self.id, id, &record), None)]);
+        self.rows.extend([(key, None), (correlation::undelivered_key(&self.id, id, &record), None)]);
         Ok(None)
     }
 

@@ -9,8 +9,8 @@ use orbit_wire::engine::{KeyedSignalRecord, KeyedSignalState, Subscription, Topi
 
 use crate::error::Result;
 use crate::failure::of_storage;
+use crate::storage::correlation::{self, Kind, decode};
 use crate::storage::table;
-use crate::storage::topics::{self, Kind, decode};
 
 /// Maximum signals of one key that a list reads, and maximum waits.
 const SCANNED_MAX: usize = 10_000;
@@ -41,7 +41,7 @@ fn signal(record: KeyedSignalRecord) -> pb::KeyedSignal {
 pub(crate) fn undelivered(reader: &Reader<'_>, workflow: &str, limit: usize) -> Result<Vec<pb::KeyedSignal>> {
     let rows = reader.range(&Kind::Undelivered.range(&[workflow.as_bytes(), &[0]]), limit).map_err(of_storage)?;
     let mut signals = Vec::new();
-    for (topic, id) in rows.iter().filter_map(|(key, _)| topics::signal_parts(key)) {
+    for (topic, id) in rows.iter().filter_map(|(key, _)| correlation::signal_parts(key)) {
         signals.extend(table::get(reader, "topics", &Kind::Signal.key(&[topic, id]))?.map(signal));
     }
     Ok(signals)

@@ -32,6 +32,7 @@ use loaded::LoadedRun;
 mod claims;
 mod close;
 mod commit_batch;
+mod correlation;
 mod decide;
 mod deferred;
 mod disk_space;
@@ -56,7 +57,6 @@ mod scheduled;
 mod signal;
 mod start;
 mod stop_children;
-mod subscriptions;
 
 pub(crate) use mailbox::{Envelope, Eviction, Input, Permit, ShardMsg};
 pub(crate) use queue::InputQueue;

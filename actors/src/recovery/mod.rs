@@ -8,8 +8,9 @@
 //! - `report`: what may be lost, and the executions affected;
 //! - `messages`: makes outboxes and inboxes agree;
 //! - `executions`: repairs the links between executions on different shards;
-//! - `permits`: rebuilds the holders and waiters of limits; `topics`: the waits of correlation keys.
+//! - `permits`: rebuilds the holders and waiters of limits; `correlation`: the waits of correlation keys.
 
+mod correlation;
 mod executions;
 mod messages;
 mod permits;
@@ -17,7 +18,6 @@ mod report;
 mod schedules;
 mod selection;
 mod survivors;
-mod topics;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -153,7 +153,7 @@ async fn repair(
     let lost = messages::reconcile(&shards).await?;
     let affected = executions::reconcile(&meta.group, &shards, &lost).await?;
     schedules::reconcile(&shards).await?;
-    topics::reconcile(&shards).await?;
+    correlation::reconcile(&shards).await?;
     permits::reconcile(&meta.group, &shards).await?;
 
     // Learners count as catching up only in shards with placement rows. In other shards and in the metadata group,

@@ -17,7 +17,7 @@ use crate::error::{Code, Error, Result};
 use crate::execution::outbox::MessageBatch;
 use crate::execution::{Envelope, Input, Request, Response};
 use crate::failure::{is_transient, not_leader};
-use crate::storage::topics;
+use crate::storage::correlation;
 
 impl LocalReplica {
     /// Handles a request that another node has forwarded. It is never forwarded again.
@@ -71,7 +71,7 @@ impl LocalReplica {
         self.drop_blocked_checks(id, &mut batch);
         if batch.is_for_permit_owner() {
             self.local.request_permits(*batch).await?;
-        } else if let Some(topic) = topics::topic_at(id) {
+        } else if let Some(topic) = correlation::topic_at(id) {
             self.local.receive_for_topic(topic, &batch).await?;
         } else if !batch.messages.is_empty() {
             if let Some(revision) = batch.limits_revision() {

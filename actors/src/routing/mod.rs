@@ -7,7 +7,7 @@
 //! - `forward`: finds the leader and retries; `leader`: handles a request there; `wire`: its protobuf form
 //! - `epoch`: backup epochs and cuts; `schedules`: reads and writes of schedules
 //! - `list`: lists and counts over all shards; `limits`: the holders and waiters of limits
-//! - `topics`: keyed signals; `refresh`: the quorum read that unauthenticated requests share
+//! - `correlation`: keyed signals; `refresh`: the quorum read that unauthenticated requests share
 //! - `webhooks`: the cached webhooks, and their deliveries
 //! - `results`: sends task results to the leader, together with the worker's free slots
 //! - `worker_directory`: shares worker sessions and demand between nodes
@@ -28,6 +28,7 @@ use refresh::SharedRefresh;
 use worker_directory::WorkerDirectory;
 
 mod client;
+mod correlation;
 mod demand_schedule;
 mod epoch;
 mod forward;
@@ -48,7 +49,6 @@ mod results;
 mod schedules;
 mod shard_read;
 pub(crate) mod stream;
-mod topics;
 pub(crate) mod wait;
 mod watermarks;
 mod webhooks;
@@ -73,7 +73,7 @@ pub(crate) fn read_registry() -> ReadRegistry {
     schedules::register(&mut registry);
     watermarks::register(&mut registry);
     stream::register(&mut registry);
-    topics::register(&mut registry);
+    correlation::register(&mut registry);
     webhooks::register(&mut registry);
     registry
 }

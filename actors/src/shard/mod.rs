@@ -21,6 +21,7 @@ use crate::failure::not_leader;
 use residents::Residents;
 
 mod containment;
+mod correlation;
 mod handle;
 mod read_only;
 mod recovery;
@@ -28,7 +29,6 @@ mod replica;
 mod residents;
 pub(crate) mod supervisor;
 mod timer_loop;
-mod topics;
 
 pub(crate) use replica::Shard;
 

@@ -15,7 +15,7 @@ use crate::error::{Code, Error, Result};
 use crate::execution::outbox::MessageBatch;
 use crate::execution::{Envelope, Input, Permit, Request, Response, ShardMsg};
 use crate::failure::{self, not_leader, outcome_unknown, shutting_down};
-use crate::storage::{schedule, table, topics};
+use crate::storage::{correlation, schedule, table};
 
 /// A shard as the node sees it.
 #[derive(Debug)]
@@ -100,7 +100,7 @@ impl Shard {
             permits.acquire_owned().await.map_err(|_| outcome_unknown(id))?
         };
         if let Input::Request(Request::SignalByKey(signal)) = &input {
-            let topic = topics::topic_of(&signal.workflow, &signal.key);
+            let topic = correlation::topic_of(&signal.workflow, &signal.key);
             return Box::pin(self.change_topic(topic, |topic| topic.send(signal))).await.map(Response::SignalledByKey);
         }
         self.call(id, input, Some(Permit::new(permit, None))).await

@@ -81,7 +81,7 @@ impl Subject {
             }
             3 => Self::Batch { id: utf8(rest)? },
             4 => {
-                let (topic, id) = super::topics::signal_parts(rest)?;
+                let (topic, id) = super::correlation::signal_parts(rest)?;
                 Self::KeyedSignal { topic: Bytes::copy_from_slice(topic), id: Bytes::copy_from_slice(id) }
             }
             5 => Self::Subscriptions { prefix: rest.to_vec() },

@@ -8,7 +8,7 @@
 //! - `catalog`: named records that share a revision
 //! - `limits`: limits; `permits`: their holders and waiters; `claims`: the permits of each task and execution
 //! - `webhooks`: webhooks and their deliveries; `placement`: where the replicas of each shard belong
-//! - `topics`: correlation keys; `completions`: the tokens of deferred tasks
+//! - `correlation`: correlation keys; `completions`: the tokens of deferred tasks
 //! - `receiver_watermarks`: the last messages of executions that have held up their slot
 //! - `read`, `run_snapshot`, `awaited`: queries on one replica
 
@@ -25,6 +25,7 @@ pub(crate) mod batch;
 pub(crate) mod catalog;
 pub(crate) mod claims;
 pub(crate) mod completions;
+pub(crate) mod correlation;
 pub(crate) mod expiry;
 pub(crate) mod index;
 mod limits;
@@ -39,7 +40,6 @@ pub(crate) mod schedule;
 pub(crate) mod search_index;
 pub(crate) mod table;
 pub(crate) mod task_order;
-pub(crate) mod topics;
 pub(crate) mod unit_step;
 pub(crate) mod webhooks;
 

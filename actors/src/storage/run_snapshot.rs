@@ -18,7 +18,7 @@ use workflow::value::Payload;
 use super::payloads::PayloadCache;
 use super::read::state::RunView;
 use super::rows::RowSubset;
-use super::{completions, read, table, topics};
+use super::{completions, correlation, read, table};
 use crate::api::Summary;
 use crate::error::Result;
 use crate::failure::of_storage;
@@ -73,7 +73,7 @@ impl<'a> RunSnapshot<'a> {
 
     /// The key of an open keyed wait.
     pub(crate) fn correlation_key(&self, unit: &str) -> Result<Option<String>> {
-        let key = topics::subscription_key(self.id, self.head(), unit);
+        let key = correlation::subscription_key(self.id, self.head(), unit);
         Ok(table::get::<Subscription>(self.reader, "topics", &key)?.and_then(|wait| wait.key))
     }
 

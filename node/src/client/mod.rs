@@ -22,10 +22,10 @@ use crate::tls::{ClientFiles, with_advice};
 
 mod backoff;
 mod call;
+pub(crate) mod correlation;
 mod credentials;
 mod error;
 pub(crate) mod inspection;
-pub(crate) mod keyed_signals;
 pub(crate) mod limits;
 pub(crate) mod migration;
 pub(crate) mod responses;

@@ -2,8 +2,8 @@
 
 mod callbacks;
 mod clients;
+mod correlation;
 mod cors;
-mod keyed_signals;
 mod lifecycle;
 mod limits;
 mod migration;

@@ -11,7 +11,7 @@ use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::values;
 use crate::cli::output::{Output, time, wording};
-use crate::client::keyed_signals::SignalReceipt;
+use crate::client::correlation::SignalReceipt;
 use crate::client::responses::Signalled;
 use crate::client::{Call, Client, Idempotency};
 

@@ -4,7 +4,7 @@ use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::values;
 use crate::cli::output::{Output, permit, table, time};
-use crate::client::keyed_signals::{KeyedSignal, KeyedSignals, KeyedWait};
+use crate::client::correlation::{KeyedSignal, KeyedSignals, KeyedWait};
 use crate::client::{Call, Client};
 
 /// List a workflow's undelivered keyed signals.

@@ -18,7 +18,7 @@ use super::loaded::LoadedRun;
 use crate::correlation::{self, to_owner, without_key};
 use crate::error::Result;
 use crate::storage::expiry::{self, Subject};
-use crate::storage::{table, topics};
+use crate::storage::{correlation as stored, table};
 
 const ERROR_CHARS_MAX: usize = 300;
 
@@ -54,7 +54,7 @@ impl ExecutionActorState {
         if let Some(loaded) = self.loaded.as_mut() {
             let facts = loaded.run.facts(loaded.run.state().head.updated_at_ms);
             for unit in units_to_compare(loaded, changes, &commit.receipts) {
-                let key = topics::subscription_key(&self.id, &facts.state.head, &unit);
+                let key = stored::subscription_key(&self.id, &facts.state.head, &unit);
                 let stored: Option<Subscription> =
                     self.context.group.read(|reader| table::get(reader, "topics", &key))?;
                 let wanted = correlation::subscription(&facts, &unit);
@@ -109,7 +109,7 @@ fn withdrawal_hint(loaded: &LoadedRun) -> Option<Write> {
     let (run, head) = (&loaded.run, &loaded.run.state().head);
     let is_cancelled_now = head.force && head.status == RunStatus::Cancelled && !loaded.stored_flags.1;
     (is_cancelled_now && has_keyed_waits(run.definition())).then(|| {
-        let subject = Subject::Subscriptions { prefix: topics::subscription_key(run.execution_id(), head, "") };
+        let subject = Subject::Subscriptions { prefix: stored::subscription_key(run.execution_id(), head, "") };
         expiry::hint(head.updated_at_ms, &subject, head.updated_at_ms)
     })
 }

@@ -13,7 +13,7 @@ use super::Shard;
 use crate::correlation::{self, Topic, TopicCommit};
 use crate::error::{Code, Error, Result};
 use crate::failure::{not_leader, of_commit, of_storage, read_only};
-use crate::storage::{table, topics};
+use crate::storage::{correlation as stored, table};
 
 /// Maximum wait for earlier changes of the topic, and for the node's byte budget.
 const QUEUE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -56,7 +56,7 @@ impl Shard {
             let rows = self.context.group.read(|reader| reader.range(&range, WITHDRAWALS_PER_COMMIT));
             let mut part = Part { kind: PartKind::Topic.into(), ..Part::default() };
             for (key, row) in rows.map_err(of_storage)? {
-                let message = correlation::to_owner(topics::decode(&row)?, Body::Unsubscribe);
+                let message = correlation::to_owner(stored::decode(&row)?, Body::Unsubscribe);
                 part.writes.extend([table::delete(key.to_vec()), table::put_message(&message)]);
                 range.from = key.to_vec();
             }

@@ -12,7 +12,7 @@ use super::{LocalReplica, ReadRegistry, Router, ScatterRead, ShardRead};
 use crate::correlation::view;
 use crate::error::Result;
 use crate::id::ShardId;
-use crate::storage::topics;
+use crate::storage::correlation;
 use crate::wire_format::Proto;
 
 pub(crate) fn register(reads: &mut ReadRegistry) {
@@ -36,7 +36,7 @@ impl Router {
     /// The newest signals and the oldest waits of one key.
     pub(crate) async fn topic(self: &Arc<Self>, topic: &[u8], limit: usize) -> Result<pb::ListKeyedSignalsResponse> {
         let read = ReadTopic { topic: Bytes::copy_from_slice(topic), limit };
-        Ok(self.shard(&topics::address(topic)).read(read).await?.0)
+        Ok(self.shard(&correlation::address(topic)).read(read).await?.0)
     }
 }
 

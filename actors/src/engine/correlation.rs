@@ -18,7 +18,7 @@ use crate::error::{Code, Error, Result};
 use crate::execution::{Request, Response};
 use crate::failure::{of_refusal, unexpected_response};
 use crate::format;
-use crate::storage::topics;
+use crate::storage::correlation;
 
 const DAY_MS: u64 = 86_400_000;
 const DEFAULT_TTL_MS: u64 = 7 * DAY_MS;
@@ -31,7 +31,7 @@ impl EngineCore {
     pub async fn signal_by_key(&self, request: &pb::SignalByKeyRequest) -> Result<pb::SignalByKeyResponse> {
         let (router, signal) =
             (self.router()?, parse_within_budget(request.payload.len(), || validate(request)).await?);
-        let address = topics::address(&topics::topic_of(&signal.workflow, &signal.key));
+        let address = correlation::address(&correlation::topic_of(&signal.workflow, &signal.key));
         let shard = router.shard(&address);
         shard.require_format(format::CALLBACKS)?;
         check_versions(&router.definitions, &signal).await?;
@@ -53,7 +53,7 @@ impl EngineCore {
         router.definitions.versions(workflow).await?;
         let Some(key) = &request.key else { return router.undelivered_signals(workflow, limit).await };
         check_key(key)?;
-        router.topic(&topics::topic_of(workflow, key), limit).await
+        router.topic(&correlation::topic_of(workflow, key), limit).await
     }
 }
 

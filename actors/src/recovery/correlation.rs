@@ -14,8 +14,8 @@ use crate::correlation::{Topic, to_owner};
 use crate::error::Result;
 use crate::failure::of_storage;
 use crate::random::RandomSource;
+use crate::storage::correlation::{self, Kind};
 use crate::storage::table;
-use crate::storage::topics::{self, Kind};
 
 /// The topic address and signal id of each offer or receipt that is in an outbox.
 type InTransit = BTreeSet<(String, Bytes)>;
@@ -44,12 +44,12 @@ pub(super) async fn reconcile(shards: &[Replica]) -> Result<()> {
 fn repairs(reader: &Reader<'_>, now_ms: u64, in_transit: &InTransit) -> Result<Vec<Write>> {
     let rows = |kind: Kind| reader.range(&kind.range(&[]), usize::MAX).map_err(of_storage);
     let reset = |key: &[u8]| {
-        let id = topics::key_parts(key)?.1;
+        let id = correlation::key_parts(key)?.1;
         let mut topic = Topic::open(reader, Bytes::copy_from_slice(id), now_ms, RandomSource::default()).ok()?;
-        topic.reset(|signal| in_transit.contains(&(topics::address(id), signal.clone()))).ok()?;
+        topic.reset(|signal| in_transit.contains(&(correlation::address(id), signal.clone()))).ok()?;
         Some(topic.finish().part?.writes)
     };
-    let subscribe = |row: &[u8]| Some(table::put_message(&to_owner(topics::decode(row).ok()?, Body::Subscribe)));
+    let subscribe = |row: &[u8]| Some(table::put_message(&to_owner(correlation::decode(row).ok()?, Body::Subscribe)));
     let mut writes: Vec<_> = rows(Kind::State)?.iter().filter_map(|(key, _)| reset(key)).flatten().collect();
     writes.extend(rows(Kind::Subscription)?.iter().filter_map(|(_, row)| subscribe(row)));
     Ok(writes)
