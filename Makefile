@@ -27,7 +27,7 @@ check: ## check formatting, lints, dependencies and house rules
 fix: ## format the code and apply Clippy's fixes
 	@scripts/fix
 
-generate: ## rewrite the permission and error tables of the manual, and the protobuf code of the SDKs
+generate: ## rewrite the permission and error tables of the manual, the protobuf code of the SDKs, and the UI's types
 	@scripts/generate
 
 bench: ## run the Criterion benchmarks; BENCH=name selects one
