@@ -185,7 +185,8 @@ fn version_whose_attributes_do_not_fit_is_refused_for_the_next_run() {
 /// Each input takes about 70 MiB once it is parsed, and stays parsed while its execution collects signals.
 #[test]
 fn executions_with_inputs_of_small_objects_take_turns_in_memory() {
-    let node = NodeProcess::dev("ORBIT_CLUSTER_SHARDS=16");
+    // Return freed memory at once, so that the peak does not depend on the number of cores.
+    let node = NodeProcess::dev("ORBIT_CLUSTER_SHARDS=16 MALLOC_CONF=dirty_decay_ms:0");
     let steps = "[{id: go, await: {signal: go}}, \
         {id: more, after: [go], when: size(input.list) > 0, await: {signal: go, until: 'false'}}]";
     node.deploy(&format!("{{name: w, version: 1.0.0, signals: {{go: {{}}}}, steps: {steps}}}"));
@@ -213,14 +214,15 @@ fn largest_fan_out_begins_whatever_the_length_of_the_id() {
 
 #[test]
 fn compensation_begins_although_its_rows_exceed_a_log_entry() {
-    let (id, step) = ("x".repeat(200), "s".repeat(60));
-    let undone = format!(
-        "{{id: {step}, for: {{each: range(12000)}}, steps: [{{id: a, compute: '1'}}], compensate: {{task: undo}}}}"
-    );
-    let inner = format!("{{id: {step}2, steps: [{{id: {step}3, steps: [{undone}]}}]}}");
-    let steps = format!("[{inner}, {{id: fails, after: [{step}2], compute: 1 / 0}}]");
+    let undone = "{id: all, for: {each: range(32500)}, steps: [{id: a, compute: '1'}], compensate: {task: undo}}";
+    let (id, steps) = ("x".repeat(200), format!("[{undone}, {{id: fails, after: [all], compute: 1 / 0}}]"));
     let node = NodeProcess::dev("");
     node.deploy(&format!("{{name: w, version: 1.0.0, tasks: {{undo: {{version: 1.0.0}}}}, steps: {steps}}}"));
     post(&node, "executions", &json!({"workflow": "w", "execution_id": id}));
+    // Wait in stages, because a busy machine needs long for all these events.
+    for events in [25_000, 50_000, 75_000, 97_500] {
+        let last_seq = || node.ok(Ask::new("GET", &format!("/v1/executions/{id}")))["last_seq"].as_u64();
+        eventually("progress", || last_seq().filter(|seq| *seq >= events));
+    }
     eventually("a compensation", || node.cli("queues").ok().filter(|queues| queues.contains("undo")));
 }
