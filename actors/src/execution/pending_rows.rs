@@ -42,6 +42,14 @@ fn entry_bytes(change: &Change) -> usize {
     change.row_key().map_or(0, |key| key.len() + WRITE_BYTES)
 }
 
+fn removal(change: Change) -> Change {
+    match change {
+        Change::Ready(ready) => Change::NotReady(ready.queue, ready.order, ready.unit),
+        Change::Timer(timer) => Change::NoTimer(timer),
+        other => other,
+    }
+}
+
 fn timer_bytes(id: &str, change: &RowChange) -> usize {
     if change.kind == RowKind::Timer { id.len() + change.key.len() + WRITE_BYTES } else { 0 }
 }
@@ -128,7 +136,12 @@ impl ExecutionActorState {
             loaded.pending_rows = PendingRows::None;
             return Ok(false);
         }
-        let changes = self.close_claims(commit, changes, &mut writes)?;
+        // An earlier leader may have written an entry that a claim now withholds, so remove every withheld entry.
+        let mut removals: Vec<_> = changes.iter().cloned().map(removal).collect();
+        let mut changes = self.close_claims(commit, changes, &mut writes)?;
+        let written: BTreeSet<_> = changes.iter().map(Change::row_key).collect();
+        removals.retain(|removal| !written.contains(&removal.row_key()));
+        changes.extend(removals);
         writes.extend(changes.iter().map(|change| index_write(&self.id, number, change, |_| HeldRow::default())));
         commit.extra_writes.extend(writes);
         commit.effects.changes.extend(changes);
