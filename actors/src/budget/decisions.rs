@@ -20,7 +20,7 @@ const PER_WORKFLOW_MAX: usize = DECISIONS_MAX / 4;
 /// A decision that can read no more payload bytes than this needs no share of the byte budget.
 const SMALL_BYTES_MAX: usize = 32 << 10;
 /// The time after which a slow decision or commit no longer holds up others.
-const LEASE: Duration = Duration::from_secs(2);
+const LEASE: Duration = Duration::from_secs(5);
 /// An idle run that caches more than this needs a share of [`IDLE_MIB_MAX`].
 pub(crate) const LARGE_CACHE_BYTES: usize = 16 << 20;
 const IDLE_MIB_MAX: usize = 384;

@@ -14,11 +14,12 @@ use orbit_wire::node::Stall;
 use prost::Message as _;
 use tokio::time::Instant;
 
-use super::commit_batch::CommitBatch;
+use super::commit_batch::{CommitBatch, Ending};
 use super::{ExecutionActorState, Input, RETRY_DELAY, Request};
 use crate::context::{Attempt, Reason};
 use crate::error::{Code, Error, Result};
 use crate::failure::{is_transient, not_leader, of_proposal};
+use crate::format::SPLIT_ROWS;
 
 /// The factor by which each refused commit reduces the size of the next ones.
 const REDUCTION: usize = 8;
@@ -101,14 +102,24 @@ impl ExecutionActorState {
             return Error::new(Code::NoLeader, "the commit is being divided; retry the request");
         }
         if commit.obligation < Obligation::Required || commit.is_set_aside {
-            return error.clone();
+            let stops_work = self.is_paused() || commit.ending == Some(Ending::ForcedCancel);
+            let needs_format = stops_work && self.context.formats.current() < SPLIT_ROWS;
+            return match error.code {
+                Code::PayloadTooLarge if needs_format => {
+                    Error::new(error.code, format!("{}; run `orbit cluster raise`, then retry", error.message))
+                }
+                _ => error.clone(),
+            };
         }
         let (code, message, format) = (error.code, error.message.clone(), self.context.formats.current());
         let reason = Reason::CommitRefused { code, message, format };
         let (cause, since_ms) = (reason.refused_commit().unwrap_or_default(), self.context.group.now_ms());
         self.context.stalls.add(Stall { execution_id: self.id.to_string(), cause, since_ms });
         if self.context.set_aside.insert(Arc::clone(&self.id), reason.clone()) {
-            tracing::error!(execution = %self.id, "{}", reason.cause());
+            match self.context.group.read(|reader| reader.position(self.id.as_bytes())) {
+                Ok(None) => tracing::warn!(execution = %self.id, %error, "an execution cannot be created"),
+                _ => tracing::error!(execution = %self.id, "{}", reason.cause()),
+            }
         }
         reason.error()
     }

@@ -16,6 +16,11 @@ const ID: &str = concat!(
     "01234567890123456789012345678901234567890123456789012345678901234567890123456789"
 );
 
+async fn limit(node: &Node, concurrency: Option<u32>) {
+    let settings = Some(LimitSettings { task: Some("work".into()), concurrency, ..Default::default() });
+    node.set_limit(&SetLimitRequest { name: "few".into(), settings, ..Default::default() }).await.unwrap();
+}
+
 /// Starts an execution in which each element has a queued task and a timer.
 async fn wide(format: u32, concurrency: Option<u32>) -> Cluster {
     let mut settings = settings(1);
@@ -23,8 +28,7 @@ async fn wide(format: u32, concurrency: Option<u32>) -> Cluster {
     let mut cluster = cluster(1, settings, Default::default()).await;
     let node = cluster.node(1);
     if concurrency.is_some() {
-        let settings = Some(LimitSettings { task: Some("work".into()), concurrency, ..Default::default() });
-        node.set_limit(&SetLimitRequest { name: "few".into(), settings, ..Default::default() }).await.unwrap();
+        limit(node, concurrency).await;
     }
     let each = |id, body| format!("{{id: {id}, for: {{each: range({ELEMENTS})}}, {body}}}");
     let steps = [each("tasks", "task: work"), each("naps", "steps: [{id: nap, sleep: 1d}]")].join(", ");
@@ -108,8 +112,23 @@ async fn older_format_refuses_the_requests_and_changes_nothing() {
     let cluster = wide(4, None).await;
     let node = cluster.node(1);
     for refused in [retry("a pause", || node.pause(ID)).await, retry("a cancel", || node.cancel(ID, "", true)).await] {
-        assert_eq!(refused.unwrap_err().code, orbit_actors::error::Code::PayloadTooLarge);
+        let refusal = refused.unwrap_err().to_string();
+        assert!(refusal.starts_with("PAYLOAD_TOO_LARGE") && refusal.contains("cluster raise"), "{refusal}");
     }
     assert_eq!(node.show(ID, None).await.unwrap().summary.status, "RUNNING");
+    cluster.end().await;
+}
+
+/// The first leader queues tasks without claims. The second finds that they must wait.
+#[tokio::test(start_paused = true)]
+async fn repeated_resume_withdraws_the_tasks_that_now_wait_for_a_permit() {
+    let mut cluster = wide(5, None).await;
+    retry("a pause", || cluster.node(1).pause(ID)).await.unwrap();
+    retry("a resume", || cluster.node(1).resume(ID)).await.unwrap();
+    limit(cluster.node(1), Some(0)).await;
+    interrupt(&mut cluster).await;
+    // This request waits behind the remaining rows.
+    retry("a resume", || cluster.node(1).resume(ID)).await.unwrap();
+    assert_eq!(findings(cluster.node(1)).await, [""; 0]);
     cluster.end().await;
 }
