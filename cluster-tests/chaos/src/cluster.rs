@@ -228,7 +228,7 @@ impl Cluster {
 
     /// Returns the names of each shard's voters, once no replica is moving.
     pub async fn voters(&self) -> Result<BTreeMap<u64, BTreeSet<String>>> {
-        if self.version(&self.nodes[0]) == Version::Previous {
+        if self.version(&self.nodes[0]) == Version::Previous && self.placement(&self.nodes[0]).await.is_null() {
             return self.voters_from_plans().await;
         }
         let deadline = self.deadline();
@@ -250,7 +250,7 @@ impl Cluster {
         }
     }
 
-    /// The previous release does not list voters, so this requests the rebalancing plan for removing each node. A node
+    /// Release 0.7.0 does not list voters, so this requests the rebalancing plan for removing each node. A node
     /// is a voter of every shard in which that plan demotes it.
     async fn voters_from_plans(&self) -> Result<BTreeMap<u64, BTreeSet<String>>> {
         let deadline = self.deadline();

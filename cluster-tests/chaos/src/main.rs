@@ -221,7 +221,7 @@ fn failpoints(Failpoints { names, figures, settings }: &Failpoints) -> Result<bo
 /// Runs a schedule and prints its result.
 fn execute(schedule: &Schedule, settings: &Settings) -> Result<Run> {
     schedule.validate(settings).map_err(Error::Harness)?;
-    println!("{}", schedule.command());
+    println!("{}", schedule.command(settings));
     let run = run::run(schedule, settings)?;
     // Lock stdout, so that the output of concurrent runs does not interleave.
     let _stdout = std::io::stdout().lock();

@@ -50,7 +50,7 @@ pub fn run(schedule: &Schedule, settings: &Settings) -> Result<Run> {
         let outcome = test(&context, schedule, &leaders, &mut observations).await;
         sampler.shutdown().await;
 
-        let mut run = Run::new(schedule.seed, &settings.commit, schedule.command());
+        let mut run = Run::new(schedule.seed, &settings.commit, schedule.command(settings));
         run.leaders = leaders.changes();
         let histories = judge(&mut run, &cluster, outcome, observations)?;
         save(&folder, &run, &cluster, &histories)?;

@@ -148,8 +148,9 @@ impl Schedule {
     }
 
     /// The command that repeats the run. It names the phases, so it stays valid when nemeses are added.
-    pub fn command(&self) -> String {
-        let previous = if self.upgrades() { "ORBIT_BIN_BEFORE=$(scripts/previous-release) " } else { "" };
+    pub fn command(&self, settings: &Settings) -> String {
+        let previous = settings.previous_binary.as_ref().filter(|_| self.upgrades());
+        let previous = previous.map_or_else(String::new, |path| format!("ORBIT_BIN_BEFORE='{}' ", path.display()));
         let failpoint = self.failpoint.as_ref().map_or_else(String::new, |name| format!(" --failpoint {name}"));
         let moves = if self.moves { " --moves" } else { "" };
         let Self { seed, nodes, .. } = self;

@@ -63,7 +63,7 @@ pub async fn check_replicas(cluster: &Cluster) -> Result<CheckerResult> {
             let response = cluster.post(node, "/v1/admin/check", json!({"shard": shard})).await;
             let report = response.map(|(_, mut body)| body["shards"][0].take()).unwrap_or_default();
             let compared = items(&report["replicas"]).filter(|replica| replica["hash"].is_string()).count();
-            // The previous release reports no placement, and has a replica on every node.
+            // Release 0.7.0 reports no placement, and has a replica on every node.
             let placed = cluster.placement(node).await["shards"][shard as usize]["replicas"].as_array().map(Vec::len);
             if compared == placed.unwrap_or(cluster.nodes.len()) || items(&report["findings"]).next().is_some() {
                 found.extend(

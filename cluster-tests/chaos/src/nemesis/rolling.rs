@@ -46,11 +46,14 @@ impl Roll {
     }
 }
 
+/// The node's version and the size of its running binary. An unreleased build has the version of the last release, so
+/// only the size tells the two apart.
 async fn reported_version(cluster: &Cluster, node: &Node) -> Result<String> {
     let deadline = cluster.deadline();
     loop {
         if let Some(version) = cluster.health(node).await["runtime_version"].as_str() {
-            return Ok(version.to_owned());
+            let bytes = std::fs::metadata(format!("/proc/{}/exe", node.process()?.id()))?.len();
+            return Ok(format!("{version} ({bytes} bytes)"));
         }
         ensure_running(node)?;
         deadline.retry(node.name(), "the node reports its version").await?;
