@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from ledger import Ledger
+from ledger import Ledger, original_key
 from orbit_sdk import Context, Failure, Worker
 
 COUNTRIES = {"DE", "FR", "NO", "SE"}
@@ -42,7 +42,7 @@ class Shop:
             raise Failure("DESTINATION_REFUSED", f"no parcels to {request['country']}", retryable=False)
         self.ledger.note("began", attempt=ctx.attempt, redelivery=ctx.redelivery, **entry)
         await self.pause("before", entry)
-        output = self.ledger.once(effect=lambda: EFFECTS[ctx.task](request), **entry)
+        output = self.ledger.once(effect=lambda: EFFECTS[ctx.task](request), undoes=original_key(request), **entry)
         await self.pause("after", entry)
         return output
 

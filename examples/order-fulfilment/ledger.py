@@ -13,8 +13,13 @@ from pathlib import Path
 from typing import Any
 
 
+def original_key(request: dict[str, Any]) -> str | None:
+    """The idempotency key of the task that a compensation reverses, or None for any other request."""
+    return request.get("reserved_with") or request.get("charged_with") or request.get("booked_with")
+
+
 class Ledger:
-    """Lines {at_ms, pid, event, …}; `event` is `began`, `did`, `repeated`, `refused` or `stalled`."""
+    """Lines {at_ms, pid, event, …}; `event` is `began`, `did`, `repeated`, `voided`, `refused` or `stalled`."""
 
     def __init__(self, path: Path) -> None:
         self._file = open(path, "a+", encoding="utf-8")
@@ -26,8 +31,12 @@ class Ledger:
         self._file.flush()
         os.fsync(self._file.fileno())
 
-    def once(self, key: str, effect: Callable[[], Any], **fields: Any) -> Any:
-        """Does it, unless it was done under this key before; either way the same answer."""
+    def once(self, key: str, effect: Callable[[], Any], undoes: str | None = None, **fields: Any) -> Any:
+        """Does it, unless it was done under this key before; either way the same answer.
+
+        A compensation names the original key in `undoes`. If nothing was done under that key, there is nothing to
+        reverse. The key is then voided, because the original request may still arrive.
+        """
         fcntl.flock(self._file, fcntl.LOCK_EX)
         try:
             self._file.seek(0)
@@ -36,6 +45,11 @@ class Ledger:
                 if line["event"] == "did" and line["key"] == key:
                     self.note("repeated", key=key, **fields)
                     return line["answer"]
+                if line["event"] == "voided" and line["key"] == key:
+                    raise RuntimeError(f"{key} was already compensated")
+            if undoes and not any(line["event"] == "did" and line["key"] == undoes for line in lines):
+                self.note("voided", key=undoes, **fields)
+                return None
             answer = effect()
             self.note("did", key=key, answer=answer, **fields)
             return answer

@@ -12,7 +12,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-from ledger import Ledger
+from ledger import Ledger, original_key
 from orbit_worker import Failure, Task, Worker, in_turn, open_plainly, open_with_tls
 
 SERVED = {"DE", "FR", "NO", "SE"}
@@ -33,7 +33,7 @@ class Shop:
         about = {"order": task.execution_id, "step": task.step_id, "task": task.name}
         self._ledger.note("began", key=task.idempotency_key, attempt=task.attempt, redelivery=task.redelivery, **about)
         await self._spend("before", task, about)
-        answer = self._ledger.once(task.idempotency_key, lambda: effect(task.input), **about)
+        answer = self._ledger.once(task.idempotency_key, lambda: effect(task.input), original_key(task.input), **about)
         await self._spend("after", task, about)
         return answer
 
