@@ -33,3 +33,15 @@
     payments.free: {error: {code: NO_SUCH_HOLD, retryable: false}}
   redrive: [{at: 1h, steps: ["compensate:hold"], action: resolve}]
   expect: {status: failed, includes: ["StepSuspended compensate:hold NO_SUCH_HOLD", "StepSucceeded compensate:reserve", WorkflowFailed], not_before: 1h}
+
+- name: after a cancel during the handover, the deposit stays until the keys are back
+  input: {car: abc123, cents: 9900}
+  mocks:
+    payments.hold: {output: {hold: h-1}}
+    keys.hand_out: {after: 10s}
+    keys.take_back: {error: {code: DRIVEN_OFF, retryable: false}}
+  cancel: 5s
+  redrive: [{at: 1d, steps: ["compensate:keys"], action: resolve}]
+  expect:
+    status: cancelled
+    includes: ["StepSuspended compensate:keys DRIVEN_OFF", "WorkflowRedriven resolve compensate:keys", "StepScheduled compensate:hold"]

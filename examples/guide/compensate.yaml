@@ -10,6 +10,7 @@ tasks:
   payments.hold: {version: 1.0.0}
   payments.free: {version: 1.0.0}
   keys.hand_out: {version: 1.0.0}
+  keys.take_back: {version: 1.0.0}
 steps:
   - id: reserve
     task: cars.reserve
@@ -26,5 +27,9 @@ steps:
       input: {hold: "${output.hold}", key: "${idempotency_key}", perhaps: "${unknown}"}
       retry: {max_attempts: 20, initial_delay: 1s, max_delay: 10m}
       on_failure: suspend
-  - {id: keys, after: [hold], task: keys.hand_out, input: {car: "${input.car}"}}
+  - id: keys
+    after: [hold]
+    task: keys.hand_out
+    input: {car: "${input.car}"}
+    compensate: {task: keys.take_back, input: {key: "${idempotency_key}"}, on_failure: suspend}
 result: {hold: "${steps.hold.output.hold}"}

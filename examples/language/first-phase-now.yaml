@@ -1,6 +1,7 @@
 # The first phase can be read by a query while the second still runs; a failed first phase undoes itself.
 # Expected, init ok: the query phase says {id: t1} while complete still runs; completed. Init fails: failed
 # INVALID_AMOUNT, the query says null.
+# A real transaction must also compensate `complete`, which a cancel can interrupt. See docs/recipes/saga.md.
 name: transfer
 version: 1.0.0
 input: {type: object, required: [amount], properties: {amount: {type: integer}}}

@@ -1,4 +1,5 @@
 # L5: with a top-level `on_failure: suspend`, an unexpected failure waits for an operator instead of compensating.
+# A real order must also compensate `charge`, which a cancel can interrupt. See docs/recipes/saga.md.
 name: suspend-by-default
 version: 1.0.0
 on_failure: suspend

@@ -4,6 +4,7 @@
 # compensation completed.
 # Expected, payment times out on its last attempt: its outcome is unknown, so the refund runs first, with charge =
 # null.
+# In a real saga, pass idempotency_key: these ids are null after a timeout. See docs/recipes/saga.md.
 name: book-trip
 version: 1.0.0
 tasks: {flight.reserve: {version: 1.0.0}, flight.cancel: {version: 1.0.0}, flight.confirm: {version: 1.0.0}, car.reserve: {version: 1.0.0}, car.cancel: {version: 1.0.0}, car.confirm: {version: 1.0.0}, pay.charge: {version: 1.0.0}, pay.refund: {version: 1.0.0}}

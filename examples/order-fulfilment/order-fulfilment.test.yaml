@@ -104,3 +104,17 @@
     payments.charge: *charged
     shipping.book: {output: {parcel: p-1}}
   expect: {of: full, status: completed}
+
+- name: a booking that cannot be cancelled holds the refund, even past the workflow's timeout
+  input: *order
+  mocks:
+    stock.reserve: *reserved
+    payments.charge: *charged
+    shipping.book: {after: 10s, output: {parcel: p-1}}
+    shipping.cancel: {error: {code: COLLECTED, retryable: false}}
+  cancel: 5s
+  until: 30d
+  expect:
+    status: running
+    includes: ["StepSuspended compensate:ship COLLECTED"]
+    calls: {payments.refund: 0, stock.release: 0}

@@ -65,6 +65,7 @@ steps:
     compensate:
       task: shipping.cancel
       input: {order: "${input.order_id}", booked_with: "${idempotency_key}"}
+      on_failure: suspend                         # no refund while the parcel may be on its way
 
   - id: confirm
     task: mail.confirm

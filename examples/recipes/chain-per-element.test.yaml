@@ -28,3 +28,26 @@
     warehouse.pack: {output: {grams: 900}}
     carrier.book: {output: {tracking: t}}
   expect: {status: completed, output: {shipped: [{parcel: p1, tracking: t}], open: [p2]}, calls: {warehouse.put_back: 0}}
+
+- name: a booking that timed out is cancelled before the chain books again
+  input: {parcels: [{id: p1, items: [lamp]}]}
+  mocks:
+    warehouse.pack: {output: {grams: 900}}
+    carrier.book: [{times: 3, error: {code: TIMEOUT}}, {output: {tracking: t-2}}]
+  expect:
+    status: completed
+    includes: ["StepSucceeded compensate:parcels[0]~1.book", "StepScheduled compensate:parcels[0]~1.pick",
+      "StepScheduled parcels[0]~2.book"]
+
+- name: a cancel does not put back a parcel that the carrier has collected
+  input: {parcels: [{id: p1, items: [lamp]}]}
+  mocks:
+    warehouse.pack: {output: {grams: 900}}
+    carrier.book: {after: 10s, output: {tracking: t-1}}
+    carrier.cancel: {error: {code: COLLECTED, retryable: false}}
+  cancel: 5s
+  until: 30d
+  expect:
+    status: running
+    includes: ["StepSuspended compensate:parcels[0]~1.book COLLECTED"]
+    calls: {warehouse.put_back: 0}

@@ -20,3 +20,11 @@
   input: {order: o-1, cents: 4500}
   mocks: {payments.main: {error: {code: CARD_REFUSED}}}
   expect: {status: failed, error: CARD_REFUSED, calls: {payments.main: 1, payments.spare: 0}}
+
+- name: the spare provider waits while a possible charge cannot be voided
+  input: {order: o-1, cents: 4500}
+  mocks: {payments.main: {never: true}, payments.void: {error: {code: UNAVAILABLE}}}
+  redrive: [{at: 1d, steps: ["compensate:main"], action: resolve}]
+  expect:
+    status: completed
+    includes: ["StepSuspended compensate:main UNAVAILABLE", "WorkflowRedriven resolve compensate:main", StepScheduled spare]

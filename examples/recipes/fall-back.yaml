@@ -17,10 +17,10 @@ steps:
     on_failure:
       - {when: "error.code == 'CARD_REFUSED'", then: fail}
       - {then: continue}
-    compensate: {task: payments.void, input: {provider: main, key: "${idempotency_key}"}}
+    compensate: {task: payments.void, input: {provider: main, key: "${idempotency_key}"}, on_failure: suspend}
   - id: spare
     when: "steps.main.status == 'failed'"
     task: payments.spare
     input: {order: "${input.order}", cents: "${input.cents}"}
-    compensate: {task: payments.void, input: {provider: spare, key: "${idempotency_key}"}}
+    compensate: {task: payments.void, input: {provider: spare, key: "${idempotency_key}"}, on_failure: suspend}
 result: "${coalesce(steps.main.output, steps.spare.output)}"

@@ -29,3 +29,21 @@
     couriers.bike: {error: {code: TOO_HEAVY, retryable: false}}
     couriers.van: {error: {code: TOO_FAR, retryable: false}}
   expect: {status: failed, error: NO_COURIER, calls: {labels.print: 0}}
+
+- name: a courier that cannot be called off waits for an operator
+  input: {parcel: p-1}
+  mocks:
+    couriers.bike: {after: 2s, output: {courier: bob}}
+    couriers.van: {after: 9s, output: {courier: vera}}
+    couriers.call_off: {error: {code: ON_THE_WAY, retryable: false}}
+  until: 1d
+  expect: {status: running, includes: ["StepSuspended compensate:found.van ON_THE_WAY"], calls: {labels.print: 0}}
+
+- name: both accept during a pause, and the van is called off
+  input: {parcel: p-1}
+  mocks:
+    couriers.bike: {after: 2s, output: {courier: bob}}
+    couriers.van: {after: 9s, output: {courier: vera}}
+  pause: 1s
+  resume: 1m
+  expect: {status: completed, output: {courier: bob}, inputs: {couriers.call_off: [{parcel: p-1, courier: vera}]}}

@@ -18,15 +18,20 @@ steps:
         task: couriers.bike
         input: {parcel: "${input.parcel}"}
         on_failure: continue
-        compensate: {task: couriers.call_off, input: {key: "${idempotency_key}"}}
+        compensate: {task: couriers.call_off, input: {key: "${idempotency_key}"}, on_failure: suspend}
       - id: van
         task: couriers.van
         input: {parcel: "${input.parcel}"}
         on_failure: continue
-        compensate: {task: couriers.call_off, input: {key: "${idempotency_key}"}}
+        compensate: {task: couriers.call_off, input: {key: "${idempotency_key}"}, on_failure: suspend}
       - id: nobody
         when: "steps.bike.status == 'failed' && steps.van.status == 'failed'"
         fail: {code: NO_COURIER, message: "${steps.bike.error.code}, ${steps.van.error.code}"}
-    result: "${coalesce(steps.bike.output, steps.van.output)}"
-  - {id: label, task: labels.print, input: {courier: "${steps.found.output.courier}"}}
-result: "${steps.found.output}"
+    result: "${[steps.bike.output, steps.van.output].filter(o, o != null)}"
+  - id: tie
+    when: "size(steps.found.output) == 2"
+    task: couriers.call_off
+    input: {parcel: "${input.parcel}", courier: "${steps.found.output[1].courier}"}
+    on_failure: suspend
+  - {id: label, after: [tie], task: labels.print, input: {courier: "${steps.found.output[0].courier}"}}
+result: "${steps.found.output[0]}"

@@ -10,6 +10,7 @@ tasks:
   ledger.debit: {version: 1.0.0}
   ledger.credit: {version: 1.0.0}
   bank.transfer: {version: 1.0.0}
+  bank.recall: {version: 1.0.0}
 steps:
   - id: debit
     task: ledger.debit
@@ -23,4 +24,5 @@ steps:
     on_failure:
       - {when: "error.code == 'ACCOUNT_CLOSED'", then: fail}
       - {then: suspend}
+    compensate: {task: bank.recall, input: {key: "${idempotency_key}"}, on_failure: suspend}
 result: {transfer: "${steps.transfer.output.id}"}

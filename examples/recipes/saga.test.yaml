@@ -42,3 +42,21 @@
   mocks: {venue.book: {output: {booking: b-1, room: blue}}, speakers.invite: {after: 1h}}
   cancel: 10m
   expect: {status: cancelled, calls: {venue.cancel: 1, catering.cancel: 1, speakers.disinvite: 1}}
+
+- name: a cancel during the announcement retracts it first
+  input: {day: "2027-03-01", guests: 80}
+  mocks: {venue.book: {output: {booking: b-1, room: blue}}, website.announce: {after: 10s}}
+  cancel: 5s
+  expect: {status: cancelled, includes: ["StepSucceeded compensate:announce", "StepScheduled compensate:venue"]}
+
+- name: the bookings stay while the announcement may be online
+  input: {day: "2027-03-01", guests: 80}
+  mocks:
+    venue.book: {output: {booking: b-1, room: blue}}
+    website.announce: {error: {code: TIMEOUT}}
+    website.retract: {error: {code: SITE_DOWN}}
+  until: 30d
+  expect:
+    status: running
+    includes: ["StepSuspended compensate:announce SITE_DOWN"]
+    calls: {venue.cancel: 0, catering.cancel: 0, speakers.disinvite: 0}

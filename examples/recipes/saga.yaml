@@ -12,6 +12,7 @@ tasks:
   speakers.invite: {version: 1.0.0}
   speakers.disinvite: {version: 1.0.0}
   website.announce: {version: 1.0.0}
+  website.retract: {version: 1.0.0}
   mail.send: {version: 1.0.0}
 steps:
   - id: venue
@@ -33,7 +34,11 @@ steps:
     task: speakers.invite
     input: {room: "${steps.venue.output.room}"}
     compensate: {task: speakers.disinvite, input: {key: "${idempotency_key}"}}
-  - {id: announce, after: [catering, speakers], task: website.announce, input: {day: "${input.day}"}}
+  - id: announce
+    after: [catering, speakers]
+    task: website.announce
+    input: {day: "${input.day}"}
+    compensate: {task: website.retract, input: {key: "${idempotency_key}"}, on_failure: suspend}
 result: {room: "${steps.venue.output.room}"}
 handlers:
   failure:

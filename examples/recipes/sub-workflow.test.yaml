@@ -28,4 +28,24 @@
   input: {order: o-1, deliveries: [{warehouse: north, items: [lamp]}]}
   mocks: {carrier.book: {never: true}}
   cancel: 1m
-  expect: {status: cancelled, calls: {warehouse.release: 1, payments.refund: 1, carrier.recall: 0}}
+  expect: {status: cancelled, calls: {warehouse.release: 1, payments.refund: 1, carrier.cancel: 1, carrier.recall: 0}}
+
+- name: a child that cannot cancel its booking holds the refund
+  input: {order: o-1, deliveries: [{warehouse: north, items: [lamp]}]}
+  mocks: {carrier.book: {never: true}, carrier.cancel: {error: {code: COLLECTED, retryable: false}}}
+  cancel: 1m
+  until: 30d
+  expect:
+    status: running
+    includes: ["StepSuspended compensate:book COLLECTED"]
+    calls: {warehouse.release: 0, payments.refund: 0}
+
+- name: a delivery that cannot be taken back holds the refund
+  input: {order: o-1, deliveries: [{warehouse: north, items: [lamp]}, {warehouse: south, items: [rug]}]}
+  mocks:
+    carrier.book:
+      - {when: "input.warehouse == 'south'", after: 1h, error: {code: NO_TRUCK, retryable: false}}
+      - {output: {tracking: t-1}}
+    carrier.recall: {error: {code: DELIVERED, retryable: false}}
+  until: 30d
+  expect: {status: running, includes: ["StepSuspended compensate:deliver[0] DELIVERED"], calls: {payments.refund: 0}}

@@ -23,6 +23,7 @@ steps:
     compensate:
       workflow: {name: take-back}
       input: {order: "${input.order}", tracking: "${output.tracking}", key: "${idempotency_key}"}
+      on_failure: suspend
 result: {tracking: "${steps.deliver.output.map(d, d.tracking)}"}
 ---
 name: delivery
@@ -35,12 +36,17 @@ tasks:
   warehouse.reserve: {version: 1.0.0}
   warehouse.release: {version: 1.0.0}
   carrier.book: {version: 1.0.0}
+  carrier.cancel: {version: 1.0.0}
 steps:
   - id: reserve
     task: warehouse.reserve
     input: {warehouse: "${input.warehouse}", items: "${input.items}"}
     compensate: {task: warehouse.release, input: {key: "${idempotency_key}"}}
-  - {id: book, after: [reserve], task: carrier.book, input: {warehouse: "${input.warehouse}"}}
+  - id: book
+    after: [reserve]
+    task: carrier.book
+    input: {warehouse: "${input.warehouse}"}
+    compensate: {task: carrier.cancel, input: {key: "${idempotency_key}"}, on_failure: suspend}
 result: {tracking: "${steps.book.output.tracking}"}
 ---
 name: take-back

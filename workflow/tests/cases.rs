@@ -56,6 +56,11 @@ fn first_workflow_cases_pass() {
 }
 
 #[test]
+fn readme_cases_pass() {
+    assert_eq!(run_all("readme"), (8, 1), "cases and documents: none is lost");
+}
+
+#[test]
 fn webhook_cases_pass() {
     assert_eq!(run_all("webhook"), (5, 1), "cases and documents: none is lost");
 }
@@ -67,10 +72,10 @@ fn language_cases_pass() {
 
 #[test]
 fn guide_cases_pass() {
-    assert_eq!(run_all("guide"), (100, 35), "cases and documents: none is lost");
+    assert_eq!(run_all("guide"), (101, 35), "cases and documents: none is lost");
 }
 
 #[test]
 fn recipe_cases_pass() {
-    assert_eq!(run_all("recipes"), (64, 18), "cases and documents: none is lost");
+    assert_eq!(run_all("recipes"), (78, 18), "cases and documents: none is lost");
 }
