@@ -146,3 +146,14 @@ pub fn describe_refused_migration(refused: &orbit_wire::api::MigrateExecutionRes
     }
     format!("cannot migrate from {} to {}: {}", refused.from_version, refused.version, reasons.join("; "))
 }
+
+/// The refusal to redrive an execution that has a successor, unless a warning is enough.
+pub(crate) fn superseded(id: &str, successor: &orbit_wire::engine::Successor, skips: bool) -> Option<Error> {
+    let next = &successor.execution_id;
+    let message = match successor.owns_compensation {
+        true => format!("{id} is superseded by {next}, which may have undone its work; redrive or rerun that one"),
+        false if skips => format!("skipped: {id} is superseded by {next}; to run it anyway, redrive it by its id"),
+        false => return None,
+    };
+    Some(Error::new(Code::NotRedrivable, message))
+}

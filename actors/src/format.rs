@@ -16,7 +16,8 @@
 //!                   callbacks: tables 22 to 24 and 39, the messages of topics, deferred tasks, and definitions with
 //!                   correlation keys or queries of running work;
 //!                   placement: table 40, generations in member ids, and reads of shards on other nodes
-//!   5       0.9.0   runs that receive their carried signals, or stop their children, in several commits;
+//!   5       0.9.0   rules 2; children that continue; successors; the sender's context in messages;
+//!                   runs that receive their carried signals, or stop their children, in several commits;
 //!                   table 25, the watermarks of single receivers; batches that filter by the problem `stalled`
 //! ```
 //!
@@ -31,6 +32,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use orbit_raft::failpoint::named as failpoints;
 use orbit_raft::{FormatGate, GroupId, Part, SupportedFormats};
 use orbit_wire::engine::ClusterRecord;
 use orbit_wire::store::write::Op;
@@ -38,6 +40,7 @@ use prost::Message;
 use tokio::sync::watch;
 use workflow::decide::RULES;
 use workflow::internal::CompiledDocument;
+use workflow::internal::working::NEWEST_RULES;
 
 use crate::error::{Code, Error, Result};
 use crate::failure::of_storage;
@@ -70,6 +73,12 @@ pub(crate) const LIMITS: u32 = 4;
 pub(crate) const CALLBACKS: u32 = 4;
 /// The first format in which a node may store only some of the shards.
 pub(crate) const PLACEMENT: u32 = 4;
+/// The first format with rules 2, and with keys of scheduled executions that depend only on the occurrence.
+pub(crate) const STABLE_KEYS: u32 = 5;
+/// The first format whose messages between executions carry the sender's identity and start options.
+pub(crate) const MESSAGE_CONTEXT: u32 = 5;
+/// The first format in which redrives continue children, reruns supersede their origins, and queued tasks take a fix.
+pub(crate) const SAFE_RECOVERY: u32 = 5;
 /// The first format in which a run may receive the signals of the run before it in several commits.
 pub(crate) const SPLIT_CARRY_OVER: u32 = 5;
 /// The first format in which a run may stop its children in several commits.
@@ -83,7 +92,7 @@ pub(crate) const STALLED_FILTER: u32 = 5;
 
 /// The rules versions that this binary supports. They are part of the format: supporting a format implies supporting
 /// all rules that its runs may use.
-const RULES_KNOWN: [u32; 1] = [RULES];
+const RULES_KNOWN: [u32; 2] = [RULES, NEWEST_RULES];
 
 /// Each table's id, and the format that introduced it.
 const TABLES: [(u8, u32); 34] = [
@@ -135,6 +144,17 @@ const FENCED: u8 = 2;
 #[must_use]
 pub fn knows() -> SupportedFormats {
     SupportedFormats { version: env!("CARGO_PKG_VERSION").to_owned(), format: NEWEST, rules: RULES_KNOWN.to_vec() }
+}
+
+/// The rules version of the runs that begin under a format.
+pub(crate) fn rules_of(format: u32) -> u32 {
+    let is_reverted = failpoints::is_active(failpoints::HANDLER_KEY_BY_POSITION);
+    if format >= STABLE_KEYS && !is_reverted { NEWEST_RULES } else { RULES }
+}
+
+/// True if a redriven unit keeps its child under a format.
+pub(crate) fn continues_children(format: u32) -> bool {
+    format >= SAFE_RECOVERY && !failpoints::is_active(failpoints::CHILD_RESTARTED)
 }
 
 /// Checks that this binary supports a run's rules version.
@@ -213,7 +233,7 @@ pub(crate) fn incompatibility(who: &str, knows: &SupportedFormats, cluster: &Clu
         );
         return Some(Error::new(Code::ClusterFormat, message));
     }
-    let unknown = RULES_KNOWN.iter().find(|rules| !knows.rules.contains(rules))?;
+    let unknown = (RULES..=rules_of(format)).find(|rules| !knows.rules.contains(rules))?;
     let message = format!(
         "{who} (version {version}) does not support rules {unknown}, which executions in this cluster may use: start \
          it with version {} or a newer one",
@@ -399,7 +419,7 @@ mod tests {
 
     #[test]
     fn node_is_admitted_only_if_it_supports_the_format_and_rules() {
-        let old = SupportedFormats { version: "0.2.0".to_owned(), format: 1, rules: RULES_KNOWN.to_vec() };
+        let old = SupportedFormats { version: "0.2.0".to_owned(), format: 1, rules: vec![RULES] };
         let message = incompatibility("node 3", &old, &newest(4, &knows())).unwrap().message;
         assert!(message.contains("node 3 (version 0.2.0)") && message.contains("version 0.9.0"), "{message}");
         assert_eq!(incompatibility("node 3", &knows(), &newest(4, &knows())), None);
@@ -407,6 +427,6 @@ mod tests {
         let other = SupportedFormats { rules: vec![7], ..knows() };
         assert!(incompatibility("node 3", &other, &newest(4, &knows())).unwrap().message.contains("rules 1"));
         assert_eq!(check_rules(RULES), Ok(()));
-        assert_eq!(check_rules(RULES + 1).unwrap_err().code, Code::ClusterFormat);
+        assert_eq!(check_rules(NEWEST_RULES + 1).unwrap_err().code, Code::ClusterFormat);
     }
 }

@@ -63,7 +63,7 @@ async fn format_3_refuses_everything_that_older_nodes_would_misread() {
         cluster_with_two_versions(1, SupportedFormats { version: "0.7.0".into(), format: 3, ..knows() }).await;
     let node = cluster.node(1);
     let filter = ListExecutions { workflow: Some("share".into()), ..ListExecutions::default() };
-    let target = MigrationTarget { version: "2.0.0".into(), at_next_run: false, drop_compensations: false };
+    let target = MigrationTarget { version: "2.0.0".into(), ..MigrationTarget::default() };
     let suspending = BROKEN.replace("1.0.0", "3.0.0\non_failure: suspend");
     let errors = [
         node.migrate(&migration()).await.unwrap_err(),

@@ -151,8 +151,8 @@ fn incomplete_or_mismatched_history_is_rejected() {
     late.lines.remove(0);
     refused(&late, "does not begin with WorkflowCreated");
     let mut newer = history("order-done");
-    newer.lines[0] = newer.lines[0].replace(r#""rules":1"#, r#""rules":2"#);
-    refused(&newer, "uses rules version 2");
+    newer.lines[0] = newer.lines[0].replace(r#""rules":1"#, r#""rules":99"#);
+    refused(&newer, "uses rules version 99");
     let mut other = history("order-done");
     other.definition = history("nap-due").definition;
     refused(&other, "belongs to definition sha256:");

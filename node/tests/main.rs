@@ -61,6 +61,7 @@ mod partial_outage;
 mod placement;
 mod problems;
 mod recover;
+mod redrive;
 mod retry_after;
 mod search_and_batches;
 mod shutdown;

@@ -63,12 +63,16 @@ pub mod named {
     pub const KEYED_SIGNAL_LOST: &str = "keyed-signal-lost";
     /// A keyed signal stays queued although a wait has consumed it.
     pub const KEYED_SIGNAL_REPEATED: &str = "keyed-signal-repeated";
+    /// A redriven unit starts a new child, although its child could continue.
+    pub const CHILD_RESTARTED: &str = "child-restarted";
+    /// New runs use rules 1, under which the keys of an event handler depend on the position of its signal.
+    pub const HANDLER_KEY_BY_POSITION: &str = "handler-key-by-position";
     /// A recreated replica gets the member id of a deleted one.
     pub const MEMBER_ID_REUSED: &str = "member-id-reused";
     /// A retiring replica is deleted while it is still a member of its group.
     pub const REPLICA_DELETED_EARLY: &str = "replica-deleted-early";
     /// All names.
-    pub const ALL: [&str; 9] = [
+    pub const ALL: [&str; 11] = [
         RECEIVER_IGNORES_EPOCH,
         SENDER_IGNORES_EPOCH,
         SCHEDULE_FIRING_LOST,
@@ -76,6 +80,8 @@ pub mod named {
         PERMIT_OVER_ADMITTED,
         KEYED_SIGNAL_LOST,
         KEYED_SIGNAL_REPEATED,
+        CHILD_RESTARTED,
+        HANDLER_KEY_BY_POSITION,
         MEMBER_ID_REUSED,
         REPLICA_DELETED_EARLY,
     ];

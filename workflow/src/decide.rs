@@ -37,6 +37,7 @@ pub(crate) mod facts;
 mod failure;
 mod fan_out;
 mod handlers;
+mod kept;
 mod payloads;
 mod position;
 mod repeat;
@@ -58,6 +59,7 @@ pub use crate::released::decide::{BlockScope, Facts, WorkQueue, next_event};
 pub(crate) use attempts::Action;
 pub(crate) use block::{BEFORE_FAULTS, violation};
 pub(crate) use facts::Role;
+pub(crate) use kept::has_always;
 pub(crate) use payloads::Corrections;
 pub(crate) use revise::step_name;
 pub use scope::StartScope;
@@ -67,7 +69,7 @@ pub use work_queue::DecisionCost;
 #[doc(hidden)]
 pub use crate::deprecated::{Agenda, Work};
 
-/// The version of these rules. An execution keeps the version that it started with.
+/// The version of the rules for runs that [`Start`](crate::command::Start) begins. A run keeps its version.
 pub const RULES: u32 = 1;
 
 /// Maximum size of a payload in bytes, wherever it enters or leaves an execution.

@@ -43,6 +43,12 @@ pub(crate) fn record_start(head: &mut Head, now_ms: u64) {
     head.started_at_ms = Some(now_ms);
 }
 
+/// Applies `WorkflowResumed`.
+pub(crate) fn record_resume(head: &mut Head, waited_ms: u64) {
+    head.timeout_at_ms = head.timeout_at_ms.map(|at_ms| at_ms.saturating_add(waited_ms));
+    head.paused = false;
+}
+
 /// Starts a waiting run whose time has come.
 pub(crate) fn start_now(context: &mut CommandContext<'_>) {
     context.emit(TimerFired { step: START_TIMER.into() });

@@ -324,7 +324,10 @@ list::events! {
     /// The run was paused. Nothing is decided or dispatched until it is resumed.
     WorkflowPaused {}
     /// The run was resumed.
-    WorkflowResumed {}
+    WorkflowResumed {} + {
+        /// The time for which a redriven run waited for a limit. The run's timeout is postponed by it.
+        waited_ms: u64,
+    }
     /// An operator redrove failed or suspended units.
     WorkflowRedriven {
         /// The units, including their containers.
@@ -334,6 +337,9 @@ list::events! {
         /// The output for `resolve`.
         #![serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "json::present")]
         output: Option<Payload>,
+    } + {
+        /// The attempt of the parent's unit that continues this child.
+        parent_attempt: u32,
     }
     /// The run completed successfully.
     WorkflowCompleted {

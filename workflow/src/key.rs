@@ -276,7 +276,7 @@ fn leading_u64(digest: [u8; 32]) -> u64 {
     digest.iter().take(8).fold(0, |bits, byte| bits << 8 | u64::from(*byte))
 }
 
-fn digest<const N: usize>(parts: [&str; N]) -> [u8; 32] {
+pub(crate) fn digest<const N: usize>(parts: [&str; N]) -> [u8; 32] {
     let mut hash = Sha256::new();
     for (index, part) in parts.into_iter().enumerate() {
         if index > 0 {

@@ -14,7 +14,7 @@ use crate::definition::Kind;
 use crate::event::Seq;
 use crate::key::ROOT;
 use crate::state::RunStatus;
-use crate::working::{Facts, LoadedDefinition, Run, StartRun};
+use crate::working::{Facts, LoadedDefinition, Recovery, Run, StartRun};
 
 mod data;
 mod settings;
@@ -84,20 +84,23 @@ fn step_finding(id: &str, predicate: &str) -> MigrationFinding {
 pub(crate) struct Checker<'a> {
     old: Facts<'a>,
     new: Facts<'a>,
+    recovery: Option<&'a Recovery>,
     found: MigrationCheck,
 }
 
 impl<'a> Checker<'a> {
     pub(crate) fn new(run: &'a Run, definition: &'a LoadedDefinition) -> Self {
         let old = run.facts(run.state().head.updated_at_ms);
-        Self { old, new: old.with_definition(definition), found: MigrationCheck::default() }
+        Self { old, new: old.with_definition(definition), recovery: None, found: MigrationCheck::default() }
     }
 
     /// Checks a migration of the current run.
-    pub(crate) fn in_place(mut self, redrives: bool, drop_compensations: bool) -> MigrationCheck {
+    pub(crate) fn in_place(mut self, recovery: Option<&'a Recovery>, drop_compensations: bool) -> MigrationCheck {
+        self.recovery = recovery;
         let (state, old, new) = (self.old.state, self.old.definition, self.new.definition);
-        self.check_status(redrives);
-        if !state.is_over() && state.closing(ROOT).is_some() && state.head.attention == 0 {
+        self.check_status();
+        let updates_tasks = matches!(recovery, Some(Recovery::QueuedTasks));
+        if !state.is_over() && state.closing(ROOT).is_some() && state.head.attention == 0 && !updates_tasks {
             self.found.refuse("the run is already ending");
         }
         if !self.found.obstacles.is_empty() {
@@ -118,13 +121,14 @@ impl<'a> Checker<'a> {
         self.found
     }
 
-    fn check_status(&mut self, redrives: bool) {
+    fn check_status(&mut self) {
         if self.old.definition.name != self.new.definition.name {
             return self.found.refuse("the execution belongs to another workflow");
         }
         match self.old.state.head.status {
             RunStatus::Running => {}
-            RunStatus::Failed | RunStatus::TimedOut if redrives => {}
+            RunStatus::Failed | RunStatus::TimedOut if matches!(self.recovery, Some(Recovery::Redrive(_))) => {}
+            _ if matches!(self.recovery, Some(Recovery::ByParent(_))) => {}
             RunStatus::Failed | RunStatus::TimedOut => {
                 self.found.refuse("the execution has finished; redrive it with the version instead");
             }
@@ -137,7 +141,7 @@ impl<'a> Checker<'a> {
 #[must_use]
 pub fn check_next_version(run: &Run, definition: &LoadedDefinition) -> MigrationCheck {
     let mut checker = Checker::new(run, definition);
-    checker.check_status(false);
+    checker.check_status();
     if !checker.found.obstacles.is_empty() {
         return checker.found;
     }

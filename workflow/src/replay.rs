@@ -6,7 +6,6 @@
 //!
 //! Events from commands are trusted. Replay cannot detect that a worker's result was altered.
 
-use crate::decide::RULES;
 use crate::definition::Definition;
 use crate::event::{Event, Recorded, Seq};
 use crate::released;
@@ -48,7 +47,7 @@ pub enum Error {
         found: Seq,
     },
     /// The run started under another version of the rules.
-    #[error("the history uses rules version {0}, not {RULES}; replay it with the release that wrote it")]
+    #[error("the history uses rules version {0}, which this release lacks; replay it with the release that wrote it")]
     Rules(u32),
     /// The history belongs to another definition.
     #[error("the history belongs to definition {recorded}, not {given}; replay it with its original definition")]

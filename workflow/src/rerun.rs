@@ -8,6 +8,7 @@
 
 use std::collections::HashSet;
 
+use crate::decide::has_always;
 use crate::definition::{Definition, Step};
 use crate::document::nearest;
 use crate::key::{self, COMPENSATE, Key, ROOT};
@@ -33,6 +34,12 @@ pub struct RerunPlan {
     pub kept_steps: Vec<String>,
     /// Ids of the steps that had started and are not kept.
     pub repeated_steps: Vec<String>,
+    /// The keys of those steps' units in the origin.
+    pub repeated_units: Vec<Key>,
+    /// The id of a step whose kept work the origin's version or the new one can compensate.
+    pub compensable_step: Option<String>,
+    /// True if a kept step depends on one that runs again. Versions before 0.9.0 would not wait for that one.
+    pub skips_ahead: bool,
 }
 
 /// A unit of the origin that the new run receives.
@@ -85,7 +92,26 @@ pub fn plan_rerun(
     let whole = kept.iter().filter(|kept| kept.extent == Extent::Whole);
     let kept_steps = in_order(whole.map(|kept| &*kept.step.id).collect());
     let repeated_steps = in_order(repeated.iter().map(|key| key::last_segment(key).id).collect());
-    Ok(RerunPlan { events, kept_steps, repeated_steps })
+    let repeated_units = repeated.into_iter().map(Key::from).collect();
+    let compensable_step = kept.iter().find(|kept| is_compensable(kept, new)).map(|kept| kept.step.id.clone());
+    let skips_ahead = skips_ahead(&kept, new);
+    if skips_ahead && !has_always(new) {
+        return Err(format!("kept work follows a step with `always`, which version {} lacks; restore it", new.version));
+    }
+    Ok(RerunPlan { events, kept_steps, repeated_steps, repeated_units, compensable_step, skips_ahead })
+}
+
+fn is_compensable(kept: &KeptUnit<'_>, new: &Definition) -> bool {
+    (kept.extent == Extent::Partial || kept.extent == Extent::Whole && kept.unit.happened())
+        && new.step_named(&kept.step.id).into_iter().chain([kept.step]).any(|step| step.compensate.is_some())
+}
+
+fn skips_ahead(kept: &[KeptUnit<'_>], new: &Definition) -> bool {
+    let whole = sources(kept, Extent::Whole);
+    kept.iter().filter(|kept| kept.extent != Extent::Abandoned).any(|kept| {
+        let mut dependencies = new.step_named(&kept.step.id).into_iter().flat_map(|step| &step.depends_on);
+        dependencies.any(|index| !whole.contains(&*key::join(key::parent(&kept.source), &new.step(*index).id)))
+    })
 }
 
 fn too_large() -> String {

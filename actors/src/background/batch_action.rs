@@ -7,13 +7,15 @@ use futures::StreamExt;
 use orbit_wire::api as pb;
 use orbit_wire::engine::batch_record::Action;
 use orbit_wire::engine::{BatchError, BatchMigrate, BatchRecord};
+use workflow::command;
 use workflow::value::Payload;
 
 use crate::api::Redrive;
 use crate::error::{Code, Error, Result};
 use crate::execution::Request;
-use crate::execution::request::{Migrate, Signal};
-use crate::failure::{describe_refused_migration, of_storage};
+use crate::execution::request::{Migrate, Signal, redrive_command};
+use crate::failure::{describe_refused_migration, of_storage, superseded};
+use crate::format;
 use crate::routing::{Router, ShardClient};
 use crate::storage::read;
 
@@ -29,27 +31,38 @@ const NOT_MIGRATABLE: &str = "NOT_MIGRATABLE";
 /// An action that is ready to be sent to executions.
 enum Command {
     Request(Request),
+    Redrive(Redrive),
     Migrate(Migrate),
 }
 
-/// The response of an execution, if it has refused a migration.
-type Refusal = Option<pb::MigrateExecutionResponse>;
+/// The warnings about an applied action, or the response that refuses a migration.
+type Outcome = Result<Vec<String>, pb::MigrateExecutionResponse>;
 
-/// Applies the action to the stored chunk. Returns the number of successes, and the errors. `again` is true if a
-/// previous leader may have applied a part of the chunk.
+#[derive(Default)]
+pub(super) struct ChunkResult {
+    pub(super) done: u64,
+    pub(super) errors: Vec<BatchError>,
+    /// One per execution that repeats finished work.
+    pub(super) warnings: Vec<String>,
+}
+
+/// Applies the action to the stored chunk. `again` is true if a previous leader may have applied a part of it.
 pub(super) async fn apply_chunk(
     router: &Arc<Router>,
     batch: &str,
     record: &BatchRecord,
     again: bool,
     epoch: u64,
-) -> Result<(u64, Vec<BatchError>)> {
+) -> Result<ChunkResult> {
     let fault =
         |execution_id, error: Error| BatchError { execution_id, code: error.code.to_string(), message: error.message };
     let command = &match command(router, batch, record.action.as_ref()).await {
         Ok(command) => command,
         Err(error) if is_transient(&error) => return Err(error),
-        Err(error) => return Ok((0, record.under_way.iter().map(|id| fault(id.clone(), error.clone())).collect())),
+        Err(error) => {
+            let errors = record.under_way.iter().map(|id| fault(id.clone(), error.clone())).collect();
+            return Ok(ChunkResult { errors, ..ChunkResult::default() });
+        }
     };
     let workflows = record.filter.is_none().then_some(&record.workflows[..]);
     let acts = record.under_way.iter().cloned().map(|id: String| async move {
@@ -58,18 +71,22 @@ pub(super) async fn apply_chunk(
         (id, outcome)
     });
     let outcomes: Vec<_> = futures::stream::iter(acts).buffered(CONCURRENT_ACTIONS).collect().await;
-    let (mut done, mut errors) = (0, Vec::new());
+    let (mut done, mut errors, mut warnings) = (0, Vec::new(), Vec::new());
     for (execution_id, outcome) in outcomes {
         match outcome {
-            Ok(None) => done += 1,
-            Ok(Some(refused)) => {
+            Ok(Ok(found)) => {
+                done += 1;
+                let more = if found.len() > 1 { format!(" (and {} more)", found.len() - 1) } else { String::new() };
+                warnings.extend(found.first().map(|first| format!("{execution_id}: {first}{more}")));
+            }
+            Ok(Err(refused)) => {
                 let message = describe_refused_migration(&refused);
                 errors.push(BatchError { execution_id, code: NOT_MIGRATABLE.to_owned(), message });
             }
             Err(error) => errors.push(fault(execution_id, error)),
         }
     }
-    Ok((done, errors))
+    Ok(ChunkResult { done, errors, warnings })
 }
 
 fn is_transient(error: &Error) -> bool {
@@ -96,7 +113,7 @@ async fn apply_with_retries(
     workflows: Option<&[String]>,
     mut again: bool,
     epoch: u64,
-) -> Result<Refusal> {
+) -> Result<Outcome> {
     let shard = &router.shard(id);
     let apply = |again: bool| async move {
         shard.epochs().raise(epoch).await?;
@@ -107,16 +124,24 @@ async fn apply_with_retries(
         {
             return Err(read::not_found(id, None));
         }
+        let warnings = redrive_warnings(router, command, id).await?;
         let outcome = match command {
             Command::Request(request) => shard.request(id, request.clone()).await.map(|_| None),
+            Command::Redrive(redrive) => {
+                let command::Redrive { steps, action, output } = redrive_command(redrive)?;
+                shard
+                    .request(id, Request::Redrive { steps, action, output, skips_superseded: true })
+                    .await
+                    .map(|_| None)
+            }
             Command::Migrate(migrate) => {
                 let response = shard.migrate(id, migrate.clone()).await;
                 response.map(|response| (response.outcome == "refused").then_some(response))
             }
         };
         match outcome {
-            Err(error) if again && was_already_applied(shard, command, id, error.code).await? => Ok(None),
-            outcome => outcome,
+            Err(error) if again && was_already_applied(shard, command, id, error.code).await? => Ok(Ok(warnings)),
+            outcome => Ok(outcome?.map_or(Ok(warnings), Err)),
         }
     };
     let mut pause = INITIAL_BACKOFF;
@@ -131,6 +156,25 @@ async fn apply_with_retries(
         }
     }
     apply(again).await
+}
+
+/// The warnings about a redrive. They name no units, because reading a batch needs only the `list` right.
+async fn redrive_warnings(router: &Arc<Router>, command: &Command, id: &str) -> Result<Vec<String>> {
+    let (redrive, target) = match command {
+        Command::Redrive(redrive) => (redrive, None),
+        Command::Migrate(Migrate { redrive: Some(redrive), definition, .. }) => {
+            (redrive, Some(definition.hash.clone()))
+        }
+        _ => return Ok(Vec::new()),
+    };
+    let shard = router.shard(id);
+    if shard.require_format(format::SAFE_RECOVERY).is_err() {
+        return Ok(Vec::new());
+    }
+    let record = shard.run_record(id, None).await?;
+    record.successor.as_ref().and_then(|next| superseded(id, next, true)).map_or(Ok(()), Err)?;
+    let redrive = Redrive { execution_id: id.to_owned(), ..redrive.clone() };
+    Ok(router.redrive_report(&redrive, &record, target, &|_| false).await.warnings)
 }
 
 async fn command(router: &Router, batch: &str, action: Option<&Action>) -> Result<Command> {
@@ -148,7 +192,7 @@ async fn command(router: &Router, batch: &str, action: Option<&Action>) -> Resul
             };
             match &stored.migrate {
                 Some(target) => return migration(router, target, Some(redrive)).await,
-                None => Request::redrive(&redrive)?,
+                None => return Ok(Command::Redrive(redrive)),
             }
         }
         Action::Signal(signal) => Request::Signal(Box::new(Signal {
@@ -166,8 +210,15 @@ async fn command(router: &Router, batch: &str, action: Option<&Action>) -> Resul
 /// further executions once that version is withdrawn.
 async fn migration(router: &Router, target: &BatchMigrate, redrive: Option<Redrive>) -> Result<Command> {
     let definition = router.definitions.resolve_target(&target.workflow, &target.version).await?;
-    let BatchMigrate { at_next_run, drop_compensations, .. } = *target;
-    Ok(Command::Migrate(Migrate { definition, at_next_run, drop_compensations, redrive }))
+    let BatchMigrate { at_next_run, drop_compensations, update_queued_tasks, .. } = *target;
+    Ok(Command::Migrate(Migrate {
+        definition,
+        at_next_run,
+        drop_compensations,
+        update_queued_tasks,
+        redrive,
+        skips_superseded: true,
+    }))
 }
 
 fn payload(json: &[u8]) -> Result<Payload> {

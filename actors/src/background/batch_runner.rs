@@ -16,7 +16,7 @@ use futures::stream::FuturesUnordered;
 use orbit_wire::engine::{BatchError, BatchRecord};
 use tokio::time::Instant;
 
-use super::batch_action::{INITIAL_BACKOFF, apply_chunk};
+use super::batch_action::{ChunkResult, INITIAL_BACKOFF, apply_chunk};
 use crate::api::query::{ExecutionQuery, IdPage};
 use crate::error::{Code, Result};
 use crate::failure::of_storage;
@@ -28,7 +28,7 @@ use crate::storage::{batch, table};
 
 /// Maximum concurrent batches per shard.
 const CONCURRENT_BATCHES: usize = 8;
-/// Maximum errors stored per batch. Further errors are only counted.
+/// Maximum errors, and maximum warnings, stored per batch. Further ones are only counted.
 const ERRORS_MAX: usize = 100;
 /// Maximum matches that a batch keeps in memory between two searches.
 const CANDIDATES_MAX: usize = 1_000;
@@ -100,12 +100,16 @@ async fn run_batch(router: &Arc<Router>, shard: &Shard, rate: u32, id: &str) -> 
         }
         let begun = Instant::now();
         let own_epochs = router.local_replica(shard.context.shard)?.epochs();
-        let (done, errors) = apply_chunk(router, id, &record, again, own_epochs.local_epoch()?).await?;
+        let ChunkResult { done, errors, warnings } =
+            apply_chunk(router, id, &record, again, own_epochs.local_epoch()?).await?;
         let mut observed = answering_shards(router, &record, &errors);
         record.done += done;
         record.failed += errors.len() as u64;
         record.errors.extend(errors);
         record.errors.truncate(ERRORS_MAX);
+        record.warned += warnings.len() as u64;
+        record.warnings.extend(warnings);
+        record.warnings.truncate(ERRORS_MAX);
         // Pause between chunks, so that the batch stays within its rate limit and leaves room for other traffic.
         let pause = Duration::from_secs(1) * record.under_way.len() as u32 / rate.max(1);
         let worked = !record.under_way.is_empty();
@@ -150,8 +154,8 @@ fn answering_shards(router: &Router, record: &BatchRecord, errors: &[BatchError]
 /// Stores the counts of a batch that was stopped during a chunk.
 async fn save_final_counts(router: &Arc<Router>, shard: &Shard, id: &str, counted: BatchRecord) -> Result<()> {
     let (stored, record) = batch::read(&shard.context.group, id)?;
-    let BatchRecord { done, failed, errors, .. } = counted;
-    let record = BatchRecord { done, failed, errors, under_way: Vec::new(), ..record };
+    let BatchRecord { done, failed, errors, warned, warnings, .. } = counted;
+    let record = BatchRecord { done, failed, errors, warned, warnings, under_way: Vec::new(), ..record };
     router.shard(id).write_batch(id, stored, &record).await.map(drop)
 }
 

@@ -7,9 +7,8 @@ use std::sync::Arc;
 use orbit_raft::state_store::key;
 use orbit_raft::state_store::read::Reader;
 use orbit_wire::engine::RunRecord;
-use workflow::decide::RULES;
 use workflow::internal::Envelope;
-use workflow::internal::working::{Event, Facts, LoadedDefinition, RunState};
+use workflow::internal::working::{Event, Facts, LoadedDefinition, NEWEST_RULES, RowKind, RunState};
 use workflow::state::Status;
 
 use super::payloads::HistoryPayloads;
@@ -18,6 +17,7 @@ use crate::definitions::Definitions;
 use crate::error::Result;
 use crate::failure::of_storage;
 use crate::history;
+use crate::id::is_id;
 use crate::storage::awaited::{self, WaitingUnit};
 use crate::storage::payloads::PayloadCache;
 use crate::storage::rows::RowSubset;
@@ -78,6 +78,12 @@ pub(super) fn check(
     if let Some((place, found, expected)) = migration_fault(&record, &first_hash, last) {
         findings.add(Rule::Fold, at, place, found, expected);
     }
+    if let Some(successor) =
+        record.successor.as_ref().filter(|next| !is_id(&next.execution_id) || *next.execution_id == **id)
+    {
+        findings.add(Rule::Fold, at, "successor", &successor.execution_id, "the id of another execution");
+    }
+    check_handler_identities(reader, (id, run), rules, &state, findings)?;
     // Skip the state checks while a decision is split across several commits, because the invariants need not hold
     // until its last commit.
     let cut = reader.get(&table::unfinished(id, run)).map_err(of_storage)?.is_some();
@@ -85,7 +91,7 @@ pub(super) fn check(
         for fault in state.check() {
             findings.add(Rule::State, at, "state", fault, "a consistent state");
         }
-        let definition = definitions.by_hash(&record.definition_hash)?.filter(|_| rules == RULES);
+        let definition = definitions.by_hash(&record.definition_hash)?.filter(|_| rules <= NEWEST_RULES);
         check_pending_cause(id, at, &state, definition.as_deref(), findings);
         if let Some(definition) = &definition {
             let facts = Facts::new(definition, &state, id, state.head.updated_at_ms);
@@ -95,6 +101,26 @@ pub(super) fn check(
     }
     looked.state = Some((state, record));
     Ok(looked)
+}
+
+/// From rules 2 on, exactly the running event handlers have the row from which their idempotency keys derive.
+fn check_handler_identities(
+    reader: &Reader<'_>,
+    (id, run): (&str, u32),
+    rules: u32,
+    state: &RunState,
+    findings: &mut Findings,
+) -> Result<()> {
+    for (name, handler) in state.handlers.iter().filter(|(name, _)| name.contains('@')) {
+        let row =
+            reader.get(&table::run_state(id, run, RowKind::HandlerIdentity, name.as_bytes())).map_err(of_storage)?;
+        let [found, expected] =
+            [row.is_some(), rules >= 2 && !handler.done].map(|has| if has { "a row" } else { "no row" });
+        if found != expected {
+            findings.add(Rule::Fold, Scope::run(id, run), format!("identity of {name}"), found, expected);
+        }
+    }
+    Ok(())
 }
 
 /// Checks that the migrations lead, in order, from the run's first definition to the one in its record.

@@ -48,6 +48,7 @@ pub struct MigrationTarget {
     pub version: String,
     pub at_next_run: bool,
     pub drop_compensations: bool,
+    pub update_queued_tasks: bool,
 }
 
 impl BatchRequest {
@@ -104,6 +105,10 @@ impl EngineCore {
         if request.query.problem_kinds() == [ProblemKind::Stalled] {
             shard.require_format(format::STALLED_FILTER)?;
         }
+        let updates_tasks = request.migration.as_ref().is_some_and(|target| target.update_queued_tasks);
+        if updates_tasks || request.query.problem_kinds() == [ProblemKind::UncertainEffects] {
+            shard.require_format(format::SAFE_RECOVERY)?;
+        }
         if request.migration.is_some() {
             shard.require_format(format::MIGRATIONS)?;
         }
@@ -141,6 +146,7 @@ impl EngineCore {
             version: definition.version.to_string(),
             at_next_run: target.at_next_run,
             drop_compensations: target.drop_compensations,
+            update_queued_tasks: target.update_queued_tasks,
         }))
     }
 

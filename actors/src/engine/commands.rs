@@ -71,9 +71,8 @@ impl EngineCore {
     /// # Errors
     /// `NOT_FOUND`, `NOT_REDRIVABLE`, `INVALID_REQUEST`.
     pub async fn redrive(&self, request: Redrive) -> Result<ExecutionState> {
-        let (id, redrive) = (&request.execution_id, Request::redrive(&request)?);
-        self.shard(id)?.request(id, redrive).await?;
-        self.show(id, None).await
+        self.redrive_as(&request, None, &|_| false).await?;
+        self.show(&request.execution_id, None).await
     }
 
     /// Evaluates a query on the latest committed state. The execution may have finished. Waits up to `timeout` for a

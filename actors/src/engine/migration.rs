@@ -7,7 +7,7 @@ use workflow::value::Payload;
 use super::EngineCore;
 use crate::api::Redrive;
 use crate::error::{Code, Error, Result};
-use crate::execution::request::{Migrate, redrive_command};
+use crate::execution::request::Migrate;
 use crate::routing::migration::PreviewAction;
 use crate::storage::annotations;
 
@@ -16,25 +16,16 @@ impl EngineCore {
     pub async fn migrate(&self, request: &pb::MigrateExecutionRequest) -> Result<pb::MigrateExecutionResponse> {
         let id = &request.execution_id;
         let migrate = self.migration_to(id, &request.version, request.drop_compensations, None).await?;
-        let migrate = Migrate { at_next_run: request.at() == "next_run", ..migrate };
+        let migrate = Migrate {
+            at_next_run: request.at() == "next_run",
+            update_queued_tasks: request.update_queued_tasks,
+            ..migrate
+        };
         let shard = self.shard(id)?;
         if request.dry_run { shard.check_migration(id, &migrate).await } else { shard.migrate(id, migrate).await }
     }
 
-    /// Migrates and redrives an execution in one commit, or does neither.
-    pub async fn migrate_and_redrive(
-        &self,
-        redrive: &Redrive,
-        version: &str,
-        drop_compensations: bool,
-    ) -> Result<pb::MigrateExecutionResponse> {
-        let id = &redrive.execution_id;
-        redrive_command(redrive)?;
-        let migrate = self.migration_to(id, version, drop_compensations, Some(redrive.clone())).await?;
-        self.shard(id)?.migrate(id, migrate).await
-    }
-
-    async fn migration_to(
+    pub(super) async fn migration_to(
         &self,
         id: &str,
         version: &str,
@@ -48,7 +39,7 @@ impl EngineCore {
             Some(current) => current,
             None => definitions.resolve_target(&record.workflow, version).await?,
         };
-        Ok(Migrate { definition, at_next_run: false, drop_compensations, redrive })
+        Ok(Migrate { drop_compensations, redrive, ..Migrate::to(definition) })
     }
 
     /// Says what a command would do. The inner error is the refusal of the migration before a redrive.
@@ -56,22 +47,51 @@ impl EngineCore {
         &self,
         request: &pb::PreviewCommandRequest,
     ) -> Result<Result<pb::PreviewCommandResponse, pb::MigrateExecutionResponse>> {
+        self.preview_as(request, &|_| true).await
+    }
+
+    /// Like [`Self::preview`]. The response names only the units of workflows that `may_read` accepts.
+    pub async fn preview_as(
+        &self,
+        request: &pb::PreviewCommandRequest,
+        may_read: &(impl Fn(&str) -> bool + Sync),
+    ) -> Result<Result<pb::PreviewCommandResponse, pb::MigrateExecutionResponse>> {
         let (id, shard) = (&request.execution_id, self.shard(&request.execution_id)?);
-        let action = match (request.action.as_str(), &request.version) {
-            ("cancel", _) => PreviewAction::Cancel { force: request.force() },
-            ("signal", _) => {
+        let action = match request.action.as_str() {
+            "cancel" => PreviewAction::Cancel { force: request.force() },
+            "signal" => {
                 let payload = payload(request.payload.as_ref())?.unwrap_or_else(|| Payload::stored("{}"));
                 PreviewAction::Signal { name: request.signal().to_owned(), payload }
             }
-            ("redrive", None) => PreviewAction::Redrive(redrive_of(request)?),
-            ("redrive", Some(version)) => {
-                let redrive = Some(redrive_of(request)?);
-                let migrate = self.migration_to(id, version, request.drop_compensations(), redrive).await?;
-                return shard.preview_migration(id, &migrate).await;
-            }
+            "redrive" => return self.preview_redrive(request, may_read).await,
             _ => return Err(Error::new(Code::InvalidRequest, "action must be cancel, redrive or signal")),
         };
         shard.preview(id, action).await.map(Ok)
+    }
+
+    async fn preview_redrive(
+        &self,
+        request: &pb::PreviewCommandRequest,
+        may_read: &(impl Fn(&str) -> bool + Sync),
+    ) -> Result<Result<pb::PreviewCommandResponse, pb::MigrateExecutionResponse>> {
+        let (id, shard, redrive) = (&request.execution_id, self.shard(&request.execution_id)?, redrive_of(request)?);
+        let (mut outcome, migrate) = match &request.version {
+            None => (Ok(shard.preview(id, PreviewAction::Redrive(redrive.clone())).await?), None),
+            Some(version) => {
+                let migrate =
+                    self.migration_to(id, version, request.drop_compensations(), Some(redrive.clone())).await?;
+                (shard.preview_migration(id, &migrate).await?, Some(migrate))
+            }
+        };
+        if let Ok(preview) = &mut outcome {
+            let report =
+                self.redrive_report(&redrive, &shard.run_record(id, None).await?, migrate.as_ref(), may_read).await?;
+            let effect =
+                |text| pb::Effect { kind: "warning".into(), step: None, count: 1, message: format!("warning: {text}") };
+            preview.effects.extend(report.warnings.iter().map(effect));
+            (preview.warnings, preview.repeats) = (report.warnings, report.repeats);
+        }
+        Ok(outcome)
     }
 
     /// The annotations of a run, oldest first.

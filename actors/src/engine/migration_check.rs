@@ -33,8 +33,8 @@ impl EngineCore {
             router.list_ids(query.open_by_default()).await?
         };
         let (version, mut report) = (definition.version.to_string(), Report::default());
-        let MigrationTarget { at_next_run, drop_compensations, .. } = *target;
-        let migrate = &Migrate { definition, at_next_run, drop_compensations, redrive: None };
+        let MigrationTarget { at_next_run, drop_compensations, update_queued_tasks, .. } = *target;
+        let migrate = &Migrate { at_next_run, drop_compensations, update_queued_tasks, ..Migrate::to(definition) };
         let check = |id: String| {
             let shard = router.shard(&id);
             async move { shard.check_migration(&id, migrate).await }

@@ -1,56 +1,163 @@
 //! Starts a new execution with the results of a finished one.
 
 use orbit_wire::api as pb;
-use orbit_wire::engine::RerunOrigin;
+use orbit_wire::engine::{RerunOrigin, Successor};
 
 use super::EngineCore;
+use super::rerun_chain::RerunChain;
 use crate::api::StartExecution;
-use crate::error::Result;
-use crate::execution::request::{Rerun, Start};
+use crate::error::{Code, Error, Result};
+use crate::execution::request::{Rerun, Start, StartTime};
 use crate::execution::{Request, Response};
-use crate::failure::unexpected_response;
+use crate::failure::{is_transient, unexpected_response};
 use crate::format;
 use crate::id::valid_new_id;
-use crate::routing::migration::{PlanRerun, RerunSource};
+use crate::routing::migration::{PlanRerun, RecoveryReport, RerunSource};
 
 impl EngineCore {
     /// Reruns the newest run of an execution from a step. Idempotent if the request names the new execution.
     pub async fn rerun(&self, request: &pb::RerunExecutionRequest) -> Result<pb::RerunExecutionResponse> {
-        let (router, shard) = (self.router()?, self.shard(&request.execution_id)?);
+        self.rerun_as(request, &|_| true).await
+    }
+
+    /// Like [`Self::rerun`]. The response names only the units of workflows that `may_read` accepts.
+    pub async fn rerun_as(
+        &self,
+        request: &pb::RerunExecutionRequest,
+        may_read: &(impl Fn(&str) -> bool + Sync),
+    ) -> Result<pb::RerunExecutionResponse> {
+        let (router, origin_id) = (self.router()?, &request.execution_id);
         let id = request.new_execution_id.clone().map_or_else(|| Ok(self.new_id(&router)), valid_new_id)?;
-        let record = shard.run_record(&request.execution_id, None).await?;
+        let record = self.shard(origin_id)?.run_record(origin_id, None).await?;
         let version = Some(request.version.as_deref().unwrap_or(&record.version)).filter(|name| *name != "latest");
         let definition = self.definition_to_start(&record.workflow, version, Some(&id)).await?;
         let version = definition.version.to_string();
-        let plan = PlanRerun {
-            id: request.execution_id.clone(),
-            new_id: id.clone(),
-            definition_hash: definition.hash.clone(),
-            from_step: request.from_step.clone(),
-        };
-        let RerunSource { run, input, fairness_key, priority, events, kept_steps, repeated_steps } =
-            shard.read(plan).await?;
+        let chain = self.rerun_chain(origin_id, &record, &id).await?;
+        let RerunSource { run, input, fairness_key, priority, events, kept_steps, repeated_steps, context } =
+            self.plan_rerun(request, &chain, &id, &definition.hash).await?;
+        let context = context.unwrap_or_default();
+        let existing = self.rerun_origin(&id).await?;
+        let missing = chain.next.as_ref().filter(|next| !next.is_redriven && existing.is_none());
+        let missing = missing.filter(|next| !next.is_pending || next.execution_id != id);
+        if let Some((missing, step)) = missing.zip(context.compensable_step.as_ref()) {
+            return Err(unknown_compensation(missing, step));
+        }
+        let RecoveryReport { mut warnings, repeats } =
+            router.report_repeats(&chain.owner, context.repeats, may_read).await;
+        warnings.splice(..0, chain_warning(origin_id, &chain, &id));
+        warnings.extend(context.parent_id.map(|parent| {
+            format!("a rerun has no parent: `execution.parent_id` is null, and {parent} does not get its result")
+        }));
         let start = StartExecution {
-            workflow: record.workflow.clone(),
+            workflow: record.workflow,
             version: Some(version.clone()),
             input,
             execution_id: None,
             fairness_key,
             priority,
-            traceparent: None,
+            traceparent: context.traceparent,
         };
-        let origin =
-            RerunOrigin { execution_id: request.execution_id.clone(), run, from_step: request.from_step.clone() };
-        let kept = events.into_iter().map(|kept| kept.0.event).collect();
-        let rerun = Rerun { start: Start { request: start, definition, time: None }, origin, kept };
-        let mut created = false;
-        if !request.dry_run {
-            shard.require_format(format::MIGRATIONS)?;
-            match router.shard(&id).request(&id, Request::Rerun(Box::new(rerun))).await? {
-                Response::Started(started) => created = started.created,
-                _ => return Err(unexpected_response()),
-            }
-        }
-        Ok(pb::RerunExecutionResponse { execution_id: id, version, created, kept_steps, repeated_steps })
+        let from_step = request.from_step.clone();
+        let is_linked = router.shard(&id).require_format(format::SAFE_RECOVERY).is_ok();
+        let predecessor = existing.map_or_else(|| is_linked.then(|| chain.last.clone()), |origin| origin.predecessor);
+        let rerun = Rerun {
+            start: Start { request: start, definition, time: context.scheduled_at_ms.map(StartTime::At) },
+            origin: RerunOrigin { execution_id: chain.owner.clone(), run, from_step, predecessor },
+            kept: events.into_iter().map(|kept| kept.0.event).collect(),
+            schedule_id: context.schedule_id,
+        };
+        // After a gap in the chain, only the new execution's results are known to be in effect.
+        let owns_compensation = context.compensable_step.is_some() || missing.is_some();
+        let link = Successor { execution_id: id.clone(), owns_compensation, ..Successor::default() };
+        let created = !request.dry_run && self.append_rerun(&chain, link, context.last_seq, rerun).await?;
+        Ok(pb::RerunExecutionResponse {
+            execution_id: id,
+            version,
+            created,
+            kept_steps,
+            repeated_steps,
+            warnings,
+            repeats,
+        })
     }
+
+    /// Plans from the owner of the chain.
+    async fn plan_rerun(
+        &self,
+        request: &pb::RerunExecutionRequest,
+        chain: &RerunChain,
+        new_id: &str,
+        definition_hash: &str,
+    ) -> Result<RerunSource> {
+        let (id, from_step) = (chain.owner.clone(), request.from_step.clone());
+        let plan = PlanRerun { id, new_id: new_id.to_owned(), definition_hash: definition_hash.to_owned(), from_step };
+        let Error { code, message, .. } = match self.shard(&chain.owner)?.read(plan).await {
+            planned if chain.owner == request.execution_id => return planned,
+            Ok(source) if source.run == 1 => return Ok(source),
+            Ok(_) => Error::new(Code::InvalidRequest, "it has continued as new; rerun that one"),
+            Err(error) => error,
+        };
+        Err(Error::new(code, format!("{} is superseded by {}: {message}", request.execution_id, chain.owner)))
+    }
+
+    /// Reserves the end of the chain, starts the rerun, and confirms it. Returns true if the rerun is new.
+    async fn append_rerun(&self, chain: &RerunChain, link: Successor, owner_seq: u64, rerun: Rerun) -> Result<bool> {
+        let (id, shard) = (&link.execution_id, self.shard(&link.execution_id)?);
+        shard.require_format(format::MIGRATIONS)?;
+        let reserved = chain.next.as_ref().filter(|next| next.execution_id == *id && next.is_pending);
+        let mut pending = reserved.cloned();
+        let is_free = match shard.run_record(id, None).await {
+            Err(error) if error.code == Code::NotFound => true,
+            found => found.map(|_| false)?,
+        };
+        if is_free && rerun.origin.predecessor.is_some() {
+            pending = pending.or_else(|| Some(Successor { is_pending: true, ..link.clone() }));
+            let expected_seq = (chain.last == chain.owner).then_some(owner_seq);
+            self.set_successor(&chain.last, chain.next.as_ref(), pending.clone(), expected_seq).await?;
+            // A backup that has the rerun must also have the reservation.
+            shard.epochs().raise(self.shard(&chain.last)?.epochs().epoch().await?).await?;
+        }
+        let started = shard.request(id, Request::Rerun(Box::new(rerun))).await;
+        let settle = async |pending: Successor| {
+            let settled = match &started {
+                Ok(_) => Some(Successor { is_pending: false, ..pending.clone() }),
+                // This request, or another one with the same id, may have started it.
+                Err(error) if is_transient(error) || reserved.is_some() || error.code == Code::ExecutionExists => {
+                    return Ok(());
+                }
+                Err(_) => chain.next.clone(),
+            };
+            self.shard(&chain.last)?.epochs().raise(shard.epochs().epoch().await?).await?;
+            self.set_successor(&chain.last, Some(&pending), settled, None).await
+        };
+        if let Some(pending) = pending
+            && let Err(error) = settle(pending).await
+        {
+            tracing::warn!(execution = chain.last, rerun = id, %error, "a rerun stays unconfirmed");
+        }
+        match started? {
+            Response::Started(started) => Ok(started.created),
+            _ => Err(unexpected_response()),
+        }
+    }
+}
+
+fn chain_warning(id: &str, chain: &RerunChain, new_id: &str) -> Option<String> {
+    let next = chain.next.as_ref().map(|next| &*next.execution_id).filter(|next| *next != new_id);
+    let latest = Some(&*chain.last).filter(|last| *last != id).or(next)?;
+    Some(match chain.owner == id {
+        true => format!("{id} is superseded by {latest}; this rerun repeats the work of that one"),
+        false => format!("{id} is superseded by {latest}; this rerun keeps the results of {}", chain.owner),
+    })
+}
+
+fn unknown_compensation(missing: &Successor, step: &str) -> Error {
+    let id = &missing.execution_id;
+    let message = match missing.is_pending {
+        true => format!("the rerun {id} was requested and may still start; repeat this request with that id"),
+        false => {
+            format!("the rerun {id} no longer exists, and may have undone `{step}`; rerun from `{step}` or earlier")
+        }
+    };
+    Error::new(Code::InvalidRequest, message)
 }

@@ -104,6 +104,7 @@ impl ExecutionActorState {
             record.definition_hash.clone_from(&run.definition().hash);
             record.annotations.clone_from(&notes.annotations);
             record.next_version.clone_from(&notes.next_version);
+            record.successor.clone_from(&notes.successor);
         }
         Ok(Some(put(table::run(&self.id, *number), table::encode(&record))))
     }
@@ -153,13 +154,13 @@ impl ExecutionActorState {
         self.close_subscriptions(commit, &changes, writes)?;
         let Some(loaded) = self.loaded.as_mut() else { return Ok(()) };
         add_index_writes(&id, loaded.run.state(), events, &differences, writes);
-        let mut messages = outbox::outgoing(&loaded.run, events, loaded.stored_flags.1);
+        let mut messages = outbox::outgoing(&loaded.run, events);
         loaded.postpone_stops(&self.context, &mut messages);
         for mut message in messages {
             if let Some(Body::Start(start)) = &mut message.body {
-                start.key_seed = self.context.formats.storable_key_seed(start.key_seed);
                 start.ancestor_permits.clone_from(&workflow_permits);
             }
+            outbox::fit_format(&mut message, self.context.formats.current());
             writes.push(table::put_message(&message));
             commit.effects.outbox_slots.push(table::slot(&message.to));
         }

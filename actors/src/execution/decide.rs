@@ -92,11 +92,13 @@ impl ExecutionActorState {
             Request::Signal(signal) => self.signal(*signal, commit).map(Response::Signalled),
             Request::Pause => self.pause(commit).map(done),
             Request::Resume => self.resume(commit).map(done),
-            Request::Redrive { steps, action, output } => {
+            Request::Redrive { steps, action, output, skips_superseded } => {
+                self.check_successor(skips_superseded)?;
                 self.command(commit, Redrive { steps, action, output }).map(done)
             }
             Request::Migrate(migrate) => self.migrate(&migrate, commit).map(Box::new).map(Response::Migrated),
             Request::Rerun(rerun) => self.rerun(*rerun, commit).map(Response::Started),
+            Request::SetSuccessor(request) => self.set_successor(*request).map(done),
             Request::Remove => self.remove(commit, &Removal::Execution).map(Response::Removed),
             Request::Messages(batch) => self.receive_batch(*batch, commit).map(done),
             Request::Requeue { token, reason } => {
@@ -413,6 +415,7 @@ impl ExecutionActorState {
     /// Gives the run what its next decision needs from this actor.
     pub(super) fn prepare_run(&mut self, commit: &CommitBatch) {
         let Some(LoadedRun { run, notes, .. }) = self.loaded.as_mut() else { return };
+        run.set_continues_children(format::continues_children(self.context.formats.current()));
         run.set_batch_events_max(commit.reduced_size.unwrap_or(BATCH_EVENTS_MAX));
         if !run.definition().attributes.is_empty() {
             let (definitions, current) = (self.context.definitions.clone(), run.definition().clone());

@@ -46,7 +46,8 @@ impl Obligation {
             return if input.is_removal() { Self::None } else { Self::Required };
         };
         match request {
-            Request::Start(_) | Request::Rerun(_) | Request::Cancel { .. } | Request::Pause => Self::None,
+            Request::Start(_) | Request::Rerun(_) | Request::SetSuccessor(_) => Self::None,
+            Request::Cancel { .. } | Request::Pause => Self::None,
             Request::Remove | Request::TaskHeartbeat { .. } | Request::SignalByKey(_) => Self::None,
             Request::Signal(_) | Request::Resume | Request::Redrive { .. } | Request::Migrate(_) => Self::Expected,
             Request::Complete { .. } | Request::Fail { .. } | Request::Callback(_) => Self::Required,

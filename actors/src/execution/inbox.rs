@@ -4,19 +4,16 @@
 use opentelemetry::TraceId;
 use orbit_raft::failpoint::{self, Failpoint};
 use orbit_wire::engine::message::Body;
-use orbit_wire::engine::{Answer, Message, ParentOf, SendSignal, StartChild, StopChild, answer};
-use workflow::command::{Cancel, DeliveryResult, SendSignal as Signal, undeliverable, unstartable};
+use orbit_wire::engine::{Answer, AnswerError, Message, SendSignal, StopChild, answer};
+use workflow::command::{Cancel, DeliveryResult, SendSignal as Signal, undeliverable};
 use workflow::event::{Parent, TaskError};
-use workflow::internal::working::Run;
-use workflow::key::Key;
+use workflow::internal::working::{ReplaceChild, Run};
+use workflow::state::Head;
 use workflow::value::Payload;
 
 use super::ExecutionActorState;
 use super::commit_batch::CommitBatch;
 use super::outbox::{self, MessageBatch};
-use super::request::Start;
-use super::start::Origin;
-use crate::api::StartExecution;
 use crate::error::{Code, Error, Result};
 use crate::failure::of_storage;
 use crate::storage::table::{self, MessageNumber};
@@ -64,7 +61,7 @@ impl ExecutionActorState {
     fn receive_message(&mut self, message: Message, trace: Option<TraceId>, commit: &mut CommitBatch) -> Result<()> {
         let Message { from, body, .. } = message;
         match body {
-            Some(Body::Start(start)) => self.start_child(&from, start, trace, commit)?,
+            Some(Body::Start(start)) => self.start_child(start, trace, commit)?,
             Some(Body::Signal(signal)) => self.signal_from(&from, signal, commit)?,
             Some(Body::Stop(stop)) => self.stop_child(&from, &stop, commit)?,
             Some(Body::Answer(answer)) => self.receive_answer(answer, commit)?,
@@ -77,96 +74,61 @@ impl ExecutionActorState {
         Ok(())
     }
 
-    /// Starts a child at most once, and never replaces another execution (L8).
-    fn start_child(
-        &mut self,
-        from: &str,
-        start: StartChild,
-        trace: Option<TraceId>,
-        commit: &mut CommitBatch,
-    ) -> Result<()> {
-        let StartChild { workflow, version, input, parent, key_seed, ancestor_permits } = start;
-        let parent = decode_parent(parent.unwrap_or_default());
-        let (run, step, attempt) = (parent.run, parent.step.to_string(), parent.attempt);
-        let stop_reason = self.context.set_aside.stop_reason(&self.id);
-        let refused = match self.load()? {
-            // The child was set aside as faulty while its start was being decided. Fail the parent's step, so that the
-            // start message is not resent forever.
-            None if stop_reason.is_some() => stop_reason.map(|reason| reason.start_error()),
-            Some(loaded) if loaded.run.state().head.parent.as_ref() == Some(&parent) => {
-                // The child exists already, so resend its result if it has one. After a quorum recovery, the parent may
-                // have lost both its request and the result.
-                let result = outbox::result(&loaded.run);
-                result.into_iter().for_each(|result| self.add_to_outbox(result, commit));
-                return Ok(());
-            }
-            Some(_) => Some(Error::new(Code::ExecutionExists, "it is there already, and no child of this unit")),
-            None => {
-                let Some(definition) = self.context.definitions.local(&workflow, &version)? else {
-                    let message = format!("the definition {workflow} {version} has not reached this node yet");
-                    return Err(Error::new(Code::NoLeader, message));
-                };
-                let input = payload(&input)?;
-                let traced = self.context.telemetry.tracing.as_ref().zip(trace);
-                let traceparent = traced.map(|(tracing, trace)| tracing.child_traceparent(trace, &parent));
-                let version = Some(version);
-                let request = StartExecution { workflow, version, input, traceparent, ..StartExecution::default() };
-                let key_seed = self.context.formats.storable_key_seed(key_seed);
-                let origin = Origin { parent: Some(parent), key_seed, ancestor_permits, ..Origin::default() };
-                match self.begin(&Start { request, definition, time: None }, origin, commit) {
-                    Ok(_) => None,
-                    Err(error) if matches!(error.code, Code::InvalidInput | Code::PayloadTooLarge) => Some(error),
-                    Err(error) => return Err(error),
-                }
-            }
-        };
-        if let Some(Error { code, message, .. }) = refused {
-            let error = unstartable(code.as_str(), &self.id, &message);
-            self.add_to_outbox(outbox::answer(&self.id, from, (run, step, attempt), Err(error)), commit);
-        }
-        Ok(())
-    }
-
     fn signal_from(&mut self, from: &str, signal: SendSignal, commit: &mut CommitBatch) -> Result<()> {
-        let SendSignal { name, payload: text, run, step, attempt } = signal;
-        let command = Signal { name, payload: payload(&text)?, dedup_id: None };
+        let SendSignal { name, payload: text, run, step, attempt, created_at_ms, idempotency_key } = signal;
+        // The keys of an event handler derive from this id, whenever the signal arrives (L11).
+        let has_handler = self.load()?.is_some_and(|loaded| loaded.run.definition().handlers.event.contains_key(&name));
+        let dedup_id = idempotency_key.filter(|_| has_handler).map(|key| format!("step:{key}"));
+        let command = Signal { name, payload: payload(&text)?, dedup_id };
         let refused = match self.load()?.is_some() {
             false => Some(Error::new(Code::NotFound, outbox::NO_SUCH_EXECUTION)),
             true => self.command(commit, command).err(),
         };
         let told = |error: Error| Err(undeliverable(error.code.as_str(), &self.id, &error.message));
         let result = refused.map_or(Ok(Payload::null()), told);
-        self.add_to_outbox(outbox::answer(&self.id, from, (run, step, attempt), result), commit);
+        self.answer(
+            from,
+            outbox::with_result(Answer { run, step, attempt, result: None, created_at_ms }, result),
+            commit,
+        );
         Ok(())
     }
 
     fn stop_child(&mut self, from: &str, stop: &StopChild, commit: &mut CommitBatch) -> Result<()> {
         if let Some(cancel) = self.load()?.and_then(|loaded| cancel(&loaded.run, from, stop)) {
             // Ignore a refusal: the child has finished, and its result is already on the way.
-            let _ = self.command(commit, cancel);
+            let _ = self.cancel(commit, cancel);
         }
         Ok(())
     }
 
     fn receive_answer(&mut self, answer: Answer, commit: &mut CommitBatch) -> Result<()> {
-        let Answer { run, step, attempt, result } = answer;
-        let result = match result {
-            Some(answer::Result::Output(output)) => Ok(payload(&output)?),
-            Some(answer::Result::Error(error)) => Err(TaskError {
-                details: error.details.as_deref().map(payload).transpose()?,
-                retryable: error.retryable,
-                ..TaskError::permanent(&error.code, &*error.message)
-            }),
-            None => return Err(of_storage("unsupported response type")),
-        };
-        if self.load()?.is_some_and(|loaded| loaded.number == run) {
-            // Ignore a refusal: the unit no longer waits for this result.
-            let _ = self.command(commit, DeliveryResult { unit: &step, attempt, result });
+        let Answer { run, step, attempt, result, created_at_ms } = answer;
+        // The answer may be for a deleted execution with the same id.
+        let is_ours = |head: &Head| head.run == run && created_at_ms.is_none_or(|ms| ms == head.first_created_at_ms);
+        if !self.load()?.is_some_and(|loaded| is_ours(&loaded.run.state().head)) {
+            return Ok(());
         }
+        let deliver = |result| DeliveryResult { unit: &step, attempt, result };
+        // Ignore a refusal: the unit no longer waits for this result.
+        let _ = match result.ok_or_else(|| of_storage("unsupported response type"))? {
+            answer::Result::Output(output) => self.command(commit, deliver(Ok(payload(&output)?))),
+            answer::Result::Error(AnswerError { code, message, retryable, details }) => {
+                let details = details.as_deref().map(payload).transpose()?;
+                self.command(commit, deliver(Err(TaskError { code, message, retryable, details })))
+            }
+            answer::Result::NeedsNewChild(_) => self.command(commit, ReplaceChild { unit: &step, attempt }),
+        };
         Ok(())
     }
 
-    pub(super) fn add_to_outbox(&self, message: Message, commit: &mut CommitBatch) {
+    pub(super) fn answer(&self, to: &str, answer: Answer, commit: &mut CommitBatch) {
+        let body = Some(Body::Answer(answer));
+        self.add_to_outbox(Message { to: to.to_owned(), from: self.id.to_string(), body }, commit);
+    }
+
+    pub(super) fn add_to_outbox(&self, mut message: Message, commit: &mut CommitBatch) {
+        outbox::fit_format(&mut message, self.context.formats.current());
         commit.bytes += prost::Message::encoded_len(&message);
         commit.extra_writes.push(table::put_message(&message));
         commit.effects.outbox_slots.push(table::slot(&message.to));
@@ -188,11 +150,6 @@ fn cancel(run: &Run, from: &str, stop: &StopChild) -> Option<Cancel> {
     let ours = |parent: &Parent| parent.execution_id == from && *parent.step == *stop.step;
     let ours = run.state().head.parent.as_ref().is_some_and(ours);
     ours.then(|| Cancel { reason: "parent".to_owned(), force: stop.force })
-}
-
-fn decode_parent(parent: ParentOf) -> Parent {
-    let ParentOf { execution_id, created_at_ms, run, step, attempt } = parent;
-    Parent { execution_id, created_at_ms, run, step: Key::from(step.as_str()), attempt }
 }
 
 pub(super) fn payload(text: &[u8]) -> Result<Payload> {

@@ -32,7 +32,7 @@ impl ExecutionActorState {
         let (definition, record) = self.definition_and_record(position.run)?;
         let run = Run::asleep(definition, &*self.id, &rows, unfinished).map_err(of_storage)?;
         let run = run.ok_or_else(|| of_storage("the head of the run is missing"))?;
-        let run = run.with_key_seed(record.key_seed).with_revised_steps(annotations::revised_steps(&record));
+        let run = annotations::restore(run, &record);
         let mut loaded = LoadedRun::stored(self.with_limits(run), record, rows, unfinished);
         if unfinished && self.context.group.read(|reader| table::has_pending_rows(reader, &self.id, position.run))? {
             loaded.pending_rows = PendingRows::Unknown;

@@ -41,6 +41,7 @@ impl ExpectedPosition {
 pub(crate) struct RunNotes {
     pub(crate) annotations: Vec<engine::RunAnnotation>,
     pub(crate) next_version: Option<String>,
+    pub(crate) successor: Option<engine::Successor>,
     /// True if the next commit must write the record.
     pub(crate) is_changed: bool,
 }
@@ -146,7 +147,12 @@ impl LoadedRun {
             was_long: Limits::default().are_near(&state.head),
             list_row: Some(list_row(&run)),
             attributes: None,
-            notes: RunNotes { annotations: record.annotations, next_version: record.next_version, is_changed: false },
+            notes: RunNotes {
+                annotations: record.annotations,
+                next_version: record.next_version,
+                successor: record.successor,
+                is_changed: false,
+            },
             waiting_claims: 0,
             bytes: 0,
             cache_permit: None,

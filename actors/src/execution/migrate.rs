@@ -6,7 +6,7 @@ use orbit_wire::api as pb;
 use orbit_wire::engine::run_annotation::Fact;
 use orbit_wire::engine::{Migration, RefusedMigration, RunAnnotation};
 use workflow::definition::Definition;
-use workflow::internal::working::{self, LoadedDefinition, Run, check_next_run, check_next_version};
+use workflow::internal::working::{self, LoadedDefinition, Recovery, Run, check_next_run, check_next_version};
 use workflow::internal::{MigrationCheck, MigrationFinding};
 
 use super::ExecutionActorState;
@@ -23,9 +23,10 @@ const FINDINGS_MAX: usize = 20;
 
 impl Migrate {
     pub(crate) fn command(&self) -> Result<working::Migrate> {
-        let redrive = self.redrive.as_ref().map(redrive_command).transpose()?;
+        let redrive = self.redrive.as_ref().map(redrive_command).transpose()?.map(Recovery::Redrive);
+        let recovery = redrive.or(self.update_queued_tasks.then_some(Recovery::QueuedTasks));
         let definition = Arc::clone(&self.definition);
-        Ok(working::Migrate { definition, drop_compensations: self.drop_compensations, redrive })
+        Ok(working::Migrate { definition, drop_compensations: self.drop_compensations, recovery })
     }
 
     /// Builds the part of the response that is known without running [`command`](Self::command). Only a migration in
@@ -78,37 +79,54 @@ impl ExecutionActorState {
         request: &Migrate,
         commit: &mut CommitBatch,
     ) -> Result<pb::MigrateExecutionResponse> {
-        let now_ms = self.context.group.now_ms();
+        if request.redrive.is_some() {
+            self.check_successor(request.skips_superseded)?;
+        }
         let loaded = self.loaded.as_mut().ok_or_else(|| not_found(&self.id))?;
         let LoadedRun { run, notes, .. } = loaded;
         let mut response = request.precheck(run, notes.annotations.len(), notes.next_version.as_deref());
         if !response.obstacles.is_empty() {
             return Ok(response);
         }
-        let (old, seq) = (Arc::clone(run.definition()), run.state().head.seq);
-        let is_other = old.hash != request.definition.hash;
         if request.at_next_run {
+            let is_other = run.definition().hash != request.definition.hash;
             notes.choose_next_version(is_other.then(|| response.version.clone()));
             return Ok(response);
         }
-        let (check, events) = self.apply_command(commit, now_ms, request.command()?)?;
-        let notes = &mut self.loaded.as_mut().ok_or_else(|| not_found(&self.id))?.notes;
-        add_findings(&mut response, &check);
-        if is_other && check.obstacles.is_empty() {
-            let migration = migration(&old, &request.definition, check.revised_steps.into_iter().collect());
-            notes.annotate(seq, now_ms, migration);
+        add_findings(&mut response, &self.apply_migration(request.command()?, commit)?);
+        Ok(response)
+    }
+
+    /// Applies a migration in place, and annotates the run if its definition has changed.
+    pub(super) fn apply_migration(
+        &mut self,
+        command: working::Migrate,
+        commit: &mut CommitBatch,
+    ) -> Result<MigrationCheck> {
+        let run = &self.loaded.as_ref().ok_or_else(|| not_found(&self.id))?.run;
+        let (old, seq, now_ms) = (Arc::clone(run.definition()), run.state().head.seq, self.context.group.now_ms());
+        let is_by_operator = !matches!(command.recovery, Some(Recovery::ByParent(_)));
+        let (check, events) = self.apply_command(commit, now_ms, command)?;
+        let LoadedRun { run, notes, .. } = self.loaded.as_mut().ok_or_else(|| not_found(&self.id))?;
+        if old.hash != run.definition().hash {
+            notes.annotate(
+                seq,
+                now_ms,
+                migration(&old, run.definition(), check.revised_steps.iter().cloned().collect()),
+            );
         }
-        if check.obstacles.is_empty() {
+        if is_by_operator && check.obstacles.is_empty() {
             notes.choose_next_version(None);
         }
         self.record_events(commit, events);
-        Ok(response)
+        Ok(check)
     }
 
     /// The definition and the notes of the run that follows `ended`.
     pub(super) fn next_definition(&self, ended: &LoadedRun) -> Result<(Arc<LoadedDefinition>, RunNotes)> {
         let (definitions, old) = (&self.context.definitions, ended.run.definition());
-        let mut notes = RunNotes::default();
+        let successor = ended.notes.successor.clone();
+        let mut notes = RunNotes { is_changed: successor.is_some(), successor, ..RunNotes::default() };
         let version = chosen_version(definitions, old, ended.notes.next_version.as_deref())?;
         let Some(mut version) = version else { return Ok((Arc::clone(old), notes)) };
         let target = match definitions.local_target(&old.name, &version) {

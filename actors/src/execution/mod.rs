@@ -29,6 +29,7 @@ use failed_commit::Obligation;
 use inbox::requested_cancel;
 use loaded::LoadedRun;
 
+pub(crate) mod child;
 mod claims;
 mod close;
 mod commit_batch;
@@ -57,6 +58,7 @@ mod scheduled;
 mod signal;
 mod start;
 mod stop_children;
+mod successor;
 
 pub(crate) use mailbox::{Envelope, Eviction, Input, Permit, ShardMsg};
 pub(crate) use queue::InputQueue;

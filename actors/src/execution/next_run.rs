@@ -22,7 +22,8 @@ impl ExecutionActorState {
         commit.runs_begun += 1;
         let Some(loaded) = self.loaded.as_ref() else { return };
         let state = loaded.run.state();
-        let pending_start = Some(Box::new(StartRun::next_run(state)));
+        let rules = format::rules_of(self.context.formats.current());
+        let pending_start = Some(Box::new(StartRun { rules, ..StartRun::next_run(state) }));
         let (definition, notes) = match self.next_definition(loaded) {
             Ok(next) => next,
             Err(error) => return commit.error = Some(error),

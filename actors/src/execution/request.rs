@@ -64,7 +64,24 @@ pub(crate) struct Migrate {
     pub(crate) definition: Arc<LoadedDefinition>,
     pub(crate) at_next_run: bool,
     pub(crate) drop_compensations: bool,
+    pub(crate) update_queued_tasks: bool,
     pub(crate) redrive: Option<api::Redrive>,
+    /// If true, a superseded execution refuses the redrive.
+    pub(crate) skips_superseded: bool,
+}
+
+impl Migrate {
+    /// A migration in place, without options.
+    pub(crate) fn to(definition: Arc<LoadedDefinition>) -> Self {
+        Self {
+            definition,
+            at_next_run: false,
+            drop_compensations: false,
+            update_queued_tasks: false,
+            redrive: None,
+            skips_superseded: false,
+        }
+    }
 }
 
 /// A start with the results that are kept from another execution.
@@ -73,6 +90,8 @@ pub(crate) struct Rerun {
     pub(crate) start: Start,
     pub(crate) origin: orbit_wire::engine::RerunOrigin,
     pub(crate) kept: Vec<Event>,
+    /// The schedule of the origin. The time of its occurrence is that of `start`.
+    pub(crate) schedule_id: Option<String>,
 }
 
 /// The result of a task, from the holder of its completion token.
@@ -116,11 +135,13 @@ pub(crate) enum Request {
     /// Resumes decisions.
     Resume,
     /// Retries, resolves or fails steps.
-    Redrive { steps: Option<Vec<Key>>, action: RedriveAction, output: Option<Payload> },
+    Redrive { steps: Option<Vec<Key>>, action: RedriveAction, output: Option<Payload>, skips_superseded: bool },
     /// Moves the execution to another definition.
     Migrate(Box<Migrate>),
     /// Starts the execution as a rerun.
     Rerun(Box<Rerun>),
+    /// Replaces the successor.
+    SetSuccessor(Box<orbit_wire::node::SetSuccessor>),
     /// Deletes a finished execution.
     Remove,
     /// Delivers messages from other executions.
@@ -133,7 +154,7 @@ impl Request {
     /// Validates a redrive.
     pub(crate) fn redrive(request: &api::Redrive) -> Result<Self> {
         let command::Redrive { steps, action, output } = redrive_command(request)?;
-        Ok(Self::Redrive { steps, action, output })
+        Ok(Self::Redrive { steps, action, output, skips_superseded: false })
     }
 
     /// The size of the payloads that the request carries.
@@ -151,7 +172,7 @@ impl Request {
                 TaskOutcome::Success(output) => output.len(),
                 TaskOutcome::Failure { error, .. } => optional(&error.details),
             },
-            Self::CreateCompletionToken(_) | Self::Defer(_) => 0,
+            Self::CreateCompletionToken(_) | Self::Defer(_) | Self::SetSuccessor(_) => 0,
             Self::Complete { output, .. } => output.len(),
             Self::Fail { error: TaskError { details: payload, .. }, .. } | Self::Redrive { output: payload, .. } => {
                 optional(payload)
@@ -169,7 +190,7 @@ impl Request {
         match self {
             Self::Complete { .. } | Self::Fail { .. } | Self::TaskHeartbeat { .. } => true,
             Self::Cancel { .. } | Self::Pause | Self::Resume | Self::Messages(_) | Self::Requeue { .. } => true,
-            Self::CreateCompletionToken(_) | Self::Defer(_) | Self::Callback(_) => true,
+            Self::CreateCompletionToken(_) | Self::Defer(_) | Self::Callback(_) | Self::SetSuccessor(_) => true,
             Self::SignalByKey(signal) => signal.dedup_id.is_some(),
             Self::Signal(signal) => signal.dedup_id.is_some() && signal.start.is_none(),
             Self::Start(_) | Self::Rerun(_) | Self::Redrive { .. } | Self::Remove => false,

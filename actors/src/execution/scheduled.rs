@@ -4,6 +4,7 @@ use orbit_wire::engine::message::Body;
 use orbit_wire::engine::{CheckScheduled, Message, OccurrenceOutcome, ScheduleReport, StartScheduled};
 use workflow::command::Cancel;
 use workflow::internal::working::Run;
+use workflow::key::child_key_seed;
 
 use super::commit_batch::CommitBatch;
 use super::inbox::payload;
@@ -12,6 +13,7 @@ use super::start::Origin;
 use super::{ExecutionActorState, outbox};
 use crate::api::StartExecution;
 use crate::error::{Code, Result};
+use crate::format;
 use crate::storage::read::has_ended;
 
 /// Maximum length of the error that a schedule stores for a failed start.
@@ -55,6 +57,10 @@ impl ExecutionActorState {
         let StartScheduled { workflow, version, input, at_ms, fairness_key, priority, key_seed, .. } = start;
         let definition = self.context.definitions.local_target(&workflow, version.as_deref().unwrap_or("latest"))?;
         let (input, priority) = (payload(&input)?, priority.and_then(|priority| u8::try_from(priority).ok()));
+        // The id names the schedule and the time. The sender's seed also depends on when the schedule or the backfill
+        // was requested, which changes if the request is repeated after a restore.
+        let is_stable = self.context.formats.current() >= format::STABLE_KEYS;
+        let key_seed = if is_stable { child_key_seed(&workflow, 0) } else { key_seed };
         let request = StartExecution { workflow, version, input, fairness_key, priority, ..StartExecution::default() };
         let schedule = Some((schedule.to_owned(), at_ms));
         let origin = Origin { schedule, key_seed: Some(key_seed), ..Origin::default() };

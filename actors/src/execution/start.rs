@@ -15,6 +15,7 @@ use super::request::{Rerun, Start};
 use crate::api::Started;
 use crate::error::{Code, Error, Result};
 use crate::failure::of_storage;
+use crate::format;
 use crate::storage::payloads::digest;
 use crate::storage::table;
 
@@ -45,10 +46,16 @@ impl ExecutionActorState {
     }
 
     pub(super) fn rerun(&mut self, rerun: Rerun, commit: &mut CommitBatch) -> Result<Started> {
-        let (start, fact) = (rerun.start, Fact::Rerun(rerun.origin));
+        let (mut start, fact) = (rerun.start, Fact::Rerun(rerun.origin));
         let Some(loaded) = &self.loaded else {
             self.context.admit_start()?;
-            return self.begin(&start, Origin { rerun: Some((fact, rerun.kept)), ..Origin::default() }, commit);
+            // The time of an occurrence delays nothing.
+            let schedule = rerun.schedule_id.and_then(|id| Some((id, start.time.take()?.at_ms(0))));
+            return self.begin(
+                &start,
+                Origin { rerun: Some((fact, rerun.kept)), schedule, ..Origin::default() },
+                commit,
+            );
         };
         let annotations = match loaded.number {
             1 => loaded.notes.annotations.clone(),
@@ -76,18 +83,15 @@ impl ExecutionActorState {
             ..command::Start::with_input(request.input.clone())
         };
         commit.claims.ancestor_permits = origin.ancestor_permits;
-        let command = StartRun::new(command);
-        let started = match (origin.rerun, start.time) {
-            (Some((fact, kept)), _) => {
-                loaded.notes.annotate(0, now_ms, fact);
-                self.command(commit, StartRun { kept, ..command })
-            }
-            (None, Some(time)) => {
-                self.command_at(commit, now_ms, StartRun { at_ms: Some(time.at_ms(now_ms)), ..command })
-            }
-            (None, None) => self.command(commit, command),
+        let (fact, kept) = origin.rerun.unzip();
+        fact.into_iter().for_each(|fact| loaded.notes.annotate(0, now_ms, fact));
+        let command = StartRun {
+            start: command,
+            rules: format::rules_of(self.context.formats.current()),
+            at_ms: start.time.map(|time| time.at_ms(now_ms)),
+            kept: kept.unwrap_or_default(),
         };
-        if let Err(refused) = started {
+        if let Err(refused) = self.command_at(commit, now_ms, command) {
             self.loaded = None;
             return Err(refused);
         }

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use orbit_wire::api as pb;
 use workflow::event::{Queue, Seq};
 use workflow::internal::working::LoadedDefinition;
-use workflow::key::ROOT;
+use workflow::key::{Key, ROOT};
 use workflow::state::RunStatus;
 
 use crate::api::{Register, Summary};
@@ -19,6 +19,7 @@ use crate::error::{Code, Result};
 use crate::failure::of_storage;
 use crate::storage::annotations;
 use crate::storage::run_snapshot::RunSnapshot;
+use crate::storage::uncertain::UncertainEffects;
 
 mod causes;
 mod headline;
@@ -30,6 +31,8 @@ mod wait;
 
 /// Maximum units in an explanation.
 const UNITS_MAX: usize = 20;
+/// Maximum keys of units with an uncertain effect.
+const UNCERTAIN_MAX: usize = 1_000;
 
 /// The facts outside a run that affect its progress.
 #[derive(Debug)]
@@ -97,12 +100,16 @@ impl<'a> Inspector<'a> {
     pub(crate) fn explain(&self) -> Result<pb::Explanation> {
         let (head, closing) = (self.run.head(), self.run.root_closing()?);
         let (mut steps, mut causes) = (steps::StepTotals::default(), causes::Candidates::new(self, closing.as_ref()));
-        let visit = |key, unit| {
+        let mut uncertain = UncertainEffects::default();
+        let visit = |key: Key, unit| {
+            if self.is_over() {
+                uncertain.add(&key, &unit);
+            }
             steps.add(self, &key, &unit);
             causes.add(key, &unit);
         };
         self.run.visit_units("", |_| true, visit)?;
-        let causes = causes.rank()?;
+        let (causes, uncertain) = (causes.rank()?, uncertain.into_keys());
         let units: Vec<_> =
             causes.keys.iter().take(UNITS_MAX).map(|key| self.summary_at(key)).collect::<Result<_>>()?;
         let is_unsuccessful = matches!(head.status, RunStatus::Failed | RunStatus::Cancelled | RunStatus::TimedOut);
@@ -125,6 +132,9 @@ impl<'a> Inspector<'a> {
             internal_error: self.set_aside_reason().map(internal),
             annotations: annotations::public(self.run.record()),
             next_version: self.run.record().next_version.clone().filter(|_| !self.is_over()),
+            superseded_by: self.run.record().successor.as_ref().map(|next| next.execution_id.clone()),
+            uncertain_effects_omitted: uncertain.len().saturating_sub(UNCERTAIN_MAX) as u64,
+            uncertain_effects: uncertain.into_iter().take(UNCERTAIN_MAX).collect(),
             trace_id: None,
             as_of_ms: self.cluster.now_ms,
         })

@@ -74,3 +74,16 @@ fn enum_values_have_the_numbers_of_the_proto_file() {
         .collect();
     assert_eq!(ours, theirs);
 }
+
+#[test]
+fn newer_fields_have_their_golden_bytes() {
+    for (fields, bytes) in [
+        (r#""type":"WorkflowResumed","waited_ms":7"#, "010801f201020807"),
+        (r#""type":"WorkflowRedriven","steps":[],"action":"retry","parent_attempt":2"#, "010801fa010410012002"),
+    ] {
+        let json = format!(r#"{{"seq":1,"timestamp_ms":1,{fields}}}"#);
+        let stored = super::encode_event(&workflow::internal::working::Recorded::from_json(&json).unwrap());
+        assert_eq!(hex::encode(&stored), bytes);
+        assert_eq!(super::decode_event(1, &stored).unwrap().to_json(), json);
+    }
+}

@@ -29,9 +29,11 @@ use crate::storage::{annotations, read, table};
 use crate::wire_format::Proto;
 
 mod backtest;
+mod repeats;
 mod rerun;
 
 pub(crate) use backtest::Candidate;
+pub use repeats::RecoveryReport;
 pub(crate) use rerun::{PlanRerun, RerunSource};
 
 pub(crate) fn register(reads: &mut ReadRegistry) {
@@ -40,13 +42,14 @@ pub(crate) fn register(reads: &mut ReadRegistry) {
     reads.add::<PreviewMigration>();
     reads.add::<PreviewCommand>();
     reads.add::<PlanRerun>();
+    reads.add::<repeats::FindRepeats>();
     reads.add::<backtest::Backtest>();
 }
 
 impl ShardClient {
     /// Migrates an execution. A refusal is a response with obstacles.
     pub(crate) async fn migrate(&self, id: &str, request: Migrate) -> Result<pb::MigrateExecutionResponse> {
-        self.require_format(format::MIGRATIONS)?;
+        self.require_format(if request.update_queued_tasks { format::SAFE_RECOVERY } else { format::MIGRATIONS })?;
         match self.request(id, Request::Migrate(Box::new(request))).await? {
             Response::Migrated(response) => Ok(*response),
             _ => Err(unexpected_response()),
@@ -99,19 +102,24 @@ struct CheckMigration {
     definition_hash: String,
     at_next_run: bool,
     drop_compensations: bool,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    update_queued_tasks: bool,
     redrive: Option<Redrive>,
 }
 
 impl CheckMigration {
     fn new(id: &str, request: &Migrate) -> Self {
-        let Migrate { definition, at_next_run, drop_compensations, redrive } = request.clone();
-        Self { id: id.into(), definition_hash: definition.hash.clone(), at_next_run, drop_compensations, redrive }
+        let Migrate { definition, at_next_run, drop_compensations, update_queued_tasks, redrive, .. } = request.clone();
+        let definition_hash = definition.hash.clone();
+        Self { id: id.into(), definition_hash, at_next_run, drop_compensations, update_queued_tasks, redrive }
     }
 
     async fn check(&self, replica: &LocalReplica) -> Result<(pb::MigrateExecutionResponse, Preview)> {
-        let Self { at_next_run, drop_compensations, .. } = *self;
+        let Self { at_next_run, drop_compensations, update_queued_tasks, .. } = *self;
         let definition = target_definition(replica, &self.definition_hash).await?;
-        let request = Migrate { definition, at_next_run, drop_compensations, redrive: self.redrive.clone() };
+        let redrive = self.redrive.clone();
+        let request =
+            Migrate { at_next_run, drop_compensations, update_queued_tasks, redrive, ..Migrate::to(definition) };
         let check = move |run: Run, record: &RunRecord, now_ms, stop: &StopFlag| {
             let mut response = request.precheck(&run, record.annotations.len(), record.next_version.as_deref());
             if request.at_next_run || !response.obstacles.is_empty() {
@@ -254,7 +262,8 @@ fn with_copy<T>(context: &Context, id: &str, use_run: impl FnOnce(Run, &RunRecor
     let definition = definition.ok_or_else(|| definition_missing(&record.workflow, &record.version))?;
     let run = Run::asleep(definition, id, &rows, false).map_err(of_storage)?;
     let run = run.ok_or_else(|| of_storage("the head of the run is missing"))?;
-    let run = run.with_key_seed(record.key_seed).with_revised_steps(annotations::revised_steps(&record));
+    let mut run = annotations::restore(run, &record);
+    run.set_continues_children(format::continues_children(context.formats.current()));
     let result = use_run(run, &record);
     rows.failure().map_or(result, |failure| Err(of_storage(failure)))
 }
@@ -277,6 +286,7 @@ fn public_preview(id: &str, preview: Preview) -> pb::PreviewCommandResponse {
         events: preview.events.iter().map(|recorded| recorded.to_json().into()).collect(),
         event_count: preview.event_count,
         truncated: preview.truncated,
+        ..Default::default()
     }
 }
 

@@ -66,7 +66,8 @@ pub(crate) fn encode_request(id: &str, request: &Request) -> wire::Ask {
         }),
         Request::Pause => What::Pause(wire::Pause {}),
         Request::Resume => What::Resume(wire::Resume {}),
-        Request::Redrive { steps, action, output } => What::Redrive(wire::Redrive {
+        Request::Redrive { steps, action, output, skips_superseded } => What::Redrive(wire::Redrive {
+            skips_superseded: *skips_superseded,
             has_steps: steps.is_some(),
             steps: steps.iter().flatten().map(Key::to_string).collect(),
             action: action.as_str().to_owned(),
@@ -74,6 +75,7 @@ pub(crate) fn encode_request(id: &str, request: &Request) -> wire::Ask {
         }),
         Request::Migrate(migrate) => What::Migrate(encode_migrate(migrate)),
         Request::Rerun(rerun) => What::Rerun(encode_rerun(rerun)),
+        Request::SetSuccessor(request) => What::SetSuccessor((**request).clone()),
         Request::Remove => What::Remove(wire::Remove {}),
         Request::Messages(batch) => What::Messages(encode_messages(batch)),
         Request::Requeue { token, reason } => {
@@ -127,12 +129,14 @@ pub(crate) fn decode_request(what: wire::ask::What, id: &str, definitions: &impl
         What::Pause(_) => Request::Pause,
         What::Resume(_) => Request::Resume,
         What::Redrive(redrive) => Request::Redrive {
+            skips_superseded: redrive.skips_superseded,
             steps: redrive.has_steps.then(|| redrive.steps.iter().map(|step| Key::from(step.as_str())).collect()),
             action: parse_enum(RedriveAction::ALL, RedriveAction::as_str, &redrive.action, "an action")?,
             output: redrive.output.as_ref().map(payload).transpose()?,
         },
         What::Migrate(migrate) => Request::Migrate(Box::new(decode_migrate(migrate, id, definitions)?)),
         What::Rerun(rerun) => Request::Rerun(Box::new(decode_rerun(rerun, id, definitions)?)),
+        What::SetSuccessor(request) => Request::SetSuccessor(Box::new(request)),
         What::Remove(_) => Request::Remove,
         What::Messages(messages) => Request::Messages(Box::new(decode_messages(messages)?)),
         What::TakeBack(back) => Request::Requeue {
@@ -221,7 +225,9 @@ fn encode_migrate(migrate: &Migrate) -> wire::Migrate {
         definition_hash: migrate.definition.hash.clone(),
         at_next_run: migrate.at_next_run,
         drop_compensations: migrate.drop_compensations,
+        update_queued_tasks: migrate.update_queued_tasks,
         redrive: migrate.redrive.as_ref().map(|redrive| wire::Redrive {
+            skips_superseded: migrate.skips_superseded,
             has_steps: redrive.steps.is_some(),
             steps: redrive.steps.clone().unwrap_or_default(),
             action: redrive.action.as_deref().unwrap_or(RedriveAction::Retry.as_str()).to_owned(),
@@ -231,7 +237,8 @@ fn encode_migrate(migrate: &Migrate) -> wire::Migrate {
 }
 
 fn decode_migrate(migrate: wire::Migrate, id: &str, definitions: &impl DefinitionLookup) -> Result<Migrate> {
-    let wire::Migrate { definition_hash, at_next_run, drop_compensations, redrive } = migrate;
+    let wire::Migrate { definition_hash, at_next_run, drop_compensations, update_queued_tasks, redrive } = migrate;
+    let skips_superseded = redrive.as_ref().is_some_and(|redrive| redrive.skips_superseded);
     let output = redrive.as_ref().and_then(|redrive| redrive.output.as_ref()).map(payload).transpose()?;
     let redrive = redrive.map(|redrive| api::Redrive {
         execution_id: id.to_owned(),
@@ -239,20 +246,26 @@ fn decode_migrate(migrate: wire::Migrate, id: &str, definitions: &impl Definitio
         action: Some(redrive.action),
         output,
     });
-    Ok(Migrate { definition: definitions.find(&definition_hash)?, at_next_run, drop_compensations, redrive })
+    let definition = definitions.find(&definition_hash)?;
+    Ok(Migrate { definition, at_next_run, drop_compensations, update_queued_tasks, redrive, skips_superseded })
 }
 
 fn encode_rerun(rerun: &Rerun) -> wire::Rerun {
     let encode = |event: &Event| history::encode_event(&Recorded { seq: 1, timestamp_ms: 0, event: event.clone() });
     let kept = rerun.kept.iter().map(encode).collect();
-    wire::Rerun { start: Some(encode_start(&rerun.start)), origin: Some(rerun.origin.clone()), kept }
+    wire::Rerun {
+        start: Some(encode_start(&rerun.start)),
+        origin: Some(rerun.origin.clone()),
+        kept,
+        schedule_id: rerun.schedule_id.clone(),
+    }
 }
 
 fn decode_rerun(rerun: wire::Rerun, id: &str, definitions: &impl DefinitionLookup) -> Result<Rerun> {
     let (start, origin) = rerun.start.zip(rerun.origin).ok_or_else(|| malformed("a rerun"))?;
     let decode = |event: &Bytes| Ok(history::decode_event(1, event).map_err(|_| malformed("an event"))?.event);
     let kept = rerun.kept.iter().map(decode).collect::<Result<_>>()?;
-    Ok(Rerun { start: decode_start(start, id, definitions)?, origin, kept })
+    Ok(Rerun { start: decode_start(start, id, definitions)?, origin, kept, schedule_id: rerun.schedule_id })
 }
 
 fn encode_slots(free: &Option<FreeSlots>) -> Option<wire::FreeSlots> {

@@ -43,7 +43,9 @@ pub(crate) fn policy_for(input: &Input) -> ReadOnlyPolicy {
                 ReadOnlyPolicy::Accept
             }
             Request::Start(_) | Request::Signal(_) | Request::Cancel { .. } => ReadOnlyPolicy::Reject,
-            Request::Pause | Request::Resume | Request::Redrive { .. } => ReadOnlyPolicy::Reject,
+            Request::Pause | Request::Resume | Request::Redrive { .. } | Request::SetSuccessor(_) => {
+                ReadOnlyPolicy::Reject
+            }
             Request::Migrate(_) | Request::Rerun(_) | Request::SignalByKey(_) => ReadOnlyPolicy::Reject,
             Request::Complete { .. } | Request::Fail { .. } => ReadOnlyPolicy::Hold,
             Request::CreateCompletionToken(_) | Request::Defer(_) | Request::Callback(_) => ReadOnlyPolicy::Hold,

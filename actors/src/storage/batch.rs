@@ -42,6 +42,12 @@ pub struct BatchDetails {
     /// The version that the batch migrates to.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub version: Option<String>,
+    /// The first warnings about finished work that runs again.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
+    /// The number of executions with such a warning, unless it is 0.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub warned: Option<u64>,
     #[serde(skip)]
     workflows: Vec<String>,
 }
@@ -51,7 +57,8 @@ impl BatchDetails {
         let mut workflows = std::mem::take(&mut record.workflows);
         workflows.extend(record.filter.take().and_then(|filter| filter.workflow));
         let version = record.action.as_ref().and_then(migration).map(|migration| migration.version.clone());
-        Self { workflows, version, note: record.note.take(), state: state(id, record) }
+        let (warnings, warned) = (std::mem::take(&mut record.warnings), Some(record.warned).filter(|count| *count > 0));
+        Self { workflows, version, warnings, warned, note: record.note.take(), state: state(id, record) }
     }
 
     /// True if the batch is limited to workflows that are all in a scope.
@@ -69,7 +76,7 @@ fn outline(mut record: BatchRecord) -> BatchRecord {
         _ => {}
     }
     let filter = record.filter.map(|filter| BatchFilter { workflow: filter.workflow, ..BatchFilter::default() });
-    BatchRecord { filter, errors: Vec::new(), under_way: Vec::new(), cursor: None, ..record }
+    BatchRecord { filter, errors: Vec::new(), warnings: Vec::new(), under_way: Vec::new(), cursor: None, ..record }
 }
 
 /// The outlines of the newest batches whose ids are below `before`. Batch ids sort by creation time.

@@ -40,6 +40,7 @@ pub(crate) mod schedule;
 pub(crate) mod search_index;
 pub(crate) mod table;
 pub(crate) mod task_order;
+pub(crate) mod uncertain;
 pub(crate) mod unit_step;
 pub(crate) mod webhooks;
 

@@ -1,11 +1,13 @@
 //! Workflow limits.
 
+use std::time::Duration;
+
 use orbit_actors::api::Redrive;
 use orbit_actors::internal::StartTime;
 use orbit_wire::api::LimitSettings;
 
 use super::Setup;
-use crate::support::{end, events, start};
+use crate::support::{deploy, end, events, start};
 
 fn mutex(workflow: &str, when_full: &str) -> LimitSettings {
     let (workflow, when_full) = (Some(workflow.into()), Some(when_full.into()));
@@ -84,6 +86,29 @@ async fn a_redrive_waits_for_a_permit_even_if_it_is_resumed() {
     test.complete(&holder).await;
     test.run("a").await;
     assert_eq!(end(&test.node, "a").await, "COMPLETED");
+    test.close().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_wait_of_a_redrive_does_not_count_towards_its_timeout() {
+    let test = Setup::new().await;
+    deploy(&test.node, "{name: timed, version: 1.0.0, timeout: 5s, steps: [{id: nap, sleep: 1h}]}").await;
+    let limit = |concurrency| LimitSettings { concurrency: Some(concurrency), ..mutex("timed", "queue") };
+    for (id, is_paused) in [("a", false), ("b", true)] {
+        test.start("timed", id, "{}").await;
+        assert_eq!(end(&test.node, id).await, "TIMED_OUT");
+        test.set("hold", limit(0)).await;
+        test.node.redrive(Redrive { execution_id: id.into(), steps: None, action: None, output: None }).await.unwrap();
+        if is_paused {
+            test.node.pause(id).await.unwrap();
+        }
+        tokio::time::sleep(Duration::from_secs(20)).await;
+        test.set("hold", limit(1)).await;
+        tokio::time::sleep(Duration::from_secs(2)).await;
+        test.node.resume(id).await.unwrap();
+        assert_eq!(test.node.wait(id, Duration::from_secs(2)).await.unwrap().summary.status, "RUNNING");
+        assert_eq!(test.node.wait(id, Duration::from_secs(3)).await.unwrap().summary.status, "TIMED_OUT");
+    }
     test.close().await;
 }
 

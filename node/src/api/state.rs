@@ -2,6 +2,7 @@
 
 use axum::response::Response;
 use orbit_actors::api::{ExecutionState, Summary};
+use orbit_actors::internal::RecoveryReport;
 use orbit_wire::api as pb;
 use serde::Serialize;
 
@@ -9,37 +10,45 @@ use super::Service;
 use crate::auth::Right;
 use crate::error::Result;
 use crate::grpc;
-use crate::http::response;
+use crate::http::{response, transcode};
 
 /// Maximum length of the error message in an execution summary, in characters.
 const MESSAGE_CHARS_MAX: usize = 1_000;
 
 /// An execution's state with additional fields. The state is a released type, so it cannot gain fields.
 #[derive(Serialize)]
-struct FullState {
+pub(super) struct FullState {
     #[serde(flatten)]
     state: ExecutionState,
     #[serde(skip_serializing_if = "Option::is_none")]
     trace_id: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     start_at_ms: Option<u64>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    warnings: Vec<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty", serialize_with = "transcode::serialize_list")]
+    repeats: Vec<pb::RepeatedWork>,
 }
 
 impl FullState {
-    async fn new(service: &Service, state: ExecutionState) -> Result<Self> {
+    pub(super) async fn new(service: &Service, state: ExecutionState, report: RecoveryReport) -> Result<Self> {
+        let RecoveryReport { warnings, repeats } = report;
         let (engine, Summary { execution_id, run, .. }) = (service.engine(), &state.summary);
         let may_read = service.access().allows(Right::Read);
         let trace_id = if may_read { engine.find_trace_id(execution_id, *run).await? } else { None };
-        Ok(Self { start_at_ms: engine.delayed_until(&state).await?, trace_id, state })
+        Ok(Self { start_at_ms: engine.delayed_until(&state).await?, trace_id, state, warnings, repeats })
     }
 }
 
 pub(super) async fn response(service: &Service, state: ExecutionState) -> Result<Response> {
-    response::ok(&FullState::new(service, state).await?)
+    response::ok(&FullState::new(service, state, RecoveryReport::default()).await?)
 }
 
 pub(super) async fn message(service: &Service, state: ExecutionState) -> Result<pb::ExecutionState> {
-    let full = FullState::new(service, state).await?;
+    full_message(FullState::new(service, state, RecoveryReport::default()).await?)
+}
+
+pub(super) fn full_message(full: FullState) -> Result<pb::ExecutionState> {
     // The state's own summary omits the error, so build the summary's error from the full one, with a truncated
     // message.
     let error = full.state.error.as_ref().map(|error| pb::Error {

@@ -24,6 +24,9 @@ pub(crate) struct Explanation {
 pub(crate) struct RunNotes {
     pub(crate) annotations: Vec<Annotation>,
     pub(crate) next_version: Option<String>,
+    pub(crate) superseded_by: Option<String>,
+    pub(crate) uncertain_effects: Vec<String>,
+    pub(crate) uncertain_effects_omitted: u64,
     limit: Option<LimitWait>,
     units: Vec<UnitSummary>,
     steps: Vec<StepSummary>,

@@ -89,6 +89,16 @@ pub(crate) struct Batch {
     pub(crate) note: Option<String>,
     /// The target of a migration.
     pub(crate) version: Option<String>,
+    #[serde(default)]
+    pub(crate) warnings: Vec<String>,
+    #[serde(default)]
+    pub(crate) warned: u64,
+}
+
+/// The warnings in the response to a redrive or rerun.
+#[derive(Debug, Default, Deserialize)]
+pub(crate) struct Warnings {
+    pub(crate) warnings: Vec<String>,
 }
 
 /// The state of an execution.

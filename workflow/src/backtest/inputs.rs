@@ -1,6 +1,7 @@
 //! Applies external inputs to the candidate's run, with the same preconditions as the original commands.
 
 use super::simulation::{Simulation, UNRECORDED};
+use crate::command::recovery::continue_child;
 use crate::command::signal::require_unkeyed;
 use crate::command::{Redrive, Refusal};
 use crate::decide::violation;
@@ -9,7 +10,7 @@ use crate::key::{Key, ROOT};
 use crate::state::{Status, Work};
 use crate::working::{
     Event, Recorded, SignalReceived, StepAttemptFailed, StepAttemptUncertain, StepSucceeded, TimerFired,
-    WorkflowRedriven, WorkflowTimeoutReached,
+    WorkflowRedriven, WorkflowResumed, WorkflowTimeoutReached,
 };
 
 pub(super) enum Input<'a> {
@@ -68,7 +69,10 @@ impl<'a> Simulation<'a> {
             Event::WorkflowRedriven(redriven) => self.redrive(redriven),
             event => self.emit(event.clone()),
         }
-        if matches!(recorded.event, Event::WorkflowStarted(_)) {
+        if matches!(
+            recorded.event,
+            Event::WorkflowStarted(_) | Event::WorkflowResumed(WorkflowResumed { waited_ms: Some(_) })
+        ) {
             self.mock_run_timeout();
         }
         if matches!(recorded.event, Event::WorkflowResumed(_)) {
@@ -114,7 +118,11 @@ impl<'a> Simulation<'a> {
         let named: Vec<Key> = recorded.steps.iter().filter(|key| was_over || is_eligible(key)).cloned().collect();
         let steps = (!was_over || recorded.action != RedriveAction::Retry).then_some(named);
         let redrive = Redrive { steps, action: recorded.action, output: recorded.output.clone() };
-        for event in redrive.events(&self.state).unwrap_or_default() {
+        let events = match recorded.parent_attempt {
+            Some(attempt) => continue_child(&self.state, attempt).map(|event| vec![event]),
+            None => redrive.events(&self.state),
+        };
+        for event in events.unwrap_or_default() {
             self.emit(event);
         }
         if was_over {

@@ -2,13 +2,13 @@
 
 use std::collections::{HashMap, HashSet};
 
-use crate::decide::RULES;
+use crate::command::child::is_replacement;
 use crate::delay::START_TIMER;
 use crate::event::{RedriveAction, Seq, UncertainReason};
 use crate::key::{self, COMPENSATE, DEADLINE, GRACE, Key};
 use crate::state::{Status, Unit};
 use crate::value::Payload;
-use crate::working::{Event, Recorded, RunState, StepScheduled, WorkflowCreated};
+use crate::working::{Event, NEWEST_RULES, Recorded, RunState, StepScheduled, WorkflowCreated};
 
 pub(super) struct Recording<'a> {
     pub history: &'a [Recorded],
@@ -56,7 +56,7 @@ impl<'a> Recording<'a> {
         let Some(first @ Recorded { event: Event::WorkflowCreated(created), .. }) = history.first() else {
             return Err("the history does not begin with WorkflowCreated");
         };
-        if created.rules != RULES {
+        if !(1..=NEWEST_RULES).contains(&created.rules) {
             return Err("the history uses another version of the language rules");
         }
         let start =
@@ -98,6 +98,7 @@ impl<'a> Recording<'a> {
     fn add(&mut self, recorded: &'a Recorded) -> Result<(), &'static str> {
         let event = &recorded.event;
         match event {
+            Event::StepScheduled(scheduled) if is_replacement(scheduled, &self.state) => {}
             Event::StepScheduled(scheduled) => self.add_call(scheduled)?,
             Event::TimerStarted(timer) => self.add_timer(&timer.step, timer.fire_at_ms, recorded),
             Event::RetryScheduled(retry) => self.add_timer(&retry.step, retry.fire_at_ms, recorded),

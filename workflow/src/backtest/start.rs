@@ -59,7 +59,9 @@ impl Simulation<'_> {
 
 /// False for a kept result whose unit the candidate cannot have. The unit's containers were checked before it.
 fn fits(facts: &Facts<'_>, event: &Event) -> bool {
-    let Some(key) = event.step().filter(|_| !matches!(event, Event::TimerStarted(_))) else { return true };
+    let Some(key) = event.step().filter(|key| !key::is_undo(key) && !matches!(event, Event::TimerStarted(_))) else {
+        return true;
+    };
     let (path, segment) = (key::parent(key), key::last_segment(key));
     let (Some(step), Some(block)) = (facts.step(key), facts.block_at(path)) else { return false };
     let role = facts.role(key);

@@ -11,7 +11,9 @@ use crate::key::Key;
 use crate::migration::check_next_run;
 use crate::state::{RunStatus, Unit, Work};
 use crate::value::{Payload, Value};
-use crate::working::{LoadedDefinition, StartRun, end_of_child};
+use crate::working::{
+    LoadedDefinition, Migrate, Recovery, ReplaceChild, StartRun, end_of_child, is_child_of, is_continuation,
+};
 
 /// A message to another execution.
 #[derive(Clone, Debug)]
@@ -55,6 +57,9 @@ impl World<'_> {
                 if known.is_some_and(|other| other.as_ref() == Some(&parent)) {
                     return;
                 }
+                if is_continuation(&child.id, &parent) {
+                    return self.continue_child(at, &child.id, &parent);
+                }
                 let Some(definition) = self.definition(&child.workflow, Some(&child.version)) else {
                     let wanted = format!("{} {} among the documents of the case", child.workflow, child.version);
                     return self.stop(Difference::new(format!("the child of {key}"), wanted, "none"));
@@ -64,6 +69,26 @@ impl World<'_> {
                 }
             }
             Work::Task(_) => {}
+        }
+    }
+
+    /// Continues the child of a redriven unit, or has the unit replace it.
+    fn continue_child(&mut self, at: RunIndex, id: &str, parent: &Parent) {
+        let (unit, attempt) = (&parent.step, parent.attempt);
+        if let Some(child) =
+            self.newest(id).map(|at| &self.runs[at.0].run).filter(|run| is_child_of(run.state(), parent))
+        {
+            if let Some((_, result @ Ok(_))) = end_of_child(child) {
+                return self.answer(at, unit, attempt, result);
+            }
+            let (definition, recovery) = (Arc::clone(child.definition()), Some(Recovery::ByParent(attempt)));
+            if self.send_to_execution(id, Migrate { definition, drop_compensations: false, recovery }).is_ok() {
+                return;
+            }
+        }
+        if self.send_to_run(at, ReplaceChild { unit, attempt }).is_ok() {
+            self.runs[at.0].sent_messages.remove(&MessageId::Delivery(unit.clone(), attempt));
+            self.effects(at);
         }
     }
 

@@ -332,3 +332,17 @@ fn timeline_shows_inputs_outputs_and_messages() {
     assert_eq!(beside("StepFailed b"), Some("message=\"no\""));
     assert_eq!(beside("StepDispatched a"), Some(""));
 }
+
+#[test]
+fn redriven_child_continues_unless_it_has_compensated() {
+    let parent = "{name: parent, version: 1.0.0, steps: [{id: c, workflow: {name: two, version: 1.0.0}}]}";
+    let undoing = DOCUMENT.replace("retry: {max_attempts: 1}", "compensate: {task: b.do}");
+    for (child, calls) in [(DOCUMENT, 1), (&undoing, 2)] {
+        let case = format!(
+            "- {{name: x, workflow: parent, mocks: {{b.do: {{times: 1, error: {{code: E1, retryable: false}}}}}}, \
+             redrive: [{{at: 1m}}], expect: {{status: completed, calls: {{a.do: {calls}}}}}}}"
+        );
+        let differences = report(&format!("{parent}\n---{child}"), &case).differences;
+        assert!(differences.is_empty(), "{differences:?}");
+    }
+}

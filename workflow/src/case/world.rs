@@ -257,6 +257,7 @@ impl<'c> World<'c> {
 
     pub(super) fn add_run(&mut self, definition: &Arc<LoadedDefinition>, id: &str) -> RunIndex {
         let mut run = Run::new(Arc::clone(definition), id);
+        run.set_continues_children(true);
         if !definition.attributes.is_empty() {
             let (current, all) = (Arc::clone(definition), self.definitions.to_vec());
             run.set_next_definition(move || Some(NextVersions::default().after(&current, &all)));

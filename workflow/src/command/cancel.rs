@@ -35,7 +35,7 @@ impl Command for Cancel {
         // Resume a paused run so that it can process the cancel. Skip this for a forced cancel, whose terminal event
         // must follow directly (L16).
         if paused && !self.force {
-            context.emit(WorkflowResumed {});
+            context.emit(WorkflowResumed { waited_ms: None });
         }
         Ok(())
     }

@@ -3,7 +3,6 @@
 use super::next_run::NextDefinition;
 use super::{BATCH_BYTES_MAX, CommandContext};
 use crate::decide::Limits;
-use crate::key;
 use crate::working::{Batch, Event, Facts, LoadedDefinition, Run, RunState, StepScheduled, WorkQueue};
 
 impl CommandContext<'_> {
@@ -21,11 +20,9 @@ impl CommandContext<'_> {
 
     pub(crate) fn emit(&mut self, event: impl Into<Event>) {
         let mut event = event.into();
-        if let (Event::StepScheduled(scheduled), Some(seed)) = (&mut event, self.run.key_seed)
-            && self.run.state.unit(&scheduled.step).is_none_or(|unit| unit.idempotency_key.is_none())
-        {
-            let (id, run) = (&self.run.execution_id, self.run.state.head.run);
-            scheduled.idempotency_key = key::idempotency_key(id, seed, run, &scheduled.step);
+        self.run.keys.complete(&mut event, &self.run.execution_id, &self.run.state);
+        if let (Event::StepScheduled(scheduled), true) = (&mut event, self.run.continues_children) {
+            super::child::keep_id(scheduled, &self.run.state);
         }
         if let Event::StepScheduled(StepScheduled { step, attempt: 2.., input: Some(_), .. }) = &event {
             // Drop the worker's checkpoint, because it belongs to the input that a migration has replaced.

@@ -1,12 +1,14 @@
 //! Moves a run to another definition, and optionally redrives it in the same batch.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use super::recovery::{AffectedWork, Recovery};
 use super::redrive::unsafe_retry;
-use super::{Command, CommandContext, Redrive, Refusal};
+use super::{Command, CommandContext, Refusal};
 use crate::decide::Corrections;
 use crate::migration::{Checker, MigrationCheck};
-use crate::working::{LoadedDefinition, Run, WorkQueue};
+use crate::working::{Event, LoadedDefinition, Run, WorkQueue};
 
 /// Changes a run's definition, unless the answer has obstacles. The history does not show the change, so the caller
 /// must store it as a [`Migration`](crate::migration::Migration) with the batch.
@@ -17,32 +19,66 @@ pub struct Migrate {
     /// Allows started work to lose its compensation.
     pub drop_compensations: bool,
     /// If this is refused, the run is not migrated either.
-    pub redrive: Option<Redrive>,
+    pub recovery: Option<Recovery>,
+}
+
+/// What a [`Migrate`] does, unless `check` has obstacles.
+#[derive(Default)]
+struct Plan {
+    check: MigrationCheck,
+    /// The revised steps of all migrations.
+    revised: BTreeSet<String>,
+    events: Vec<Event>,
+}
+
+impl Migrate {
+    fn plan(self, run: &Run, now_ms: u64) -> Result<Plan, Refusal> {
+        let Self { definition, drop_compensations, recovery } = self;
+        let mut check = MigrationCheck::default();
+        if definition.hash != run.definition.hash {
+            check = Checker::new(run, &definition).in_place(recovery.as_ref(), drop_compensations);
+        }
+        if !check.obstacles.is_empty() {
+            return Ok(Plan { check, ..Plan::default() });
+        }
+        let revised = run.work_queue.revised_steps() | &check.revised_steps;
+        let facts = run.facts(now_ms).with_definition(&definition);
+        let events = recovery.map(|recovery| recovery.events(&facts, &revised)).transpose()?.unwrap_or_default();
+        if let Some(step) = unsafe_retry(&facts, &revised, &events) {
+            check.refuse_step(&step, "may have taken effect, and its input would change; resolve or fail it");
+        }
+        Ok(Plan { check, revised, events })
+    }
+
+    /// The earlier work that this command would affect. It runs no rules.
+    ///
+    /// # Errors
+    /// The reason why the command would be refused.
+    pub fn affected_work(self, run: &Run, now_ms: u64) -> Result<AffectedWork, String> {
+        let definition = Arc::clone(&self.definition);
+        let Plan { check, revised, events } = self.plan(run, now_ms).map_err(|refusal| match refusal {
+            Refusal::NotRedrivable(reason) => reason.to_owned(),
+            other => other.to_string(),
+        })?;
+        match check.obstacles.first() {
+            Some(obstacle) => Err(format!("it cannot move to version {}: {}", definition.version, obstacle.message)),
+            None => Ok(AffectedWork::of_events(&run.facts(now_ms).with_definition(&definition), &revised, &events)),
+        }
+    }
 }
 
 impl Command for Migrate {
     type Answer = MigrationCheck;
 
     fn decide(self, context: &mut CommandContext<'_>) -> Result<MigrationCheck, Refusal> {
-        let Self { definition, drop_compensations, redrive } = self;
-        let mut check = MigrationCheck::default();
-        if definition.hash != context.definition().hash {
-            check = Checker::new(context.run, &definition).in_place(redrive.is_some(), drop_compensations);
+        let definition = Arc::clone(&self.definition);
+        let Plan { check, revised, events } = self.plan(context.run, context.now_ms)?;
+        if check.obstacles.is_empty() {
+            let facts = context.run.facts(context.now_ms).with_definition(&definition);
+            context.run.work_queue = WorkQueue::of_everything(&facts, Corrections::Applied).with_revised_steps(revised);
+            context.run.definition = definition;
+            events.into_iter().for_each(|event| context.emit(event));
         }
-        if !check.obstacles.is_empty() {
-            return Ok(check);
-        }
-        let revised = context.run.work_queue.revised_steps() | &check.revised_steps;
-        let events = redrive.map(|redrive| redrive.events_after_migrations(context.state(), &revised));
-        let events = events.transpose()?.unwrap_or_default();
-        let facts = context.run.facts(context.now_ms).with_definition(&definition);
-        if let Some(step) = unsafe_retry(&facts, &revised, &events) {
-            check.refuse_step(&step, "may have taken effect, and its input would change; resolve or fail it");
-            return Ok(check);
-        }
-        context.run.work_queue = WorkQueue::of_everything(&facts, Corrections::Applied).with_revised_steps(revised);
-        context.run.definition = definition;
-        events.into_iter().for_each(|event| context.emit(event));
         Ok(check)
     }
 }

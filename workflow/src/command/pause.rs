@@ -30,8 +30,30 @@ impl Command for Resume {
 
     fn decide(self, context: &mut CommandContext<'_>) -> Result<(), Refusal> {
         if context.state().head.paused {
-            context.emit(WorkflowResumed {});
+            context.emit(WorkflowResumed { waited_ms: None });
         }
         Ok(())
+    }
+}
+
+/// Ends the wait of a redriven run for a workflow limit. The wait does not count towards the run's timeout.
+#[derive(Debug)]
+pub struct AdmitRedriven {
+    /// The time of the redrive, ms.
+    pub since_ms: u64,
+    /// True if an operator has paused the run meanwhile.
+    pub stays_paused: bool,
+}
+
+impl Command for AdmitRedriven {
+    type Answer = ();
+
+    fn decide(self, context: &mut CommandContext<'_>) -> Result<(), Refusal> {
+        let head = &context.state().head;
+        let waited_ms = head.timeout_at_ms.map(|_| context.now_ms.saturating_sub(self.since_ms));
+        if head.paused && (waited_ms.is_some() || !self.stays_paused) {
+            context.emit(WorkflowResumed { waited_ms });
+        }
+        if self.stays_paused { Pause.decide(context) } else { Ok(()) }
     }
 }

@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeSet, HashSet};
 
+use super::recovery::Recovery;
 use super::{Command, CommandContext, Refusal};
 use crate::decide::step_name;
 use crate::event::RedriveAction;
@@ -29,8 +30,9 @@ impl Command for Redrive {
 
     fn decide(self, context: &mut CommandContext<'_>) -> Result<(), Refusal> {
         let revised = context.run.work_queue.revised_steps();
-        let events = self.events_after_migrations(context.state(), revised)?;
-        if unsafe_retry(&context.run.facts(context.now_ms), revised, &events).is_some() {
+        let facts = context.run.facts(context.now_ms);
+        let events = Recovery::Redrive(self).events(&facts, revised)?;
+        if unsafe_retry(&facts, revised, &events).is_some() {
             return Err(Refusal::NotRedrivable(
                 "a step may have taken effect, and a migration has changed its input; resolve or fail it",
             ));
@@ -40,8 +42,14 @@ impl Command for Redrive {
     }
 }
 
-/// A step that these events would retry under a new idempotency key, although it may have taken effect.
-pub(super) fn unsafe_retry(facts: &Facts<'_>, revised: &BTreeSet<String>, events: &[Event]) -> Option<String> {
+impl WorkflowRedriven {
+    pub(crate) fn retry(steps: Vec<Key>) -> Self {
+        Self { steps, action: RedriveAction::Retry, output: None, parent_attempt: None }
+    }
+}
+
+/// The units that these events retry.
+pub(super) fn retried(events: &[Event]) -> impl Iterator<Item = &Key> {
     let units = |retried: bool| {
         events.iter().flat_map(move |event| match event {
             Event::WorkflowRedriven(event) if (event.action == RedriveAction::Retry) == retried => &event.steps[..],
@@ -49,8 +57,15 @@ pub(super) fn unsafe_retry(facts: &Facts<'_>, revised: &BTreeSet<String>, events
         })
     };
     let resolved: HashSet<&Key> = units(false).collect();
-    let mut retried = units(true).filter(|key| !resolved.contains(key) && revised.contains(&step_name(key)));
-    retried.find(|key| facts.revision_may_duplicate(key)).map(|key| step_name(key))
+    units(true).filter(move |key| !resolved.contains(key))
+}
+
+/// A step that these events would retry under a new idempotency key, although it may have taken effect.
+pub(super) fn unsafe_retry(facts: &Facts<'_>, revised: &BTreeSet<String>, events: &[Event]) -> Option<String> {
+    retried(events)
+        .filter(|key| revised.contains(&step_name(key)))
+        .find(|key| facts.revision_may_duplicate(key))
+        .map(|key| step_name(key))
 }
 
 impl Redrive {
@@ -68,7 +83,7 @@ impl Redrive {
             }
         }
         if !steps.is_empty() {
-            events.push(WorkflowRedriven { steps, action: RedriveAction::Retry, output: None }.into());
+            events.push(WorkflowRedriven::retry(steps).into());
         }
         Ok(events)
     }
@@ -84,7 +99,7 @@ impl Redrive {
             return Err(Refusal::NotRedrivable("compensations have already run"));
         }
         if state.head.parent.is_some() {
-            return Err(Refusal::NotRedrivable("the parent has already received the result"));
+            return Err(Refusal::NotRedrivable("the parent has already received the result; redrive the parent"));
         }
         let all = reopened(state, ROOT);
         let retries = self.action == RedriveAction::Retry;
@@ -103,11 +118,11 @@ impl Redrive {
         // Do not retry the units inside a step that the operator resolves: they need not run again.
         let tried_again =
             all.into_iter().filter(|key| !by_hand.iter().any(|named| named != key && key::is_under(key, named)));
-        let retry = WorkflowRedriven { steps: tried_again.collect(), action: RedriveAction::Retry, output: None };
+        let retry = WorkflowRedriven::retry(tried_again.collect());
         let mut events = vec![retry.into()];
         if !by_hand.is_empty() {
             let output = resolved_output(self.action, self.output);
-            events.push(WorkflowRedriven { steps: by_hand, action: self.action, output }.into());
+            events.push(WorkflowRedriven { steps: by_hand, action: self.action, output, parent_attempt: None }.into());
         }
         Ok(events)
     }
@@ -148,7 +163,8 @@ impl Redrive {
         let mut seen: HashSet<Key> = steps.iter().cloned().collect();
         backing_off.retain(|key| seen.insert(key.clone()));
         let (action, output) = (self.action, resolved_output(self.action, self.output));
-        let redriven = (!steps.is_empty()).then(|| WorkflowRedriven { steps, action, output }.into());
+        let redriven =
+            (!steps.is_empty()).then(|| WorkflowRedriven { steps, action, output, parent_attempt: None }.into());
         Ok(redriven.into_iter().chain(backing_off.into_iter().map(|step| TimerFired { step }.into())).collect())
     }
 }
@@ -164,14 +180,14 @@ fn outermost(mut steps: Vec<Key>) -> Vec<Key> {
     steps
 }
 
-fn by_first_event<'a>(units: impl Iterator<Item = (&'a Key, &'a crate::state::Unit)>) -> Vec<Key> {
+pub(super) fn by_first_event<'a>(units: impl Iterator<Item = (&'a Key, &'a crate::state::Unit)>) -> Vec<Key> {
     let mut units: Vec<_> = units.map(|(key, unit)| (unit.since, key.clone())).collect();
     units.sort();
     units.into_iter().map(|(_, key)| key).collect()
 }
 
 /// True for a failed block with `retry`. A redrive opens a new attempt of such a block.
-fn opens_new_attempt(state: &Execution, key: &str) -> bool {
+pub(super) fn opens_new_attempt(state: &Execution, key: &str) -> bool {
     state.unit(key).is_some_and(|unit| {
         unit.status != Status::Cancelled && state.closing(&format!("{key}~{}", unit.attempt)).is_some()
     })
@@ -188,7 +204,7 @@ fn was_compensated(state: &Execution, key: &str) -> bool {
 /// Returns the units at or below `top` that a redrive with `retry` reopens, in creation order: unhandled failures,
 /// cancelled units, and `top` itself if it is suspended. The search does not descend into units that keep their state
 /// or open a new attempt.
-fn reopened(state: &Execution, top: &str) -> Vec<Key> {
+pub(super) fn reopened(state: &Execution, top: &str) -> Vec<Key> {
     let (mut out, mut closed): (Vec<Key>, HashSet<Key>) = (Vec::new(), Default::default());
     for key in by_first_event(state.units.under(top)) {
         let Some(unit) = state.unit(&key) else { continue };

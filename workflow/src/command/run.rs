@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use super::idempotency::KeySource;
 use super::{BATCH_EVENTS_MAX, Cancel, Command, CommandContext, FirstResult, Pause, Refusal, Token, next_run};
 use crate::decide::{DecisionCost, Limits};
 use crate::event::Seq;
@@ -28,8 +29,8 @@ pub struct Run {
     pub(super) input_row: state::InputRow,
     pub(super) consumed_rows: ConsumedRows,
     pub(super) uses_references: bool,
-    /// Replaces the creation time in idempotency keys. See [`crate::key::child_key_seed`].
-    pub(super) key_seed: Option<u64>,
+    pub(super) keys: KeySource,
+    pub(super) continues_children: bool,
     pub(super) needs_admission: bool,
     pub(super) next_definition: Option<next_run::NextDefinition>,
     pub(super) batch_events_max: usize,
@@ -98,7 +99,8 @@ impl Run {
             input_row: state::InputRow::Absent,
             consumed_rows: ConsumedRows::default(),
             uses_references: false,
-            key_seed: None,
+            keys: KeySource::default(),
+            continues_children: false,
             needs_admission: false,
             next_definition: None,
             batch_events_max: BATCH_EVENTS_MAX,
@@ -114,14 +116,26 @@ impl Run {
     /// Derives idempotency keys from this seed instead of the creation time. The caller must store the seed, because
     /// the history does not contain it.
     #[must_use]
-    pub fn with_key_seed(self, key_seed: Option<u64>) -> Self {
-        Self { key_seed, ..self }
+    pub fn with_key_seed(self, seed: Option<u64>) -> Self {
+        Self { keys: KeySource { seed, ..self.keys }, ..self }
+    }
+
+    /// Restores the rules version of a stored run.
+    #[must_use]
+    pub fn with_rules(self, rules: u32) -> Self {
+        Self { keys: KeySource { rules, ..self.keys }, ..self }
+    }
+
+    /// While this is set, a redriven unit keeps its child. The caller must then deliver the start of such a child as
+    /// [`Recovery::ByParent`](super::recovery::Recovery::ByParent).
+    pub fn set_continues_children(&mut self, continues_children: bool) {
+        self.continues_children = continues_children;
     }
 
     /// The seed that was given to [`with_key_seed`](Self::with_key_seed).
     #[must_use]
     pub fn key_seed(&self) -> Option<u64> {
-        self.key_seed
+        self.keys.seed
     }
 
     /// While this is set, a new run waits for its start timer, and a finished run that is redriven is paused.
@@ -168,6 +182,7 @@ impl Run {
         let results = state::table(RowKind::FirstResult, rows);
         let mut run = Self::stored(definition, execution_id, state, results, unfinished);
         run.heartbeats = state::table(RowKind::Heartbeat, rows);
+        run.keys.handlers = state::table(RowKind::HandlerIdentity, rows);
         run.input_row = input_row;
         run.consumed_rows = ConsumedRows::stored(rows);
         Ok(Some(run))
@@ -190,6 +205,7 @@ impl Run {
     pub(super) fn with_side_rows(&mut self, mut all: Vec<RowChange>) -> Vec<RowChange> {
         state::changes(RowKind::FirstResult, &mut self.results, &mut all);
         state::changes(RowKind::Heartbeat, &mut self.heartbeats, &mut all);
+        state::changes(RowKind::HandlerIdentity, &mut self.keys.handlers, &mut all);
         all
     }
 

@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use super::idempotency::NEWEST_RULES;
 use super::{Cancel, Command, CommandContext, Refusal};
 use crate::contract::ValueFault;
-use crate::decide::{RULES, StartScope};
+use crate::decide::StartScope;
 use crate::definition::{AttributeKind, Definition};
 use crate::delay::START_TIMER;
 use crate::event::Parent;
@@ -147,7 +148,7 @@ impl StartRun {
     /// Starts a run at once, under the current rules.
     #[must_use]
     pub fn new(start: Start) -> Self {
-        Self { start, rules: RULES, at_ms: None, kept: Vec::new() }
+        Self { start, rules: NEWEST_RULES, at_ms: None, kept: Vec::new() }
     }
 
     /// Starts the run that follows a `continue_as_new`. See [`Start::next_run`].

@@ -10,7 +10,7 @@ use crate::expression::Template;
 use crate::key::{self, Key};
 use crate::state::{Status, Unit, Work};
 use crate::value::{Payload, Value};
-use crate::working::{StepAttemptFailed, StepScheduled};
+use crate::working::{Facts, StepAttemptFailed, StepScheduled};
 
 /// Maximum dispatches of one attempt without a result.
 const DISPATCHES_MAX: u32 = 10;
@@ -220,10 +220,12 @@ impl Walk<'_> {
         }
         Ok(Child { id, workflow, version: version.to_string(), hash: None })
     }
+}
 
+impl Facts<'_> {
     /// Builds the `StepScheduled` event of a retry or redelivery. It omits the input and reuses the recorded
     /// idempotency key (L11, L12).
-    fn schedule_again(&self, key: &Key, unit: &Unit, attempt: u32, redelivery: bool) -> StepScheduled {
+    pub(crate) fn schedule_again(&self, key: &Key, unit: &Unit, attempt: u32, redelivery: bool) -> StepScheduled {
         let (mut queue, mut child, mut signal) = (None, None, None);
         match &unit.work {
             Some(Work::Task(work)) => queue = Some(work.clone()),

@@ -8,7 +8,7 @@ use super::work_queue::Memo;
 use super::{Corrections, Walk};
 use crate::event::TaskError;
 use crate::key::{self, COMPENSATE, Key};
-use crate::state::{Unit, Work};
+use crate::state::{Status, Unit, Work};
 use crate::value::Payload;
 use crate::working::{Facts, StepScheduled};
 
@@ -49,12 +49,37 @@ impl Walk<'_> {
 }
 
 impl Facts<'_> {
+    /// The call of a unit according to this definition.
+    fn revised_call(&self, key: &Key) -> Result<StepScheduled, TaskError> {
+        Walk { facts: *self, memo: &mut Memo::default(), corrections: Corrections::Applied, next_definition: None }
+            .evaluate_call(key)
+    }
+
     /// True if the unit may have taken effect, and evaluating it again would give a different request.
     pub(crate) fn revision_may_duplicate(&self, key: &Key) -> bool {
-        let walk =
-            Walk { facts: *self, memo: &mut Memo::default(), corrections: Corrections::Applied, next_definition: None };
         let unit = self.unit(key).filter(|unit| unit.unknown && unit.work.is_some());
-        unit.is_some_and(|unit| walk.evaluate_call(key).is_ok_and(|event| !is_same_request(unit, &event)))
+        unit.is_some_and(|unit| self.revised_call(key).is_ok_and(|event| !is_same_request(unit, &event)))
+    }
+
+    /// The version that this definition gives the unit's child. `None` if the request is another one.
+    pub(crate) fn revised_child_version(&self, key: &Key, unit: &Unit) -> Option<String> {
+        Some(self.revised_call(key).ok().filter(|event| is_same_request(unit, event))?.child?.version)
+    }
+
+    /// True for a task that waits for a worker, has had no effect, and would be scheduled differently now.
+    pub(crate) fn is_outdated_in_queue(&self, key: &Key, unit: &Unit) -> bool {
+        let Some(Work::Task(queue)) = &unit.work else { return false };
+        let was_not_taken = unit.error.as_ref().is_some_and(|error| error.code == "QUEUE_TIMEOUT");
+        let is_current = |event: StepScheduled| {
+            is_same_request(unit, &event)
+                && event.queue.as_ref() == Some(queue)
+                && [event.timeout_ms, event.queue_timeout_ms, event.heartbeat_timeout_ms]
+                    == [unit.timeout_ms, unit.queue_timeout_ms, unit.heartbeat_timeout_ms]
+        };
+        (unit.status == Status::Scheduled || unit.status == Status::RetryWait && was_not_taken)
+            && !unit.unknown
+            && self.state.closing(key).is_none()
+            && !self.revised_call(key).is_ok_and(is_current)
     }
 }
 

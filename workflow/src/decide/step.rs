@@ -27,7 +27,7 @@ impl Walk<'_> {
     /// Visits a step or an element of a `for`, if a full walk would reach it.
     pub(super) fn visit_unit(&mut self, key: &Key) -> WalkResult<Option<Node>> {
         let Some(step) = self.step(key) else { return Ok(None) };
-        if !self.is_reached(key) {
+        if !self.is_reached(key) || self.waits_behind_kept_steps(key) {
             return Ok(None);
         }
         if key::last_segment(key).element.is_some() {

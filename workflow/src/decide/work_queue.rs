@@ -205,7 +205,11 @@ impl WorkQueue {
         let Some(step) = facts.step(key) else { return };
         if key::step_of(key).len() == key.len() {
             for dependent in &step.dependents {
-                self.add(facts, Node::Unit(key::join(key::parent(key), &facts.definition.step(*dependent).id)));
+                let dependent = key::join(key::parent(key), &facts.definition.step(*dependent).id);
+                if facts.is_kept_dependent(&dependent) {
+                    return self.add_everything(facts);
+                }
+                self.add(facts, Node::Unit(dependent));
             }
         }
     }

@@ -51,6 +51,7 @@ impl HasPayloads for Unit {
 
 impl HasPayloads for Dispatch {}
 impl HasPayloads for FirstResult {}
+impl HasPayloads for String {}
 impl HasPayloads for Timer {}
 impl HasPayloads for Undo {}
 impl HasPayloads for UndoList {}

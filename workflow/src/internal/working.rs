@@ -4,8 +4,12 @@
 pub use crate::backtest::backtest;
 pub use crate::case::file::parse_cases;
 pub use crate::case::world::run_case;
+pub use crate::command::child::{ReplaceChild, is_child_of, is_continuation};
 pub use crate::command::delivery_result::end_of_child;
+pub use crate::command::idempotency::NEWEST_RULES;
 pub use crate::command::migrate::Migrate;
+pub use crate::command::pause::AdmitRedriven;
+pub use crate::command::recovery::{AffectedChild, AffectedWork, Recovery};
 pub use crate::command::run::{Batch, CommandError, Run, RunCommand};
 pub use crate::command::start::StartRun;
 pub use crate::decide::correlation::{keyed_wait, keyed_waits};

@@ -7,7 +7,7 @@ use super::{Checker, data, settings};
 use crate::decide::correlation::keyed_wait;
 use crate::decide::{Action, step_name};
 use crate::definition::{Definition, DurationSpec, Kind, Step};
-use crate::key::{self, COMPENSATE};
+use crate::key::{self, COMPENSATE, Key};
 use crate::state::{Status, Unit, Work};
 use crate::working::Facts;
 
@@ -93,7 +93,12 @@ impl Checker<'_> {
         let Some((old, new)) = actions else { return };
         let is_changed = settings::call(self.old.definition, old) != settings::call(self.new.definition, new);
         for (key, unit) in units.iter().filter(|(_, unit)| unit.work.is_some()) {
-            let is_open = !unit.is_resolved() && !matches!(unit.status, Status::Suspended | Status::Redriven);
+            let is_requeued = || {
+                let key = Key::from([if key::is_undo(name) { COMPENSATE } else { "" }, key].concat());
+                self.recovery.is_some_and(|of| of.selects_queued(&key)) && self.new.is_outdated_in_queue(&key, unit)
+            };
+            let has_stopped = unit.is_resolved() || matches!(unit.status, Status::Suspended | Status::Redriven);
+            let is_open = !(has_stopped || is_changed && is_requeued());
             if let (true, Some(Work::Task(queue))) = (is_open, &unit.work) {
                 let task = if let Action::Task(task) = new { task.name.constant() } else { None };
                 self.check_open_task(name, queue, task.filter(|_| is_changed).and_then(|task| task.as_str()));

@@ -115,7 +115,8 @@ impl Command for Migrate {
 
     fn decide(self, context: &mut CommandContext<'_>) -> Result<MigrationCheck, Refusal> {
         let Self { definition, drop_compensations, redrive } = self;
-        working::Migrate { definition: loaded(definition), drop_compensations, redrive }.decide(context)
+        let recovery = redrive.map(working::Recovery::Redrive);
+        working::Migrate { definition: loaded(definition), drop_compensations, recovery }.decide(context)
     }
 }
 

@@ -1,14 +1,16 @@
 //! Decides the events of a history again.
 
 use super::{Error, Replayed};
-use crate::decide::{self, Corrections, Limits, RULES};
+use crate::command::child;
+use crate::command::idempotency::is_keyed_by_signal;
+use crate::decide::{self, Corrections, Limits};
 use crate::definition::Definition;
 use crate::definition::extras::{DefinitionExtras, StepRef};
 use crate::delay::START_TIMER;
 use crate::event::Seq;
 use crate::migration::Migration;
 use crate::state::Status;
-use crate::working::{Event, Facts, LoadedDefinition, Recorded, RunState, WorkQueue};
+use crate::working::{Event, Facts, LoadedDefinition, NEWEST_RULES, Recorded, RunState, WorkQueue};
 
 /// The first position at which the rules and the history differ.
 #[derive(Clone, Debug, PartialEq)]
@@ -55,7 +57,7 @@ pub(crate) fn replay(
     let Some(Event::WorkflowCreated(created)) = history.first().map(|first| &first.event) else {
         return Err(Error::NoBeginning.into());
     };
-    if created.rules != RULES {
+    if !(1..=NEWEST_RULES).contains(&created.rules) {
         return Err(Error::Rules(created.rules).into());
     }
     if created.definition_hash != definition.hash {
@@ -79,9 +81,10 @@ pub(crate) fn replay(
         }
         // Skip the events up to `WorkflowStarted` or the start timer, because the start command writes them all.
         let has_started = state.head.started_at_ms.is_some() || state.timer_runs(START_TIMER);
-        if has_started && !again.is_delivery_by_key(&state, recorded) {
+        let replaces_child = matches!(&recorded.event, Event::StepScheduled(e) if child::is_replacement(e, &state));
+        if has_started && !replaces_child && !again.is_delivery_by_key(&state, recorded) {
             let follows = |decided: Option<Event>, recorded| {
-                follows(decided.map(|decided| with_seeded_key(decided, &state, recorded)), recorded)
+                follows(decided.map(|decided| as_emitted(decided, created.rules, &state, recorded)), recorded)
             };
             let decided = again.next(&state, recorded.timestamp_ms);
             let earlier = |error| {
@@ -185,14 +188,19 @@ impl<'a> Replayer<'a> {
     }
 }
 
-/// Takes the idempotency key of a new unit from the recorded event, if a parent or a schedule started the execution.
-/// The key then derives from a seed, which a replay does not have (L11).
-fn with_seeded_key(mut decided: Event, state: &RunState, recorded: &Recorded) -> Event {
-    if let (Event::StepScheduled(decided), Event::StepScheduled(recorded)) = (&mut decided, &recorded.event)
-        && (state.head.parent.is_some() || state.head.schedule_id.is_some())
-        && state.unit(&decided.step).is_none_or(|unit| unit.idempotency_key.is_none())
-    {
-        decided.idempotency_key.clone_from(&recorded.idempotency_key);
+/// Takes from the recorded event what depends on data outside the state: an idempotency key that derives from a seed or
+/// a signal (L11), and whether a redriven unit keeps its child, which needs a cluster format (L8).
+fn as_emitted(mut decided: Event, rules: u32, state: &RunState, recorded: &Recorded) -> Event {
+    if let (Event::StepScheduled(decided), Event::StepScheduled(recorded)) = (&mut decided, &recorded.event) {
+        let has_seed = state.head.parent.is_some() || state.head.schedule_id.is_some();
+        if (has_seed || is_keyed_by_signal(rules, &decided.step))
+            && state.unit(&decided.step).is_none_or(|unit| unit.idempotency_key.is_none())
+        {
+            decided.idempotency_key.clone_from(&recorded.idempotency_key);
+        }
+        if decided.child != recorded.child {
+            child::keep_id(decided, state);
+        }
     }
     decided
 }

@@ -1,15 +1,16 @@
 //! Writes kept units as events. They keep the origin's order, which determines the order of compensations.
 
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashSet};
 
 use super::{Extent, KeptUnit};
 use crate::command::BATCH_BYTES_MAX;
-use crate::event::{RedriveAction, Seq, SkipReason};
-use crate::key::{self, Key};
+use crate::event::{CloseReason, Seq, SkipReason};
+use crate::key::{self, COMPENSATE, Key};
 use crate::state::{Execution, FanOut, Status};
+use crate::value::Payload;
 use crate::working::{
-    Event, StepAttemptFailed, StepCancelled, StepFailed, StepFanOut, StepOpened, StepScheduled, StepSkipped,
-    StepSucceeded, WorkflowRedriven,
+    CompensationCompleted, CompensationStarted, Event, StepAttemptFailed, StepCancelled, StepFailed, StepFanOut,
+    StepOpened, StepScheduled, StepSkipped, StepSucceeded, WorkflowRedriven,
 };
 
 pub(super) fn write(origin: &Execution, units: &[KeptUnit<'_>]) -> Vec<Event> {
@@ -30,13 +31,37 @@ pub(super) fn write(origin: &Execution, units: &[KeptUnit<'_>]) -> Vec<Event> {
             ordered.extend(outcome(step, kept).into_iter().map(|event| (done, event)));
         }
     }
+    ordered.extend(releases(origin, units));
     ordered.sort_by_key(|(seq, _)| *seq);
     let mut events: Vec<Event> = ordered.into_iter().map(|(_, event)| event).collect();
     // Cancel and redrive the missing elements. Otherwise a `for` would continue after its highest kept element.
     let steps = missing_elements(units);
     if !steps.is_empty() {
         events.extend(steps.iter().map(|step| Event::from(StepCancelled { step: step.clone() })));
-        events.push(WorkflowRedriven { steps, action: RedriveAction::Retry, output: None }.into());
+        events.push(WorkflowRedriven::retry(steps).into());
+    }
+    events
+}
+
+/// Records the `always` compensations of kept blocks as done, so that they do not run a second time.
+fn releases(origin: &Execution, units: &[KeptUnit<'_>]) -> Vec<(Seq, Event)> {
+    let mut by_block: BTreeMap<&Key, Vec<Key>> = BTreeMap::new();
+    for kept in units.iter().filter(|kept| kept.extent == Extent::Whole) {
+        if let Some(undo) = origin.undos.get(&kept.source).filter(|undo| undo.outcome.is_some()) {
+            by_block.entry(&undo.closing).or_default().push(new_key(&kept.source));
+        }
+    }
+    let mut events: Vec<(Seq, Event)> = Vec::new();
+    for (block, steps) in by_block {
+        let (step, reason) = (new_key(block), CloseReason::Done);
+        let seq = origin.undo_lists.get(block).map_or(0, |list| list.since);
+        events
+            .push((seq, CompensationStarted { step: step.clone(), reason, steps: steps.clone(), more: false }.into()));
+        for undone in steps {
+            let step = format!("{COMPENSATE}{undone}").into();
+            events.push((seq, StepSucceeded { step, attempt: 1, output: Some(Payload::null()) }.into()));
+        }
+        events.push((seq, CompensationCompleted { step }.into()));
     }
     events
 }

@@ -5,7 +5,7 @@ use std::collections::HashSet;
 use super::{EVENTS_MAX, Extent, KeptUnit, too_large, with_ancestors};
 use crate::definition::{Block, Definition, Kind, Step};
 use crate::key::{self, COMPENSATE, Key, ROOT};
-use crate::state::{Execution, Status, Unit};
+use crate::state::{Execution, Status, Undo, UndoOutcome, Unit};
 
 /// The units to keep, each container before its content. `from` is a step of `new`.
 pub(super) fn select<'a>(
@@ -74,7 +74,7 @@ impl<'a> Selection<'a> {
         if self.repeated.contains(&*node.step.id) || self.is_compensated(node) {
             return Ok(None);
         }
-        if node.unit.lets_go() && !self.reopened.contains(&*node.step.id) && self.is_intact(node) {
+        if node.unit.lets_go() && !self.reopened.contains(&*node.step.id) && self.is_intact(node, &node.key) {
             return self.keep_whole(node).map(|()| Some(Extent::Whole));
         }
         let (first, children) = (self.kept.len(), self.children(node));
@@ -93,12 +93,24 @@ impl<'a> Selection<'a> {
         Ok(None)
     }
 
+    /// A step that `always` has released runs again, and so does a computation on its output. Neither is a reason to
+    /// repeat the work after it.
     fn visit_steps(&mut self, steps: Vec<Node<'a>>) -> Result<(), String> {
-        let mut whole = HashSet::new();
+        let (mut passed, mut renewed) = (HashSet::new(), HashSet::new());
         for node in steps {
-            let is_ready = node.step.depends_on.iter().all(|index| whole.contains(&self.old.step(*index).position));
-            if is_ready && self.visit(&node)? == Some(Extent::Whole) {
-                whole.insert(node.step.position);
+            let dependencies: Vec<_> =
+                node.step.depends_on.iter().map(|index| self.old.step(*index).position).collect();
+            if !dependencies.iter().all(|position| passed.contains(position)) {
+                continue;
+            }
+            let is_stale =
+                matches!(node.step.kind, Kind::Compute(_)) && dependencies.iter().any(|at| renewed.contains(at));
+            if !is_stale && self.visit(&node)? == Some(Extent::Whole) {
+                passed.insert(node.step.position);
+            } else if (is_stale && node.unit.lets_go() || has_always(&node)) && !self.reopened.contains(&*node.step.id)
+            {
+                passed.insert(node.step.position);
+                renewed.insert(node.step.position);
             }
         }
         Ok(())
@@ -149,11 +161,14 @@ impl<'a> Selection<'a> {
         if self.kept.len() > EVENTS_MAX { Err(too_large()) } else { Ok(()) }
     }
 
-    /// True if no work that led to the unit's outcome was compensated.
-    fn is_intact(&self, node: &Node<'a>) -> bool {
+    /// True if no work that led to the unit's outcome was compensated, except by `always` at the end of a block at or
+    /// below `top`.
+    fn is_intact(&self, node: &Node<'a>, top: &str) -> bool {
+        let is_released = |undo: &Undo| undo.outcome == Some(UndoOutcome::Done) && key::is_under(&undo.closing, top);
+        let was_released = || has_always(node) && self.origin.undos.get(&node.key).is_some_and(is_released);
         self.origin.head.undo_total == 0
-            || !self.is_compensated(node)
-                && self.children(node).iter().all(|child| self.is_abandoned(child) || self.is_intact(child))
+            || (!self.is_compensated(node) || was_released())
+                && self.children(node).iter().all(|child| self.is_abandoned(child) || self.is_intact(child, top))
     }
 
     /// True if the unit's compensation has begun. Even a failed one may have taken effect.
@@ -192,6 +207,10 @@ impl<'a> Selection<'a> {
     fn node(&self, key: Key, step: &'a Step) -> Option<Node<'a>> {
         Some(Node { unit: self.origin.unit(&key)?, key, step })
     }
+}
+
+fn has_always(node: &Node<'_>) -> bool {
+    node.unit.status == Status::Succeeded && node.step.compensate.as_ref().is_some_and(|undo| undo.always)
 }
 
 /// False for a unit that the new run can decide again at no cost.

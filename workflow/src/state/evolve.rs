@@ -28,7 +28,7 @@ impl Execution {
             Event::WorkflowCreated(e) => self.created(e, at),
             Event::WorkflowStarted(_) => delay::record_start(&mut self.head, at.now_ms),
             Event::WorkflowPaused(_) => self.head.paused = true,
-            Event::WorkflowResumed(_) => self.head.paused = false,
+            Event::WorkflowResumed(e) => delay::record_resume(&mut self.head, e.waited_ms.unwrap_or(0)),
             Event::WorkflowTimeoutReached(_) => self.head.timed_out = true,
             Event::CancelRequested(e) => {
                 self.head.cancel.get_or_insert_with(|| e.reason.clone());

@@ -9,8 +9,11 @@ use crate::working::WorkflowRedriven;
 
 impl Execution {
     pub(super) fn redriven(&mut self, e: &WorkflowRedriven, at: EventPosition) {
-        if matches!(self.head.status, RunStatus::Failed | RunStatus::TimedOut) {
+        if matches!(self.head.status, RunStatus::Failed | RunStatus::TimedOut | RunStatus::Cancelled) {
             self.take_back_the_end(at);
+        }
+        if let Some((parent, attempt)) = self.head.parent.as_mut().zip(e.parent_attempt) {
+            parent.attempt = attempt;
         }
         for key in &e.steps {
             match e.action {

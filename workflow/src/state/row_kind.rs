@@ -64,4 +64,6 @@ row_kinds! {
     @newer
     /// A large payload, by its hash.
     Payload = 13,
+    /// The identity of the signal of a running event handler.
+    HandlerIdentity = 14,
 }

@@ -15,11 +15,12 @@ pub(crate) enum ProblemKind {
     RefusedMigration,
     CompensationFailed,
     Failed,
+    UncertainEffects,
 }
 
 impl ProblemKind {
     /// The kinds in the order of the API's groups. A new kind goes last, so that the others keep their positions.
-    pub(crate) const ALL: [Self; 9] = [
+    pub(crate) const ALL: [Self; 10] = [
         Self::InternalError,
         Self::Suspended,
         Self::NoWorker,
@@ -29,6 +30,7 @@ impl ProblemKind {
         Self::CompensationFailed,
         Self::Failed,
         Self::Stalled,
+        Self::UncertainEffects,
     ];
     /// The kinds that an unfinished execution can have.
     const STUCK: [Self; 7] = [
@@ -54,6 +56,7 @@ impl ProblemKind {
             Self::RefusedMigration => "refused_migration",
             Self::CompensationFailed => "compensation_failed",
             Self::Failed => "failed",
+            Self::UncertainEffects => "uncertain_effects",
         }
     }
 
@@ -64,7 +67,7 @@ impl ProblemKind {
             Self::Suspended | Self::RefusedMigration => &["RUNNING", "PAUSED"],
             Self::NoWorker | Self::Retrying => &["RUNNING"],
             Self::LongPause => &["PAUSED"],
-            Self::CompensationFailed => &["FAILED", "TIMED_OUT", "CANCELLED"],
+            Self::CompensationFailed | Self::UncertainEffects => &["FAILED", "TIMED_OUT", "CANCELLED"],
             Self::Failed => &["FAILED", "TIMED_OUT"],
         }
     }

@@ -4,7 +4,7 @@
 use orbit_wire::engine::message::Body;
 use orbit_wire::engine::{Claim, Claimant, HeldRedrive, LimitKey, Message};
 use workflow::command::{Cancel, Pause, Resume, TimerDue, Token};
-use workflow::internal::working::{Recorded, RunCommand};
+use workflow::internal::working::{AdmitRedriven, Recorded, RunCommand};
 use workflow::internal::{START_TIMER, is_carrying_signals, waits_to_start};
 
 use super::new_claim;
@@ -13,6 +13,7 @@ use crate::execution::ExecutionActorState;
 use crate::execution::commit_batch::CommitBatch;
 use crate::execution::decide::not_found;
 use crate::failure::of_command;
+use crate::format;
 use crate::limit::{Catalog, Target};
 use crate::permits::Work;
 use crate::storage::claims::{awaited, whole_execution};
@@ -61,7 +62,8 @@ impl ExecutionActorState {
                 None => {}
             }
             let ancestor_permits = std::mem::take(&mut commit.claims.ancestor_permits);
-            let redrive = (had_ended && is_limited).then(HeldRedrive::default);
+            let since_ms = (self.context.formats.current() >= format::SAFE_RECOVERY).then_some(now_ms);
+            let redrive = (had_ended && is_limited).then(|| HeldRedrive { since_ms, ..HeldRedrive::default() });
             commit.claims.set(&execution, Claim { ancestor_permits, redrive, ..Claim::default() });
             self.update_claim(commit, &execution);
         }
@@ -145,6 +147,9 @@ impl ExecutionActorState {
             None => self.command_at(commit, now_ms, TimerDue { timer: START_TIMER }),
             Some(HeldRedrive { cancel_reason: Some(reason), .. }) => {
                 self.command(commit, Cancel { reason, force: false })
+            }
+            Some(HeldRedrive { since_ms: Some(since_ms), stays_paused, .. }) => {
+                self.command(commit, AdmitRedriven { since_ms, stays_paused })
             }
             Some(HeldRedrive { stays_paused: true, .. }) => Ok(()),
             Some(_) => self.command(commit, Resume),

@@ -19,7 +19,9 @@ use crate::id::ShardId;
 use crate::storage::table::MessageNumber;
 use crate::{correlation, permits};
 
-pub(crate) use outgoing::{NO_SUCH_EXECUTION, answer, outgoing, request, result, stop_request, stop_requests};
+pub(crate) use outgoing::{
+    NO_SUCH_EXECUTION, answer_to, fit_format, outgoing, request, result, stop_request, stop_requests, with_result,
+};
 
 /// Maximum messages per batch.
 pub(crate) const MESSAGES_MAX: usize = 64;

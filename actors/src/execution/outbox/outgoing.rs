@@ -13,11 +13,11 @@ use workflow::state::{RunStatus, Status, Unit, Work};
 use workflow::value::{Payload, Value};
 
 use crate::error::Code;
+use crate::format;
 use crate::id::is_id;
 
-/// Builds the messages that newly decided events must send. `was_over` is true if the run had already ended before
-/// these events.
-pub(crate) fn outgoing(run: &Run, events: &[Recorded], was_over: bool) -> Vec<Message> {
+/// Builds the messages that newly decided events must send.
+pub(crate) fn outgoing(run: &Run, events: &[Recorded]) -> Vec<Message> {
     let mut bodies = Vec::new();
     for recorded in events {
         match &recorded.event {
@@ -32,7 +32,9 @@ pub(crate) fn outgoing(run: &Run, events: &[Recorded], was_over: bool) -> Vec<Me
             _ => {}
         }
     }
-    if run.state().is_over() && !was_over && run.state().head.status != RunStatus::Continued {
+    // A redriven run can end again in the commit that reopens it.
+    let has_just_ended = run.state().is_over() && events.iter().any(|recorded| recorded.event.is_terminal());
+    if has_just_ended && run.state().head.status != RunStatus::Continued {
         // Stop all children that are still running, including those of compensations and handlers. Only a forced cancel
         // ends a run while it has such children.
         bodies.extend(children(run.state().units.unresolved()).map(|(key, child)| stop(key, child, true)));
@@ -69,18 +71,13 @@ pub(crate) fn result(run: &Run) -> Option<Message> {
     end(run).map(|body| message(run.execution_id(), body))
 }
 
-/// Builds the reply to a message.
-pub(crate) fn answer(
-    from: &str,
-    to: &str,
-    (run, step, attempt): (u32, String, u32),
-    result: Result<Payload, TaskError>,
-) -> Message {
-    let body = Some(Body::Answer(answer_body(run, step, attempt, result)));
-    Message { to: to.to_owned(), from: from.to_owned(), body }
+/// An answer without a result, for the attempt that has started a child.
+pub(crate) fn answer_to(parent: &Parent) -> Answer {
+    let Parent { run, attempt, created_at_ms, .. } = *parent;
+    Answer { run, step: parent.step.to_string(), attempt, result: None, created_at_ms: Some(created_at_ms) }
 }
 
-fn answer_body(run: u32, step: String, attempt: u32, result: Result<Payload, TaskError>) -> Answer {
+pub(crate) fn with_result(answer: Answer, result: Result<Payload, TaskError>) -> Answer {
     let result = match result {
         Ok(output) => answer::Result::Output(output.as_str().to_owned().into()),
         Err(error) => answer::Result::Error(AnswerError {
@@ -90,7 +87,20 @@ fn answer_body(run: u32, step: String, attempt: u32, result: Result<Payload, Tas
             details: error.details.map(|details| details.as_str().to_owned().into()),
         }),
     };
-    Answer { run, step, attempt, result: Some(result) }
+    Answer { result: Some(result), ..answer }
+}
+
+/// Clears the fields that the cluster format does not have yet.
+pub(crate) fn fit_format(message: &mut Message, current: u32) {
+    match message.body.as_mut().filter(|_| current < format::MESSAGE_CONTEXT) {
+        Some(Body::Start(start)) => {
+            start.key_seed.take_if(|_| current < format::BACKUPS);
+            (start.priority, start.fairness_key, start.traceparent) = (None, None, None);
+        }
+        Some(Body::Signal(signal)) => (signal.created_at_ms, signal.idempotency_key) = (None, None),
+        Some(Body::Answer(answer)) => answer.created_at_ms = None,
+        _ => {}
+    }
 }
 
 pub(crate) const NO_SUCH_EXECUTION: &str = "there is no such execution";
@@ -102,18 +112,19 @@ fn delivery(id: &str, state: &RunState, step: &str, attempt: u32) -> Option<(Str
     match unit.work.as_ref()? {
         Work::Task(_) => None,
         Work::Signal(target) => {
-            let to = target.execution.clone();
+            let (to, created_at_ms) = (target.execution.clone(), Some(head.first_created_at_ms));
             if !is_id(&to) {
                 // The target id is invalid, so the sending execution addresses the failure to itself.
                 let result = Err(undeliverable(Code::NotFound.as_str(), &to, NO_SUCH_EXECUTION));
-                let body = Body::Answer(answer_body(head.run, step, attempt, result));
-                return Some((id.to_owned(), body));
+                let answer = Answer { run: head.run, step, attempt, result: None, created_at_ms };
+                return Some((id.to_owned(), Body::Answer(with_result(answer, result))));
             }
             let (name, run) = (target.name.clone(), head.run);
             let payload = input(unit).filter(|payload| !payload.is_null());
             let payload = payload.unwrap_or_else(|| Payload::from(Value::map::<&str>([])));
             let payload = payload.as_str().to_owned().into();
-            Some((to, Body::Signal(SendSignal { name, payload, run, step, attempt })))
+            let idempotency_key = unit.idempotency_key.clone();
+            Some((to, Body::Signal(SendSignal { name, payload, run, step, attempt, created_at_ms, idempotency_key })))
         }
         Work::Child(child) => {
             let parent = ParentOf {
@@ -130,6 +141,9 @@ fn delivery(id: &str, state: &RunState, step: &str, attempt: u32) -> Option<(Str
                 parent: Some(parent),
                 key_seed: unit.idempotency_key.as_ref().map(|own| key::child_key_seed(own, attempt)),
                 ancestor_permits: Vec::new(),
+                priority: head.priority.map(u32::from),
+                fairness_key: head.fairness_key.clone(),
+                traceparent: head.traceparent.clone(),
             };
             Some((child.id.clone(), Body::Start(start)))
         }
@@ -169,6 +183,5 @@ fn end(run: &Run) -> Option<(String, Body)> {
         return Some((schedule.clone(), Body::ScheduleReport(report)));
     }
     let (parent, result) = end_of_child(run)?;
-    let Parent { execution_id, run: number, step, attempt, .. } = parent;
-    Some((execution_id, Body::Answer(answer_body(number, step.to_string(), attempt, result))))
+    Some((parent.execution_id.clone(), Body::Answer(with_result(answer_to(&parent), result))))
 }

@@ -5,12 +5,14 @@ use orbit_wire::engine::RunRecord;
 use serde::{Deserialize, Serialize};
 use workflow::command::Start;
 use workflow::internal::plan_rerun;
-use workflow::internal::working::{Recorded, Run, StartRun};
+use workflow::internal::working::{AffectedWork, Recorded, Run, StartRun};
 use workflow::value::Payload;
 
+use super::repeats::Repeats;
 use super::{prepare_copy, target_definition, with_copy};
 use crate::error::{Code, Error, Result};
 use crate::failure::check_trial_start;
+use crate::format;
 use crate::routing::{LocalReplica, ShardRead};
 use crate::storage::read::history::WireEvent;
 
@@ -33,6 +35,21 @@ pub(crate) struct RerunSource {
     pub(crate) events: Vec<WireEvent>,
     pub(crate) kept_steps: Vec<String>,
     pub(crate) repeated_steps: Vec<String>,
+    /// Versions before 0.9.0 do not send this.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) context: Option<RerunContext>,
+}
+
+#[derive(Default, Serialize, Deserialize)]
+pub(crate) struct RerunContext {
+    pub(crate) last_seq: u64,
+    pub(crate) traceparent: Option<String>,
+    pub(crate) schedule_id: Option<String>,
+    pub(crate) scheduled_at_ms: Option<u64>,
+    pub(crate) parent_id: Option<String>,
+    /// The id of a step whose kept work can be compensated.
+    pub(crate) compensable_step: Option<String>,
+    pub(crate) repeats: Repeats,
 }
 
 impl ShardRead for PlanRerun {
@@ -50,9 +67,20 @@ impl ShardRead for PlanRerun {
             let plan = plan.map_err(|message| Error::new(Code::InvalidRequest, message))?;
             let head = &run.state().head;
             let input = head.input.clone().unwrap_or_default();
-            let trial = Run::new(definition, &self.new_id)
-                .begin(replica.now_ms(), StartRun::new(Start::with_input(input.clone())));
-            check_trial_start(trial)?;
+            let start = StartRun { at_ms: head.scheduled_at_ms, ..StartRun::new(Start::with_input(input.clone())) };
+            check_trial_start(Run::new(definition, &self.new_id).begin(replica.now_ms(), start))?;
+            if plan.skips_ahead {
+                replica.local.context.formats.allows(format::SAFE_RECOVERY)?;
+            }
+            let context = RerunContext {
+                last_seq: head.seq,
+                traceparent: head.traceparent.clone(),
+                schedule_id: head.schedule_id.clone(),
+                scheduled_at_ms: head.scheduled_at_ms,
+                parent_id: head.parent.as_ref().map(|parent| parent.execution_id.clone()),
+                compensable_step: plan.compensable_step,
+                repeats: Repeats::new(&run, AffectedWork::of_units(&run.facts(replica.now_ms()), &plan.repeated_units)),
+            };
             let events = plan.events.into_iter().map(|event| WireEvent(Recorded { seq: 1, timestamp_ms: 0, event }));
             Ok(RerunSource {
                 run: head.run,
@@ -62,6 +90,7 @@ impl ShardRead for PlanRerun {
                 events: events.collect(),
                 kept_steps: plan.kept_steps,
                 repeated_steps: plan.repeated_steps,
+                context: Some(context),
             })
         };
         prepare_copy(replica, &self.id).await?;

@@ -103,6 +103,7 @@ struct MigrationFields {
     version: Option<String>,
     at: Option<String>,
     drop_compensations: Option<bool>,
+    update_queued_tasks: Option<bool>,
 }
 
 const ACTIONS: [&str; 7] = ["cancel", "pause", "resume", "redrive", "signal", "delete", "migrate"];
@@ -131,17 +132,19 @@ impl Fields {
     /// Converts the fields to an action, a migration, or both.
     fn with_migration(self, migration: MigrationFields) -> Result<(Option<BatchAction>, Option<MigrationTarget>)> {
         self.validate()?;
-        let MigrationFields { version, at, drop_compensations } = migration;
+        let MigrationFields { version, at, drop_compensations, update_queued_tasks } = migration;
         let owner = if self.action == "redrive" { "redrive" } else { "migrate" };
         let fields = [
             ("version", owner, version.is_some()),
             ("at", "migrate", at.is_some()),
+            ("update_queued_tasks", "migrate", update_queued_tasks.is_some()),
             ("drop_compensations", owner, drop_compensations.is_some()),
         ];
         validate::own_fields(&self.action, &fields)?;
         let (version, drop_compensations) = (version.as_deref(), drop_compensations.unwrap_or_default());
         if self.action == "migrate" {
-            let target = version.map(|version| migrations::target(version, at.as_deref(), drop_compensations));
+            let updates = update_queued_tasks.unwrap_or_default();
+            let target = version.map(|version| migrations::target(version, at.as_deref(), drop_compensations, updates));
             return Ok((None, target.transpose()?));
         }
         Ok((Some(self.into_action()?), migrations::redrive_target(version, drop_compensations)?))
@@ -255,6 +258,7 @@ struct StartBody {
     version: Option<String>,
     at: Option<String>,
     drop_compensations: Option<bool>,
+    update_queued_tasks: Option<bool>,
 }
 
 #[derive(Serialize)]
@@ -269,7 +273,7 @@ async fn start_http(service: Service, call: Call) -> Result<Response> {
     let Empty {} = call.query()?;
     let body: StartBody = call.json().await?;
     let StartBody { action, reason, force, steps, redrive_action, output, signal, payload, .. } = body;
-    let StartBody { filter, execution_ids, note, version, at, drop_compensations, .. } = body;
+    let StartBody { filter, execution_ids, note, version, at, drop_compensations, update_queued_tasks, .. } = body;
     let (dry_run, list_ids) = (body.dry_run.unwrap_or_default(), body.list_ids.unwrap_or_default());
     if filter.is_none() && execution_ids.is_none() {
         return Err(Error::invalid("`filter` is required, unless there are `execution_ids`"));
@@ -286,7 +290,8 @@ async fn start_http(service: Service, call: Call) -> Result<Response> {
     let payload = payload.filter(|payload| action == "signal" || payload.as_str() != "null");
     let output = output.map(|Input(output)| output);
     let fields = Fields { action, reason, force, steps, redrive_action, output, signal, payload };
-    let (action, migration) = fields.with_migration(MigrationFields { version, at, drop_compensations })?;
+    let (action, migration) =
+        fields.with_migration(MigrationFields { version, at, drop_compensations, update_queued_tasks })?;
     let request =
         BatchRequest { query, action, migration, dry_run, execution_ids, workflows: Vec::new(), list_ids, note };
     let pb::StartBatchResponse { batch_id, total, at_least, execution_ids } = start(&service, request).await?;
@@ -309,8 +314,9 @@ async fn start_grpc(service: Service, request: pb::StartBatchRequest) -> Result<
             signal: request.signal,
             payload: request.payload.as_ref().map(|payload| grpc::payload("payload", payload, "{}")).transpose()?,
         };
-        let pb::StartBatchRequest { version, at, drop_compensations, .. } = request;
-        let (action, migration) = fields.with_migration(MigrationFields { version, at, drop_compensations })?;
+        let pb::StartBatchRequest { version, at, drop_compensations, update_queued_tasks, .. } = request;
+        let (action, migration) =
+            fields.with_migration(MigrationFields { version, at, drop_compensations, update_queued_tasks })?;
         Ok(BatchRequest {
             query,
             action,
@@ -374,7 +380,7 @@ async fn stop_grpc(service: Service, request: pb::StopBatchRequest) -> Result<pb
     stop(&service, &request.batch_id).await.map(batch_message)
 }
 
-fn batch_message(BatchDetails { state: batch, note, version, .. }: BatchDetails) -> pb::Batch {
+fn batch_message(BatchDetails { state: batch, note, version, warnings, warned, .. }: BatchDetails) -> pb::Batch {
     let fault = |BatchFault { execution_id, code, message }| pb::BatchFault { execution_id, code, message };
     pb::Batch {
         batch_id: batch.batch_id,
@@ -390,6 +396,8 @@ fn batch_message(BatchDetails { state: batch, note, version, .. }: BatchDetails)
         finished_at_ms: batch.finished_at_ms,
         note,
         version,
+        warnings,
+        warned: warned.unwrap_or_default(),
     }
 }
 

@@ -2,7 +2,7 @@
 
 use axum::response::Response;
 use orbit_actors::api::{ExecutionState, Redrive};
-use orbit_actors::internal::MigrationTarget;
+use orbit_actors::internal::{MigrationTarget, RecoveryReport};
 use orbit_wire::api as pb;
 use serde::Deserialize;
 use workflow::value::Payload;
@@ -11,6 +11,7 @@ use super::migrations;
 use crate::access::audit::Change;
 use crate::api::registry::Body::Optional;
 use crate::api::registry::Content::{self, Json};
+use crate::api::state::FullState;
 use crate::api::{Registry, Service, state, validate};
 use crate::auth::Right;
 use crate::error::{Code, Result};
@@ -169,32 +170,32 @@ async fn resume_grpc(service: Service, request: pb::ResumeExecutionRequest) -> R
 }
 
 pub(crate) async fn redrive(service: &Service, request: Redrive) -> Result<ExecutionState> {
-    let change = Change::of_execution(&REDRIVE, &request.execution_id);
-    let redrive = async {
-        check_redrive(service, request.steps.as_deref(), request.output.as_ref())?;
-        Ok(service.redacted(service.engine().redrive(request).await?))
-    };
-    audited(service, change, redrive).await
+    Ok(redrive_on(service, request, None).await?.0)
 }
 
 /// Redrives an execution, and migrates it in the same commit if there is a `target`.
-async fn redrive_on(service: &Service, request: Redrive, target: Option<MigrationTarget>) -> Result<ExecutionState> {
-    let Some(MigrationTarget { version, drop_compensations, .. }) = target else {
-        return redrive(service, request).await;
-    };
-    let id = &request.execution_id;
-    let mut change = Change { version: Some(version.clone()), ..Change::of_execution(&REDRIVE, id) };
-    let migrate = async {
-        service.access().require(Right::Migrate)?;
+async fn redrive_on(
+    service: &Service,
+    request: Redrive,
+    target: Option<MigrationTarget>,
+) -> Result<(ExecutionState, RecoveryReport)> {
+    let (id, version) = (&request.execution_id, target.as_ref().map(|target| target.version.clone()));
+    let mut change = Change { version, ..Change::of_execution(&REDRIVE, id) };
+    let redrive = async {
+        target.iter().try_for_each(|_| service.access().require(Right::Migrate))?;
         service.check_execution(id).await?;
         check_redrive(service, request.steps.as_deref(), request.output.as_ref())?;
-        let response = service.engine().migrate_and_redrive(&request, &version, drop_compensations).await?;
-        change.version = Some(response.version.clone());
-        migrations::unless_refused(response)
+        let may_read = |workflow: &str| service.access().allows(Right::Read) && service.sees(workflow);
+        let (report, migrated) = service.engine().redrive_as(&request, target.as_ref(), &may_read).await?;
+        if let Some(response) = migrated {
+            change.version = Some(response.version.clone());
+            migrations::unless_refused(response)?;
+        }
+        Ok(report)
     };
-    let result = migrate.await;
-    service.access().audit(&change, result)?;
-    Ok(service.redacted(service.engine().show(id, None).await?))
+    let result: Result<_> = redrive.await;
+    let report = service.access().audit(&change, result)?;
+    Ok((service.redacted(service.engine().show(id, None).await?), report))
 }
 
 pub(super) fn check_redrive(service: &Service, steps: Option<&[String]>, output: Option<&Payload>) -> Result<()> {
@@ -217,7 +218,8 @@ async fn redrive_http(service: Service, call: Call) -> Result<Response> {
     let target = migrations::redrive_target(version.as_deref(), drop_compensations.unwrap_or_default())?;
     let output = output.map(|Input(output)| output);
     let request = Redrive { execution_id: call.path("id").to_owned(), steps, action, output };
-    state::response(&service, redrive_on(&service, request, target).await?).await
+    let (state, report) = redrive_on(&service, request, target).await?;
+    response::ok(&FullState::new(&service, state, report).await?)
 }
 
 async fn redrive_grpc(service: Service, request: pb::RedriveExecutionRequest) -> Result<pb::ExecutionState> {
@@ -231,7 +233,8 @@ async fn redrive_grpc(service: Service, request: pb::RedriveExecutionRequest) ->
             action: request.action,
         })
     };
-    state::message(&service, redrive_on(&service, grpc::within_budget(request, convert).await?, target).await?).await
+    let (state, report) = redrive_on(&service, grpc::within_budget(request, convert).await?, target).await?;
+    state::full_message(FullState::new(&service, state, report).await?)
 }
 
 pub(crate) async fn delete(service: &Service, id: &str) -> Result<()> {

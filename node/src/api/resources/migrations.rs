@@ -39,14 +39,22 @@ pub(super) fn register(registry: &mut Registry<Service>) {
 }
 
 /// Validates the fields that describe a migration.
-pub(super) fn target(version: &str, at: Option<&str>, drop_compensations: bool) -> Result<MigrationTarget> {
+pub(super) fn target(
+    version: &str,
+    at: Option<&str>,
+    drop_compensations: bool,
+    update_queued_tasks: bool,
+) -> Result<MigrationTarget> {
     validate::name("version", version)?;
     let at_next_run = match at {
         None | Some("now") => false,
+        Some("next_run") if update_queued_tasks => {
+            return validate::refused("`update_queued_tasks` applies only to a migration in place");
+        }
         Some("next_run") => true,
         Some(_) => return validate::refused("`at` must be `now` or `next_run`"),
     };
-    Ok(MigrationTarget { version: version.to_owned(), at_next_run, drop_compensations })
+    Ok(MigrationTarget { version: version.to_owned(), at_next_run, drop_compensations, update_queued_tasks })
 }
 
 /// Validates the optional migration before a redrive.
@@ -54,7 +62,7 @@ pub(super) fn redrive_target(version: Option<&str>, drop_compensations: bool) ->
     if version.is_none() && drop_compensations {
         return validate::refused("`drop_compensations` applies only to a migration; add `version`, or remove it");
     }
-    version.map(|version| target(version, None, drop_compensations)).transpose()
+    version.map(|version| target(version, None, drop_compensations, false)).transpose()
 }
 
 pub(super) fn unless_refused(response: pb::MigrateExecutionResponse) -> Result<pb::MigrateExecutionResponse> {
@@ -72,7 +80,7 @@ async fn migrate(service: Service, request: pb::MigrateExecutionRequest) -> Resu
     let mut change = Change { version, dry_run: request.dry_run, ..Change::of_execution(&MIGRATE, id) };
     let migrate = async {
         service.check_execution(id).await?;
-        target(&request.version, request.at.as_deref(), request.drop_compensations)?;
+        target(&request.version, request.at.as_deref(), request.drop_compensations, request.update_queued_tasks)?;
         let response = service.engine().migrate(&request);
         let response =
             if request.dry_run { service.access().while_connected(response).await? } else { response.await? };
@@ -91,7 +99,8 @@ async fn check(service: Service, request: pb::CheckMigrationRequest) -> Result<p
 
 async fn check_page(service: &Service, request: pb::CheckMigrationRequest) -> Result<pb::CheckMigrationResponse> {
     service.access().require(Right::List)?;
-    let target = target(&request.version, request.at.as_deref(), request.drop_compensations)?;
+    let target =
+        target(&request.version, request.at.as_deref(), request.drop_compensations, request.update_queued_tasks)?;
     let mut query = filter::from_message(request.filter.unwrap_or_default(), &[])?;
     query.filter.cursor = request.cursor;
     validate::filter(&query.filter)?;

@@ -39,7 +39,8 @@ async fn preview(service: Service, request: pb::PreviewCommandRequest) -> Result
     let change = Change { version, signal, ..Change::of_execution(&PREVIEW, &request.execution_id) };
     let preview = async {
         let request = grpc::within_budget(request, |request| validated(&service, request)).await?;
-        let outcome = service.access().while_connected(service.engine().preview(&request)).await?;
+        let may_read = |workflow: &str| service.sees(workflow);
+        let outcome = service.access().while_connected(service.engine().preview_as(&request, &may_read)).await?;
         outcome.map_err(|refused| migrations::not_migratable(&refused))
     };
     audited(&service, change, preview).await

@@ -47,5 +47,5 @@ async fn start(service: &Service, request: &pb::RerunExecutionRequest) -> Result
     validate::name("from_step", &request.from_step)?;
     request.version.iter().try_for_each(|version| validate::name("version", version))?;
     request.new_execution_id.iter().try_for_each(|id| validate::new_id(id))?;
-    Ok(service.engine().rerun(request).await?)
+    Ok(service.engine().rerun_as(request, &|workflow| service.sees(workflow)).await?)
 }

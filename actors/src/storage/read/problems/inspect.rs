@@ -23,6 +23,7 @@ use crate::storage::read::state::status_name;
 use crate::storage::read::{has_ended, search, status};
 use crate::storage::search_index::ListPosition;
 use crate::storage::table;
+use crate::storage::uncertain::UncertainEffects;
 use crate::storage::unit_step::step_of;
 
 /// Maximum executions per scan, over all shards.
@@ -31,6 +32,8 @@ const EXECUTIONS_MAX: usize = 50_000;
 const LONG_PAUSE_MS: u64 = 3_600_000;
 /// Maximum events read to find the start of a pause.
 const PAUSE_EVENTS_MAX: usize = 200;
+/// Maximum units that a problem names.
+const NAMED_UNITS_MAX: usize = 10;
 /// Maximum characters of an error message in a problem.
 const MESSAGE_CHARS_MAX: usize = 200;
 
@@ -65,6 +68,20 @@ impl Inspection {
             since_ms,
             ..Problem::default()
         });
+    }
+
+    fn add_uncertain(&mut self, keys: &[String], since_ms: u64) {
+        let (named, others) = keys.split_at(keys.len().min(NAMED_UNITS_MAX));
+        let message = match (named, others.len()) {
+            ([], _) => return,
+            ([key], _) => format!("Step {key} may have taken effect, and was not undone"),
+            (_, 0) => format!("Steps {} may have taken effect, and were not undone", named.join(", ")),
+            (_, more) => {
+                format!("Steps {} and {more} more may have taken effect, and were not undone", named.join(", "))
+            }
+        };
+        let (kind, unit) = (ProblemKind::UncertainEffects, keys.first().cloned());
+        self.problems.insert(kind, Problem { kind: kind.name().into(), message, unit, since_ms, ..Problem::default() });
     }
 
     fn has_wanted_problem(&self, query: &ExecutionQuery) -> bool {
@@ -238,6 +255,15 @@ impl<'a> Inspector<'a> {
                 }
             })?;
             found.add(kind, "The compensation did not finish", None, head.updated_at_ms);
+        }
+        if let Some((failed, next)) = found.problems.get_mut(&ProblemKind::Failed).zip(found.record.successor.as_ref())
+        {
+            failed.message += &format!(" (superseded by {})", next.execution_id);
+        }
+        if query.explain || query.problem_kinds().contains(&ProblemKind::UncertainEffects) {
+            let mut uncertain = UncertainEffects::default();
+            found.is_partial |= !run.visit_units(reader, "", &mut self.budget, |key, unit| uncertain.add(key, unit))?;
+            found.add_uncertain(&uncertain.into_keys(), head.updated_at_ms);
         }
         Ok(())
     }

@@ -76,7 +76,8 @@ impl<'a, V: FnMut(Inspection)> Survey<'a, V> {
             self.inspect(query, retry_hints(self.reader)?)?;
         }
         let needs_all_units =
-            matches!(kind, ProblemKind::Retrying | ProblemKind::NoWorker) || query.conditions.error_code.is_some();
+            matches!(kind, ProblemKind::Retrying | ProblemKind::NoWorker | ProblemKind::UncertainEffects)
+                || query.conditions.error_code.is_some();
         Ok(is_complete && !(needs_all_units && self.has_partial_run))
     }
 

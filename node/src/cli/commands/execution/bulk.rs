@@ -281,6 +281,10 @@ pub(crate) fn print(output: &mut Output, state: &Batch) {
     for error in errors.iter().take(SHOWN) {
         output.line(format_args!("  {} {}: {}", error.execution_id, error.code, error.message));
     }
+    state.warnings.iter().for_each(|warning| output.note(format_args!("warning: {warning}")));
+    if state.warned > state.warnings.len() as u64 {
+        output.note(format_args!("warning: {} executions repeat finished work in all", state.warned));
+    }
     let more = failed.saturating_sub(errors.len().min(SHOWN) as u64);
     if more > 0 {
         output.line(format_args!("  {}", wording::more_batch_errors(more)));

@@ -23,7 +23,7 @@ pub(crate) struct Problems {
 }
 
 /// The next step for each kind of problem.
-const REMEDIES: [(&str, &str); 9] = [
+const REMEDIES: [(&str, &str); 10] = [
     ("internal_error", "`orbit show ID` has the error, and `orbit cancel --force ID` ends the execution"),
     ("stalled", "check `orbit cluster` and the log; the work continues once the cause is gone"),
     ("suspended", "fix the cause, then run `orbit redrive ID` or `orbit redrive --filter problem=suspended`"),
@@ -32,6 +32,7 @@ const REMEDIES: [(&str, &str); 9] = [
     ("long_pause", "run `orbit resume ID` or `orbit resume --filter problem=long_pause`"),
     ("refused_migration", "deploy a version that fits, then run `orbit migrate ID --to VERSION`"),
     ("compensation_failed", "`orbit show ID` lists the steps that were not undone"),
+    ("uncertain_effects", "check these steps in the systems that they call, then run `orbit delete ID`"),
     ("failed", "fix the cause, then run `orbit redrive ID` or `orbit redrive --filter problem=failed,error_code=CODE`"),
 ];
 

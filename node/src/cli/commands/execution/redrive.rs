@@ -11,7 +11,7 @@ use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::{help, values};
 use crate::cli::output::{Output, counted, wording};
-use crate::client::responses::{ErrorSummary, State};
+use crate::client::responses::{ErrorSummary, State, Warnings};
 use crate::client::{Call, Client, Idempotency};
 
 /// Maximum number of failed steps that are listed after a redrive.
@@ -78,7 +78,12 @@ impl RemoteCommand for Redrive {
     }
 
     async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
-        let target = |version| MigrationTarget { version, at: None, drop_compensations: self.drop_compensations };
+        let target = |version| MigrationTarget {
+            version,
+            at: None,
+            drop_compensations: self.drop_compensations,
+            update_queued_tasks: false,
+        };
         let migration = self.version.as_deref().map(target);
         let action = BulkAction {
             action: "redrive",
@@ -106,6 +111,9 @@ impl RemoteCommand for Redrive {
             }
             print(output, state);
         })?;
+        let reported = response.read::<Warnings>().unwrap_or_default().warnings;
+        let reported = reported.iter().map(|warning| format!("warning: {warning}"));
+        reported.filter(|warning| !warnings.contains(warning)).for_each(|warning| output.note(warning));
         warnings.iter().for_each(|warning| output.note(warning));
         // Skip the note about new failures if the response cannot be parsed, so that `--output json` still succeeds.
         if let Ok(state) = response.read() {

@@ -7,6 +7,7 @@ use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::{help, values};
 use crate::cli::output::Output;
+use crate::client::responses::Warnings;
 use crate::client::{Call, Client, Idempotency};
 
 /// Start a new execution that repeats a finished one from a step, and keeps its other results.
@@ -59,7 +60,11 @@ impl RemoteCommand for Rerun {
         }));
         let next = || format!("check with `orbit show {new_id}`; retrying with --id {new_id} is safe");
         let response = client.send(&call).await.map_err(|error| Error::from(error).with_next_step(next))?;
-        self.remote.show(&response, output, |output, response| self.print(response, output))
+        self.remote.show(&response, output, |output, response| self.print(response, output))?;
+        for warning in response.read::<Warnings>().unwrap_or_default().warnings {
+            output.note(format_args!("warning: {warning}"));
+        }
+        Ok(())
     }
 }
 

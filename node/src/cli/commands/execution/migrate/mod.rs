@@ -26,6 +26,9 @@ pub(crate) struct Migrate {
     /// Allow a version that removes the compensation of work that has already started.
     #[arg(long, conflicts_with = "at_next_run")]
     drop_compensations: bool,
+    /// Give the tasks that wait for a worker or a limit the new version's input and contract.
+    #[arg(long, conflicts_with = "at_next_run")]
+    update_queued_tasks: bool,
     /// Only report which executions can move, and why the others cannot.
     #[arg(long)]
     dry_run: bool,
@@ -43,6 +46,8 @@ pub(crate) struct MigrationTarget<'a> {
     pub(crate) at: Option<&'static str>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) drop_compensations: bool,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) update_queued_tasks: bool,
 }
 
 #[derive(Serialize)]
@@ -79,7 +84,12 @@ impl RemoteCommand for Migrate {
 impl Migrate {
     fn target<'a>(&self, version: &'a str) -> MigrationTarget<'a> {
         let at = self.at_next_run.then_some("next_run");
-        MigrationTarget { version, at, drop_compensations: self.drop_compensations }
+        MigrationTarget {
+            version,
+            at,
+            drop_compensations: self.drop_compensations,
+            update_queued_tasks: self.update_queued_tasks,
+        }
     }
 
     async fn migrate(&self, client: &Client, id: &str, output: &mut Output) -> Result<(), Error> {
@@ -121,7 +131,8 @@ impl Migrate {
         let report = check::run(client, &filter::message(&conditions)?, self.target(&self.to)).await?;
         // With `--at-next-run`, include the executions that are already on the target version. They are reported as
         // unchanged, but the request cancels any other version that was chosen for their next run.
-        let affected = report.movable + if self.at_next_run { report.unchanged } else { 0 };
+        // They may also have queued tasks from before their migration.
+        let affected = report.movable + if self.at_next_run || self.update_queued_tasks { report.unchanged } else { 0 };
         if self.dry_run || affected == 0 {
             match self.remote.output {
                 OutputFormat::Table => report.lines().iter().for_each(|line| output.line(line)),

@@ -220,6 +220,19 @@ fn print_facts(output: &mut Output, state: &State, notes: &RunNotes, payload_max
     for what in &state.omitted {
         output.line(format_args!("{what:<9} too large to be shown here"));
     }
+    note_leftovers(output, notes);
+}
+
+/// Says what a finished execution has left to others. Piped stdout is stable, so this goes to stderr.
+fn note_leftovers(output: &mut Output, notes: &RunNotes) {
+    if let Some(id) = &notes.superseded_by {
+        output.note(format_args!("warning: this execution is superseded by {id}"));
+    }
+    if !notes.uncertain_effects.is_empty() {
+        let (keys, omitted) = (notes.uncertain_effects.join(", "), notes.uncertain_effects_omitted);
+        let more = if omitted > 0 { format!(" and {omitted} more") } else { String::new() };
+        output.note(format_args!("warning: this work may have taken effect, and was not undone: {keys}{more}"));
+    }
 }
 
 fn print_attention(output: &mut Output, state: &State) {

@@ -1,0 +1,74 @@
+//! Redrives one execution, and reports the work that this repeats.
+
+use orbit_wire::api as pb;
+use orbit_wire::engine::{RunRecord, Successor};
+
+use super::EngineCore;
+use super::batches::MigrationTarget;
+use crate::api::Redrive;
+use crate::error::Result;
+use crate::execution::Request;
+use crate::execution::request::Migrate;
+use crate::failure::superseded;
+use crate::routing::migration::RecoveryReport;
+
+impl EngineCore {
+    /// Redrives an execution. With a `target`, it migrates in the same commit, or does neither. The report names only
+    /// the units of workflows that `may_read` accepts.
+    pub async fn redrive_as(
+        &self,
+        redrive: &Redrive,
+        target: Option<&MigrationTarget>,
+        may_read: &(impl Fn(&str) -> bool + Sync),
+    ) -> Result<(RecoveryReport, Option<pb::MigrateExecutionResponse>)> {
+        let (id, request) = (&redrive.execution_id, Request::redrive(redrive)?);
+        let shard = self.shard(id)?;
+        let migrate = match target {
+            Some(to) => Some(self.migration_to(id, &to.version, to.drop_compensations, Some(redrive.clone())).await?),
+            None => None,
+        };
+        let record = shard.run_record(id, None).await?;
+        let mut report = self.redrive_report(redrive, &record, migrate.as_ref(), may_read).await?;
+        let migrated = match migrate {
+            Some(migrate) => Some(shard.migrate(id, migrate).await?),
+            None => shard.request(id, request).await.map(|_| None)?,
+        };
+        if migrated.as_ref().is_none_or(|migrated| migrated.obstacles.is_empty())
+            && let Err(error) = self.supersede_last_rerun(id, &record).await
+        {
+            report.warnings.push(format!("the last rerun of {id} could not be marked as superseded ({})", error.code));
+        }
+        Ok((report, migrated))
+    }
+
+    pub(super) async fn redrive_report(
+        &self,
+        redrive: &Redrive,
+        record: &RunRecord,
+        migrate: Option<&Migrate>,
+        may_read: &(impl Fn(&str) -> bool + Sync),
+    ) -> Result<RecoveryReport> {
+        let (id, target) = (&redrive.execution_id, migrate.map(|migrate| migrate.definition.hash.clone()));
+        let mut report = self.router()?.redrive_report(redrive, record, target, may_read).await;
+        if let Some(next) = &record.successor {
+            let owner = self.rerun_chain(id, record, id).await?.owner;
+            let later = (owner != *id).then_some(Successor { execution_id: owner, owns_compensation: true, ..*next });
+            superseded(id, later.as_ref().unwrap_or(next), false).map_or(Ok(()), Err)?;
+            let next = &next.execution_id;
+            report
+                .warnings
+                .insert(0, format!("{id} is superseded by {next}; this redrive repeats the work of that one"));
+        }
+        Ok(report)
+    }
+
+    /// Keeps a later batch from redriving the rerun of a redriven execution as well.
+    async fn supersede_last_rerun(&self, id: &str, record: &RunRecord) -> Result<()> {
+        let chain = self.rerun_chain(id, record, id).await?;
+        if chain.last == id || chain.next.is_some() {
+            return Ok(());
+        }
+        let link = Successor { execution_id: id.to_owned(), is_redriven: true, ..Successor::default() };
+        self.set_successor(&chain.last, None, Some(link), None).await
+    }
+}

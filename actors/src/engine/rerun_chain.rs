@@ -1,0 +1,68 @@
+//! The chain of an execution and its reruns (decision 0320). Each names its successor, and a new rerun is appended.
+//! From the first rerun that keeps work with a compensation on, the last rerun is the owner of that work.
+
+use orbit_wire::engine::run_annotation::Fact;
+use orbit_wire::engine::{RerunOrigin, RunRecord, Successor};
+use orbit_wire::node::SetSuccessor;
+
+use super::EngineCore;
+use crate::error::{Code, Error, Result};
+use crate::execution::Request;
+
+/// Maximum reruns that are followed.
+const LENGTH_MAX: usize = 1_000;
+
+pub(super) struct RerunChain {
+    /// The execution that may compensate the kept work. Only it knows whether that work is still in effect.
+    pub(super) owner: String,
+    pub(super) last: String,
+    /// The successor of `last`. It is missing, was redriven, or is the rerun at which the walk was told to stop.
+    pub(super) next: Option<Successor>,
+}
+
+impl EngineCore {
+    /// Follows the successors of `id`, but not to `stop_at`.
+    pub(super) async fn rerun_chain(&self, id: &str, record: &RunRecord, stop_at: &str) -> Result<RerunChain> {
+        let mut chain = RerunChain { owner: id.to_owned(), last: id.to_owned(), next: record.successor.clone() };
+        for _ in 0..LENGTH_MAX {
+            let Some(next) = chain.next.clone().filter(|next| !next.is_redriven && next.execution_id != stop_at) else {
+                return Ok(chain);
+            };
+            // The id may belong to another execution by now.
+            let origin = self.rerun_origin(&next.execution_id).await?;
+            if origin.is_none_or(|origin| origin.predecessor() != chain.last) {
+                return Ok(chain);
+            }
+            if next.owns_compensation || chain.owner != id {
+                chain.owner.clone_from(&next.execution_id);
+            }
+            chain.next = self.shard(&next.execution_id)?.run_record(&next.execution_id, None).await?.successor;
+            chain.last = next.execution_id;
+        }
+        let message = format!("{id} has been rerun {LENGTH_MAX} times; use its rerun {} instead", chain.last);
+        Err(Error::new(Code::InvalidRequest, message))
+    }
+
+    /// `None` unless the execution exists and is a rerun.
+    pub(super) async fn rerun_origin(&self, id: &str) -> Result<Option<RerunOrigin>> {
+        let record = match self.shard(id)?.run_record(id, Some(1)).await {
+            Err(error) if error.code == Code::NotFound => return Ok(None),
+            record => record?,
+        };
+        let first = record.annotations.into_iter().next().and_then(|first| first.fact);
+        Ok(if let Some(Fact::Rerun(origin)) = first { Some(origin) } else { None })
+    }
+
+    /// Replaces the successor `expected` of an execution.
+    pub(super) async fn set_successor(
+        &self,
+        id: &str,
+        expected: Option<&Successor>,
+        successor: Option<Successor>,
+        expected_seq: Option<u64>,
+    ) -> Result<()> {
+        let expected_id = expected.map(|next| next.execution_id.clone());
+        let request = Box::new(SetSuccessor { expected_id, expected_seq, successor });
+        self.shard(id)?.request(id, Request::SetSuccessor(request)).await.map(drop)
+    }
+}

@@ -1,0 +1,31 @@
+//! Records which execution has taken over this one's work (decision 0320).
+
+use orbit_wire::node::SetSuccessor;
+
+use super::ExecutionActorState;
+use super::decide::not_found;
+use crate::error::{Code, Error, Result};
+
+impl ExecutionActorState {
+    /// A compare-and-set, so that only one of several concurrent reruns follows this execution.
+    pub(super) fn set_successor(&mut self, request: SetSuccessor) -> Result<()> {
+        let SetSuccessor { expected_id, expected_seq, successor } = request;
+        let loaded = self.loaded.as_mut().ok_or_else(|| not_found(&self.id))?;
+        let current = loaded.notes.successor.as_ref().map(|next| &next.execution_id);
+        let is_repeat = current == successor.as_ref().map(|next| &next.execution_id);
+        if !is_repeat && current != expected_id.as_ref()
+            || expected_seq.is_some_and(|seq| seq != loaded.run.state().head.seq)
+        {
+            let message = format!("execution {} has just been rerun or redriven; retry the request", self.id);
+            return Err(Error::new(Code::Overloaded, message));
+        }
+        (loaded.notes.successor, loaded.notes.is_changed) = (successor, true);
+        Ok(())
+    }
+
+    /// Refuses a redrive if a rerun may undo this execution's work, or if nobody would see a warning.
+    pub(super) fn check_successor(&self, skips_superseded: bool) -> Result<()> {
+        let Some(next) = self.loaded.as_ref().and_then(|loaded| loaded.notes.successor.as_ref()) else { return Ok(()) };
+        crate::failure::superseded(&self.id, next, skips_superseded).map_or(Ok(()), Err)
+    }
+}

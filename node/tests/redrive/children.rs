@@ -1,0 +1,122 @@
+//! Redriving a parent whose child has failed.
+
+use super::*;
+
+fn parent(name: &str, child: &str, options: &str) -> String {
+    document(name, &format!("steps: [{{id: {child}, {}, {options}}}]", calls(child)))
+}
+
+/// An order `o` whose child has charged, and has then failed to send mail.
+fn failed_order() -> Shop {
+    let shop = Shop::new(&[&document("pay", CHARGE_AND_MAIL), &parent("order", "pay", "")]);
+    shop.start("order", "o");
+    shop.succeed("charge");
+    shop.fail("mail");
+    shop.ends("o", "FAILED");
+    shop
+}
+
+#[test]
+fn grandchild_continues_from_its_failed_step_at_every_redrive() {
+    let shop =
+        Shop::new(&[&document("pay", CHARGE_AND_MAIL), &parent("bill", "pay", ""), &parent("order", "bill", "")]);
+    shop.start("order", "o");
+    shop.succeed("charge");
+    let first = shop.fail("mail");
+    for works in [false, true] {
+        shop.ends("o", "FAILED");
+        assert_eq!(shop.post("executions/o/redrive", json!({}))["warnings"], Value::Null);
+        let again = if works { shop.succeed("mail") } else { shop.fail("mail") };
+        assert_eq!(again["idempotency_key"], first["idempotency_key"]);
+    }
+    shop.ends("o", "COMPLETED");
+    shop.verify();
+    for source in [document("pay", CHARGE_AND_MAIL), parent("bill", "pay", "")] {
+        shop.run(&format!("backtest {}", shop.node.write("next.yaml", source).display()));
+    }
+}
+
+#[test]
+fn sibling_that_the_failure_cancelled_keeps_its_charge() {
+    let shop = Shop::new(&[&document("pay", CHARGE_AND_MAIL), &parent("order", "pay", "for: {each: '[1, 2]'}")]);
+    shop.start("order", "o");
+    [shop.take("charge"), shop.take("charge")].into_iter().for_each(|task| drop(shop.complete(task)));
+    shop.fail("mail");
+    shop.ends("o", "FAILED");
+    assert_eq!(shop.redrive_failed("order")["done"], 1);
+    assert_ne!(shop.succeed("mail")["execution_id"], shop.succeed("mail")["execution_id"]);
+    shop.ends("o", "COMPLETED");
+    shop.verify();
+}
+
+#[test]
+fn child_that_fails_again_at_once_answers_and_then_takes_its_parents_fix() {
+    let (pay, order) =
+        (document("pay", &CHARGE_AND_MAIL.replace("old", "'${1 / input.none}'")), parent("order", "pay", ""));
+    let shop = Shop::new(&[&pay, &order, &fixed(&pay, "input.none", "1"), &order.replace("1.0.0", "2.0.0")]);
+    shop.start("order", "o");
+    shop.succeed("charge");
+    for command in ["redrive o", "redrive o --version 2.0.0"] {
+        shop.ends("o", "FAILED");
+        shop.run(command);
+    }
+    assert_eq!(shop.succeed("mail")["workflow_version"], "2.0.0");
+    shop.ends("o", "COMPLETED");
+    shop.verify();
+}
+
+#[test]
+fn child_with_compensated_work_starts_again_and_every_response_says_so() {
+    let steps = CHARGE_AND_MAIL.replace("{id: charge,", &format!("{LOCK}, {{id: charge, after: [lock],"));
+    let shop = Shop::new(&[&document("pay", &steps), &parent("order", "pay", "")]);
+    let fails = |child: &str| {
+        shop.succeed("lock");
+        assert_eq!(shop.succeed("charge")["execution_id"], child);
+        shop.fail("mail");
+        shop.succeed("compensate:lock");
+        shop.ends("o", "FAILED");
+    };
+    shop.start("order", "o");
+    fails("o.pay");
+    let rerun = json!({"from_step": "pay", "dry_run": true});
+    for (route, body) in [("rerun", rerun), ("preview", json!({"action": "redrive"})), ("redrive", json!({}))] {
+        let repeats = &shop.post(&format!("executions/o/{route}"), body)["repeats"];
+        assert_eq!(*repeats, json!([{"execution_id": "o.pay", "units": ["charge"], "units_omitted": 0}]), "{route}");
+    }
+    fails("o.pay:a2");
+    assert_says(shop.run("redrive o"), "keys: `charge`; this child starts again, because compensations have run");
+    fails("o.pay:a3");
+    assert_says(&shop.redrive_failed("order")["warnings"], "o: work of o.pay:a3");
+    fails("o.pay:a4");
+    shop.verify();
+}
+
+#[test]
+fn deleted_child_starts_again_with_a_warning() {
+    let shop = failed_order();
+    shop.run("delete o.pay");
+    assert_says(shop.run("redrive o"), "this child was deleted");
+    assert_eq!(shop.succeed("charge")["execution_id"], "o.pay:a2");
+    shop.verify();
+}
+
+#[test]
+fn child_that_was_rerun_does_not_run_again() {
+    let shop = failed_order();
+    assert_says(shop.run("rerun o.pay --from mail --id again"), "a rerun has no parent");
+    shop.succeed("mail");
+    assert_says(shop.run("redrive o"), "child o.pay is superseded by again");
+    assert_says(&shop.ends("o", "FAILED")["error"], "resolve this step");
+    shop.verify();
+}
+
+#[test]
+fn new_attempt_of_a_block_names_the_work_that_it_repeats() {
+    let shop =
+        Shop::new(&[&document("order", &format!("steps: [{{id: b, retry: {{max_attempts: 1}}, {CHARGE_AND_MAIL}}}]"))]);
+    shop.start("order", "o");
+    shop.succeed("b~1.charge");
+    shop.fail("b~1.mail");
+    assert_says(shop.run("redrive o"), "`b~1.charge`");
+    shop.take("b~2.charge");
+}

@@ -1,0 +1,118 @@
+//! Reruns: what they keep, who may undo it, and what becomes of their origin.
+
+use super::*;
+
+/// A completed order `o` whose charge can be refunded.
+fn paid_order() -> Shop {
+    let steps = CHARGE_AND_MAIL.replace("charge, task: t", "charge, task: t, compensate: {task: t}");
+    let shop = Shop::new(&[&document("order", &steps)]);
+    shop.start("order", "o");
+    shop.succeed("charge");
+    shop.succeed("mail");
+    shop
+}
+
+#[test]
+fn rerun_takes_the_lock_again_and_keeps_the_charge() {
+    let work = CHARGE_AND_MAIL.replace("old", "'${steps.token.output}'");
+    let token = "{id: token, compute: steps.lock.output}";
+    let flat =
+        format!("steps: [{LOCK}, {{id: charge, after: [lock], task: t}}, {{id: mail, after: [charge], task: t}}]");
+    for (steps, path) in [(flat, ""), (format!("steps: [{LOCK}, {token}, {{id: b, {work}}}]"), "b.")] {
+        let shop = Shop::new(&[&document("order", &steps)]);
+        shop.start("order", "o");
+        shop.succeed("lock");
+        shop.succeed(&format!("{path}charge"));
+        shop.fail(&format!("{path}mail"));
+        shop.succeed("compensate:lock");
+
+        shop.run("rerun o --from mail --id again");
+        assert_eq!(shop.get("executions/again")["waiting_for"], json!(["lock SCHEDULED"]));
+        let (lock, mail) = (shop.succeed("lock"), shop.succeed(&format!("{path}mail")));
+        assert!(path.is_empty() || mail["input"]["to"] == lock["idempotency_key"], "{mail}");
+        shop.succeed("compensate:lock");
+        shop.ends("again", "COMPLETED");
+        shop.verify();
+    }
+}
+
+#[test]
+fn finished_block_is_kept_with_its_released_lock() {
+    let block = format!("{{id: b, steps: [{LOCK}, {{id: charge, after: [lock], task: t}}]}}");
+    let shop = Shop::new(&[&document("order", &format!("steps: [{block}, {{id: mail, after: [b], task: t}}]"))]);
+    shop.start("order", "o");
+    ["b.lock", "b.charge", "compensate:b.lock"].into_iter().for_each(|unit| drop(shop.succeed(unit)));
+    shop.fail("mail");
+    for (origin, id) in [("o", "second"), ("second", "third")] {
+        shop.run(&format!("rerun {origin} --from mail --id {id}"));
+        shop.fail("mail");
+        shop.ends(id, "FAILED");
+    }
+    shop.verify();
+}
+
+#[test]
+fn batch_skips_all_but_the_last_rerun_and_a_request_by_id_warns() {
+    let shop = Shop::new(&[&document("order", CHARGE_AND_MAIL)]);
+    shop.start("order", "o");
+    shop.succeed("charge");
+    shop.fail("mail");
+    shop.run("rerun o --from mail --id first");
+    shop.fail("mail");
+    let warning = shop.run("rerun o --from mail --id second");
+    shop.fail("mail");
+
+    let batch = shop.redrive_failed("order");
+    assert_eq!(batch["done"], 1);
+    assert_eq!(shop.fail("mail")["execution_id"], "second");
+    assert_says(&batch["errors"], "skipped: first is superseded by second");
+    for text in [warning, batch.to_string(), shop.run("show o"), shop.run("redrive o")] {
+        assert_says(text, "is superseded by first");
+    }
+    assert_eq!(shop.succeed("mail")["execution_id"], "o");
+    assert_eq!(shop.redrive_failed("order")["done"], 0, "the origin has taken over again");
+    shop.verify();
+}
+
+#[test]
+fn charge_that_a_rerun_has_refunded_is_not_kept_by_the_next() {
+    let shop = paid_order();
+    shop.run("rerun o --from mail --id first");
+    shop.fail("mail");
+    shop.succeed("compensate:charge");
+    shop.run("rerun o --from mail --id second");
+    shop.succeed("charge");
+    shop.succeed("mail");
+    for id in ["first", "second"] {
+        assert_eq!(shop.send("executions/o/rerun", json!({"from_step": "mail", "new_execution_id": id})).status, 200);
+    }
+    shop.run("rerun o --from mail --id third");
+    shop.succeed("mail");
+    shop.verify();
+}
+
+#[test]
+fn one_of_several_concurrent_reruns_owns_the_charge() {
+    let shop = &paid_order();
+    let rerun = || shop.send("executions/o/rerun", json!({"from_step": "mail"}));
+    let statuses = std::thread::scope(|scope| [(); 8].map(|()| scope.spawn(rerun)).map(|it| it.join().unwrap().status));
+    assert_eq!(statuses.iter().filter(|status| **status == 201).count(), 1, "{statuses:?}");
+    assert_eq!(rerun().code(), "EXECUTION_RUNNING");
+    shop.verify();
+}
+
+#[test]
+fn charge_that_a_deleted_rerun_may_have_refunded_is_not_kept() {
+    let shop = paid_order();
+    shop.run("rerun o --from mail --id first");
+    shop.fail("mail");
+    shop.succeed("compensate:charge");
+    shop.run("delete first");
+    for id in ["first", "second"] {
+        let refusal = shop.send("executions/o/rerun", json!({"from_step": "mail", "new_execution_id": id}));
+        assert_says(refusal.text(), "may have undone `charge`");
+    }
+    shop.run("rerun o --from charge");
+    shop.take("charge");
+    shop.verify();
+}

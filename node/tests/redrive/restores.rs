@@ -1,0 +1,100 @@
+//! Requests that are repeated after a restore.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use tempfile::TempDir;
+
+use super::*;
+
+fn backed_up(documents: &[&str]) -> (Shop, TempDir) {
+    let target = tempfile::tempdir().unwrap();
+    let node = NodeProcess::dev(&format!("--backup-target={} --backup-interval=off", target.path().display()));
+    (Shop::on(node, documents), target)
+}
+
+fn back_up(shop: &Shop) -> String {
+    shop.run("backup create");
+    shop.get("backups")["backups"][0]["id"].as_str().unwrap().to_owned()
+}
+
+/// A paused cluster with the data of a backup.
+fn restore(old: Shop, target: &TempDir, backup: &str) -> Shop {
+    drop(old);
+    let mut node = NodeProcess::new();
+    node.start("server", &format!("--backup-target={}", target.path().display()));
+    eventually("the node", || node.cli("backup list").ok());
+    node.cli(&format!("backup restore {backup}")).unwrap();
+    node.wait_until_ready();
+    Shop::on(node, &[])
+}
+
+#[test]
+fn repeated_signals_pay_each_invoice_once() {
+    let pay = document("pay", "steps: [{id: pay, task: t, input: {invoice: '${input.invoice}'}}]");
+    for call in ["task: t", &calls("pay")] {
+        let handler = format!("handlers: {{event: {{go: [{{id: pay, {call}, input: {{invoice: '${{event}}'}}}}]}}}}");
+        let (old, target) =
+            backed_up(&[&pay, &document("account", &format!("steps: [{{id: nap, sleep: 1h}}]\n{handler}"))]);
+        // The invoice of the first request with each key.
+        let mut bank = BTreeMap::new();
+        let mut pay = |shop: &Shop| {
+            let task = shop.complete(shop.poll());
+            bank.entry(task["idempotency_key"].to_string()).or_insert(task["input"]["invoice"].as_u64().unwrap());
+        };
+        let send = |shop: &Shop, invoice: u64| {
+            shop.post("executions/a/signals/go", json!({"payload": invoice, "dedup_id": invoice.to_string()}));
+        };
+        old.start("account", "a");
+        let backup = back_up(&old);
+        for invoice in 0..6 {
+            send(&old, invoice);
+            pay(&old);
+        }
+        let new = restore(old, &target, &backup);
+        (0..9).for_each(|invoice| send(&new, invoice));
+        new.post("cluster/resume", json!({}));
+        (0..9).for_each(|_| pay(&new));
+        assert_eq!((bank.len(), BTreeSet::from_iter(bank.into_values())), (9, (0..9).collect()), "{call}");
+        new.verify();
+    }
+}
+
+#[test]
+fn repeated_schedule_and_backfill_have_the_same_keys() {
+    let (old, target) = backed_up(&[&document("export", "steps: [{id: export, task: t}]")]);
+    let backup = back_up(&old);
+    let backfill = |shop: &Shop| {
+        shop.post("schedules", json!({"schedule_id": "s", "workflow": "export", "cron": "0 0 29 2 *"}));
+        shop.post("schedules/s/backfill", json!({"from": "2020-01-01T00:00:00Z", "to": "2025-01-01T00:00:00Z"}));
+        [(); 2].map(|()| shop.succeed("export")["idempotency_key"].take())
+    };
+    let keys = backfill(&old);
+    assert_ne!(keys[0], keys[1]);
+    let new = restore(old, &target, &backup);
+    new.post("cluster/resume", json!({}));
+    assert_eq!(backfill(&new), keys);
+}
+
+#[test]
+fn reused_id_ignores_the_answer_for_its_predecessor() {
+    let child = document("ask", "steps: [{id: a, await: {signal: go}}]\nresult: '${steps.a.output}'");
+    let parent = document("order", &format!("steps: [{{id: a, {}}}]\nresult: '${{steps.a.output}}'", calls("ask")));
+    let answer = |shop: &Shop, text: &str| {
+        let send = || shop.send("executions/o.a/signals/go", json!({"payload": text})).status;
+        eventually("the child", || (send() < 300).then_some(()));
+    };
+    let (old, target) = backed_up(&[&child, &parent]);
+    old.start("order", "o");
+    eventually("the child", || old.node.cli("show o.a").ok());
+    let backup = back_up(&old);
+
+    // The pause keeps the old answer in its outbox.
+    let new = restore(old, &target, &backup);
+    answer(&new, "old");
+    ["cancel o --force", "delete o", "delete o.a"].into_iter().for_each(|command| drop(new.run(command)));
+    new.start("order", "o");
+    new.post("cluster/resume", json!({}));
+    answer(&new, "new");
+    assert_eq!(new.ends("o", "COMPLETED")["output"], "new");
+    new.verify();
+}

@@ -1,0 +1,105 @@
+//! Derives the idempotency key of a new unit (L11). Work that is requested again after a restore must get its old key,
+//! so a key depends on what caused the work, and not on when that arrived.
+
+use crate::key;
+use crate::state::{Execution, Table};
+use crate::working::Event;
+
+/// The version of the rules for new runs. In version 2, the keys of an event handler derive from its signal.
+pub const NEWEST_RULES: u32 = 2;
+
+const EVENT_HANDLER: &str = "on:event:";
+
+/// The inputs of a run's keys that its state lacks.
+#[derive(Debug, Default)]
+pub(super) struct KeySource {
+    pub rules: u32,
+    /// Replaces the creation time. See [`key::child_key_seed`].
+    pub seed: Option<u64>,
+    /// A hash of the signal of each running event handler. Empty under rules 1.
+    pub handlers: Table<String>,
+}
+
+impl KeySource {
+    /// Sets the key of a unit that `event` schedules first. Call it for every event, before the event is applied.
+    pub(super) fn complete(&mut self, event: &mut Event, id: &str, state: &Execution) {
+        match event {
+            Event::WorkflowCreated(created) => self.rules = created.rules,
+            Event::HandlerStarted(started) if self.rules >= 2 => {
+                if let Some(identity) = identity(&started.step, state) {
+                    self.handlers.insert(started.step.clone(), identity);
+                }
+            }
+            Event::HandlerFinished(finished) if is_keyed_by_signal(self.rules, &finished.step) => {
+                self.handlers.remove(&*finished.step);
+            }
+            Event::StepScheduled(scheduled)
+                if (self.seed.is_some() || is_keyed_by_signal(self.rules, &scheduled.step))
+                    && state.unit(&scheduled.step).is_none_or(|unit| unit.idempotency_key.is_none()) =>
+            {
+                scheduled.idempotency_key = self.key_of(&scheduled.step, id, state);
+            }
+            _ => {}
+        }
+    }
+
+    fn key_of(&self, unit: &str, mut id: &str, state: &Execution) -> String {
+        let head = &state.head;
+        if self.rules >= 2 && self.seed.is_some() && head.parent.is_some() {
+            // The rest of the id holds the position of a signal. The seed tells such children apart.
+            id = id.split_once(EVENT_HANDLER).map_or(id, |(ancestor, _)| ancestor);
+        }
+        let seed = self.seed.unwrap_or(head.first_created_at_ms);
+        match event_handler(unit).and_then(|handler| Some((handler, self.handlers.get(handler)?))) {
+            // A repeated signal may reach another run.
+            Some((handler, identity)) => key::idempotency_key(id, seed, 0, &unit.replacen(handler, identity, 1)),
+            None => key::idempotency_key(id, seed, head.run, unit),
+        }
+    }
+}
+
+/// True if the unit's key derives from the signal of an event handler.
+pub(crate) fn is_keyed_by_signal(rules: u32, unit: &str) -> bool {
+    rules >= 2 && event_handler(unit).is_some()
+}
+
+fn event_handler(unit: &str) -> Option<&str> {
+    let path = unit.strip_prefix(key::COMPENSATE).unwrap_or(unit);
+    key::segments(path).next().filter(|top| top.starts_with(EVENT_HANDLER))
+}
+
+/// Without a `dedup_id`, only its position identifies a signal. The payload keeps another signal in that position from
+/// sharing its keys.
+fn identity(handler: &str, state: &Execution) -> Option<String> {
+    let seq: u64 = handler.split_once('@')?.1.parse().ok()?;
+    let signal = state.signals.get(&seq)?;
+    Some(hex::encode(match &signal.dedup_id {
+        Some(dedup_id) => key::digest([&*signal.signal, dedup_id]),
+        None => key::digest([handler, &state.head.run.to_string(), &signal.payload.value().to_json()]),
+    }))
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::backtest::fixture::{definition, start};
+    use crate::command::SendSignal;
+    use crate::value::Payload;
+    use crate::working::{Run, StartRun};
+
+    /// The values were computed from the formulas of L11, without this code.
+    #[test]
+    fn handler_keys_match_their_golden_values() {
+        let body = "signals: {go: {}}\nsteps: [{id: nap, sleep: 1h}]\nhandlers: {event: {go: [{id: pay, task: t}]}}";
+        for (rules, dedup_id, expected) in [
+            (1, Some("a"), "3bc5abfba286293fe69fabb78d16689c"),
+            (2, Some("a"), "53e1d6688f1fbe4c5c510299d4a176d4"),
+            (2, None, "2e51687be01b9051ef7fcf256ffe99bc"),
+        ] {
+            let mut run = Run::new(definition(body), "x");
+            run.handle(1_000, StartRun { rules, ..StartRun::new(start()) }).unwrap();
+            let (payload, dedup_id) = (Payload::stored(r#"{"b": 1, "a": 2}"#), dedup_id.map(str::to_owned));
+            run.handle(1_000, SendSignal { name: "go".into(), payload, dedup_id }).unwrap();
+            assert_eq!(run.state().unit("on:event:go@4.pay").unwrap().idempotency_key.as_deref(), Some(expected));
+        }
+    }
+}

@@ -1,0 +1,163 @@
+//! The ways in which stopped or queued work is tried again, and the finished work that this repeats.
+
+use std::collections::BTreeSet;
+
+use super::redrive::{by_first_event, opens_new_attempt, reopened, retried};
+use super::{Redrive, Refusal};
+use crate::decide::{Action, step_name};
+use crate::definition::Definition;
+use crate::event::{Parent, RedriveAction};
+use crate::key::{self, Key, ROOT};
+use crate::state::{Execution, RunStatus, Status, UndoOutcome, Unit, Work};
+use crate::working::{Event, Facts, WorkflowRedriven};
+
+/// The work that is tried again, with the definition that the run has by then.
+#[derive(Debug)]
+pub enum Recovery {
+    /// An operator's redrive. A `retry` includes the queued tasks that a migration has changed.
+    Redrive(Redrive),
+    /// Only those tasks.
+    QueuedTasks,
+    /// A child continues for this attempt of its parent's unit.
+    ByParent(u32),
+}
+
+impl Recovery {
+    /// True if this unit is scheduled again in case it [is outdated](Facts::is_outdated_in_queue).
+    pub(crate) fn selects_queued(&self, key: &Key) -> bool {
+        match self {
+            Self::Redrive(Redrive { steps, action, .. }) => {
+                *action == RedriveAction::Retry && steps.as_ref().is_none_or(|steps| steps.contains(key))
+            }
+            Self::QueuedTasks => true,
+            Self::ByParent(_) => false,
+        }
+    }
+
+    pub(super) fn events(self, facts: &Facts<'_>, revised: &BTreeSet<String>) -> Result<Vec<Event>, Refusal> {
+        let (state, mut queued) = (facts.state, Vec::new());
+        if !revised.is_empty() && !state.is_over() {
+            queued = by_first_event(state.units.unresolved().filter(|(key, unit)| {
+                revised.contains(&step_name(key)) && self.selects_queued(key) && facts.is_outdated_in_queue(key, unit)
+            }));
+        }
+        let mut events = match self {
+            Self::Redrive(mut redrive) => {
+                redrive.steps.iter_mut().for_each(|steps| steps.retain(|key| !queued.contains(key)));
+                let has_others = redrive.steps.as_ref().map_or(state.head.attention > 0, |steps| !steps.is_empty());
+                if has_others || queued.is_empty() {
+                    redrive.events_after_migrations(state, revised)?
+                } else {
+                    Vec::new()
+                }
+            }
+            Self::QueuedTasks => Vec::new(),
+            Self::ByParent(attempt) => vec![continue_child(state, attempt)?],
+        };
+        if !queued.is_empty() {
+            events.push(WorkflowRedriven::retry(queued).into());
+        }
+        Ok(events)
+    }
+}
+
+/// Unlike an operator, a parent also continues a cancelled run: its own failure cancels its other children.
+pub(crate) fn continue_child(state: &Execution, attempt: u32) -> Result<Event, Refusal> {
+    let steps = match state.head.status {
+        // A quorum recovery has lost the end that the parent received.
+        RunStatus::Running => Vec::new(),
+        RunStatus::Completed | RunStatus::Continued => return Err(Refusal::Finished),
+        _ if !state.undo_lists.is_empty() => return Err(Refusal::NotRedrivable("compensations have run in it")),
+        _ if state.head.force => return Err(Refusal::NotRedrivable("it was cancelled by force")),
+        _ if state.head.started_at_ms.is_none() => return Err(Refusal::NotRedrivable("it never started")),
+        _ => reopened(state, ROOT),
+    };
+    Ok(WorkflowRedriven { parent_attempt: Some(attempt), ..WorkflowRedriven::retry(steps) }.into())
+}
+
+/// The earlier work of one run that is affected when work runs again.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct AffectedWork {
+    /// Units that run again under new keys, although they took effect or may have, and were not undone.
+    pub repeated: Vec<Key>,
+    /// Children that had not succeeded.
+    pub children: Vec<AffectedChild>,
+}
+
+/// A child whose unit runs again.
+#[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
+pub struct AffectedChild {
+    /// The child's id.
+    pub id: String,
+    /// The attempt that addressed it last.
+    pub parent: Parent,
+    /// The version that the next attempt names. `None` if that attempt starts a new child in any case.
+    pub version: Option<String>,
+}
+
+impl AffectedWork {
+    /// False if no redrive can affect earlier work, because there is neither a child nor a block with `retry`.
+    #[must_use]
+    pub fn is_possible(definition: &Definition) -> bool {
+        definition.steps.iter().any(|step| {
+            let mut actions = Action::of_step(step).into_iter().chain(step.compensate.as_ref().map(Action::of_undo));
+            actions.any(|action| matches!(action, Action::Workflow { .. }))
+                || step.block().is_some() && step.retry.is_some()
+        })
+    }
+
+    /// The work that a new execution in place of this one would repeat.
+    #[must_use]
+    pub fn of_restart(facts: &Facts<'_>) -> Self {
+        Self::of_units(facts, facts.state.units.under(ROOT).map(|(key, _)| key))
+    }
+
+    /// The work that is repeated if these units start from scratch.
+    pub fn of_units<'k>(facts: &Facts<'_>, keys: impl IntoIterator<Item = &'k Key>) -> Self {
+        let mut affected = Self::default();
+        keys.into_iter().for_each(|key| affected.restart(facts, key));
+        affected
+    }
+
+    pub(super) fn of_events(facts: &Facts<'_>, revised: &BTreeSet<String>, events: &[Event]) -> Self {
+        let mut affected = Self::default();
+        for key in retried(events) {
+            let Some(unit) = facts.unit(key) else { continue };
+            if opens_new_attempt(facts.state, key) {
+                facts.state.units.under(&facts.instance(key)).for_each(|(key, _)| affected.restart(facts, key));
+            } else if let Some(mut child) = child_of(facts, key, unit) {
+                if revised.contains(&step_name(key)) {
+                    child.version = facts.revised_child_version(key, unit);
+                }
+                affected.children.push(child);
+            }
+        }
+        affected
+    }
+
+    fn restart(&mut self, facts: &Facts<'_>, key: &Key) {
+        let Some(unit) = facts.unit(key).filter(|unit| unit.idempotency_key.is_some()) else { return };
+        if key::chain(key)
+            .any(|at| facts.state.undos.get(at).is_some_and(|undo| undo.outcome == Some(UndoOutcome::Done)))
+        {
+            return;
+        }
+        match child_of(facts, key, unit).filter(|_| unit.status != Status::Succeeded) {
+            Some(child) => self.children.push(AffectedChild { version: None, ..child }),
+            None if unit.happened() || unit.is_in_flight() => self.repeated.push(key.clone()),
+            None => {}
+        }
+    }
+}
+
+fn child_of(facts: &Facts<'_>, key: &Key, unit: &Unit) -> Option<AffectedChild> {
+    let Some(Work::Child(child)) = &unit.work else { return None };
+    let parent = Parent {
+        execution_id: facts.execution_id.to_owned(),
+        created_at_ms: facts.state.head.first_created_at_ms,
+        run: facts.state.head.run,
+        step: key.clone(),
+        attempt: unit.attempt,
+    };
+    Some(AffectedChild { id: child.id.clone(), parent, version: Some(child.version.clone()) })
+}
