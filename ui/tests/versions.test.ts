@@ -163,6 +163,21 @@ uiTest("a cancellation previews its compensations, and a rerun keeps earlier res
   await tab.confirm("Rerun");
   await tab.sees("Rerun of rink-1 from step charge");
   assert.equal(await versionOf("rink-again"), "1.1.0");
+  await tab.open("executions/rink-1");
+  await tab.sees("Superseded by rink-again");
+});
+
+uiTest("a task that was cancelled in flight is named", async (tab) => {
+  const document = "{name: post, version: 1.0.0, tasks: {send: {version: 1.0.0}}, steps: [{id: ship, task: send}]}";
+  await client.send("POST", "workflows", document, "application/yaml");
+  await client.start("post", "parcel", {});
+  const contracts = [{ task_name: "send", contract_version: "1.0.0" }];
+  const { worker_session_id } = await client.post<{ worker_session_id: string }>("workers/register", { worker_id: "courier", runtime: "test", contracts });
+  await client.post("workers/poll", { worker_session_id });
+  await client.post("executions/parcel/cancel", {});
+  await tab.open("executions/parcel");
+  await tab.sees("This work may have taken effect, and was not undone: ship");
+  await tab.audit();
 });
 
 uiTest("a unit in back-off is retried now", async (tab) => {

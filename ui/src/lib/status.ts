@@ -26,7 +26,7 @@ const STYLES: [Tone, IconName, string[]][] = [
   ["warning", "pause", ["paused", "long_pause"]],
   ["warning", "worker", ["no_worker"]],
   ["warning", "clock", ["expired"]],
-  ["warning", "help", ["unknown"]],
+  ["warning", "help", ["unknown", "uncertain_effects"]],
   ["info", "play", ["running", "dispatched", "started"]],
   ["info", "clock", ["waiting", "scheduled", "queued", "timer", "signal", "child", "delivery", "draining"]],
   ["info", "gauge", ["limit", "limited"]],

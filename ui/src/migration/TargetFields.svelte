@@ -27,3 +27,8 @@
     <input type="checkbox" bind:checked={target.drop_compensations} />Allow dropping compensations of started work
   </label>
 {/if}
+{#if target.version && target.at === "now"}
+  <label class="row">
+    <input type="checkbox" bind:checked={target.update_queued_tasks} />Update tasks that wait for a worker or a limit
+  </label>
+{/if}

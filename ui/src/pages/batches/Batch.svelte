@@ -81,6 +81,12 @@
           <dd><code>{id}</code> <CopyButton text={id} label="Copy batch id" /></dd>
         </dl>
       </div>
+      {#if data.warned}
+        <Banner tone="warning">
+          <p>Finished work runs again in {executionCount(data.warned)}.</p>
+          {#each data.warnings ?? [] as text, index (index)}<p><Message {text} /></p>{/each}
+        </Banner>
+      {/if}
       {#if errors.length > 0}
         <section class="card">
           <div class="card-header">

@@ -24,10 +24,13 @@
 
     parent_execution_id,
     parent_unit,
+    superseded_by,
+    uncertain_effects = [],
+    uncertain_effects_omitted,
   } = $derived(run.explanation);
   const first = $derived(units.at(0));
   const limit = $derived(run.explanation.limit ?? first?.wait?.limit);
-  const action = $derived(suggestedAction(run.explanation));
+  const action = $derived(superseded_by ? undefined : suggestedAction(run.explanation));
 
   // A parent that waits for a stuck child must not look healthy. Only the child's own explanation has its reason.
   const awaitedId = $derived(condition(run.explanation) === "child" ? root_cause?.execution_id : undefined);
@@ -62,7 +65,16 @@
     {#if root_cause && !message.includes(root_cause.message)}
       <p>Root cause in <span class="mono">{root_cause.execution_id}</span>: {root_cause.message}</p>
     {/if}
-    {#if hasFailed(run.explanation) && wasCompensated(run.explanation)}
+    {#if uncertain_effects.length}
+      <p class="uncertain">
+        <strong>This work may have taken effect, and was not undone:</strong>
+        <span class="mono">{uncertain_effects.join(", ")}</span>
+        {#if uncertain_effects_omitted}and {formatCount(uncertain_effects_omitted)} more{/if}
+      </p>
+    {/if}
+    {#if superseded_by}
+      <p>Superseded by <a class="mono" href={href(["executions", superseded_by])}>{superseded_by}</a>.</p>
+    {:else if hasFailed(run.explanation) && wasCompensated(run.explanation)}
       <p class="muted">Compensations have run, so it cannot be redriven. Rerun it as a new execution instead.</p>
     {:else if hasFailed(run.explanation) && parent_execution_id}
       <p class="muted">
@@ -120,6 +132,11 @@
     padding-block: 4px;
     overflow-wrap: anywhere;
   }
+  .uncertain {
+    max-height: 8lh;
+    overflow-y: auto;
+  }
+
   .sentence {
     font-size: 0.9375rem;
     font-weight: 550;

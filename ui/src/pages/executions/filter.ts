@@ -26,7 +26,7 @@ export const STUCK_KINDS = [
   "long_pause",
   "refused_migration",
 ];
-export const FAILURE_KINDS = ["compensation_failed", "failed"];
+export const FAILURE_KINDS = ["compensation_failed", "uncertain_effects", "failed"];
 
 export function readFilter(query: URLSearchParams): Filter {
   const filter: Filter = {};

@@ -44,6 +44,10 @@ export const REMEDIES: Record<string, Remedy | undefined> = {
     advice: "Some work was not undone. Open each execution, undo the rest manually, then delete it.",
     others: ["delete"],
   },
+  uncertain_effects: {
+    advice: "Some work may have taken effect, and was not undone. Check it outside Orbit, then delete the execution.",
+    others: ["delete"],
+  },
   failed: {
     advice: "Fix the cause, then redrive to continue from the failed step. Compensated executions cannot be redriven.",
     fix: "redrive",

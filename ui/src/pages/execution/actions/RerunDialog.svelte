@@ -42,7 +42,7 @@
 </script>
 
 <ActionDialog title="Rerun {run.id}" confirm="Rerun" disabled={result.loading || !result.data} {onconfirm} {onclose}>
-  <p>A new execution repeats a step and all that depends on it, with new idempotency keys. This one stays as it is.</p>
+  <p>A new execution repeats a step and all that depends on it, with new idempotency keys. It supersedes this one.</p>
   <div class="field-grid">
     <label class="field">
       From step
@@ -55,7 +55,7 @@
   </div>
   <TextField label="New execution id" placeholder={generatedId} bind:value={id} />
   <DryRun {result} hint="Choose a step to see which results are kept.">
-    {#snippet children({ kept_steps = [], repeated_steps = [] })}
+    {#snippet children({ kept_steps = [], repeated_steps = [], warnings = [] })}
       {#if kept_steps.length}
         <Finding status="succeeded" message="Keeps the results of {list(kept_steps)}">
           <p class="muted">If the new execution fails or is cancelled, it compensates this work.</p>
@@ -64,6 +64,7 @@
         <Finding status="warning" message="Keeps no results" />
       {/if}
       {#if repeated_steps.length}<Finding status="retry" message="Repeats {list(repeated_steps)}" />{/if}
+      {#each warnings as message, index (index)}<Finding status="warning" {message} />{/each}
     {/snippet}
   </DryRun>
   {#if step}<Command text={run.command("rerun", "--from", step, ...flags)} />{/if}
