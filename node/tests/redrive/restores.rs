@@ -42,7 +42,7 @@ fn repeated_signals_pay_each_invoice_once() {
             bank.entry(task["idempotency_key"].to_string()).or_insert(task["input"]["invoice"].as_u64().unwrap());
         };
         let send = |shop: &Shop, invoice: u64| {
-            shop.post("executions/a/signals/go", json!({"payload": invoice, "dedup_id": invoice.to_string()}));
+            shop.post(&format!("executions/a/signals/go?dedup_id={invoice}"), json!(invoice));
         };
         old.start("account", "a");
         let backup = back_up(&old);
@@ -80,7 +80,7 @@ fn reused_id_ignores_the_answer_for_its_predecessor() {
     let child = document("ask", "steps: [{id: a, await: {signal: go}}]\nresult: '${steps.a.output}'");
     let parent = document("order", &format!("steps: [{{id: a, {}}}]\nresult: '${{steps.a.output}}'", calls("ask")));
     let answer = |shop: &Shop, text: &str| {
-        let send = || shop.send("executions/o.a/signals/go", json!({"payload": text})).status;
+        let send = || shop.send("executions/o.a/signals/go", json!(text)).status;
         eventually("the child", || (send() < 300).then_some(()));
     };
     let (old, target) = backed_up(&[&child, &parent]);
