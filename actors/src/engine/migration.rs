@@ -84,8 +84,9 @@ impl EngineCore {
             }
         };
         if let Ok(preview) = &mut outcome {
-            let report =
-                self.redrive_report(&redrive, &shard.run_record(id, None).await?, migrate.as_ref(), may_read).await?;
+            let record = shard.run_record(id, None).await?;
+            let report = self.redrive_report(&redrive, &record, migrate.as_ref(), may_read).await?;
+            preview.superseded_by = record.successor.map(|next| next.execution_id);
             let effect =
                 |text| pb::Effect { kind: "warning".into(), step: None, count: 1, message: format!("warning: {text}") };
             preview.effects.extend(report.warnings.iter().map(effect));

@@ -51,6 +51,7 @@ pub(crate) mod released_events;
 mod replica_manager;
 mod rerun;
 mod rerun_chain;
+mod rerun_report;
 pub(crate) mod schedules;
 mod status;
 pub(crate) mod stream;

@@ -5,6 +5,7 @@ use orbit_wire::engine::{RunRecord, Successor};
 
 use super::EngineCore;
 use super::batches::MigrationTarget;
+use super::rerun_chain::RerunChain;
 use crate::api::Redrive;
 use crate::error::Result;
 use crate::execution::Request;
@@ -51,13 +52,12 @@ impl EngineCore {
         let (id, target) = (&redrive.execution_id, migrate.map(|migrate| migrate.definition.hash.clone()));
         let mut report = self.router()?.redrive_report(redrive, record, target, may_read).await;
         if let Some(next) = &record.successor {
-            let owner = self.rerun_chain(id, record, id).await?.owner;
+            let RerunChain { owner, others, .. } = self.rerun_chain(id, record, id).await?;
             let later = (owner != *id).then_some(Successor { execution_id: owner, owns_compensation: true, ..*next });
             superseded(id, later.as_ref().unwrap_or(next), false).map_or(Ok(()), Err)?;
+            self.router()?.report_others(&mut report, &others, None, may_read).await;
             let next = &next.execution_id;
-            report
-                .warnings
-                .insert(0, format!("{id} is superseded by {next}; this redrive repeats the work of that one"));
+            report.warnings.insert(0, format!("{id} is superseded by {next}, whose work runs again"));
         }
         Ok(report)
     }

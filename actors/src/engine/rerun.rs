@@ -35,19 +35,22 @@ impl EngineCore {
         let chain = self.rerun_chain(origin_id, &record, &id).await?;
         let RerunSource { run, input, fairness_key, priority, events, kept_steps, repeated_steps, context } =
             self.plan_rerun(request, &chain, &id, &definition.hash).await?;
-        let context = context.unwrap_or_default();
+        let mut context = context.unwrap_or_default();
         let existing = self.rerun_origin(&id).await?;
         let missing = chain.next.as_ref().filter(|next| !next.is_redriven && existing.is_none());
         let missing = missing.filter(|next| !next.is_pending || next.execution_id != id);
         if let Some((missing, step)) = missing.zip(context.compensable_step.as_ref()) {
             return Err(unknown_compensation(missing, step));
         }
-        let RecoveryReport { mut warnings, repeats } =
-            router.report_repeats(&chain.owner, context.repeats, may_read).await;
+        let kept: Vec<_> = events.into_iter().map(|kept| kept.0.event).collect();
+        let RecoveryReport { mut warnings, repeats } = self.rerun_report(&chain, &mut context, &kept, may_read).await?;
         warnings.splice(..0, chain_warning(origin_id, &chain, &id));
-        warnings.extend(context.parent_id.map(|parent| {
-            format!("a rerun has no parent: `execution.parent_id` is null, and {parent} does not get its result")
+        warnings.extend(missing.map(|next| {
+            format!("the rerun {} is missing, so its work and its own reruns are not accounted for", next.execution_id)
         }));
+        // After a gap in the chain, only the new execution's results are known to be in effect.
+        let has_compensations = definition.steps.iter().any(|step| step.compensate.is_some());
+        let owns_compensation = context.compensable_step.is_some() || missing.is_some() && has_compensations;
         let start = StartExecution {
             workflow: record.workflow,
             version: Some(version.clone()),
@@ -63,11 +66,9 @@ impl EngineCore {
         let rerun = Rerun {
             start: Start { request: start, definition, time: context.scheduled_at_ms.map(StartTime::At) },
             origin: RerunOrigin { execution_id: chain.owner.clone(), run, from_step, predecessor },
-            kept: events.into_iter().map(|kept| kept.0.event).collect(),
+            kept,
             schedule_id: context.schedule_id,
         };
-        // After a gap in the chain, only the new execution's results are known to be in effect.
-        let owns_compensation = context.compensable_step.is_some() || missing.is_some();
         let link = Successor { execution_id: id.clone(), owns_compensation, ..Successor::default() };
         let created = !request.dry_run && self.append_rerun(&chain, link, context.last_seq, rerun).await?;
         Ok(pb::RerunExecutionResponse {
@@ -146,8 +147,8 @@ fn chain_warning(id: &str, chain: &RerunChain, new_id: &str) -> Option<String> {
     let next = chain.next.as_ref().map(|next| &*next.execution_id).filter(|next| *next != new_id);
     let latest = Some(&*chain.last).filter(|last| *last != id).or(next)?;
     Some(match chain.owner == id {
-        true => format!("{id} is superseded by {latest}; this rerun repeats the work of that one"),
-        false => format!("{id} is superseded by {latest}; this rerun keeps the results of {}", chain.owner),
+        true => format!("{id} is superseded by {latest}, whose work runs again"),
+        false => format!("{id} is superseded by {latest}; this rerun starts from the state of {}", chain.owner),
     })
 }
 

@@ -16,6 +16,8 @@ pub(super) struct RerunChain {
     /// The execution that may compensate the kept work. Only it knows whether that work is still in effect.
     pub(super) owner: String,
     pub(super) last: String,
+    /// All executions but the owner.
+    pub(super) others: Vec<String>,
     /// The successor of `last`. It is missing, was redriven, or is the rerun at which the walk was told to stop.
     pub(super) next: Option<Successor>,
 }
@@ -23,7 +25,12 @@ pub(super) struct RerunChain {
 impl EngineCore {
     /// Follows the successors of `id`, but not to `stop_at`.
     pub(super) async fn rerun_chain(&self, id: &str, record: &RunRecord, stop_at: &str) -> Result<RerunChain> {
-        let mut chain = RerunChain { owner: id.to_owned(), last: id.to_owned(), next: record.successor.clone() };
+        let mut chain = RerunChain {
+            owner: id.to_owned(),
+            last: id.to_owned(),
+            others: Vec::new(),
+            next: record.successor.clone(),
+        };
         for _ in 0..LENGTH_MAX {
             let Some(next) = chain.next.clone().filter(|next| !next.is_redriven && next.execution_id != stop_at) else {
                 return Ok(chain);
@@ -34,7 +41,9 @@ impl EngineCore {
                 return Ok(chain);
             }
             if next.owns_compensation || chain.owner != id {
-                chain.owner.clone_from(&next.execution_id);
+                chain.others.push(std::mem::replace(&mut chain.owner, next.execution_id.clone()));
+            } else {
+                chain.others.push(next.execution_id.clone());
             }
             chain.next = self.shard(&next.execution_id)?.run_record(&next.execution_id, None).await?.successor;
             chain.last = next.execution_id;

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use opentelemetry::TraceId;
-use orbit_wire::engine::{Answer, ParentOf, StartChild, StartRecord, answer};
+use orbit_wire::engine::{Answer, ParentOf, StartChild, StartRecord, Successor, answer};
 use workflow::command::unstartable;
 use workflow::event::{Parent, TaskError};
 use workflow::internal::working::{
-    LoadedDefinition, Migrate, Recovery, Run, end_of_child, is_child_of, is_continuation,
+    AffectedWork, LoadedDefinition, Migrate, Recovery, Run, end_of_child, is_child_of, is_continuation,
 };
 use workflow::key::Key;
 use workflow::value::Payload;
@@ -93,23 +93,19 @@ impl ExecutionActorState {
         let Some(loaded) = self.loaded.as_ref().filter(|loaded| is_child_of(loaded.run.state(), parent)) else {
             return Ok(false);
         };
-        if let Some(next) = &loaded.notes.successor {
-            let message = format!("child {} is superseded by {}; resolve this step", self.id, next.execution_id);
-            self.answer_parent(parent, Err(TaskError::permanent("CHILD_CANCELLED", message)), commit);
-            return Ok(true);
+        match Continuation::of(&self.context, &loaded.run, loaded.notes.successor.as_ref(), &start.version)? {
+            Continuation::Restart(_) => return Ok(false),
+            Continuation::Refusal(reason) => {
+                let message = format!("child {} cannot continue, because {reason}", self.id);
+                self.answer_parent(parent, Err(TaskError::permanent(Code::NotRedrivable.as_str(), message)), commit);
+            }
+            Continuation::Output(output) => self.answer_parent(parent, Ok(output), commit),
+            Continuation::Redrive(definition, _) => {
+                commit.claims.ancestor_permits = start.ancestor_permits;
+                self.apply_migration(redrive(definition, parent.attempt), commit)?;
+            }
         }
-        // The child completed while its step was closing.
-        if let Some((_, result @ Ok(_))) = end_of_child(&loaded.run) {
-            self.answer_parent(parent, result, commit);
-            return Ok(true);
-        }
-        let command = continuation(&self.context, &loaded.run, &start.version, parent.attempt)?;
-        commit.claims.ancestor_permits = start.ancestor_permits;
-        match self.apply_migration(command, commit) {
-            Ok(check) => Ok(check.obstacles.is_empty()),
-            Err(error) if error.code == Code::NotRedrivable => Ok(false),
-            Err(error) => Err(error),
-        }
+        Ok(true)
     }
 
     fn answer_parent(&self, parent: &Parent, result: Result<Payload, TaskError>, commit: &mut CommitBatch) {
@@ -117,16 +113,48 @@ impl ExecutionActorState {
     }
 }
 
-/// The command that continues a child. It moves to `version` only if the parent named another version at its start,
-/// because the child may have been migrated by itself.
-pub(crate) fn continuation(context: &Context, child: &Run, version: &str, attempt: u32) -> Result<Migrate> {
-    let key = table::start(child.execution_id());
-    let start = context.group.read(|reader| table::get::<StartRecord>(reader, "starts", &key))?;
-    let definition = match start.is_some_and(|start| start.version != version) {
-        true => local_definition(context, &child.definition().name, version)?,
-        false => Arc::clone(child.definition()),
-    };
-    Ok(Migrate { definition, drop_compensations: false, recovery: Some(Recovery::ByParent(attempt)) })
+/// The response of a child to the redrive of its parent's unit.
+pub(crate) enum Continuation {
+    Redrive(Arc<LoadedDefinition>, AffectedWork),
+    /// The child completed while its step was closing.
+    Output(Payload),
+    /// A new child takes its place, for this reason.
+    Restart(String),
+    /// The unit fails again, for this reason.
+    Refusal(String),
+}
+
+impl Continuation {
+    /// The child moves to `version` only if the parent named another one at its start, because it may have been
+    /// migrated by itself.
+    pub(crate) fn of(context: &Context, child: &Run, successor: Option<&Successor>, version: &str) -> Result<Self> {
+        if let Some(next) = successor {
+            return Ok(Self::Refusal(format!("it is superseded by {}; resolve its step", next.execution_id)));
+        }
+        if let Some((_, Ok(output))) = end_of_child(child) {
+            return Ok(Self::Output(output));
+        }
+        let now_ms = context.group.now_ms();
+        let on = |definition: Arc<LoadedDefinition>| {
+            redrive(Arc::clone(&definition), 0).affected_work(child, now_ms).map(|work| Self::Redrive(definition, work))
+        };
+        let key = table::start(child.execution_id());
+        let start = context.group.read(|reader| table::get::<StartRecord>(reader, "starts", &key))?;
+        let unmoved = on(Arc::clone(child.definition()));
+        if unmoved.is_err() || start.is_none_or(|start| start.version == version) {
+            return Ok(unmoved.unwrap_or_else(Self::Restart));
+        }
+        Ok(on(local_definition(context, &child.definition().name, version)?).unwrap_or_else(|obstacle| {
+            match child.state().head.run == 1 && AffectedWork::of_restart(&child.facts(now_ms)).is_empty() {
+                true => Self::Restart(obstacle),
+                false => Self::Refusal(format!("{obstacle}; to start it from its first step, delete it")),
+            }
+        }))
+    }
+}
+
+fn redrive(definition: Arc<LoadedDefinition>, attempt: u32) -> Migrate {
+    Migrate { definition, drop_compensations: false, recovery: Some(Recovery::ByParent(attempt)) }
 }
 
 fn local_definition(context: &Context, workflow: &str, version: &str) -> Result<Arc<LoadedDefinition>> {

@@ -7,7 +7,7 @@ use orbit_wire::engine::message::Body;
 use orbit_wire::engine::{Answer, AnswerError, Message, SendSignal, StopChild, answer};
 use workflow::command::{Cancel, DeliveryResult, SendSignal as Signal, undeliverable};
 use workflow::event::{Parent, TaskError};
-use workflow::internal::working::{ReplaceChild, Run};
+use workflow::internal::working::{ReplaceChild, Run, with_left_work};
 use workflow::state::Head;
 use workflow::value::Payload;
 
@@ -86,36 +86,37 @@ impl ExecutionActorState {
         };
         let told = |error: Error| Err(undeliverable(error.code.as_str(), &self.id, &error.message));
         let result = refused.map_or(Ok(Payload::null()), told);
-        self.answer(
-            from,
-            outbox::with_result(Answer { run, step, attempt, result: None, created_at_ms }, result),
-            commit,
-        );
+        let answer = Answer { run, step, attempt, created_at_ms, ..Answer::default() };
+        self.answer(from, outbox::with_result(answer, result), commit);
         Ok(())
     }
 
     fn stop_child(&mut self, from: &str, stop: &StopChild, commit: &mut CommitBatch) -> Result<()> {
-        if let Some(cancel) = self.load()?.and_then(|loaded| cancel(&loaded.run, from, stop)) {
-            // Ignore a refusal: the child has finished, and its result is already on the way.
-            let _ = self.cancel(commit, cancel);
-        }
+        let Some(loaded) = self.load()? else { return Ok(()) };
+        let Some(cancel) = cancel(&loaded.run, from, stop) else { return Ok(()) };
+        // A continued child that waits for a limit needs its permit only to run an end handler, or a compensation that
+        // a migration has added.
+        let handlers = &loaded.run.definition().handlers;
+        let may_run_work = handlers.cancel.is_some() || handlers.exit.is_some() || !loaded.notes.annotations.is_empty();
+        // Ignore a refusal: the child has finished, and its result is already on the way.
+        let _ = if may_run_work { self.cancel(commit, cancel) } else { self.command(commit, cancel) };
         Ok(())
     }
 
     fn receive_answer(&mut self, answer: Answer, commit: &mut CommitBatch) -> Result<()> {
-        let Answer { run, step, attempt, result, created_at_ms } = answer;
+        let Answer { run, step, attempt, result, created_at_ms, leaves_work } = answer;
         // The answer may be for a deleted execution with the same id.
         let is_ours = |head: &Head| head.run == run && created_at_ms.is_none_or(|ms| ms == head.first_created_at_ms);
-        if !self.load()?.is_some_and(|loaded| is_ours(&loaded.run.state().head)) {
-            return Ok(());
-        }
+        let Some(loaded) = self.load()?.filter(|loaded| is_ours(&loaded.run.state().head)) else { return Ok(()) };
         let deliver = |result| DeliveryResult { unit: &step, attempt, result };
         // Ignore a refusal: the unit no longer waits for this result.
         let _ = match result.ok_or_else(|| of_storage("unsupported response type"))? {
             answer::Result::Output(output) => self.command(commit, deliver(Ok(payload(&output)?))),
             answer::Result::Error(AnswerError { code, message, retryable, details }) => {
                 let details = details.as_deref().map(payload).transpose()?;
-                self.command(commit, deliver(Err(TaskError { code, message, retryable, details })))
+                let error = TaskError { code, message, retryable, details };
+                let error = if leaves_work { with_left_work(&loaded.run, &step, error) } else { error };
+                self.command(commit, deliver(Err(error)))
             }
             answer::Result::NeedsNewChild(_) => self.command(commit, ReplaceChild { unit: &step, attempt }),
         };

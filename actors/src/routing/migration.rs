@@ -34,7 +34,7 @@ mod rerun;
 
 pub(crate) use backtest::Candidate;
 pub use repeats::RecoveryReport;
-pub(crate) use rerun::{PlanRerun, RerunSource};
+pub(crate) use rerun::{PlanRerun, ReadParentUnit, RerunContext, RerunSource};
 
 pub(crate) fn register(reads: &mut ReadRegistry) {
     reads.add::<GetRunRecord>();
@@ -42,6 +42,7 @@ pub(crate) fn register(reads: &mut ReadRegistry) {
     reads.add::<PreviewMigration>();
     reads.add::<PreviewCommand>();
     reads.add::<PlanRerun>();
+    reads.add::<ReadParentUnit>();
     reads.add::<repeats::FindRepeats>();
     reads.add::<backtest::Backtest>();
 }

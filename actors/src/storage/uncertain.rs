@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use workflow::internal::working::has_left_work;
 use workflow::key::{self, COMPENSATE};
 use workflow::state::{Status, Unit, Work};
 
@@ -18,7 +19,9 @@ impl UncertainEffects {
         let was_left = unit.is_in_flight() && !matches!(unit.work, Some(Work::Child(_)));
         match key.strip_prefix(COMPENSATE) {
             Some(undone) if unit.status == Status::Succeeded => _ = self.undone.insert(undone.to_owned()),
-            None if unit.idempotency_key.is_some() && (unit.unknown || was_left) => self.unknown.push(key.to_owned()),
+            None if unit.idempotency_key.is_some() && (unit.unknown || was_left || has_left_work(unit)) => {
+                self.unknown.push(key.to_owned())
+            }
             _ => {}
         }
     }

@@ -8,7 +8,8 @@ fn parent(name: &str, child: &str, options: &str) -> String {
 
 /// An order `o` whose child has charged, and has then failed to send mail.
 fn failed_order() -> Shop {
-    let shop = Shop::new(&[&document("pay", CHARGE_AND_MAIL), &parent("order", "pay", "")]);
+    let order = parent("order", "pay", "retry: {initial_delay: 1ms, non_retryable: [DOWN]}");
+    let shop = Shop::new(&[&document("pay", CHARGE_AND_MAIL), &order]);
     shop.start("order", "o");
     shop.succeed("charge");
     shop.fail("mail");
@@ -88,6 +89,7 @@ fn child_with_compensated_work_starts_again_and_every_response_says_so() {
     fails("o.pay:a3");
     assert_says(&shop.redrive_failed("order")["warnings"], "o: work of o.pay:a3");
     fails("o.pay:a4");
+    assert_says(shop.run("rerun o.pay --from mail --dry-run"), "o.pay is superseded by o.pay:a4");
     shop.verify();
 }
 
@@ -105,8 +107,8 @@ fn child_that_was_rerun_does_not_run_again() {
     let shop = failed_order();
     assert_says(shop.run("rerun o.pay --from mail --id again"), "a rerun has no parent");
     shop.succeed("mail");
-    assert_says(shop.run("redrive o"), "child o.pay is superseded by again");
-    assert_says(&shop.ends("o", "FAILED")["error"], "resolve this step");
+    assert_says(shop.run("redrive o"), "is superseded by again");
+    assert_says(&shop.ends("o", "FAILED")["error"], "resolve its step");
     shop.verify();
 }
 
@@ -119,4 +121,52 @@ fn new_attempt_of_a_block_names_the_work_that_it_repeats() {
     shop.fail("b~1.mail");
     assert_says(shop.run("redrive o"), "`b~1.charge`");
     shop.take("b~2.charge");
+}
+
+#[test]
+fn child_that_does_not_fit_the_new_version_keeps_its_charge_for_the_next_redrive() {
+    let shop = failed_order();
+    shop.node.deploy(&fixed(&document("pay", CHARGE_AND_MAIL), "charge", "renamed"));
+    shop.node.deploy(&parent("order", "pay", "").replace("1.0.0", "2.0.0"));
+    assert_says(shop.run("redrive o --version 2.0.0"), "child o.pay cannot continue");
+    assert_eq!(shop.ends("o", "FAILED")["error"]["code"], "NOT_REDRIVABLE");
+    assert_says(shop.run("redrive o --version 1.0.0"), "fails again, `retry` repeats its work");
+    shop.succeed("mail");
+    shop.ends("o", "COMPLETED");
+    shop.verify();
+}
+
+#[test]
+fn cancel_ends_a_continued_child_that_waits_for_a_limit() {
+    let shop = failed_order();
+    ["limit set hold --workflow pay --concurrency 0", "redrive o", "cancel o"]
+        .into_iter()
+        .for_each(|it| drop(shop.run(it)));
+    shop.ends("o", "CANCELLED");
+    shop.verify();
+}
+
+#[test]
+fn rerun_of_a_child_neither_undoes_nor_keeps_what_its_parent_owns() {
+    let pay = document("pay", &CHARGE_AND_MAIL.replace("charge, task: t", "charge, task: t, compensate: {task: t}"));
+    let shop = Shop::new(&[&pay, &parent("order", "pay", "compensate: {task: t}}, {id: ship, task: t, after: [pay]")]);
+    let rerun = || shop.send("executions/o.pay/rerun", json!({"from_step": "mail"})).json();
+    shop.start("order", "o");
+    shop.succeed("charge");
+    shop.succeed("mail");
+    let ship = shop.take("ship");
+    assert_says(rerun(), "o relies on `charge`");
+    shop.decline(ship);
+    assert_says(rerun(), "o has compensated the work of o.pay");
+}
+
+#[test]
+fn work_of_a_cancelled_child_is_reported_if_only_its_step_can_undo_it() {
+    let shop = Shop::new(&[&document("pay", CHARGE_AND_MAIL), &parent("order", "pay", "compensate: {task: t}")]);
+    shop.start("order", "o");
+    shop.succeed("charge");
+    shop.run("cancel o");
+    shop.ends("o", "CANCELLED");
+    assert_says(shop.get("problems"), "Step pay may have taken effect, and was not undone");
+    shop.verify();
 }

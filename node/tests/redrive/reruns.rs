@@ -26,7 +26,9 @@ fn rerun_takes_the_lock_again_and_keeps_the_charge() {
         shop.fail(&format!("{path}mail"));
         shop.succeed("compensate:lock");
 
-        shop.run("rerun o --from mail --id again");
+        shop.run("rerun o --from mail --id busy");
+        shop.fail("lock");
+        shop.run("rerun busy --from mail --id again");
         assert_eq!(shop.get("executions/again")["waiting_for"], json!(["lock SCHEDULED"]));
         let (lock, mail) = (shop.succeed("lock"), shop.succeed(&format!("{path}mail")));
         assert!(path.is_empty() || mail["input"]["to"] == lock["idempotency_key"], "{mail}");
@@ -62,6 +64,8 @@ fn batch_skips_all_but_the_last_rerun_and_a_request_by_id_warns() {
     let warning = shop.run("rerun o --from mail --id second");
     shop.fail("mail");
 
+    let preview = shop.node.client("redrive --filter status=failed --dry-run").output().unwrap().stdout;
+    assert_says(String::from_utf8_lossy(&preview), "in 2, refuses with NOT_REDRIVABLE");
     let batch = shop.redrive_failed("order");
     assert_eq!(batch["done"], 1);
     assert_eq!(shop.fail("mail")["execution_id"], "second");
@@ -115,4 +119,29 @@ fn charge_that_a_deleted_rerun_may_have_refunded_is_not_kept() {
     shop.run("rerun o --from charge");
     shop.take("charge");
     shop.verify();
+}
+
+#[test]
+fn rerun_names_the_work_of_the_origin_that_its_owner_lacks() {
+    let shop = paid_order();
+    shop.run("rerun o --from mail --id first");
+    shop.fail("mail");
+    shop.succeed("compensate:charge");
+    let plan = shop.post("executions/o/rerun", json!({"from_step": "mail", "dry_run": true}));
+    assert_eq!(plan["repeats"], json!([{"execution_id": "o", "units": ["mail"], "units_omitted": 0}]));
+}
+
+#[test]
+fn rerun_and_redrive_warn_of_what_handlers_have_done_and_left() {
+    let handlers = "handlers: {failure: [{id: refund, task: t}], event: {go: [{id: nap, sleep: 1h}]}}";
+    let shop = Shop::new(&[&document("order", &format!("{CHARGE_AND_MAIL}\n{handlers}"))]);
+    shop.start("order", "o");
+    shop.run("signal o go");
+    shop.succeed("charge");
+    shop.fail("mail");
+    shop.succeed("on:failure.refund");
+    for warnings in [shop.run("rerun o --from mail --dry-run"), shop.run("redrive o")] {
+        assert_says(&warnings, "even if its end handlers have undone them");
+        assert_says(&warnings, "1 of the event handlers of o did not finish");
+    }
 }

@@ -1,4 +1,4 @@
-//! The parent's side of redriving a child (L8). Only the child knows whether it can continue.
+//! The parent's side of a child that did not succeed (L8). Only the child knows whether it can continue.
 //!
 //! ```text
 //! redrive ─▶ StepScheduled, the same child ─▶ the child continues ─▶ its result
@@ -6,10 +6,11 @@
 //! ```
 
 use super::{Command, CommandContext, Refusal};
-use crate::event::{Parent, TaskError};
+use crate::event::{Compensation, Parent, TaskError};
 use crate::key::{self, Key};
 use crate::state::{Execution, Status, Unit, Work};
-use crate::working::StepScheduled;
+use crate::value::{Payload, Value};
+use crate::working::{AffectedWork, Run, StepScheduled};
 
 /// Addresses the next attempt of a redriven unit to its earlier child, unless a migration has changed the request.
 pub(crate) fn keep_id(scheduled: &mut StepScheduled, state: &Execution) {
@@ -68,4 +69,32 @@ impl Command for ReplaceChild<'_> {
         }
         Ok(())
     }
+}
+
+/// The member of an error's details that marks a child whose work neither it nor its step has undone.
+const NOT_UNDONE: &str = "not_undone";
+
+/// True if an unsuccessful child has done work, and has not compensated successfully.
+#[must_use]
+pub fn leaves_work(child: &Run) -> bool {
+    child.state().compensation() != Compensation::Completed && !AffectedWork::of_restart(&child.facts(0)).is_empty()
+}
+
+/// Marks the error of such a child, if its step has a compensation. That runs only for a child that has succeeded.
+#[must_use]
+pub fn with_left_work(parent: &Run, unit: &str, error: TaskError) -> TaskError {
+    let details =
+        error.details.as_ref().filter(|_| !key::is_undo(unit) && parent.facts(0).compensation(unit).is_some());
+    let Some(details) = details.map(Payload::value) else { return error };
+    let members = details.as_map().into_iter().flatten().map(|(name, value)| (&**name, value.clone()));
+    TaskError { details: Some(Value::map(members.chain([(NOT_UNDONE, Value::Bool(true))])).into()), ..error }
+}
+
+/// True if the unit has ended with an error that [`with_left_work`] has marked.
+#[must_use]
+pub fn has_left_work(unit: &Unit) -> bool {
+    let details = unit.error.as_ref().and_then(|error| error.details.as_ref());
+    matches!(unit.work, Some(Work::Child(_)))
+        && unit.status != Status::Succeeded
+        && details.is_some_and(|details| details.value().as_map().is_some_and(|map| map.contains_key(NOT_UNDONE)))
 }

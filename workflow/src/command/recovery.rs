@@ -93,23 +93,35 @@ pub struct AffectedChild {
     pub parent: Parent,
     /// The version that the next attempt names. `None` if that attempt starts a new child in any case.
     pub version: Option<String>,
+    /// True if another failure starts a new child.
+    pub has_retry: bool,
 }
 
 impl AffectedWork {
-    /// False if no redrive can affect earlier work, because there is neither a child nor a block with `retry`.
+    /// False if no redrive can affect earlier work, because there is no handler, child or block with `retry`.
     #[must_use]
     pub fn is_possible(definition: &Definition) -> bool {
-        definition.steps.iter().any(|step| {
-            let mut actions = Action::of_step(step).into_iter().chain(step.compensate.as_ref().map(Action::of_undo));
-            actions.any(|action| matches!(action, Action::Workflow { .. }))
-                || step.block().is_some() && step.retry.is_some()
-        })
+        let has_handlers =
+            definition.steps.iter().filter(|step| step.parent.is_none()).count() > definition.root.steps.len();
+        has_handlers
+            || definition.steps.iter().any(|step| {
+                let mut actions =
+                    Action::of_step(step).into_iter().chain(step.compensate.as_ref().map(Action::of_undo));
+                actions.any(|action| matches!(action, Action::Workflow { .. }))
+                    || step.block().is_some() && step.retry.is_some()
+            })
     }
 
     /// The work that a new execution in place of this one would repeat.
     #[must_use]
     pub fn of_restart(facts: &Facts<'_>) -> Self {
         Self::of_units(facts, facts.state.units.under(ROOT).map(|(key, _)| key))
+    }
+
+    /// True if a restart would repeat nothing.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.repeated.is_empty() && self.children.is_empty()
     }
 
     /// The work that is repeated if these units start from scratch.
@@ -159,5 +171,6 @@ fn child_of(facts: &Facts<'_>, key: &Key, unit: &Unit) -> Option<AffectedChild> 
         step: key.clone(),
         attempt: unit.attempt,
     };
-    Some(AffectedChild { id: child.id.clone(), parent, version: Some(child.version.clone()) })
+    let has_retry = facts.step(key).is_some_and(|step| step.retry.is_some());
+    Some(AffectedChild { id: child.id.clone(), parent, has_retry, version: Some(child.version.clone()) })
 }

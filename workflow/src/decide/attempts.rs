@@ -116,7 +116,9 @@ impl Walk<'_> {
     /// Marks a child's error as retryable if its step has `retry`, unless its input violated the contract (L8).
     fn with_child_retry(&self, error: &TaskError, unit: &Unit, retry: Option<&Retry>) -> TaskError {
         let is_child = matches!(unit.work, Some(Work::Child(_)));
-        let again = is_child && retry.is_some() && error.code != "INPUT_CONTRACT_VIOLATION";
+        // A child that refuses to continue must not be replaced either. The failure of a child has details.
+        let has_refused = error.code == "NOT_REDRIVABLE" && error.details.is_none();
+        let again = is_child && retry.is_some() && !has_refused && error.code != "INPUT_CONTRACT_VIOLATION";
         TaskError { retryable: error.retryable || again, ..error.clone() }
     }
 

@@ -4,7 +4,9 @@
 pub use crate::backtest::backtest;
 pub use crate::case::file::parse_cases;
 pub use crate::case::world::run_case;
-pub use crate::command::child::{ReplaceChild, is_child_of, is_continuation};
+pub use crate::command::child::{
+    ReplaceChild, has_left_work, is_child_of, is_continuation, leaves_work, with_left_work,
+};
 pub use crate::command::delivery_result::end_of_child;
 pub use crate::command::idempotency::NEWEST_RULES;
 pub use crate::command::migrate::Migrate;

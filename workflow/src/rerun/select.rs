@@ -18,7 +18,7 @@ pub(super) fn select<'a>(
     let around = repeated.iter().filter_map(|id| old.step_named(id)).flat_map(|step| with_ancestors(old, step));
     let reopened = around.chain(with_ancestors(new, from)).map(|step| &*step.id).collect();
     let mut selection = Selection { origin, old, repeated, reopened, kept: Vec::new() };
-    selection.visit_steps(selection.steps(ROOT, &old.root))?;
+    selection.visit_steps(ROOT, &old.root)?;
     Ok(selection.kept)
 }
 
@@ -83,8 +83,8 @@ impl<'a> Selection<'a> {
             self.visit_elements(node, children)?;
         } else if node.is_repeat() {
             self.visit_iterations(children)?;
-        } else {
-            self.visit_steps(children)?;
+        } else if let Some(block) = node.step.block() {
+            self.visit_steps(&node.instance(), block)?;
         }
         if self.kept[first..].iter().any(is_work) {
             return Ok(Some(Extent::Partial));
@@ -93,24 +93,22 @@ impl<'a> Selection<'a> {
         Ok(None)
     }
 
-    /// A step that `always` has released runs again, and so does a computation on its output. Neither is a reason to
-    /// repeat the work after it.
-    fn visit_steps(&mut self, steps: Vec<Node<'a>>) -> Result<(), String> {
-        let (mut passed, mut renewed) = (HashSet::new(), HashSet::new());
-        for node in steps {
-            let dependencies: Vec<_> =
-                node.step.depends_on.iter().map(|index| self.old.step(*index).position).collect();
-            if !dependencies.iter().all(|position| passed.contains(position)) {
+    /// A step with `always` runs again, and so does a computation on its output. Neither is a reason to repeat the work
+    /// after it. If the origin is a rerun, it can have such work even if the step failed there or never began.
+    fn visit_steps(&mut self, path: &str, block: &Block) -> Result<(), String> {
+        let (old, mut passed, mut renewed) = (self.old, HashSet::new(), HashSet::new());
+        for step in block.steps.iter().map(|index| old.step(*index)) {
+            let dependencies = || step.depends_on.iter().map(|index| old.step(*index).position);
+            if !dependencies().all(|position| passed.contains(&position)) {
                 continue;
             }
-            let is_stale =
-                matches!(node.step.kind, Kind::Compute(_)) && dependencies.iter().any(|at| renewed.contains(at));
-            if !is_stale && self.visit(&node)? == Some(Extent::Whole) {
-                passed.insert(node.step.position);
-            } else if (is_stale && node.unit.lets_go() || has_always(&node)) && !self.reopened.contains(&*node.step.id)
-            {
-                passed.insert(node.step.position);
-                renewed.insert(node.step.position);
+            let is_stale = matches!(step.kind, Kind::Compute(_)) && dependencies().any(|at| renewed.contains(&at));
+            let node = self.node(key::join(path, &step.id), step).filter(|_| !is_stale);
+            if node.map_or(Ok(None), |node| self.visit(&node))? == Some(Extent::Whole) {
+                passed.insert(step.position);
+            } else if (is_stale || has_always(step)) && !self.reopened.contains(&*step.id) {
+                passed.insert(step.position);
+                renewed.insert(step.position);
             }
         }
         Ok(())
@@ -165,7 +163,11 @@ impl<'a> Selection<'a> {
     /// below `top`.
     fn is_intact(&self, node: &Node<'a>, top: &str) -> bool {
         let is_released = |undo: &Undo| undo.outcome == Some(UndoOutcome::Done) && key::is_under(&undo.closing, top);
-        let was_released = || has_always(node) && self.origin.undos.get(&node.key).is_some_and(is_released);
+        let was_released = || {
+            node.unit.status == Status::Succeeded
+                && has_always(node.step)
+                && self.origin.undos.get(&node.key).is_some_and(is_released)
+        };
         self.origin.head.undo_total == 0
             || (!self.is_compensated(node) || was_released())
                 && self.children(node).iter().all(|child| self.is_abandoned(child) || self.is_intact(child, top))
@@ -209,8 +211,8 @@ impl<'a> Selection<'a> {
     }
 }
 
-fn has_always(node: &Node<'_>) -> bool {
-    node.unit.status == Status::Succeeded && node.step.compensate.as_ref().is_some_and(|undo| undo.always)
+fn has_always(step: &Step) -> bool {
+    step.compensate.as_ref().is_some_and(|undo| undo.always)
 }
 
 /// False for a unit that the new run can decide again at no cost.

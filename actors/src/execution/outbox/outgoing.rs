@@ -7,7 +7,7 @@ use orbit_wire::engine::{
 };
 use workflow::command::undeliverable;
 use workflow::event::{Parent, TaskError};
-use workflow::internal::working::{Event, Recorded, Run, RunState, end_of_child};
+use workflow::internal::working::{Event, Recorded, Run, RunState, end_of_child, leaves_work};
 use workflow::key::{self, Key};
 use workflow::state::{RunStatus, Status, Unit, Work};
 use workflow::value::{Payload, Value};
@@ -74,7 +74,7 @@ pub(crate) fn result(run: &Run) -> Option<Message> {
 /// An answer without a result, for the attempt that has started a child.
 pub(crate) fn answer_to(parent: &Parent) -> Answer {
     let Parent { run, attempt, created_at_ms, .. } = *parent;
-    Answer { run, step: parent.step.to_string(), attempt, result: None, created_at_ms: Some(created_at_ms) }
+    Answer { run, step: parent.step.to_string(), attempt, created_at_ms: Some(created_at_ms), ..Answer::default() }
 }
 
 pub(crate) fn with_result(answer: Answer, result: Result<Payload, TaskError>) -> Answer {
@@ -98,7 +98,7 @@ pub(crate) fn fit_format(message: &mut Message, current: u32) {
             (start.priority, start.fairness_key, start.traceparent) = (None, None, None);
         }
         Some(Body::Signal(signal)) => (signal.created_at_ms, signal.idempotency_key) = (None, None),
-        Some(Body::Answer(answer)) => answer.created_at_ms = None,
+        Some(Body::Answer(answer)) => (answer.created_at_ms, answer.leaves_work) = (None, false),
         _ => {}
     }
 }
@@ -116,7 +116,7 @@ fn delivery(id: &str, state: &RunState, step: &str, attempt: u32) -> Option<(Str
             if !is_id(&to) {
                 // The target id is invalid, so the sending execution addresses the failure to itself.
                 let result = Err(undeliverable(Code::NotFound.as_str(), &to, NO_SUCH_EXECUTION));
-                let answer = Answer { run: head.run, step, attempt, result: None, created_at_ms };
+                let answer = Answer { run: head.run, step, attempt, created_at_ms, ..Answer::default() };
                 return Some((id.to_owned(), Body::Answer(with_result(answer, result))));
             }
             let (name, run) = (target.name.clone(), head.run);
@@ -183,5 +183,6 @@ fn end(run: &Run) -> Option<(String, Body)> {
         return Some((schedule.clone(), Body::ScheduleReport(report)));
     }
     let (parent, result) = end_of_child(run)?;
-    Some((parent.execution_id.clone(), Body::Answer(with_result(answer_to(&parent), result))))
+    let answer = Answer { leaves_work: result.is_err() && leaves_work(run), ..answer_to(&parent) };
+    Some((parent.execution_id, Body::Answer(with_result(answer, result))))
 }

@@ -1,22 +1,23 @@
 //! Finds the finished work that a redrive or rerun would repeat, in an execution and its children.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
 use orbit_raft::internal::block_in_place;
 use orbit_wire::api as pb;
-use orbit_wire::engine::RunRecord;
+use orbit_wire::engine::{RunRecord, Successor};
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, timeout_at};
 use workflow::internal::working::{AffectedChild, AffectedWork, Migrate, Recovery, Run, is_child_of};
+use workflow::key::{Key, ROOT};
 use workflow::state::RunStatus;
 
 use super::{prepare_copy, target_definition, with_copy};
 use crate::api::Redrive;
 use crate::context::Context;
 use crate::error::{Code, Error, Result};
-use crate::execution::child::continuation;
+use crate::execution::child::Continuation;
 use crate::execution::request::redrive_command;
 use crate::format;
 use crate::routing::{LocalReplica, Router, ShardRead};
@@ -24,6 +25,8 @@ use crate::storage::read::not_found;
 
 /// Maximum children that are read for one report.
 const CHILDREN_MAX: usize = 1_000;
+/// Maximum other executions of a rerun chain that are read for one report.
+const OTHERS_MAX: usize = 10;
 const CONCURRENT_READS: usize = 8;
 /// Maximum time for one report, so that a shard without a leader does not hold up a redrive.
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -46,57 +49,102 @@ pub(crate) struct Repeats {
     workflow: String,
     /// The reason why a child starts again.
     restart: Option<String>,
-    superseded_by: Option<String>,
+    /// The reason why a child neither continues nor starts again.
+    refusal: Option<String>,
+    /// Further warnings, which name no step.
+    notes: Vec<String>,
     /// True if a child had earlier runs, whose work is not listed.
     has_earlier_runs: bool,
-    /// True if a child continues although an end handler has run in it.
-    ran_end_handler: bool,
     units: Vec<String>,
     units_omitted: u64,
     children: Vec<AffectedChild>,
+    /// The units that a rerun has taken over from its origin.
+    pub(crate) inherited: BTreeSet<Key>,
 }
 
 impl Repeats {
     pub(super) fn new(run: &Run, AffectedWork { repeated, mut children }: AffectedWork) -> Self {
         // One more than is read shows that the report is incomplete.
         children.truncate(CHILDREN_MAX + 1);
+        let inherited =
+            run.state().units.iter().filter(|(_, unit)| unit.idempotency_key.is_some() && unit.work.is_none());
         Self {
             workflow: run.definition().name.clone(),
             units: repeated.iter().take(LISTED_MAX).map(ToString::to_string).collect(),
             units_omitted: repeated.len().saturating_sub(LISTED_MAX) as u64,
             children,
+            inherited: inherited.map(|(key, _)| key.clone()).collect(),
             ..Self::default()
         }
+    }
+
+    /// Like [`new`](Self::new), for a run whose other results are kept.
+    pub(super) fn keeping(run: &Run, affected: AffectedWork) -> Self {
+        let (id, state, mut found) = (run.execution_id(), run.state(), Self::new(run, affected));
+        if matches!(state.head.status, RunStatus::Running | RunStatus::Completed) {
+            return found;
+        }
+        let (of_events, of_ends): (Vec<_>, Vec<_>) =
+            state.handlers.iter().map(|(name, _)| name).partition(|name| name.contains('@'));
+        let has_work =
+            |path: &str| state.units.under(path).any(|(_, unit)| unit.idempotency_key.is_some() && unit.happened());
+        if of_ends.iter().any(|name| has_work(name)) && has_work(ROOT) {
+            found.notes.push(format!(
+                "the results of {id} are kept even if its end handlers have undone them; those handlers can run again"
+            ));
+        }
+        let stopped = of_events.iter().filter(|name| state.closing(name).is_some_and(|it| it.reason.is_bad())).count();
+        if stopped > 0 {
+            found.notes.push(format!("{stopped} of the event handlers of {id} did not finish, and will not continue"));
+        }
+        found
     }
 
     fn of_child(context: &Context, run: &Run, record: &RunRecord, child: &AffectedChild) -> Result<Self> {
         if !is_child_of(run.state(), &child.parent) {
             return Err(not_found(&child.id, None));
         }
-        let (head, now_ms) = (&run.state().head, context.group.now_ms());
-        let continued = match &child.version {
-            None => Err("its step makes a new request".to_owned()),
-            _ if context.formats.current() < format::SAFE_RECOVERY => Err("the cluster format is below 5".to_owned()),
-            _ if record.successor.is_some() || head.status == RunStatus::Completed => Ok(AffectedWork::default()),
-            Some(version) => continuation(context, run, version, child.parent.attempt + 1)?.affected_work(run, now_ms),
+        let continuation = match &child.version {
+            None => Continuation::Restart("its step starts from scratch or has another input".to_owned()),
+            _ if context.formats.current() < format::SAFE_RECOVERY => {
+                Continuation::Restart("the cluster format is below 5".to_owned())
+            }
+            Some(version) => Continuation::of(context, run, record.successor.as_ref(), version)?,
         };
-        let restart = continued.as_ref().err().cloned();
-        Ok(Self {
-            superseded_by: record.successor.as_ref().map(|next| next.execution_id.clone()),
-            has_earlier_runs: restart.is_some() && head.run > 1,
-            ran_end_handler: restart.is_none()
-                && head.status != RunStatus::Completed
-                && run.state().handlers.iter().any(|(name, _)| !name.contains('@')),
-            restart,
-            ..Self::new(run, continued.unwrap_or_else(|_| AffectedWork::of_restart(&run.facts(now_ms))))
+        let (id, all) = (&child.id, AffectedWork::of_restart(&run.facts(context.group.now_ms())));
+        Ok(match continuation {
+            Continuation::Output(_) => Self::default(),
+            Continuation::Refusal(reason) => Self { refusal: Some(reason), ..Self::new(run, AffectedWork::default()) },
+            Continuation::Restart(reason) => {
+                let note = |next: &Successor| {
+                    format!("child {id} is superseded by {}, whose work runs again", next.execution_id)
+                };
+                let (notes, has_earlier_runs) = (record.successor.iter().map(note).collect(), run.state().head.run > 1);
+                Self { restart: Some(reason), notes, has_earlier_runs, ..Self::new(run, all) }
+            }
+            Continuation::Redrive(_, affected) => {
+                let mut found = Self::keeping(run, affected);
+                if child.has_retry && !all.is_empty() {
+                    found.notes.push(format!("if child {id} fails again, `retry` repeats its work in a new child"));
+                }
+                found
+            }
         })
     }
 }
 
 #[derive(Serialize, Deserialize)]
 pub(super) enum FindRepeats {
-    Redrive { request: Redrive, definition_hash: Option<String> },
+    Redrive {
+        request: Redrive,
+        definition_hash: Option<String>,
+    },
     Child(AffectedChild),
+    /// All work of another execution of a rerun chain, but for these units. With `None`, but for its inherited ones.
+    Other {
+        id: String,
+        except: Option<BTreeSet<Key>>,
+    },
 }
 
 impl ShardRead for FindRepeats {
@@ -111,15 +159,22 @@ impl ShardRead for FindRepeats {
             }
             Self::Redrive { request, .. } => (&request.execution_id, None),
             Self::Child(child) => (&child.id, None),
+            Self::Other { id, .. } => (id, None),
         };
         let find = |run: Run, record: &RunRecord| match self {
             Self::Child(child) => Repeats::of_child(context, &run, record, child),
+            Self::Other { except, .. } => {
+                let units = run.state().units.under(ROOT);
+                let units = units
+                    .filter(|(key, unit)| except.as_ref().map_or(unit.work.is_some(), |keys| !keys.contains(*key)));
+                Ok(Repeats::new(&run, AffectedWork::of_units(&run.facts(replica.now_ms()), units.map(|(key, _)| key))))
+            }
             Self::Redrive { request, .. } => {
                 let definition = target.unwrap_or_else(|| Arc::clone(run.definition()));
                 let recovery = Some(Recovery::Redrive(redrive_command(request)?));
                 let affected =
                     Migrate { definition, drop_compensations: true, recovery }.affected_work(&run, replica.now_ms());
-                Ok(Repeats::new(&run, affected.map_err(|reason| Error::new(Code::NotRedrivable, reason))?))
+                Ok(Repeats::keeping(&run, affected.map_err(|reason| Error::new(Code::NotRedrivable, reason))?))
             }
         };
         prepare_copy(replica, id).await?;
@@ -129,26 +184,25 @@ impl ShardRead for FindRepeats {
 
 impl RecoveryReport {
     fn add(&mut self, id: &str, found: Repeats, may_read: bool) {
-        let Repeats { restart, superseded_by, has_earlier_runs, mut units, units_omitted, .. } = found;
-        if let Some(next) = superseded_by {
-            let result = if restart.is_some() { "a new child repeats that work" } else { "resolve its step instead" };
-            self.warnings.push(format!("child {id} is superseded by {next}; {result}"));
-        } else if found.ran_end_handler {
-            self.warnings.push(format!("child {id} keeps its results, even if its end handlers have undone that work"));
-        }
+        let Repeats { restart, refusal, notes, has_earlier_runs, mut units, units_omitted, .. } = found;
+        self.warnings.extend(refusal.map(|reason| match may_read {
+            true => format!("child {id} cannot continue, because {reason}"),
+            false => format!("child {id} cannot continue, so its step fails again"),
+        }));
         let count = units.len() as u64 + units_omitted;
         if count == 0 && !has_earlier_runs {
-            return;
+            return self.warnings.extend(notes);
         }
         units.retain(|_| may_read);
         let mut work: Vec<_> = units.iter().take(NAMED_MAX).map(|key| format!("`{key}`")).collect();
         let unnamed = count - work.len() as u64;
         work.extend((unnamed > 0).then(|| format!("{unnamed} {}", if may_read { "more" } else { "of its units" })));
-        work.extend(has_earlier_runs.then(|| "its earlier runs".to_owned()));
+        work.extend(has_earlier_runs.then(|| "all steps of its earlier runs".to_owned()));
         let reason = restart.filter(|_| may_read).map(|reason| format!("; this child starts again, because {reason}"));
         let (work, reason) = (work.join(", "), reason.unwrap_or_default());
         self.warnings
             .push(format!("work of {id} that was not undone runs again with new idempotency keys: {work}{reason}"));
+        self.warnings.extend(notes);
         self.repeats.push(pb::RepeatedWork {
             execution_id: id.to_owned(),
             units_omitted: count - units.len() as u64,
@@ -187,6 +241,32 @@ impl Router {
             Err(error) => report.add_unknown(id, &format!("it could not be checked ({})", error.code)),
         }
         report
+    }
+
+    /// Adds the work of other executions of a rerun chain, given oldest first. `except` has the units that are kept or
+    /// accounted for; see [`FindRepeats::Other`].
+    pub(crate) async fn report_others(
+        self: &Arc<Self>,
+        report: &mut RecoveryReport,
+        ids: &[String],
+        mut except: Option<BTreeSet<Key>>,
+        may_read: &(impl Fn(&str) -> bool + Sync),
+    ) {
+        for id in ids.iter().rev().take(OTHERS_MAX) {
+            let Ok(mut found) =
+                self.shard(id).read(FindRepeats::Other { id: id.clone(), except: except.clone() }).await
+            else {
+                report.add_unknown(id, "it could not be checked");
+                continue;
+            };
+            except.iter_mut().for_each(|keys| keys.append(&mut found.inherited));
+            let RecoveryReport { warnings, repeats } = self.report_repeats(id, found, may_read).await;
+            report.warnings.extend(warnings);
+            report.repeats.extend(repeats);
+        }
+        if ids.len() > OTHERS_MAX {
+            report.add_unknown(&ids[0], "not all of its reruns were checked");
+        }
     }
 
     /// Follows the children of `root`, breadth first.

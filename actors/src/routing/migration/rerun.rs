@@ -1,11 +1,15 @@
 //! Collects the parts of a finished execution that its rerun keeps.
 
 use orbit_raft::internal::block_in_place;
+use orbit_raft::state_store::read::Reader;
 use orbit_wire::engine::RunRecord;
 use serde::{Deserialize, Serialize};
 use workflow::command::Start;
+use workflow::event::Parent;
 use workflow::internal::plan_rerun;
 use workflow::internal::working::{AffectedWork, Recorded, Run, StartRun};
+use workflow::key::{self, COMPENSATE};
+use workflow::state::Work;
 use workflow::value::Payload;
 
 use super::repeats::Repeats;
@@ -15,6 +19,7 @@ use crate::failure::check_trial_start;
 use crate::format;
 use crate::routing::{LocalReplica, ShardRead};
 use crate::storage::read::history::WireEvent;
+use crate::storage::run_snapshot::RunSnapshot;
 
 #[derive(Serialize, Deserialize)]
 pub(crate) struct PlanRerun {
@@ -46,7 +51,7 @@ pub(crate) struct RerunContext {
     pub(crate) traceparent: Option<String>,
     pub(crate) schedule_id: Option<String>,
     pub(crate) scheduled_at_ms: Option<u64>,
-    pub(crate) parent_id: Option<String>,
+    pub(crate) parent: Option<Parent>,
     /// The id of a step whose kept work can be compensated.
     pub(crate) compensable_step: Option<String>,
     pub(crate) repeats: Repeats,
@@ -77,9 +82,12 @@ impl ShardRead for PlanRerun {
                 traceparent: head.traceparent.clone(),
                 schedule_id: head.schedule_id.clone(),
                 scheduled_at_ms: head.scheduled_at_ms,
-                parent_id: head.parent.as_ref().map(|parent| parent.execution_id.clone()),
+                parent: head.parent.clone(),
                 compensable_step: plan.compensable_step,
-                repeats: Repeats::new(&run, AffectedWork::of_units(&run.facts(replica.now_ms()), &plan.repeated_units)),
+                repeats: Repeats::keeping(
+                    &run,
+                    AffectedWork::of_units(&run.facts(replica.now_ms()), &plan.repeated_units),
+                ),
             };
             let events = plan.events.into_iter().map(|event| WireEvent(Recorded { seq: 1, timestamp_ms: 0, event }));
             Ok(RerunSource {
@@ -96,5 +104,51 @@ impl ShardRead for PlanRerun {
         prepare_copy(replica, &self.id).await?;
         let read = || block_in_place(|| with_copy(&replica.local.context, &self.id, plan));
         replica.router.budgets.reads.for_evaluation(read).await
+    }
+}
+
+/// Reads what has become of a child in its parent.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct ReadParentUnit(pub(crate) Parent);
+
+#[derive(Serialize, Deserialize)]
+pub(crate) struct ParentUnit {
+    /// The unit's last child.
+    pub(crate) child_id: Option<String>,
+    /// True if the unit took effect or may have.
+    pub(crate) happened: bool,
+    /// True if the compensation of the unit, or of a block around it, has begun.
+    pub(crate) is_compensated: bool,
+    /// The execution that supersedes the parent.
+    pub(crate) superseded_by: Option<String>,
+    pub(crate) grandparent: Option<Parent>,
+}
+
+impl ShardRead for ReadParentUnit {
+    const NAME: &'static str = "execution.parent_unit";
+    /// `None` if the parent's run no longer exists.
+    type Output = Option<ParentUnit>;
+
+    async fn run(&self, replica: &LocalReplica) -> Result<Self::Output> {
+        let Parent { execution_id, created_at_ms, run, step, .. } = &self.0;
+        let read = |reader: &Reader<'_>| {
+            let parent = match RunSnapshot::open(reader, execution_id, Some(*run)) {
+                Ok(parent) if parent.head().first_created_at_ms == *created_at_ms => parent,
+                Err(error) if error.code != Code::NotFound => return Err(error),
+                _ => return Ok(None),
+            };
+            let (unit, mut is_compensated) = (parent.unit(step)?.unwrap_or_default(), false);
+            for at in key::chain(step) {
+                is_compensated |= parent.unit(&format!("{COMPENSATE}{at}"))?.is_some();
+            }
+            Ok(Some(ParentUnit {
+                happened: unit.happened(),
+                child_id: if let Some(Work::Child(child)) = unit.work { Some(child.id) } else { None },
+                is_compensated,
+                superseded_by: parent.record().successor.as_ref().map(|next| next.execution_id.clone()),
+                grandparent: parent.head().parent.clone(),
+            }))
+        };
+        replica.read_current_rows(read).await
     }
 }

@@ -83,7 +83,7 @@
       </div>
       {#if data.warned}
         <Banner tone="warning">
-          <p>Finished work runs again in {executionCount(data.warned)}.</p>
+          <p>There are warnings about {executionCount(data.warned)}.</p>
           {#each data.warnings ?? [] as text, index (index)}<p><Message {text} /></p>{/each}
         </Banner>
       {/if}

@@ -45,8 +45,8 @@ export const REMEDIES: Record<string, Remedy | undefined> = {
     others: ["delete"],
   },
   uncertain_effects: {
-    advice: "Some work may have taken effect, and was not undone. Check it outside Orbit, then delete the execution.",
-    others: ["delete"],
+    advice: "Some work may have taken effect, and was not undone. Check it in the system that the step calls.",
+    others: [],
   },
   failed: {
     advice: "Fix the cause, then redrive to continue from the failed step. Compensated executions cannot be redriven.",

@@ -283,7 +283,7 @@ pub(crate) fn print(output: &mut Output, state: &Batch) {
     }
     state.warnings.iter().for_each(|warning| output.note(format_args!("warning: {warning}")));
     if state.warned > state.warnings.len() as u64 {
-        output.note(format_args!("warning: {} executions repeat finished work in all", state.warned));
+        output.note(format_args!("warning: {} executions have warnings in all", state.warned));
     }
     let more = failed.saturating_sub(errors.len().min(SHOWN) as u64);
     if more > 0 {

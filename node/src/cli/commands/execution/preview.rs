@@ -19,6 +19,7 @@ const TRUNCATED: &str = "does more than a preview can follow";
 struct Preview {
     effects: Vec<Finding>,
     truncated: bool,
+    superseded_by: Option<String>,
 }
 
 impl Preview {
@@ -83,7 +84,13 @@ pub(super) async fn matching(
     let mut progress = Progress::new();
     for id in matches.execution_ids.iter().take(SAMPLE_MAX) {
         let (groups, findings) = match fetch(client, id, action).await {
-            Ok(response) => (&mut report.effects, response.read::<Preview>()?.findings()),
+            Ok(response) => match response.read::<Preview>()? {
+                Preview { superseded_by: Some(_), .. } => {
+                    let message = "NOT_REDRIVABLE: a batch skips a superseded execution".to_owned();
+                    (&mut report.refusals, vec![Finding { kind: None, step: None, message }])
+                }
+                preview => (&mut report.effects, preview.findings()),
+            },
             Err(error) if concerns_one_execution(&error) => {
                 // Take the execution id out of the message, so that executions with the same reason form one group.
                 let message = error.to_string().replacen(&format!(" {id} "), " ID ", 1);

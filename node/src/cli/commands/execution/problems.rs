@@ -32,7 +32,7 @@ const REMEDIES: [(&str, &str); 10] = [
     ("long_pause", "run `orbit resume ID` or `orbit resume --filter problem=long_pause`"),
     ("refused_migration", "deploy a version that fits, then run `orbit migrate ID --to VERSION`"),
     ("compensation_failed", "`orbit show ID` lists the steps that were not undone"),
-    ("uncertain_effects", "check these steps in the systems that they call, then run `orbit delete ID`"),
+    ("uncertain_effects", "check these steps in the systems that they call; a redrive keeps their idempotency keys"),
     ("failed", "fix the cause, then run `orbit redrive ID` or `orbit redrive --filter problem=failed,error_code=CODE`"),
 ];
 

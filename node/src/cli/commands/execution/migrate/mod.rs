@@ -120,6 +120,13 @@ impl Migrate {
                 output.line(format_args!("  {label}: {message}"));
             }
         }
+        if self.update_queued_tasks && obstacles.is_empty() && !self.dry_run {
+            output.line(format_args!("Its queued tasks now follow {to}; `orbit show {id}` has the result."));
+        } else if !self.update_queued_tasks
+            && obstacles.iter().chain(warnings).any(|it| it.message.contains("` is open"))
+        {
+            output.note("tip: with --update-queued-tasks, a task that no worker has received takes the change");
+        }
     }
 
     /// Checks the matching executions, asks for confirmation and runs the batch.

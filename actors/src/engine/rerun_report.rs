@@ -1,0 +1,69 @@
+//! Compares a planned rerun with the other executions that share its work: earlier reruns, children and ancestors.
+
+use workflow::internal::working::Event;
+
+use super::EngineCore;
+use super::rerun_chain::RerunChain;
+use crate::error::{Code, Error, Result};
+use crate::format;
+use crate::routing::migration::{ReadParentUnit, RecoveryReport, RerunContext};
+
+impl EngineCore {
+    pub(super) async fn rerun_report(
+        &self,
+        chain: &RerunChain,
+        context: &mut RerunContext,
+        kept: &[Event],
+        may_read: &(impl Fn(&str) -> bool + Sync),
+    ) -> Result<RecoveryReport> {
+        let (router, mut found) = (self.router()?, std::mem::take(&mut context.repeats));
+        let kept: Vec<_> =
+            kept.iter().filter(|event| matches!(event, Event::StepScheduled(_))).filter_map(Event::step).collect();
+        let of_ancestors = self.check_ancestors(&chain.owner, context, !kept.is_empty()).await?;
+        let mut except = std::mem::take(&mut found.inherited);
+        except.extend(kept.into_iter().cloned());
+        let mut report = router.report_repeats(&chain.owner, found, may_read).await;
+        router.report_others(&mut report, &chain.others, Some(except), may_read).await;
+        report.warnings.extend(of_ancestors);
+        Ok(report)
+    }
+
+    /// The work of a child that has succeeded belongs to its ancestors. Refuses a rerun that could undo such work, or
+    /// that keeps what they have undone. Returns warnings.
+    async fn check_ancestors(&self, id: &str, context: &RerunContext, keeps_work: bool) -> Result<Vec<String>> {
+        let (mut child, mut next, mut warnings) = (id.to_owned(), context.parent.clone(), Vec::new());
+        warnings.extend(next.iter().map(|parent| {
+            format!(
+                "a rerun has no parent: `execution.parent_id` is null, and {} does not get its result",
+                parent.execution_id
+            )
+        }));
+        // Older nodes lack the read.
+        next.take_if(|_| self.shard(id).is_ok_and(|shard| shard.require_format(format::SAFE_RECOVERY).is_err()));
+        // The loop ends, because the id of a parent is shorter than that of its child.
+        while let Some(link) = next {
+            let parent = link.execution_id.clone();
+            let Some(unit) = self.shard(&parent)?.read(ReadParentUnit(link)).await? else { break };
+            let replacement = unit.child_id.filter(|last| *last != child);
+            let refusal = match &context.compensable_step {
+                _ if replacement.is_some() => None,
+                _ if unit.is_compensated && keeps_work => Some(format!("{parent} has compensated the work of {id}")),
+                Some(step) if unit.happened => {
+                    Some(format!("{parent} relies on `{step}`, which a rerun of {id} could undo"))
+                }
+                _ => None,
+            };
+            if let Some(reason) = refusal {
+                return Err(Error::new(
+                    Code::InvalidRequest,
+                    format!("{reason}; rerun {parent}, or rerun from an earlier step"),
+                ));
+            }
+            for (old, new) in [(&child, replacement), (&parent, unit.superseded_by)] {
+                warnings.extend(new.map(|new| format!("{old} is superseded by {new}, whose work runs again")));
+            }
+            (child, next) = (parent, unit.grandparent);
+        }
+        Ok(warnings)
+    }
+}
