@@ -215,7 +215,8 @@ fn incomplete_history_is_untested() {
 fn early_retry_of_a_revised_call_is_repeated() {
     let (mut run, fixed) = (TestRun::start(ORDER), definition(&edited(ORDER, " * 100", "")));
     let redrive = Some(Redrive { steps: Some(vec!["charge".into()]), action: RedriveAction::Retry, output: None });
-    run.fail("charge", "BUSY").handle(Migrate { definition: fixed, drop_compensations: false, redrive });
+    let recovery = redrive.map(crate::working::Recovery::Redrive);
+    run.fail("charge", "BUSY").handle(Migrate { definition: fixed, drop_compensations: false, recovery });
     assert_eq!(lines(&run, ORDER), ["would now run `charge` with a different input | amount: 5 → 500"]);
 }
 
@@ -225,7 +226,8 @@ fn migrated_run_supplies_the_result_of_its_revised_call() {
     let fixed = edited(&broken, " * 100", "");
     let mut run = TestRun::start(&broken);
     let redrive = Some(Redrive { steps: None, action: RedriveAction::Retry, output: None });
-    run.fail("charge", "LIMIT").handle(Migrate { definition: definition(&fixed), drop_compensations: false, redrive });
+    let recovery = redrive.map(crate::working::Recovery::Redrive);
+    run.fail("charge", "LIMIT").handle(Migrate { definition: definition(&fixed), drop_compensations: false, recovery });
     run.succeed("charge", "1").fire("nap").succeed("ship", "2");
     assert_eq!(lines(&run, &fixed), [CHEAPER]);
     let result = "would now return a different result | parcel: 2 → 1";
