@@ -71,8 +71,10 @@ pub mod named {
     pub const MEMBER_ID_REUSED: &str = "member-id-reused";
     /// A retiring replica is deleted while it is still a member of its group.
     pub const REPLICA_DELETED_EARLY: &str = "replica-deleted-early";
+    /// A workflow limit treats the request that arrives last as that of the newest execution.
+    pub const ORDER_BY_ARRIVAL: &str = "order-by-arrival";
     /// All names.
-    pub const ALL: [&str; 11] = [
+    pub const ALL: [&str; 12] = [
         RECEIVER_IGNORES_EPOCH,
         SENDER_IGNORES_EPOCH,
         SCHEDULE_FIRING_LOST,
@@ -84,6 +86,7 @@ pub mod named {
         HANDLER_KEY_BY_POSITION,
         MEMBER_ID_REUSED,
         REPLICA_DELETED_EARLY,
+        ORDER_BY_ARRIVAL,
     ];
 
     /// Returns true if this build has failpoints and `ORBIT_PLANT` selects this one.

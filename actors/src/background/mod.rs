@@ -5,6 +5,7 @@
 //! - `batch_runner`: runs batch operations; `batch_action`: applies one to a chunk of executions
 //! - `scheduler`: fires due schedules
 //! - `permit_owner`: grants the permits of limits; `claim_reviewer`: applies new limits to existing work
+//! - `permit_barrier`: waits for the permit requests that are under way
 //! - `registration_pruner`: deletes the registrations of ended worker sessions
 //! - `stall_detector`: finds due work that does not happen
 //! - `trace_exporter`: derives spans from the log
@@ -24,6 +25,7 @@ mod batch_runner;
 mod claim_reviewer;
 mod outbox_lanes;
 mod outbox_sender;
+mod permit_barrier;
 mod permit_owner;
 mod registration_pruner;
 mod retention;
@@ -38,7 +40,7 @@ pub(crate) fn spawn_for_replica(router: &Arc<Router>, shard: &Arc<Shard>, settin
         tokio::spawn(outbox_sender::run(Arc::clone(router), Arc::clone(shard))),
         tokio::spawn(batch_runner::run(Arc::clone(router), Arc::clone(shard), settings.batch_rate)),
         tokio::spawn(scheduler::run(Arc::clone(router), Arc::clone(shard))),
-        tokio::spawn(permit_owner::run(Arc::clone(shard))),
+        tokio::spawn(permit_owner::run(Arc::clone(router), Arc::clone(shard))),
         tokio::spawn(claim_reviewer::run(Arc::clone(shard))),
         tokio::spawn(stall_detector::run(Arc::clone(shard))),
     ];

@@ -4,10 +4,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::permit_barrier::Barrier;
 use crate::context::PermitRequests;
 use crate::error::{Code, Result};
 use crate::failure::not_leader;
 use crate::permits::{self, Ledger, LedgerCommit, Outcome, Progress};
+use crate::routing::Router;
 use crate::shard::Shard;
 
 /// Maximum sleep, so that the loop notices a jump of the clock.
@@ -15,23 +17,28 @@ const SLEEP_MAX: Duration = Duration::from_secs(30);
 const RETRY_DELAY: Duration = Duration::from_millis(200);
 
 /// Runs whenever this node leads the shard. The engine aborts this task at shutdown.
-pub(super) async fn run(shard: Arc<Shard>) {
-    shard.while_leader(|| serve(&shard)).await;
+pub(super) async fn run(router: Arc<Router>, shard: Arc<Shard>) {
+    let work = || async {
+        let barrier = Barrier::default();
+        tokio::join!(serve(&shard, &barrier), barrier.run(&router, &shard.context));
+    };
+    shard.while_leader(work).await;
 }
 
-async fn serve(shard: &Shard) {
+async fn serve(shard: &Shard, barrier: &Barrier) {
     let (context, mut progress) = (&shard.context, Progress::default());
     loop {
         let wait = Duration::from_millis(progress.due_ms.saturating_sub(context.group.now_ms()));
         tokio::select! {
             biased;
             () = context.limits.requested.notified() => {}
+            () = barrier.passed.notified() => {}
             () = context.definitions.limits_changed(progress.revision) => {}
             () = tokio::time::sleep(wait.min(SLEEP_MAX)) => {}
         }
         context.until_writable().await;
         let batches = context.limits.take();
-        let committed = commit(shard, &batches, progress).await;
+        let committed = commit(shard, barrier, &batches, progress).await;
         for batch in batches {
             let _ = batch.reply.send(committed.clone().map(drop));
         }
@@ -45,7 +52,7 @@ async fn serve(shard: &Shard) {
     }
 }
 
-async fn commit(shard: &Shard, batches: &[PermitRequests], progress: Progress) -> Result<Progress> {
+async fn commit(shard: &Shard, barrier: &Barrier, batches: &[PermitRequests], progress: Progress) -> Result<Progress> {
     let context = &shard.context;
     let messages = batches.iter().flat_map(|batch| &batch.messages);
     let revisions = messages.filter_map(|(_, message)| permits::revision_of(message));
@@ -53,14 +60,18 @@ async fn commit(shard: &Shard, batches: &[PermitRequests], progress: Progress) -
     let catalog = context.definitions.limits_since(revision).await?;
     let decide = || {
         context.group.read(|reader| {
-            let mut ledger = Ledger::open(reader, &catalog, context.group.now_ms(), progress)?;
+            let mut ledger =
+                Ledger::open(reader, &catalog, context.formats.current(), context.group.now_ms(), progress)?;
             for PermitRequests { source, messages, .. } in batches {
                 messages.iter().try_for_each(|(number, message)| ledger.receive(*source, *number, message))?;
             }
+            ledger.pass_barrier(barrier.take_ordered())?;
             ledger.finish()
         })
     };
-    let LedgerCommit { part, progress, outcomes } = context.budgets.reads.for_execution(decide).await?;
+    let LedgerCommit { part, progress, outcomes, unordered } = context.budgets.reads.for_execution(decide).await?;
+    // The barrier overlaps with the commit, because it depends only on what the senders have committed.
+    barrier.request(unordered);
     if let Some(part) = part {
         let applied = shard.propose_and_wake(vec![part]).await;
         if crate::failure::of_commit("", applied).is_some() {

@@ -1,7 +1,11 @@
 //! The holders and waiters of one limit key during one commit of its owner.
+//!
+//! Requests from different shards arrive in any order. A new execution therefore waits until a barrier has shown that
+//! no older request is under way. Only then is it granted a permit, skipped, or allowed to cancel another.
 
 use std::collections::BTreeMap;
 
+use bytes::Bytes;
 use orbit_raft::Write;
 use orbit_raft::failpoint::named as failpoints;
 use orbit_raft::state_store::read::Reader;
@@ -13,6 +17,7 @@ use orbit_wire::engine::{
 use super::bucket::Bucket;
 use crate::error::Result;
 use crate::failure::of_storage;
+use crate::format;
 use crate::limit::{Catalog, Limit, address};
 use crate::storage::permits::{self, Role};
 use crate::storage::table::{self, delete, put};
@@ -21,6 +26,14 @@ use crate::storage::table::{self, delete, put};
 const GRANT_INTERVAL_MS: u64 = 20;
 /// Idle keys are deleted at multiples of this time, so that they share commits.
 const CLEANUP_INTERVAL_MS: u64 = 1_000;
+/// A key that waits for a barrier is opened at this interval, so that a new leader finds it.
+const BARRIER_RECHECK_MS: u64 = 1_000;
+/// Maximum undecided waiters per key. Beyond it, the oldest stop waiting for the barrier.
+const UNDECIDED_MAX: usize = 1_000;
+/// Additional waiters that are read to find the first among executions of the same millisecond.
+const TIES_MAX: u64 = 16;
+/// Maximum additional waiters that are read to find the oldest, because the queue is sorted by priority.
+const VICTIMS_MAX: u64 = 1_000;
 
 /// The outcome of a request, for metrics.
 #[derive(Clone, Copy, Debug)]
@@ -48,8 +61,6 @@ pub(super) struct OpenKey<'a> {
     pub(super) stored: Option<LimitKeyState>,
     pub(super) state: LimitKeyState,
     edits: BTreeMap<Vec<u8>, Edit>,
-    /// The tickets of the new requests that may each cancel an older execution.
-    replacing: Vec<u64>,
     pub(super) responses: Vec<(Message, Outcome)>,
 }
 
@@ -69,15 +80,23 @@ impl<'a> OpenKey<'a> {
             stored,
             state,
             edits: BTreeMap::new(),
-            replacing: Vec::new(),
             responses: Vec::new(),
         })
     }
 
-    pub(super) fn handle(&mut self, request: &PermitRequest) -> Result<()> {
-        let row = PermitRow { claimant: request.claimant.clone(), ticket: request.ticket, ..PermitRow::default() };
+    pub(super) fn handle(&mut self, request: &PermitRequest, cluster_format: u32) -> Result<()> {
+        let mut row = PermitRow { claimant: request.claimant.clone(), ticket: request.ticket, ..PermitRow::default() };
         if request.key_error.is_some() {
             self.state.key_error.clone_from(&request.key_error);
+        }
+        if request.action() == PermitAction::Acquire
+            && self.limit.is_some_and(|limit| limit.record.workflow.is_some())
+            && cluster_format >= format::CREATION_ORDER
+            && !failpoints::is_active(failpoints::ORDER_BY_ARRIVAL)
+        {
+            self.state.arrivals += 1;
+            row.arrival = self.state.arrivals;
+            self.state.newest_ms = self.state.newest_ms.max(since_ms(&row));
         }
         match request.action() {
             PermitAction::Acquire | PermitAction::Enqueue | PermitAction::AcquireNested => {
@@ -93,6 +112,8 @@ impl<'a> OpenKey<'a> {
             PermitAction::Release => {
                 if self.remove(Role::Holder, &row)?.is_none() {
                     self.remove(Role::Waiter, &row)?;
+                    let released = position(&row);
+                    self.state.undecided.retain(|position| *position != released);
                 }
             }
             PermitAction::Unspecified => return Err(of_storage("unsupported permit request")),
@@ -102,24 +123,37 @@ impl<'a> OpenKey<'a> {
 
     fn acquire(&mut self, row: PermitRow, action: PermitAction) -> Result<()> {
         self.bucket.iter().for_each(|bucket| bucket.arrive(&mut self.state));
-        let refusal = match (action, self.limit.map(|limit| limit.record.when_full())) {
-            (PermitAction::AcquireNested, _) if self.free_permits() <= self.state.waiting => {
-                Some(format!("{} is full and an ancestor holds a permit, so waiting could deadlock", self.name()))
-            }
-            (PermitAction::Acquire, Some(WhenFull::Skip)) if self.grantable() <= self.state.waiting => {
-                Some(format!("skipped because {} is full", self.name()))
-            }
-            (PermitAction::Acquire, Some(WhenFull::CancelRunning)) if self.concurrency > 0 => {
-                self.replacing.push(row.ticket);
-                None
-            }
-            _ => None,
-        };
-        match refusal {
-            Some(_) => self.respond(&row, refusal),
-            None => self.insert(Role::Waiter, row)?,
+        if action == PermitAction::AcquireNested && self.free_permits() <= self.queued() {
+            let reason = format!("{} is full and an ancestor holds a permit, so waiting could deadlock", self.name());
+            self.respond(&row, Some(reason));
+            return Ok(());
         }
-        Ok(())
+        if action == PermitAction::Acquire && matches!(self.policy(), WhenFull::Skip | WhenFull::CancelRunning) {
+            self.state.undecided.push(position(&row).into());
+        }
+        self.insert(Role::Waiter, row)
+    }
+
+    fn policy(&self) -> WhenFull {
+        self.limit.map_or(WhenFull::Queue, |limit| limit.record.when_full())
+    }
+
+    /// Number of waiters, without the undecided ones.
+    fn queued(&self) -> u64 {
+        self.state.waiting.saturating_sub(self.state.undecided.len() as u64)
+    }
+
+    /// True if the request of an execution that is older than some waiter may still be under way.
+    pub(super) fn needs_barrier(&self) -> bool {
+        self.limit.is_some() && self.state.waiting > 0 && self.state.ordered_until_ms < self.state.newest_ms
+    }
+
+    pub(super) fn order_until(&mut self, time_ms: u64) {
+        self.state.ordered_until_ms = self.state.ordered_until_ms.max(time_ms);
+    }
+
+    fn is_ordered(&self, since_ms: u64) -> bool {
+        !self.needs_barrier() || since_ms <= self.state.ordered_until_ms
     }
 
     fn name(&self) -> String {
@@ -141,15 +175,25 @@ impl<'a> OpenKey<'a> {
 
     /// Grants up to `grants_max` permits, and sets the time at which the key must be opened again.
     pub(super) fn settle(&mut self, grants_max: u64) -> Result<()> {
-        self.cancel_replaced()?;
-        for waiter in self.first(Role::Waiter, self.grantable().min(grants_max))? {
+        self.apply_policy()?;
+        let count = self.grantable().min(grants_max);
+        let ties = if count > 0 && self.state.arrivals > 0 { TIES_MAX } else { 0 };
+        let mut waiters = self.first(Role::Waiter, count + ties)?;
+        if let Some(first) = waiters.first() {
+            self.state.queue_start = position(first).into();
+        }
+        waiters.sort_by_key(|row| (row.claimant.as_ref().map(|own| own.priority), since_ms(row), row.arrival));
+        waiters.truncate(count as usize);
+        waiters.retain(|row| self.is_ordered(since_ms(row)));
+        let is_blocked = count > 0 && waiters.is_empty() && self.needs_barrier();
+        for waiter in waiters {
             self.remove(Role::Waiter, &waiter)?;
-            self.state.queue_start = position(&waiter).into();
             let holder = PermitRow { granted_at_ms: self.now_ms, reserves_token: self.bucket.is_some(), ..waiter };
             self.respond(&holder, None);
             self.insert(Role::Holder, holder)?;
         }
-        self.state.due_ms = self.due_ms();
+        let recheck_ms = self.needs_barrier().then_some(self.now_ms + BARRIER_RECHECK_MS);
+        self.state.due_ms = self.due_ms().filter(|_| !is_blocked).into_iter().chain(recheck_ms).min();
         Ok(())
     }
 
@@ -166,19 +210,52 @@ impl<'a> OpenKey<'a> {
         Some(next_ms.max(self.now_ms + GRANT_INTERVAL_MS))
     }
 
-    /// Cancels one execution for each new request that does not fit: the oldest holders, then the oldest waiters.
-    fn cancel_replaced(&mut self) -> Result<()> {
-        let Some(&newest) = self.replacing.last() else { return Ok(()) };
-        let wanted = (self.state.held + self.state.waiting).saturating_sub(self.state.cancelled);
-        let mut excess = wanted.saturating_sub(self.concurrency).min(self.replacing.len() as u64);
-        for role in [Role::Holder, Role::Waiter] {
-            for row in self.first(role, self.state.cancelled + excess + 1)? {
-                if excess > 0 && !row.is_cancelled && row.ticket != newest {
-                    excess -= 1;
-                    self.respond(&row, Some(format!("replaced by a newer execution under {}", self.name())));
-                    self.insert(role, PermitRow { is_cancelled: true, ..row })?;
+    /// Applies `when_full` to the undecided waiters whose place in the order is known, oldest first.
+    fn apply_policy(&mut self) -> Result<()> {
+        let mut positions = std::mem::take(&mut self.state.undecided);
+        if !failpoints::is_active(failpoints::ORDER_BY_ARRIVAL) {
+            positions.sort_by_key(|position| permits::since_ms(position));
+        }
+        if let Some(surplus) = positions.iter().rev().nth(UNDECIDED_MAX).filter(|_| self.needs_barrier()) {
+            self.order_until(permits::since_ms(surplus));
+        }
+        (positions, self.state.undecided) =
+            positions.into_iter().partition(|at| self.is_ordered(permits::since_ms(at)));
+        match self.policy() {
+            WhenFull::Skip => {
+                let excess = self.queued().saturating_sub(self.grantable());
+                for position in positions.iter().rev().take(excess as usize) {
+                    if let Some(row) = self.replace(Role::Waiter, position, None)? {
+                        self.respond(&row, Some(format!("skipped because {} is full", self.name())));
+                    }
                 }
+                Ok(())
             }
+            WhenFull::CancelRunning if self.concurrency > 0 => self.cancel_oldest(&positions),
+            _ => Ok(()),
+        }
+    }
+
+    /// Cancels the oldest execution for each new waiter that does not fit. That may be the new waiter itself.
+    fn cancel_oldest(&mut self, new: &[Bytes]) -> Result<()> {
+        let wanted = (self.state.held + self.queued()).saturating_sub(self.state.cancelled);
+        let excess = wanted.saturating_sub(self.concurrency).min(new.len() as u64);
+        if excess == 0 {
+            return Ok(());
+        }
+        let (mut rows, unsorted) = (Vec::new(), self.state.undecided.len() as u64 + self.concurrency.min(VICTIMS_MAX));
+        for (role, further) in [(Role::Holder, TIES_MAX), (Role::Waiter, unsorted)] {
+            let first = self.first(role, self.state.cancelled + excess + further)?;
+            rows.extend(first.into_iter().filter(|row| !row.is_cancelled).map(|row| (role, row)));
+        }
+        let is_by_age = !failpoints::is_active(failpoints::ORDER_BY_ARRIVAL);
+        let ranks: BTreeMap<&[u8], usize> = new.iter().map(|position| &position[..]).zip(0..).collect();
+        rows.sort_by_cached_key(|(_, row)| {
+            (is_by_age.then(|| since_ms(row)), row.arrival, ranks.get(&position(row)[..]).copied())
+        });
+        for (role, row) in rows.into_iter().take(excess as usize) {
+            self.respond(&row, Some(format!("replaced by a newer execution under {}", self.name())));
+            self.insert(role, PermitRow { is_cancelled: true, ..row })?;
         }
         Ok(())
     }
@@ -279,4 +356,8 @@ impl<'a> OpenKey<'a> {
 
 fn position(row: &PermitRow) -> Vec<u8> {
     row.claimant.as_ref().map(|claimant| permits::position(claimant, row.ticket)).unwrap_or_default()
+}
+
+fn since_ms(row: &PermitRow) -> u64 {
+    row.claimant.as_ref().map_or(0, |claimant| claimant.since_ms)
 }

@@ -35,6 +35,9 @@ pub(crate) struct Progress {
     pub(crate) revision: u64,
 }
 
+/// The creation time of the newest waiter, by limit id and key.
+pub(crate) type NewestWaiters = BTreeMap<(u64, String), u64>;
+
 pub(crate) struct LedgerCommit {
     /// `None` if nothing has changed.
     pub(crate) part: Option<Part>,
@@ -42,11 +45,15 @@ pub(crate) struct LedgerCommit {
     pub(crate) progress: Progress,
     /// The limit name and outcome of each response.
     pub(crate) outcomes: Vec<(String, Outcome)>,
+    /// The keys that need a barrier.
+    pub(crate) unordered: NewestWaiters,
 }
 
 pub(crate) struct Ledger<'a> {
     reader: &'a Reader<'a>,
     catalog: &'a Catalog,
+    /// The cluster format.
+    format: u32,
     now_ms: u64,
     stored: Option<PermitOwnerState>,
     progress: Progress,
@@ -62,12 +69,18 @@ impl<'a> Ledger<'a> {
         Ok(table::get::<PermitOwnerState>(reader, "permits", &permits::owner_key())?.unwrap_or_default().revision)
     }
 
-    pub(crate) fn open(reader: &'a Reader<'a>, catalog: &'a Catalog, now_ms: u64, progress: Progress) -> Result<Self> {
+    pub(crate) fn open(
+        reader: &'a Reader<'a>,
+        catalog: &'a Catalog,
+        format: u32,
+        now_ms: u64,
+        progress: Progress,
+    ) -> Result<Self> {
         let stored: Option<PermitOwnerState> = table::get(reader, "permits", &permits::owner_key())?;
         let commits = stored.unwrap_or_default().commits;
         let progress = if progress.commits == commits { progress } else { Progress { commits, ..Progress::default() } };
         let (keys, totals, watermarks) = Default::default();
-        Ok(Self { reader, catalog, now_ms, stored, progress, keys, totals, watermarks })
+        Ok(Self { reader, catalog, format, now_ms, stored, progress, keys, totals, watermarks })
     }
 
     /// Handles a message, unless it is a duplicate.
@@ -86,7 +99,16 @@ impl<'a> Ledger<'a> {
     }
 
     pub(crate) fn handle(&mut self, request: &PermitRequest) -> Result<()> {
-        self.key(request.key.clone().unwrap_or_default())?.handle(request)
+        let format = self.format;
+        self.key(request.key.clone().unwrap_or_default())?.handle(request, format)
+    }
+
+    /// Records that these keys have received the requests of all older executions.
+    pub(crate) fn pass_barrier(&mut self, ordered: NewestWaiters) -> Result<()> {
+        for ((limit_id, key), newest_ms) in ordered {
+            self.key(LimitKey { limit_id, key })?.order_until(newest_ms);
+        }
+        Ok(())
     }
 
     fn key(&mut self, key: LimitKey) -> Result<&mut OpenKey<'a>> {
@@ -159,9 +181,11 @@ impl<'a> Ledger<'a> {
         self.open_due_keys()?;
         self.open_changed_keys()?;
         let (mut writes, mut outcomes, mut grants) = (Vec::new(), Vec::new(), 0);
-        for ((limit_id, _), mut key) in std::mem::take(&mut self.keys) {
+        let mut unordered = NewestWaiters::new();
+        for ((limit_id, name), mut key) in std::mem::take(&mut self.keys) {
             key.settle(GRANTS_MAX.saturating_sub(grants).max(1))?;
             key.add_writes(&mut writes);
+            unordered.extend(key.needs_barrier().then_some(((limit_id, name), key.state.newest_ms)));
             grants += key.responses.len() as u64;
             outcomes.extend(key.responses.iter().filter_map(|(_, outcome)| Some((key.limit?.name.clone(), *outcome))));
             self.progress.due_ms = self.progress.due_ms.min(key.state.due_ms.unwrap_or(u64::MAX));
@@ -184,6 +208,6 @@ impl<'a> Ledger<'a> {
             writes.push(table::put(permits::owner_key(), table::encode(&state)));
             part_if(PartKind::Limit, permits::owner_key(), self.stored.as_ref().map(table::encode), writes)
         });
-        Ok(LedgerCommit { part, progress: self.progress, outcomes })
+        Ok(LedgerCommit { part, progress: self.progress, outcomes, unordered })
     }
 }

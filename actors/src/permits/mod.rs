@@ -18,7 +18,7 @@ use orbit_wire::engine::message::Body;
 
 pub(crate) use claim::{Requests, Work, request};
 pub(crate) use key::Outcome;
-pub(crate) use ledger::{Ledger, LedgerCommit, Progress};
+pub(crate) use ledger::{Ledger, LedgerCommit, NewestWaiters, Progress};
 
 /// The sender's revision of the limits, if this is a message of the permit protocol.
 pub(crate) fn revision_of(message: &Message) -> Option<u64> {

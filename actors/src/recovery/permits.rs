@@ -12,6 +12,7 @@ use orbit_wire::engine::{Claim, LimitRecord, LimitRevision, PermitAction, Permit
 use super::{Replica, commit};
 use crate::error::Result;
 use crate::failure::of_storage;
+use crate::format;
 use crate::id::{ShardId, shard_of};
 use crate::limit::Catalog;
 use crate::permits::{Ledger, Progress, request, revision_of};
@@ -114,7 +115,7 @@ async fn rebuild(owner: &GroupHandle, catalog: &Catalog, mut requests: Vec<Permi
     });
     for chunk in requests.chunks(REQUESTS_PER_COMMIT) {
         let decided = owner.read(|reader| {
-            let mut ledger = Ledger::open(reader, catalog, owner.now_ms(), Progress::default())?;
+            let mut ledger = Ledger::open(reader, catalog, format::LIMITS, owner.now_ms(), Progress::default())?;
             chunk.iter().try_for_each(|request| ledger.handle(request))?;
             ledger.finish()
         })?;

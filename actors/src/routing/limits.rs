@@ -1,5 +1,5 @@
 //! Reads the usage of limits from the shards that own their keys. The cost of a read does not grow with the number of
-//! keys or waiters.
+//! keys or waiters. Also reads the requests that are on their way to those shards.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,11 +13,12 @@ use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 
 use super::list::merge_first;
-use super::{LocalReplica, ReadRegistry, Router, ScatterRead, ShardRead};
+use super::{LocalReplica, ReadRegistry, Router, ScatterRead, ShardClient, ShardRead};
 use crate::error::{Code, Result};
 use crate::id::ShardId;
 use crate::limit::{Limit, address};
-use crate::storage::read::limits::{add_usage, key_usage, sample_keys, with_capacity};
+use crate::storage::read::limits::{add_usage, key_usage, last_request, sample_keys, with_capacity};
+use crate::storage::table::MessageNumber;
 use crate::wire_format::{Proto, protobuf};
 
 /// Maximum wait for a shard, so that one without a leader does not hide the others.
@@ -35,6 +36,7 @@ const WAITS_MAX: usize = 50;
 
 pub(crate) fn register(reads: &mut ReadRegistry) {
     reads.add::<ReadKey>();
+    reads.add::<ReadLastRequests>();
     reads.add_scatter::<ReadUsage>();
 }
 
@@ -124,6 +126,32 @@ impl Router {
     }
 }
 
+impl ShardClient {
+    /// For each address and its watermark, the number of the last later request for a permit in this shard's outbox.
+    pub(crate) async fn last_permit_requests(
+        &self,
+        received: Vec<(String, Option<MessageNumber>)>,
+    ) -> Result<Vec<Option<MessageNumber>>> {
+        self.read(ReadLastRequests { received }).await
+    }
+}
+
+#[derive(Serialize, Deserialize)]
+struct ReadLastRequests {
+    received: Vec<(String, Option<MessageNumber>)>,
+}
+
+impl ShardRead for ReadLastRequests {
+    const NAME: &'static str = "limits.last_requests";
+    type Output = Vec<Option<MessageNumber>>;
+
+    async fn run(&self, replica: &LocalReplica) -> Result<Self::Output> {
+        let (group, received) = (replica.up_to_date().await?, self.received.iter());
+        let read = || group.read(|reader| received.map(|(to, after)| last_request(reader, to, *after)).collect());
+        replica.router.budgets.reads.for_execution(read).await
+    }
+}
+
 fn listed_per_key(keys: usize) -> u64 {
     if keys == 1 { LISTED_OF_ONE_KEY_MAX } else { LISTED_MAX }
 }
@@ -210,6 +238,8 @@ mod tests {
     #[test]
     fn wire_form_is_stable() {
         assert_wire_form::<ReadKey>("limits.key", r#"{"key":"0x","listed":1}"#, r#""0x""#);
+        let numbers = "[null,[0,0,0,0,0,0,0,1,0,0,0,2]]";
+        assert_wire_form::<ReadLastRequests>("limits.last_requests", r#"{"received":[["a",null]]}"#, numbers);
         assert_eq!(ReadUsage::NAME, "limits.usage");
         assert_round_trip::<ReadUsage>(r#"{"limit_ids":[1],"keys_of":1}"#);
         assert_round_trip::<<ReadUsage as ScatterRead>::Output>(

@@ -70,6 +70,11 @@ pub(crate) fn position(claimant: &Claimant, ticket: u64) -> Vec<u8> {
     [&priority[..], &claimant.since_ms.to_be_bytes(), &claimant.seq.to_be_bytes(), &ticket.to_be_bytes()].concat()
 }
 
+/// Decodes the time of a [`position`].
+pub(crate) fn since_ms(position: &[u8]) -> u64 {
+    position.get(1..).and_then(<[u8]>::first_chunk).map_or(0, |time| u64::from_be_bytes(*time))
+}
+
 pub(crate) fn permit_key(role: Role, key: &LimitKey, position: &[u8]) -> Vec<u8> {
     let position = if role == Role::Holder { position.get(1..).unwrap_or_default() } else { position };
     // The cast is lossless: keys have at most `KEY_BYTES_MAX` bytes.

@@ -9,7 +9,7 @@ use orbit_wire::api::LimitSettings;
 use super::Setup;
 use crate::support::{deploy, end, events, start};
 
-fn mutex(workflow: &str, when_full: &str) -> LimitSettings {
+pub(super) fn mutex(workflow: &str, when_full: &str) -> LimitSettings {
     let (workflow, when_full) = (Some(workflow.into()), Some(when_full.into()));
     LimitSettings { workflow, when_full, concurrency: Some(1), ..Default::default() }
 }

@@ -86,6 +86,11 @@ fn check_state(reader: &Reader<'_>, key: &LimitKey, state: &LimitKeyState) -> Re
     {
         return Ok(differs("no row in the due index", "a row for the key's due time"));
     }
+    for position in &state.undecided {
+        if !exists(reader, &permits::permit_key(Role::Waiter, key, position))? {
+            return Ok(differs("an undecided request without a waiter", "a waiter"));
+        }
+    }
     let mut counted = LimitKeyState::default();
     for role in [Role::Holder, Role::Waiter] {
         visit(reader, &permits::permits_from(role, key, &[]), |row: PermitRow| {

@@ -1,16 +1,19 @@
 //! Reads the usage of the limit keys that a shard owns, and the permits that its executions wait for.
 
 use std::collections::BTreeMap;
+use std::ops::ControlFlow;
 
 use orbit_raft::state_store::read::Reader;
 use orbit_wire::api as pb;
-use orbit_wire::engine::{Claim, LimitKey, LimitKeyState, LimitTotals, PermitRow};
+use orbit_wire::engine::message::Body;
+use orbit_wire::engine::{Claim, LimitKey, LimitKeyState, LimitTotals, Message, PermitAction, PermitRow};
 
 use crate::error::Result;
 use crate::failure::of_storage;
 use crate::limit::settings::rate_text;
 use crate::limit::{INVALID_KEY, Limit};
 use crate::storage::permits::{self, Role};
+use crate::storage::table::MessageNumber;
 use crate::storage::{UnitRef, claims, table};
 
 /// Maximum keys with waiters that a shard adds to its sample. Each takes a seek.
@@ -21,6 +24,26 @@ const WAITING_KEYS_MAX: usize = 100;
 pub(crate) fn waiting_claim(reader: &Reader<'_>, id: &str, run: u32, unit: &str) -> Result<Option<Claim>> {
     let claim = claims::read(reader, &UnitRef { execution_id: id.into(), run, unit: unit.into() })?;
     Ok(claim.filter(|claim| claims::awaited(claim).is_some()))
+}
+
+/// The number of the last message in the outbox that asks `address` for a permit, if it is later than `after`.
+pub(crate) fn last_request(
+    reader: &Reader<'_>,
+    address: &str,
+    after: Option<MessageNumber>,
+) -> Result<Option<MessageNumber>> {
+    let (mut range, mut last) = (table::outbox_of(table::slot(address)), None);
+    range.from.extend(after.unwrap_or_default().into_iter().chain([0]));
+    let scanned = reader.scan(&range, |key, row| {
+        if let Ok(Message { to, body: Some(Body::PermitRequest(request)), .. }) = table::decode("messages", row)
+            && to == address
+            && request.action() == PermitAction::Acquire
+        {
+            last = table::outbox_parts(key).map(|(_, number)| number);
+        }
+        ControlFlow::Continue(())
+    });
+    scanned.map(|()| last).map_err(of_storage)
 }
 
 pub(crate) fn key_state(reader: &Reader<'_>, key: &LimitKey) -> Result<Option<LimitKeyState>> {

@@ -1,0 +1,115 @@
+//! Workflow limits follow the order of creation, although requests reach the owners of their keys in another order.
+
+use std::time::Duration;
+
+use orbit_wire::api::{LimitSettings, SetLimitRequest};
+use tokio::time::sleep;
+
+use super::workflows::mutex;
+use crate::support::nodes::{Cluster, leads};
+use crate::support::{Node, begin, deploy, end, events, eventually, settings, start};
+
+const KEYS: usize = 30;
+const WAITS: &str = "{name: sync, version: 1.0.0, steps: [{id: a, sleep: 1d}]}";
+
+/// Starts `old-N` and then `new-N` for each key, while nodes 1 and 2 cannot exchange messages.
+async fn start_pairs(when_full: &str, format: u32) -> Cluster {
+    let mut settings = settings(6);
+    settings.knows.format = format;
+    let cluster = Cluster::start(3, settings).await;
+    eventually("balanced leaders", async || (1..=3).all(|n| leads(cluster.node(n)) >= 2).then_some(())).await;
+    let node = cluster.node(3);
+    deploy(node, WAITS).await;
+    let settings = Some(LimitSettings { key: Some("input.key".into()), ..mutex("sync", when_full) });
+    node.set_limit(&SetLimitRequest { name: "mutex".into(), settings, ..Default::default() }).await.unwrap();
+    cluster.wires.cut(1, 2);
+    for age in ["old", "new"] {
+        for key in 0..KEYS {
+            begin(node, start("sync", &format!("{age}-{key}"), &format!(r#"{{"key": {key}}}"#))).await;
+        }
+        sleep(Duration::from_millis(200)).await;
+    }
+    cluster
+}
+
+async fn has_started(node: &Node, id: &str) -> bool {
+    events(node, id).await.concat().contains("WorkflowStarted")
+}
+
+#[tokio::test(start_paused = true)]
+async fn cancel_running_keeps_the_newer_execution() {
+    for format in [4, 5] {
+        let cluster = start_pairs("cancel_running", format).await;
+        cluster.wires.heal();
+        for key in 0..KEYS {
+            let (node, old, new) = (cluster.node(3), format!("old-{key}"), format!("new-{key}"));
+            tokio::select! {
+                status = end(node, &old) => assert_eq!(status, "CANCELLED"),
+                status = end(node, &new) => panic!("{new} is {status} in format {format}"),
+            }
+            eventually("the newer start", async || has_started(node, &new).await.then_some(())).await;
+        }
+        cluster.end().await;
+    }
+}
+
+async fn assert_older_runs(when_full: &str) {
+    let cluster = start_pairs(when_full, 5).await;
+    cluster.wires.heal();
+    for key in 0..KEYS {
+        let (node, old, new) = (cluster.node(3), format!("old-{key}"), format!("new-{key}"));
+        let started = async || {
+            assert!(!has_started(node, &new).await, "{new} has overtaken {old}");
+            has_started(node, &old).await.then_some(())
+        };
+        eventually("the older start", started).await;
+        if when_full == "skip" {
+            assert_eq!(end(node, &new).await, "CANCELLED");
+        }
+    }
+    cluster.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn queue_starts_the_older_execution_first() {
+    assert_older_runs("queue").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn skip_keeps_the_older_execution() {
+    assert_older_runs("skip").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn new_leaders_keep_the_order() {
+    let mut cluster = start_pairs("skip", 5).await;
+    let address = cluster.address(1);
+    cluster.stop(1).await;
+    for key in 0..KEYS {
+        assert_eq!(end(cluster.node(3), &format!("new-{key}")).await, "CANCELLED");
+    }
+    cluster.wires.heal();
+    cluster.restart(1, &address).await;
+    cluster.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn lost_shards_do_not_stop_the_keys_of_other_shards() {
+    let mut cluster = Cluster::start_placed(3, settings(6), 1, &[]).await;
+    deploy(cluster.node(1), "{name: sync, version: 1.0.0, steps: [{id: a, compute: '1'}]}").await;
+    let settings = Some(LimitSettings { key: Some("execution.id".into()), ..mutex("sync", "queue") });
+    cluster.node(1).set_limit(&SetLimitRequest { name: "mutex".into(), settings, ..Default::default() }).await.unwrap();
+    let address = cluster.address(3);
+    cluster.stop(3).await;
+    for seconds in [45, 5] {
+        let node = cluster.node(1);
+        let completes = async |id: String| {
+            node.start(start("sync", &id, "{}")).await.is_ok()
+                && node.wait(&id, Duration::from_secs(seconds)).await.unwrap().summary.status == "COMPLETED"
+        };
+        let ids = (0..KEYS).map(|key| format!("{seconds}-{key}"));
+        assert!(futures::future::join_all(ids.map(completes)).await.contains(&true), "none within {seconds} s");
+    }
+    cluster.restart(3, &address).await;
+    cluster.end().await;
+}
