@@ -1,6 +1,7 @@
 //! Webhooks on several nodes, after crashes and at expiry. The gateway's tests cover signatures and expressions.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures::future::join_all;
 use orbit_actors::error::{Code, Result};
@@ -10,7 +11,9 @@ use orbit_wire::engine::WebhookRecord;
 
 use crate::check::{put, rows};
 use crate::support::nodes::Cluster;
-use crate::support::{Node, begin, close, deploy, events, eventually, json, open, open_with_state, settings, start};
+use crate::support::{
+    Node, begin, close, deploy, end, events, eventually, is_paused, json, open, open_with_state, settings, start,
+};
 
 const DELIVERIES: u8 = 24;
 const DAY_MS: i64 = 86_400_000;
@@ -162,6 +165,69 @@ async fn webhooks_need_format_4_and_are_limited_in_number() {
             set(&node, &format!("w{n}"), "secret").await.unwrap();
         }
         assert_eq!(set(&node, "last", "secret").await.unwrap_err().code, code);
+        close(node).await;
+    }
+}
+
+const PAYMENT: &str =
+    "{name: pay, version: 1.0.0, signals: {paid: {type: integer}}, steps: [{id: a, await: {signal: paid, key: k}}]}";
+
+async fn set_payment_webhook(node: &Node, key: &str, ttl_ms: Option<u64>) {
+    let (workflow, signal, key) = ("pay".into(), Some("paid".into()), Some(format!("'{key}'")));
+    let settings = Some(WebhookSettings { workflow, signal, key, ttl_ms, ..Default::default() });
+    let record = WebhookRecord { settings, secret: "secret".into(), ..Default::default() };
+    node.change_webhook("pay", |_, _| Result::<_>::Ok(Some(record.clone()))).await.unwrap();
+}
+
+async fn await_signal_state(node: &Node, key: &str, state: &str) {
+    let request = ListKeyedSignalsRequest { workflow: "pay".into(), key: Some(key.into()), ..Default::default() };
+    eventually(state, async || node.keyed_signals(&request).await.ok()?.signals.pop().filter(|one| one.state == state))
+        .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn rejected_signal_is_delivered_once_when_it_is_resent_to_any_node() {
+    let cluster = Cluster::start(3, settings(3)).await;
+    let node = cluster.node(1);
+    deploy(node, PAYMENT).await;
+    begin(node, start("pay", "strict", "{}")).await;
+    deploy(node, &PAYMENT.replace("1.0.0", "2.0.0").replace("integer", "boolean")).await;
+    set_payment_webhook(node, "k", None).await;
+    for n in [1, 1, 2, 3] {
+        assert_eq!(deliver(cluster.node(n), "pay", "true").await, "signalled");
+        await_signal_state(node, "k", "rejected").await;
+    }
+    node.cancel("strict", "", false).await.unwrap();
+    begin(node, start("pay", "fixed", "{}")).await;
+    let outcomes = join_all((0..9).map(|n| deliver(cluster.node(1 + n % 3), "pay", "true"))).await;
+    assert_eq!(outcomes.iter().filter(|outcome| *outcome == "signalled").count(), 1);
+    assert_eq!(end(node, "fixed").await, "COMPLETED");
+    await_signal_state(node, "k", "delivered").await;
+    assert_eq!(deliver(node, "pay", "true").await, "duplicate");
+    assert!(node.check_cluster(None).await.unwrap().shards.iter().all(|shard| shard.findings.is_empty()));
+    cluster.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn expired_signal_is_delivered_once_when_it_is_resent_despite_a_short_retention_or_a_corrected_key() {
+    for first_key in ["k", "wrong"] {
+        let (home, mut settings) = (tempfile::tempdir().unwrap(), settings(2));
+        settings.retention = Duration::from_secs(60);
+        let node = open(home.path(), settings).await;
+        deploy(&node, PAYMENT).await;
+        set_payment_webhook(&node, first_key, Some(1_000)).await;
+        assert_eq!(deliver(&node, "pay", "1").await, "signalled");
+        await_signal_state(&node, first_key, "expired").await;
+        tokio::time::sleep(Duration::from_secs(if is_paused() { 120 } else { 0 })).await;
+        set_payment_webhook(&node, "k", None).await;
+        begin(&node, start("pay", "late", "{}")).await;
+        assert_eq!(deliver(&node, "pay", "1").await, "signalled");
+        assert_eq!(end(&node, "late").await, "COMPLETED");
+        for key in ["k", "wrong"] {
+            set_payment_webhook(&node, key, None).await;
+            assert_eq!(deliver(&node, "pay", "1").await, "duplicate");
+        }
+        assert!(node.check_cluster(None).await.unwrap().shards.iter().all(|shard| shard.findings.is_empty()));
         close(node).await;
     }
 }

@@ -28,6 +28,8 @@ pub(crate) struct KeyedSignal {
     pub(crate) payload: Payload,
     pub(crate) dedup_id: Option<String>,
     pub(crate) ttl_ms: u64,
+    /// True if it replaces a rejected or expired signal with the same `dedup_id`.
+    pub(crate) is_resendable: bool,
 }
 
 /// The subscription that a unit must have.

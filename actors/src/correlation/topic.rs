@@ -26,6 +26,7 @@ use crate::storage::expiry::{self, Subject};
 use crate::storage::payloads::digest;
 use crate::storage::row_is;
 use crate::storage::table::{self, MessageNumber};
+use crate::storage::webhooks::RECEIPT_RETENTION_MS;
 
 /// Maximum undelivered signals per topic.
 const QUEUE_MAX: usize = 1_000;
@@ -87,10 +88,12 @@ impl<'a> Topic<'a> {
 
     /// Queues a signal, unless it is a duplicate.
     pub(crate) fn send(&mut self, signal: &KeyedSignal) -> Result<SignalByKeyResponse> {
-        let KeyedSignal { workflow, name, key, payload, dedup_id, ttl_ms } = signal.clone();
+        let KeyedSignal { workflow, name, key, payload, dedup_id, ttl_ms, is_resendable } = signal.clone();
         let id = dedup_id.as_ref().map_or_else(|| self.random.sixteen_bytes(), |id| correlation::signal_id(&name, id));
         let payload_sha256 = Bytes::copy_from_slice(&digest(&payload));
-        if let Some(row) = self.guard(Kind::Signal.key(&[&self.id, &id]))? {
+        if let Some(row) = self.guard(Kind::Signal.key(&[&self.id, &id]))?
+            && !(is_resendable && self.discard_if_dropped(&id)?)
+        {
             let first: KeyedSignalRecord = decode(&row)?;
             if first.payload_sha256 != payload_sha256 {
                 let message = "this signal, key and dedup_id were sent with another payload; choose another dedup_id";
@@ -111,6 +114,7 @@ impl<'a> Topic<'a> {
             dedup_id,
             payload_sha256,
             received_at_ms: self.now_ms,
+            is_resendable,
             expires_at_ms: self.now_ms.saturating_add(ttl_ms),
             state: KeyedSignalState::Queued.into(),
             ..KeyedSignalRecord::default()
@@ -122,6 +126,18 @@ impl<'a> Topic<'a> {
         self.writes.push(expiry::hint(record.expires_at_ms, &subject, self.now_ms));
         self.offer_next()?;
         self.record(&id).map(view::response)
+    }
+
+    /// Makes way for another signal with this id, if the stored one was rejected or has expired. Returns true if so.
+    fn discard_if_dropped(&mut self, id: &[u8]) -> Result<bool> {
+        // Retention may not have noticed the expiry yet.
+        self.expire(id, u64::MAX)?;
+        let record = self.record(id)?;
+        let is_dropped = matches!(record.state(), KeyedSignalState::Rejected | KeyedSignalState::Expired);
+        if is_dropped {
+            self.rows.insert(correlation::undelivered_key(&self.id, id, &record), None);
+        }
+        Ok(is_dropped)
     }
 
     /// Handles the messages of one shard, except duplicates.
@@ -247,6 +263,7 @@ impl<'a> Topic<'a> {
             }
             self.dequeue(index, KeyedSignalState::Expired, record.clone());
         }
+        let retention_ms = if record.is_resendable { retention_ms.max(RECEIPT_RETENTION_MS) } else { retention_ms };
         let delete_at_ms = record.expires_at_ms.saturating_add(retention_ms);
         if self.now_ms < delete_at_ms {
             return Ok(Some(delete_at_ms));

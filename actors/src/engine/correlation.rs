@@ -29,8 +29,18 @@ const LIMIT_MAX: u32 = 1_000;
 impl EngineCore {
     /// Commits a signal for the wait that has its key, or will have it.
     pub async fn signal_by_key(&self, request: &pb::SignalByKeyRequest) -> Result<pb::SignalByKeyResponse> {
-        let (router, signal) =
-            (self.router()?, parse_within_budget(request.payload.len(), || validate(request)).await?);
+        self.send_keyed(parse_within_budget(request.payload.len(), || validate(request)).await?).await
+    }
+
+    /// Like [`Self::signal_by_key`], for a sender that cannot choose a new `dedup_id` after a rejection or expiry.
+    pub(super) async fn resendable_signal(&self, request: &pb::SignalByKeyRequest) -> Result<pb::SignalByKeyResponse> {
+        let signal = parse_within_budget(request.payload.len(), || validate(request)).await?;
+        let is_resendable = self.router()?.formats.current() >= format::RESENT_SIGNALS;
+        self.send_keyed(KeyedSignal { is_resendable, ..signal }).await
+    }
+
+    async fn send_keyed(&self, signal: KeyedSignal) -> Result<pb::SignalByKeyResponse> {
+        let router = self.router()?;
         let address = correlation::address(&correlation::topic_of(&signal.workflow, &signal.key));
         let shard = router.shard(&address);
         shard.require_format(format::CALLBACKS)?;
@@ -69,7 +79,7 @@ fn validate(request: &pb::SignalByKeyRequest) -> Result<KeyedSignal> {
     let text = std::str::from_utf8(&payload).map_err(|_| invalid("the payload is not UTF-8"))?;
     let payload = Payload::parse(if text.is_empty() { "{}" } else { text });
     let payload = payload.map_err(|error| invalid(format!("the payload is not valid JSON: {error}")))?;
-    Ok(KeyedSignal { workflow, name, key, payload, dedup_id, ttl_ms })
+    Ok(KeyedSignal { workflow, name, key, payload, dedup_id, ttl_ms, is_resendable: false })
 }
 
 /// Checks that some version of the workflow awaits the signal by key, and accepts its payload.

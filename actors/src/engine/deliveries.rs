@@ -5,18 +5,21 @@
 //! ```
 //!
 //! The start or signal is idempotent by itself, which covers concurrent repetitions and a crash between the commits.
-//! The receipt covers repetitions after the execution is deleted or the webhook is changed.
+//! The receipt covers repetitions after the execution is deleted or the webhook is changed. It does not stop the
+//! repetition of a keyed signal that was rejected or has expired, because that signal had no effect.
 
 use std::sync::Arc;
 
 use orbit_wire::api::{SignalByKeyRequest, WebhookDelivery};
+use orbit_wire::engine::KeyedSignalState;
 use workflow::value::Payload;
 
 use super::EngineCore;
 use crate::api::{SendSignal, StartExecution};
 use crate::error::{Code, Error, Result};
 use crate::failure::shutting_down;
-use crate::storage::{read, webhooks};
+use crate::format;
+use crate::storage::{correlation, read, webhooks};
 use crate::webhook::Webhook;
 use crate::webhook::mapping::{Effect, WebhookRequest};
 
@@ -120,14 +123,18 @@ impl EngineCore {
         let effect_id = webhook.effect_id(&mapped.id);
         delivery.delivery_id = Some(mapped.id);
         let shard = self.shard(&effect_id)?;
-        if let Some(receipt) = shard.receipt(&effect_id).await? {
-            (delivery.execution_id, delivery.key) = (receipt.execution_id, receipt.key);
+        let receipt = shard.receipt(&effect_id).await?;
+        let key = mapped.effect.as_ref().ok().and_then(|effect| effect.key.as_deref());
+        if let Some(receipt) = &receipt
+            && !self.may_resend(webhook, receipt, key).await?
+        {
+            (delivery.execution_id, delivery.key) = (receipt.execution_id.clone(), receipt.key.clone());
             return Ok(Outcome::Repeated);
         }
         let Effect { execution_id, key, payload } = mapped.effect?;
         let is_derived = execution_id.is_none();
         (delivery.execution_id, delivery.key) = (execution_id, key);
-        match self.apply_delivery(webhook, effect_id, payload, delivery).await {
+        let outcome = match self.apply_delivery(webhook, effect_id.clone(), payload, delivery).await {
             // Treat the conflict as a duplicate, because a sender may change the body when it retries.
             Err(Error { code: Code::DedupConflict, .. }) => Ok(Outcome::Existed),
             Err(Error { code: Code::ExecutionExists, .. }) if is_derived => Ok(Outcome::Existed),
@@ -136,7 +143,28 @@ impl EngineCore {
                 Err(error)
             }
             outcome => outcome,
+        }?;
+        if let Some(receipt) = receipt.filter(|old| outcome == Outcome::SignalledByKey || old.key != delivery.key) {
+            shard.write_delivery(webhooks::redirect_part(&effect_id, receipt, delivery)).await?;
         }
+        Ok(outcome)
+    }
+
+    /// True if a receipt is that of a keyed signal which no wait has taken, and which may be sent again with `key`.
+    async fn may_resend(&self, webhook: &Webhook, receipt: &WebhookDelivery, key: Option<&str>) -> Result<bool> {
+        let (router, settings) = (self.router()?, webhook.settings());
+        let (Some(first_key), Some(signal)) = (receipt.key.as_deref(), &settings.signal) else { return Ok(false) };
+        if router.formats.current() < format::RESENT_SIGNALS {
+            return Ok(false);
+        }
+        let id = correlation::signal_id(signal, &webhook.effect_id(receipt.delivery_id()));
+        let record = router.keyed_signal(correlation::topic_of(&settings.workflow, first_key), id).await?;
+        Ok(record.is_some_and(|record| match record.state() {
+            KeyedSignalState::Rejected | KeyedSignalState::Expired => true,
+            // Only the topic's owner can tell whether a wait still gets an overdue signal.
+            KeyedSignalState::Queued => key == Some(first_key) && record.expires_at_ms <= router.now_ms(),
+            _ => false,
+        }))
     }
 
     async fn apply_delivery(
@@ -157,7 +185,7 @@ impl EngineCore {
         if let Some(key) = delivery.key.clone() {
             let payload = payload.as_str().to_owned().into();
             let request = SignalByKeyRequest { workflow, signal, key, payload, dedup_id, ttl_ms };
-            let response = self.signal_by_key(&request).await?;
+            let response = self.resendable_signal(&request).await?;
             delivery.execution_id = response.execution_id;
             return Ok(if response.duplicate { Outcome::Existed } else { Outcome::SignalledByKey });
         }

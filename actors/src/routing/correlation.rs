@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use orbit_wire::api as pb;
+use orbit_wire::engine::KeyedSignalRecord;
 use serde::{Deserialize, Serialize};
 
 use super::list::{first_items, merge_first};
@@ -12,11 +13,12 @@ use super::{LocalReplica, ReadRegistry, Router, ScatterRead, ShardRead};
 use crate::correlation::view;
 use crate::error::Result;
 use crate::id::ShardId;
-use crate::storage::correlation;
+use crate::storage::{correlation, table};
 use crate::wire_format::Proto;
 
 pub(crate) fn register(reads: &mut ReadRegistry) {
     reads.add::<ReadTopic>();
+    reads.add::<ReadSignal>();
     reads.add_scatter::<ListUndelivered>();
 }
 
@@ -31,6 +33,11 @@ impl Router {
         let truncated = parts.iter().map(Vec::len).sum::<usize>() > limit;
         let signals = merge_first(parts, limit, newest_first).into_iter().map(|(_, signal)| signal.0).collect();
         Ok(pb::ListKeyedSignalsResponse { signals, waits: Vec::new(), truncated })
+    }
+
+    /// The record of one signal.
+    pub(crate) async fn keyed_signal(self: &Arc<Self>, topic: Bytes, id: Bytes) -> Result<Option<KeyedSignalRecord>> {
+        Ok(self.shard(&correlation::address(&topic)).read(ReadSignal { topic, id }).await?.map(|record| record.0))
     }
 
     /// The newest signals and the oldest waits of one key.
@@ -54,6 +61,22 @@ impl ShardRead for ReadTopic {
         let mut list = replica.read_current_rows(|reader| view::of_topic(reader, &self.topic)).await?;
         view::truncate(&mut list, self.limit);
         Ok(Proto(list))
+    }
+}
+
+#[derive(Serialize, Deserialize)]
+struct ReadSignal {
+    topic: Bytes,
+    id: Bytes,
+}
+
+impl ShardRead for ReadSignal {
+    const NAME: &'static str = "topics.signal";
+    type Output = Option<Proto<KeyedSignalRecord>>;
+
+    async fn run(&self, replica: &LocalReplica) -> Result<Self::Output> {
+        let key = correlation::Kind::Signal.key(&[&self.topic, &self.id]);
+        Ok(replica.read_current_rows(|reader| table::get(reader, "topics", &key)).await?.map(Proto))
     }
 }
 
@@ -89,6 +112,7 @@ mod tests {
     #[test]
     fn wire_form_is_stable() {
         assert_wire_form::<ReadTopic>("topics.get", r#"{"topic":"0x01","limit":1}"#, r#""0x""#);
+        assert_wire_form::<ReadSignal>("topics.signal", r#"{"topic":"0x01","id":"0x02"}"#, r#""0x""#);
         assert_eq!(ListUndelivered::NAME, "topics.undelivered");
         assert_round_trip::<ListUndelivered>(r#"{"workflow":"w","limit":1}"#);
         assert_round_trip::<<ListUndelivered as ScatterRead>::Output>(r#"[[1,"0x"]]"#);

@@ -52,6 +52,7 @@ pub(crate) fn encode_request(id: &str, request: &Request) -> wire::Ask {
         Request::CreateCompletionToken(token) => What::CreateCompletionToken(token.to_string()),
         Request::Defer(token) => What::Defer(token.to_string()),
         Request::Callback(callback) => encode_callback(callback),
+        Request::SignalByKey(signal) if signal.is_resendable => What::ResendableSignal(encode_keyed_signal(signal)),
         Request::SignalByKey(signal) => What::SignalByKey(encode_keyed_signal(signal)),
         Request::TaskHeartbeat { token, details } => {
             let details = details.as_ref().map(json);
@@ -113,6 +114,9 @@ pub(crate) fn decode_request(what: wire::ask::What, id: &str, definitions: &impl
         }
         What::FailDeferred(fail) => {
             callback(&fail.token, TaskOutcome::Failure { error: decode_error(&fail)?, unknown: fail.unknown })?
+        }
+        What::ResendableSignal(signal) => {
+            Request::SignalByKey(Box::new(KeyedSignal { is_resendable: true, ..decode_keyed_signal(signal)? }))
         }
         What::SignalByKey(signal) => Request::SignalByKey(Box::new(decode_keyed_signal(signal)?)),
         What::TaskHeartbeat(alive) => Request::TaskHeartbeat {
@@ -176,14 +180,14 @@ fn callback(token: &str, outcome: TaskOutcome) -> Result<Request> {
 }
 
 fn encode_keyed_signal(signal: &KeyedSignal) -> SignalByKeyRequest {
-    let KeyedSignal { workflow, name, key, payload, dedup_id, ttl_ms } = signal.clone();
+    let KeyedSignal { workflow, name, key, payload, dedup_id, ttl_ms, .. } = signal.clone();
     SignalByKeyRequest { workflow, signal: name, key, payload: json(&payload), dedup_id, ttl_ms: Some(ttl_ms) }
 }
 
 fn decode_keyed_signal(request: SignalByKeyRequest) -> Result<KeyedSignal> {
     let SignalByKeyRequest { workflow, signal: name, key, payload: text, dedup_id, ttl_ms } = request;
     let ttl_ms = ttl_ms.ok_or_else(|| malformed("a keyed signal"))?;
-    Ok(KeyedSignal { workflow, name, key, payload: payload(&text)?, dedup_id, ttl_ms })
+    Ok(KeyedSignal { workflow, name, key, payload: payload(&text)?, dedup_id, ttl_ms, is_resendable: false })
 }
 
 fn encode_start(start: &Start) -> wire::Start {

@@ -7,7 +7,7 @@
 //!              'r' │ effect id                                           WebhookDeliveryRecord: a receipt
 //! ```
 //!
-//! A receipt says that a delivery has had its effect. Rows of table 24 are written once, each with an expiry hint.
+//! A receipt says that a delivery has had its effect. Each row of table 24 has an expiry hint.
 
 use std::sync::Arc;
 
@@ -30,7 +30,7 @@ use crate::webhook::{Catalog, Webhook};
 const DELIVERIES: Table = table(24);
 /// Lifetimes of the rows. They are part of the format, because the consistency check derives the hints from them.
 const LOG_RETENTION_MS: u64 = 7 * 86_400_000;
-const RECEIPT_RETENTION_MS: u64 = 30 * 86_400_000;
+pub(crate) const RECEIPT_RETENTION_MS: u64 = 30 * 86_400_000;
 
 impl MetadataCatalog for Catalog {
     type Record = WebhookRecord;
@@ -88,4 +88,11 @@ pub(crate) fn delivery_part(delivery: &WebhookDelivery, log_key: &[u8], receipt_
     let with_hint = |key: &[u8]| [put(key.to_vec(), row.clone()), expiry_hint(key, delivery.received_at_ms)];
     let writes = receipt_key.into_iter().chain([log_key]).flat_map(with_hint).collect();
     super::part_if(PartKind::Webhook, receipt_key.unwrap_or(log_key).to_vec(), None, writes)
+}
+
+/// The part that points a receipt to the key of a resent signal. The receipt keeps its time, and thus its expiry hint.
+pub(crate) fn redirect_part(effect_id: &str, receipt: WebhookDelivery, resent: &WebhookDelivery) -> Part {
+    let new = WebhookDelivery { key: resent.key.clone(), execution_id: resent.execution_id.clone(), ..receipt.clone() };
+    let [old, new] = [receipt, new].map(|delivery| table::encode(&WebhookDeliveryRecord { delivery: Some(delivery) }));
+    super::part_if(PartKind::Webhook, receipt_key(effect_id), Some(old), vec![put(receipt_key(effect_id), new)])
 }
