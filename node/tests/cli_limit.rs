@@ -39,6 +39,13 @@ fn set_changes_only_the_given_settings() {
     assert_eq!(settings(&node, "bank")["overrides"], json!({"a": {"concurrency": 7}}));
     assert_contains(&run(&mut node.client("limit set bank --remove-override b")).1, &["\"b\" has no override"]);
     set("--workflow pay --when-full skip --concurrency 1 --clear rate,key,overrides").unwrap();
+    assert_contains(&set("--key-per-run").unwrap_err(), &["needs `workflow` and `key`"]);
+    set("--key input.to").unwrap();
+    for clear in ["key-per-run", "key"] {
+        assert_contains(&set("--key-per-run").unwrap(), &["bank updated", "run (was none)"]);
+        assert_contains(&set("--concurrency 1").unwrap(), &["bank unchanged"]);
+        assert_contains(&set(&format!("--clear {clear}")).unwrap(), &["none (was run)"]);
+    }
     set("--task bank.pay").unwrap();
     assert_eq!(settings(&node, "bank"), json!({"task": "bank.pay", "concurrency": 1, "overrides": {}}));
 

@@ -65,7 +65,8 @@ impl EngineCore {
         let attempt = || async {
             let (catalog, meta) = (current(&router).await?, router.definitions.meta());
             let cluster = meta.read(|reader| reader.get(&table::cluster())).map_err(of_storage)?;
-            format::require(format::LIMITS, cluster.as_deref())?;
+            let needed = if limit.record.key_per_run { format::LIMIT_KEYS } else { format::LIMITS };
+            format::require(needed, cluster.as_deref())?;
             let old = find(&catalog, &limit.name, scope)?.map(|old| &old.record);
             check_revision(request, old)?;
             let mut limit = limit.clone();
@@ -144,8 +145,8 @@ fn find<'c>(catalog: &'c Catalog, name: &str, scope: &Scope<'_>) -> Result<Optio
 /// Fills in the id, revision and times of a limit's new record. Returns a copy of `old` if the settings are unchanged.
 fn next_record(new: LimitRecord, old: Option<&LimitRecord>, revision: u64, now_ms: u64) -> LimitRecord {
     let kept = old.filter(|old| (&old.task, &old.workflow, &old.key) == (&new.task, &new.workflow, &new.key));
-    let values = (&new.capacity, &new.overrides, new.when_full);
-    if let Some(same) = kept.filter(|old| (&old.capacity, &old.overrides, old.when_full) == values) {
+    let values = (&new.capacity, &new.overrides, new.when_full, new.key_per_run);
+    if let Some(same) = kept.filter(|old| (&old.capacity, &old.overrides, old.when_full, old.key_per_run) == values) {
         return same.clone();
     }
     let (id, created_at_ms) = (kept.map_or(revision, |old| old.id), old.map_or(now_ms, |old| old.created_at_ms));

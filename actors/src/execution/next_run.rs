@@ -53,6 +53,7 @@ impl ExecutionActorState {
 
     /// Records the next of the run's start events. After the last of them, the run has begun.
     pub(super) fn carry_signals(&mut self, commit: &mut CommitBatch) {
+        self.require_admission_of_next_run(commit);
         let Some(loaded) = self.loaded.as_mut() else { return };
         let stored = || read_start(&self.context, &self.id, loaded.number);
         let start = match loaded.pending_start.take().map_or_else(stored, Ok) {

@@ -5,6 +5,7 @@
 use std::cmp::Reverse;
 
 use orbit_wire::engine::{Capacity, LimitKey, LimitRecord};
+use sha2::{Digest, Sha256};
 use workflow::decide::StartScope;
 use workflow::internal::working::Run;
 use workflow::value::{Payload, Value};
@@ -14,7 +15,11 @@ pub(crate) mod settings;
 
 /// The fallback key for all work whose key expression fails.
 pub(crate) const INVALID_KEY: &str = "(invalid)";
+/// Maximum size of a stored key.
 pub(crate) const KEY_BYTES_MAX: usize = 256;
+/// A longer key is stored as this many of its bytes, the separator and its hash. Both are part of the format.
+const KEY_PREFIX_BYTES: usize = 64;
+const HASH_SEPARATOR: &str = "...sha256:";
 const KEY_ERROR_CHARS_MAX: usize = 200;
 /// Number of addresses per limit. Keys share them, so that their messages travel in batches. It is part of the format.
 const ADDRESSES: u64 = 32;
@@ -69,14 +74,10 @@ impl Limit {
             parent_id: head.parent.as_ref().map(|parent| parent.execution_id.as_str()),
             definition: run.definition(),
         };
-        let key = match crate::expression_cache::compiled(text)?.evaluate(&scope) {
-            Err(error) => return Err(error.message.chars().take(KEY_ERROR_CHARS_MAX).collect()),
-            Ok(Value::Null) => return Err("the key is null".to_owned()),
-            Ok(value) => value.as_str().map_or_else(|| value.to_json(), str::to_owned),
-        };
-        match key.len() {
-            0..=KEY_BYTES_MAX => Ok(key),
-            bytes => Err(format!("the key has {bytes} bytes; the maximum is {KEY_BYTES_MAX}")),
+        match crate::expression_cache::compiled(text)?.evaluate(&scope) {
+            Err(error) => Err(error.message.chars().take(KEY_ERROR_CHARS_MAX).collect()),
+            Ok(Value::Null) => Err("the key is null".to_owned()),
+            Ok(value) => Ok(value.as_str().map_or_else(|| value.to_json(), str::to_owned)),
         }
     }
 
@@ -110,6 +111,15 @@ impl Catalog {
     pub(crate) fn matching(&self, target: Target<'_>) -> impl Iterator<Item = &Limit> {
         self.limits.iter().filter(move |limit| limit.applies_to(target))
     }
+}
+
+/// The stored form of a key. A key that looks like a hashed one is hashed too, so that the two cannot be equal.
+pub(crate) fn shorten(key: String) -> String {
+    if key.len() <= KEY_BYTES_MAX && !key.contains(HASH_SEPARATOR) {
+        return key;
+    }
+    let prefix = &key[..key.floor_char_boundary(KEY_PREFIX_BYTES)];
+    format!("{prefix}{HASH_SEPARATOR}{}", hex::encode(Sha256::digest(&key)))
 }
 
 /// The receiver of the messages about a key. Like an execution id, it determines a shard. No id contains a slash.

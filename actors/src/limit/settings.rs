@@ -29,6 +29,9 @@ pub(crate) fn check_name(name: &str) -> Result<()> {
 pub(crate) fn parse(settings: &pb::LimitSettings) -> Result<LimitRecord> {
     let (task, workflow) = (given(&settings.task), given(&settings.workflow));
     check_target(task, workflow)?;
+    if settings.key_per_run() && workflow.and(given(&settings.key)).is_none() {
+        return refused("`key_per_run` needs `workflow` and `key`");
+    }
     let values =
         pb::LimitOverride { concurrency: settings.concurrency, rate: settings.rate.clone(), burst: settings.burst };
     let default = capacity(&values, &Capacity::default())?;
@@ -39,6 +42,7 @@ pub(crate) fn parse(settings: &pb::LimitSettings) -> Result<LimitRecord> {
         capacity: Some(Capacity { burst: default.burst.filter(|burst| *burst != 1), ..default }),
         overrides: overrides(settings, &default)?,
         when_full: when_full(settings)?.into(),
+        key_per_run: settings.key_per_run(),
         ..LimitRecord::default()
     })
 }
@@ -56,6 +60,7 @@ pub(crate) fn view(limit: &Limit) -> pb::Limit {
         task: record.task.clone(),
         workflow: record.workflow.clone(),
         key: record.key.clone(),
+        key_per_run: record.key_per_run.then_some(true),
         concurrency,
         rate,
         burst,

@@ -5,7 +5,8 @@ use orbit_wire::engine::{Claim, ClaimedPermit, LimitKey, Message, PermitAction, 
 use workflow::internal::working::Run;
 use workflow::value::Payload;
 
-use crate::limit::{Catalog, INVALID_KEY, Limit, Target, address};
+use crate::format;
+use crate::limit::{Catalog, INVALID_KEY, KEY_BYTES_MAX, Limit, Target, address, shorten};
 use crate::random::RandomSource;
 use crate::storage::claims::awaited;
 
@@ -16,6 +17,32 @@ pub(crate) struct Work<'a> {
     pub(crate) run: &'a Run,
     pub(crate) input: Option<&'a Payload>,
     pub(crate) random: RandomSource,
+    /// The cluster format.
+    pub(crate) format: u32,
+}
+
+impl Work<'_> {
+    fn evaluate_key(&self, limit: &Limit) -> Result<String, String> {
+        let key = limit.key_of(self.run, self.input)?;
+        match key.len() {
+            _ if self.format >= format::LIMIT_KEYS => Ok(shorten(key)),
+            0..=KEY_BYTES_MAX => Ok(key),
+            bytes => Err(format!("the key has {bytes} bytes; for more than {KEY_BYTES_MAX}, run: orbit cluster raise")),
+        }
+    }
+
+    fn key(&self, limit: &Limit) -> LimitKey {
+        let key = self.evaluate_key(limit).unwrap_or_else(|_| INVALID_KEY.to_owned());
+        LimitKey { limit_id: limit.record.id, key }
+    }
+
+    /// The index of the first permit whose limit evaluates its key for each run, and gives this run another key.
+    pub(crate) fn first_changed_key(&self, claim: &Claim) -> Option<usize> {
+        let is_changed = |key: &LimitKey| {
+            self.catalog.by_id(key.limit_id).is_some_and(|limit| limit.record.key_per_run && self.key(limit) != *key)
+        };
+        claim.permits.iter().position(|permit| permit.key.as_ref().is_some_and(is_changed))
+    }
 }
 
 #[derive(Debug, Default)]
@@ -102,7 +129,7 @@ impl Requests {
     fn new_permit(&mut self, claim: &mut Claim, limit: &Limit, work: &Work<'_>) -> ClaimedPermit {
         claim.revision = work.catalog.revision;
         self.input_bytes += limit.record.key.as_ref().and(work.input).map_or(0, Payload::len);
-        let (key, key_error) = match limit.key_of(work.run, work.input) {
+        let (key, key_error) = match work.evaluate_key(limit) {
             Ok(key) => (key, None),
             Err(error) => {
                 self.failed_keys.push(limit.name.clone());
@@ -126,9 +153,7 @@ impl Requests {
 }
 
 fn is_held_by_ancestor(claim: &Claim, limit: &Limit, work: &Work<'_>) -> bool {
-    let (limit_id, held) = (limit.record.id, &claim.ancestor_permits);
-    let key = || limit.key_of(work.run, work.input).unwrap_or_else(|_| INVALID_KEY.to_owned());
-    !held.is_empty() && held.contains(&LimitKey { limit_id, key: key() })
+    !claim.ancestor_permits.is_empty() && claim.ancestor_permits.contains(&work.key(limit))
 }
 
 fn is_of(permit: &ClaimedPermit, limit: &Limit) -> bool {

@@ -2,6 +2,7 @@
 
 mod check;
 mod inspection;
+mod keys;
 mod order;
 mod tasks;
 mod workflows;

@@ -49,18 +49,18 @@ async fn waiters_of_one_key_hold_no_permit_of_an_overall_limit() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn missing_and_huge_keys_share_one_key_until_the_expression_is_fixed() {
+async fn missing_and_null_keys_share_one_key_until_the_expression_is_fixed() {
     let test = Setup::new().await;
     test.set("tenant", per_tenant(1)).await;
     test.start("job", "missing", "{}").await;
     let first = test.take("missing").await;
-    test.start("job", "huge", &format!(r#"{{"tenant": "{}"}}"#, "x".repeat(1_000_000))).await;
+    test.start("job", "null", r#"{"tenant": null}"#).await;
     test.usage("tenant", 1, 1).await;
     let shown = test.node.limit(&GetLimitRequest { name: "tenant".into(), key: None }).await.unwrap();
     assert_eq!(shown.keys[0].key, "(invalid)");
-    assert!(shown.limit.unwrap().usage.unwrap().key_error.unwrap().contains("1000000 bytes"));
+    assert!(shown.limit.unwrap().usage.unwrap().key_error.unwrap().contains("is null"));
     test.set("tenant", LimitSettings { key: Some("execution.id".into()), ..task_limit(1) }).await;
-    test.run("huge").await;
+    test.run("null").await;
     test.complete(&first).await;
     test.close().await;
 }

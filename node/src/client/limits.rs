@@ -12,6 +12,9 @@ pub(crate) struct Settings {
     pub(crate) task: Option<String>,
     pub(crate) workflow: Option<String>,
     pub(crate) key: Option<String>,
+    /// Omitted unless it is set, because an older node refuses the field.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) key_per_run: Option<bool>,
     pub(crate) when_full: Option<String>,
     pub(crate) overrides: BTreeMap<String, Capacity>,
     #[serde(flatten)]

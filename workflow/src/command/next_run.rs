@@ -10,12 +10,14 @@ use super::start::accept_input;
 use super::{Command, Start};
 use crate::contract::ValueFault;
 use crate::decide::{EVENT_BYTES_MAX, violation};
-use crate::delay::waits_to_start;
+use crate::delay::{START_TIMER, waits_to_start};
 use crate::event::TaskError;
 use crate::size_limit::SizeLimit;
 use crate::state::Execution;
 use crate::value::{Payload, Value};
-use crate::working::{Batch, Event, Facts, LoadedDefinition, Run, StartRun, WorkflowCreated, WorkflowStarted};
+use crate::working::{
+    Batch, Event, Facts, LoadedDefinition, Run, StartRun, TimerStarted, WorkflowCreated, WorkflowStarted,
+};
 
 /// A lookup of the definition that is chosen for the next run. It returns `None` if that is not known now.
 pub(crate) struct NextDefinition(Box<dyn Fn() -> Option<Arc<LoadedDefinition>> + Send + Sync>);
@@ -69,10 +71,10 @@ fn check_size<'v>(input: &Payload, attributes: impl Iterator<Item = &'v Value>) 
     Ok(())
 }
 
-/// True if a run is still receiving the signals of the run before it. It reads only the head row.
+/// True if a run is still receiving the signals of the run before it.
 #[must_use]
 pub fn is_carrying_signals(state: &Execution) -> bool {
-    state.head.run > 1 && waits_to_start(state)
+    state.head.run > 1 && waits_to_start(state) && !state.timer_runs(START_TIMER)
 }
 
 impl Run {
@@ -101,7 +103,11 @@ impl Run {
             }
             carried.record(&mut context);
         }
-        context.emit(WorkflowStarted {});
+        if context.run.needs_admission && start.cancel.is_none() {
+            context.emit(TimerStarted { step: START_TIMER.into(), fire_at_ms: context.now_ms });
+        } else {
+            context.emit(WorkflowStarted {});
+        }
         if let Some(cancel) = &start.cancel {
             // A run that has just started refuses no cancel.
             let _ = super::Cancel { reason: cancel.reason.clone(), ..*cancel }.decide(&mut context);

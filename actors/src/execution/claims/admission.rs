@@ -1,5 +1,5 @@
 //! The claim of a whole execution on workflow limits. A new execution waits for its permits before it starts. A
-//! redriven execution stays paused until it has them.
+//! redriven execution stays paused until it has them. A next run waits like a new execution if its key has changed.
 
 use orbit_wire::engine::message::Body;
 use orbit_wire::engine::{Claim, Claimant, HeldRedrive, LimitKey, Message};
@@ -48,16 +48,8 @@ impl ExecutionActorState {
         if catalog.is_some() && !has_ended(run.state()) {
             let execution = whole_execution(&self.id);
             match former {
-                // These permits belong to a deleted execution with the same id. Keep them under a placeholder token
-                // that no worker reports, so that they are released after the grace period.
-                Some(former) if is_holder(&former) => {
-                    let nonce = self.context.random.eight_bytes();
-                    self.await_stop(
-                        commit,
-                        &Token { execution_id: self.id.to_string(), run: 0, seq: 0, nonce },
-                        former,
-                    );
-                }
+                // These permits belong to a deleted execution with the same id.
+                Some(former) if is_holder(&former) => self.release_after_grace(commit, former),
                 Some(mut former) => commit.claims.requests.release(&mut former),
                 None => {}
             }
@@ -68,6 +60,33 @@ impl ExecutionActorState {
             self.update_claim(commit, &execution);
         }
         Ok((answer, batch.events))
+    }
+
+    /// Keeps permits under a placeholder token that no worker reports, until the grace period ends.
+    fn release_after_grace(&self, commit: &mut CommitBatch, claim: Claim) {
+        let nonce = self.context.random.eight_bytes();
+        self.await_stop(commit, &Token { execution_id: self.id.to_string(), run: 0, seq: 0, nonce }, claim);
+    }
+
+    /// Makes the run that is about to begin wait for admission, if a limit evaluates its key for each run.
+    pub(in crate::execution) fn require_admission_of_next_run(&mut self, commit: &mut CommitBatch) {
+        let Some((loaded, catalog)) = self.loaded.as_mut().zip(commit.claims.catalog(&self.context)) else { return };
+        let target = Target::Workflow(&loaded.run.definition().name);
+        let is_per_run = catalog.matching(target).any(|limit| limit.record.key_per_run);
+        loaded.run.set_needs_admission(is_per_run);
+    }
+
+    /// Gives up the permit whose key has changed with the run. Later permits go too, because waiting with them could
+    /// deadlock.
+    fn release_changed_keys(&self, commit: &mut CommitBatch, claim: &mut Claim, work: &Work<'_>) {
+        let Some(first) = work.first_changed_key(claim) else { return };
+        let mut former = Claim { permits: claim.permits.split_off(first), ..claim.clone() };
+        claim.has_queued = true;
+        if commit.claims.has_stopping_task(&self.context, &self.id) {
+            self.release_after_grace(commit, former);
+        } else {
+            commit.claims.requests.release(&mut former);
+        }
     }
 
     /// The claim that the execution's state requires, given its current claim.
@@ -81,7 +100,6 @@ impl ExecutionActorState {
             commit.claims.requests.release(&mut claim);
             return Claim::default();
         };
-        let requests = &mut commit.claims.requests;
         let (state, head) = (run.state(), &run.state().head);
         let start_ms = waits_to_start(state).then(|| index::timer(state, &START_TIMER.into())).flatten();
         if claim.claimant.is_none() {
@@ -91,11 +109,18 @@ impl ExecutionActorState {
             claim = Claim { ancestor_permits: claim.ancestor_permits, redrive: claim.redrive, ..new };
         }
         let (target, input) = (Target::Workflow(&run.definition().name), head.input.as_ref());
-        let work = Work { catalog, target, run, input, random: self.context.random };
+        let work =
+            Work { catalog, target, run, input, random: self.context.random, format: self.context.formats.current() };
         let now_ms = self.context.group.now_ms().max(head.updated_at_ms);
-        if claim.redrive.is_some() || start_ms.is_some_and(|start_ms| start_ms <= now_ms) {
+        let is_waiting = waits_to_start(state) && !is_carrying_signals(state);
+        if is_waiting && head.run > 1 && !claim.has_queued {
+            self.release_changed_keys(commit, &mut claim, &work);
+        }
+        // A next run with the same keys keeps its permits.
+        let (queues, requests) = (is_waiting && (head.run == 1 || claim.has_queued), &mut commit.claims.requests);
+        if claim.redrive.is_some() || (queues && start_ms.is_some_and(|start_ms| start_ms <= now_ms)) {
             requests.acquire(&mut claim, &work);
-        } else if waits_to_start(state) && !is_carrying_signals(state) {
+        } else if queues {
             // Release the permits: the execution is paused, or its start time has not come.
             requests.release(&mut claim);
         } else {

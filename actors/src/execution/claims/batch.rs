@@ -1,6 +1,7 @@
 //! The claims that one commit has read or changed. A failed read is reported when the commit is built.
 
 use std::collections::BTreeMap;
+use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -115,11 +116,26 @@ impl ClaimBatch {
 
     /// True if a worker may still be running a task that the execution has given up.
     pub(super) fn has_stopping(&mut self, context: &Context, id: &str) -> bool {
+        self.any_stopping(context, id, |_| true)
+    }
+
+    /// Like [`Self::has_stopping`], without the placeholders that only wait for the grace period.
+    pub(super) fn has_stopping_task(&mut self, context: &Context, id: &str) -> bool {
+        self.any_stopping(context, id, |key| claims::stopping_token(key).is_some_and(|token| token.run > 0))
+    }
+
+    fn any_stopping(&mut self, context: &Context, id: &str, counts: fn(&[u8]) -> bool) -> bool {
         let range = claims::stopping_of(id);
         let mut edits = self.edits.range(range.from.clone()..range.to.clone());
-        let stored = context.group.read(|reader| reader.range(&range, edits.clone().count() + 1));
-        let stored = stored.map_err(|error| self.error = Some(of_storage(error))).unwrap_or_default();
-        edits.any(|(_, edit)| edit.claim.is_some()) || stored.iter().any(|(key, _)| !self.edits.contains_key(&key[..]))
+        let mut is_found = edits.any(|(key, edit)| edit.claim.is_some() && counts(key));
+        let scanned = context.group.read(|reader| {
+            reader.scan(&range, |key, _| {
+                is_found |= !self.edits.contains_key(key) && counts(key);
+                if is_found { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+            })
+        });
+        scanned.unwrap_or_else(|error| self.error = Some(of_storage(error)));
+        is_found
     }
 
     /// Returns whether the unit's claim waited for a permit before this commit, and whether it waits afterwards.

@@ -70,7 +70,8 @@ impl ExecutionActorState {
         });
         claim.dispatch_seq = entries.in_flight;
         let (target, input) = (Target::Task(&queue.task), unit.input.as_ref());
-        let work = Work { catalog, target, run, input, random: self.context.random };
+        let work =
+            Work { catalog, target, run, input, random: self.context.random, format: self.context.formats.current() };
         match claim.dispatch_seq {
             None => commit.claims.requests.acquire(&mut claim, &work),
             // Release the permits of a lost dispatch, although it stays in flight while its run is paused.

@@ -94,6 +94,11 @@
       </label>
     {/if}
   </div>
+  {#if draft.kind === "workflow" && draft.key}
+    <label class="row">
+      <input type="checkbox" bind:checked={draft.keyPerRun} />Evaluate the expression again after each continue-as-new
+    </label>
+  {/if}
   {#if draft.key || draft.overrides.length}<OverrideFields bind:rows={draft.overrides} />{/if}
   <DryRun result={preview} hint="A limit needs a name, a task or workflow, and a concurrency or rate.">
     {#snippet children({ limit: { settings }, warnings = [] })}

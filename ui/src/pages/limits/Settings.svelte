@@ -27,6 +27,10 @@
         <dt>Key expression</dt>
         <dd class="mono">{settings.key}</dd>
       {/if}
+      {#if settings.key_per_run}
+        <dt>Key is evaluated</dt>
+        <dd>For each run</dd>
+      {/if}
       <dt>Allows</dt>
       <dd>{formatCapacity(settings)} <span class="muted">{settings.key ? "per key" : "overall"}</span></dd>
       {#if settings.workflow}

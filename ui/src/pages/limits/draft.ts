@@ -12,6 +12,7 @@ export function toDraft(settings: Partial<LimitSettings> = {}) {
     kind: settings.workflow ? "workflow" : "task",
     target: settings.workflow ?? settings.task ?? "",
     key: settings.key ?? "",
+    keyPerRun: settings.key_per_run ?? false,
     ...toCapacityDraft(settings),
     whenFull: settings.when_full ?? "queue",
     overrides: Object.entries(settings.overrides ?? {}).map(([key, own]) => toOverrideDraft(formatKey(key), own)),
@@ -39,6 +40,7 @@ export function toSettings(draft: Draft): LimitSettings {
   return {
     [draft.kind]: draft.target.trim(),
     key: draft.key.trim() || undefined,
+    key_per_run: draft.keyPerRun && draft.kind === "workflow" && draft.key.trim() ? true : undefined,
     ...toCapacity(draft),
     when_full: draft.kind === "workflow" ? draft.whenFull : undefined,
     overrides: Object.fromEntries(overrides),

@@ -18,7 +18,8 @@ use crate::client::limits::{LimitChange, Limits};
 use crate::client::{self, Call, Client, Response};
 use crate::parse_error;
 
-const FIELDS: [&str; 9] = ["name", "task", "workflow", "key", "concurrency", "rate", "burst", "when_full", "overrides"];
+const FIELDS: [&str; 10] =
+    ["name", "task", "workflow", "key", "concurrency", "rate", "burst", "when_full", "overrides", "key_per_run"];
 
 const EXAMPLES: &str = "\
 Example file:

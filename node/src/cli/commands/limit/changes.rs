@@ -7,6 +7,7 @@ use crate::client::limits::{Capacity, Settings};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 enum Field {
     Key,
+    KeyPerRun,
     Concurrency,
     Rate,
     Burst,
@@ -24,6 +25,9 @@ pub(super) struct Changes {
     /// Expression over `input` and `execution`; the limit applies to each of its values separately.
     #[arg(long, value_name = "EXPRESSION")]
     key: Option<String>,
+    /// Evaluate a workflow limit's key again after each `continue_as_new`.
+    #[arg(long, conflicts_with = "task")]
+    key_per_run: bool,
     /// Maximum running tasks or executions; with 0, all new ones wait.
     #[arg(long, value_name = "COUNT", allow_negative_numbers = true)]
     concurrency: Option<u32>,
@@ -38,7 +42,7 @@ pub(super) struct Changes {
     when_full: Option<String>,
     /// Apply --concurrency, --rate, --burst and --clear only to this value of the key.
     #[arg(long = "override", value_name = "KEY", allow_hyphen_values = true)]
-    #[arg(conflicts_with_all = ["task", "workflow", "key", "when_full"])]
+    #[arg(conflicts_with_all = ["task", "workflow", "key", "key_per_run", "when_full"])]
     override_key: Option<String>,
     /// Return this value of the key to the limit's own settings; may be repeated.
     #[arg(long, value_name = "KEY", allow_hyphen_values = true)]
@@ -57,7 +61,9 @@ impl Changes {
             "specify a setting, such as --concurrency"
         } else if is_override && !sets_capacity && self.clear.is_empty() {
             "--override needs --concurrency, --rate, --burst or --clear"
-        } else if is_override && self.clear.iter().any(|field| matches!(field, Field::Key | Field::Overrides)) {
+        } else if is_override
+            && self.clear.iter().any(|field| matches!(field, Field::Key | Field::KeyPerRun | Field::Overrides))
+        {
             "with --override, --clear takes only concurrency, rate and burst"
         } else if [&self.key, &self.rate].iter().any(|text| text.as_deref() == Some("")) {
             "--key and --rate must not be empty; remove one with `--clear key` or `--clear rate`"
@@ -79,6 +85,8 @@ impl Changes {
         }
         settings.when_full = self.when_full.clone().or(settings.when_full.filter(|_| self.task.is_none()));
         settings.key = self.key.clone().or(self.kept(Field::Key, settings.key));
+        let key_per_run = settings.key_per_run.filter(|_| settings.workflow.is_some() && settings.key.is_some());
+        settings.key_per_run = self.key_per_run.then_some(true).or(self.kept(Field::KeyPerRun, key_per_run));
         let clears_overrides = self.clear.contains(&Field::Overrides);
         settings.overrides.retain(|key, _| !clears_overrides && !self.remove_override.contains(key));
         let capacity = match &self.override_key {

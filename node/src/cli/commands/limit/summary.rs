@@ -25,6 +25,7 @@ pub(super) fn print_settings(output: &mut Output, now: &Settings, before: &Setti
             ("task", settings.task.clone()),
             ("workflow", settings.workflow.clone()),
             ("key", settings.key.clone()),
+            ("key per", (settings.key_per_run == Some(true)).then(|| "run".to_owned())),
             ("allows", Some(capacity(&settings.capacity))),
             ("when full", settings.when_full.clone()),
         ]
