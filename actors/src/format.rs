@@ -91,6 +91,8 @@ pub(crate) const CREATION_ORDER: u32 = 5;
 pub(crate) const RESENT_SIGNALS: u32 = 5;
 /// The first format with limit keys of any length, and with limits that evaluate their key for each run.
 pub(crate) const LIMIT_KEYS: u32 = 5;
+/// The first format whose backfills may keep the live occurrences of their schedule.
+pub(crate) const KEPT_OCCURRENCES: u32 = 5;
 /// The first format in which a receiver of messages may have its own watermark.
 pub(crate) const RECEIVER_WATERMARKS: u32 = 5;
 /// The first format whose batches may filter by the problem `stalled`.

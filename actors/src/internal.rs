@@ -20,6 +20,7 @@ pub use crate::execution::request::StartTime;
 pub use crate::failure::describe_refused_migration;
 pub use crate::routing::migration::RecoveryReport;
 pub use crate::routing::wire::{decode_register, encode_task};
+pub use crate::schedule::LiveOccurrences;
 pub use crate::schedule::view::preview_schedule;
 pub use crate::storage::batch::BatchDetails;
 pub use crate::storage::completions::completion_token_execution;

@@ -47,6 +47,9 @@ fn schedule_is_created_edited_run_and_deleted() {
     assert!(!wait_for_output(&node, "list --schedule n", "n:2026-01-02T15:00:00Z").contains("manual"));
 
     assert_contains(&node.cli("schedule resume n").unwrap(), &["n resumed", " 00:00:00 +09:00"]);
+    assert_contains(&run(&mut node.client(backfill)).1, &["warning", "--keep-live"]);
+    let kept = run(&mut node.client(&format!("{backfill} --keep-live")));
+    assert!(kept.0 == "n: 2 occurrences queued\n" && !kept.1.contains("warning"), "{kept:?}");
     assert_eq!(node.cli("schedule delete n").unwrap(), "n deleted\n");
     assert_contains(&node.cli("schedule show n").unwrap_err(), &["SCHEDULE_NOT_FOUND"]);
 }

@@ -21,7 +21,7 @@ use crate::failure::check_trial_start;
 use crate::format;
 use crate::routing::ShardClient;
 use crate::schedule::settings::{self, Desired};
-use crate::schedule::{Schedule, view};
+use crate::schedule::{LiveOccurrences, Schedule, view};
 use crate::storage::schedule::StoredSchedule;
 
 /// A page ends at this size, which keeps its JSON form within the response size limit.
@@ -152,7 +152,21 @@ impl EngineCore {
 
     /// Queues the occurrences of a period, and returns their number.
     pub async fn backfill_schedule(&self, id: &str, period: Range<u64>, scope: &ScheduleScope<'_>) -> Result<u64> {
-        self.fire(id, scope, |schedule, now_ms| schedule.backfill(period.clone(), now_ms)).await
+        Ok(self.backfill_schedule_with(id, period, LiveOccurrences::BufferOne, scope).await?.occurrences)
+    }
+
+    /// Queues the occurrences of a period, with a choice for those that become due meanwhile.
+    pub async fn backfill_schedule_with(
+        &self,
+        id: &str,
+        period: Range<u64>,
+        live: LiveOccurrences,
+        scope: &ScheduleScope<'_>,
+    ) -> Result<pb::BackfillScheduleResponse> {
+        if live == LiveOccurrences::Keep {
+            self.schedule_shard(id)?.require_format(format::KEPT_OCCURRENCES)?;
+        }
+        self.fire(id, scope, |schedule, now_ms| schedule.backfill_with(period.clone(), live, now_ms)).await
     }
 
     /// Commits a change that starts executions on request, provided that their input is still valid.

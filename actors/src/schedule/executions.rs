@@ -32,14 +32,14 @@ impl Schedule {
         let NextOccurrence { at_ms, due_ms, .. } = occurrence;
         let policy = match self.settings.overlap() {
             Overlap::Allow => Overlap::Allow,
-            // While there is a backlog, buffer the regular occurrence, so that it is not skipped and does not cancel
-            // the backlog's execution.
+            // While there is a backlog, buffer the regular occurrence, so that it is not skipped.
             _ if !self.state.backlog.is_empty() => Overlap::BufferOne,
             _ if self.state.running.is_empty() => Overlap::Allow,
             policy => policy,
         };
         let skipped = match policy {
             Overlap::Allow => return self.start(at_ms, cause, due_ms, now_ms),
+            Overlap::BufferOne if self.keep_live(at_ms, now_ms) => None,
             Overlap::BufferOne if self.state.buffered_at_ms.is_some() => Some(at_ms),
             Overlap::BufferOne | Overlap::CancelRunning => self.state.buffered_at_ms.replace(at_ms),
             Overlap::Skip | Overlap::Unspecified => Some(at_ms),
@@ -47,6 +47,7 @@ impl Schedule {
         if let Some(at_ms) = skipped {
             self.skip((at_ms, at_ms), Outcome::SkippedOverlap, now_ms);
         }
+        let policy = if self.cancels_despite_backlog(at_ms) { Overlap::CancelRunning } else { policy };
         self.messages.extend(check_messages(&self.id, &self.state, policy));
     }
 
@@ -68,6 +69,9 @@ impl Schedule {
 
     /// Takes the next waiting occurrence. A period stays in the backlog while its last execution runs.
     fn take_waiting(&mut self) -> Result<Option<(u64, Cause)>> {
+        if let Some(at_ms) = self.take_kept()? {
+            return Ok(Some((at_ms, Cause::CatchUp)));
+        }
         while let Some(period) = self.state.backlog.first_mut() {
             let next = Timing::parse(period.timing.as_ref())?.since(period.from_ms).next();
             if let Some(at_ms) = next.filter(|at_ms| *at_ms < period.to_ms) {

@@ -11,6 +11,7 @@
 //! - `timing`: nominal times; `settings`: validation of requests
 //! - `due`: the next occurrence, jitter and the catch-up rule
 //! - `executions`: overlap policies, the backlog and reports
+//! - `live`: occurrences that become due during a backfill
 //! - `view`: the API form
 
 use std::ops::Range;
@@ -27,6 +28,7 @@ use timing::Timing;
 
 mod due;
 mod executions;
+mod live;
 pub(crate) mod settings;
 #[cfg(test)]
 mod tests;
@@ -34,6 +36,7 @@ pub(crate) mod timing;
 pub(crate) mod view;
 
 pub(crate) use executions::check_messages;
+pub use live::LiveOccurrences;
 
 /// Maximum occurrences in one backfill.
 const BACKFILL_OCCURRENCES_MAX: usize = 10_000;
@@ -170,6 +173,7 @@ impl Schedule {
             to_ms: period.end,
             cause: cause.into(),
             added_at_ms: now_ms,
+            keeps_live: false,
         });
     }
 

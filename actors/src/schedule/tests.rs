@@ -119,6 +119,51 @@ fn backfill_is_paced_keeps_its_timing_and_ends_with_a_pause() {
 }
 
 #[test]
+fn backfill_keeps_every_live_occurrence_or_warns() {
+    for (live, expected) in
+        [(LiveOccurrences::BufferOne, &[1, 2, 3, 11][..]), (LiveOccurrences::Keep, &[1, 11, 2, 12, 3, 13, 14])]
+    {
+        let mut schedule = Schedule::create("s", desired("window=365d").unwrap(), 10 * MINUTE).unwrap();
+        let response = schedule.backfill_with(MINUTE..4 * MINUTE, live, 10 * MINUTE).unwrap();
+        assert_eq!(response.warnings.is_empty(), live == LiveOccurrences::Keep);
+        let mut started: Vec<_> = (10..=14).flat_map(|minute| starts(&mut schedule, minute * MINUTE)).collect();
+        started.extend((0..9).flat_map(|_| finish(&mut schedule, 14 * MINUTE)));
+        assert_eq!(started, expected);
+        assert!(schedule.state.backlog.is_empty());
+    }
+}
+
+#[test]
+fn kept_occurrences_survive_a_new_timing() {
+    let mut schedule = Schedule::create("s", desired("overlap=buffer_one").unwrap(), 9 * MINUTE).unwrap();
+    (10..=11).for_each(|minute| drop(starts(&mut schedule, minute * MINUTE)));
+    schedule.backfill_with(MINUTE..2 * MINUTE, LiveOccurrences::Keep, 11 * MINUTE).unwrap();
+    for minute in [12, 15] {
+        schedule.edit(desired(&format!("interval={minute}m")).unwrap(), minute * MINUTE - 1).unwrap();
+        assert!(starts(&mut schedule, minute * MINUTE).is_empty());
+    }
+    assert_eq!(Vec::from_iter((0..9).flat_map(|_| finish(&mut schedule, 15 * MINUTE))), [1, 11, 12, 15]);
+}
+
+#[test]
+fn backfill_does_not_stop_a_schedule_whose_executions_run_until_they_are_cancelled() {
+    for live in [LiveOccurrences::BufferOne, LiveOccurrences::Keep] {
+        let mut schedule = Schedule::create("s", desired("overlap=cancel_running").unwrap(), 9 * MINUTE).unwrap();
+        starts(&mut schedule, 10 * MINUTE);
+        schedule.backfill_with(MINUTE..3 * MINUTE, live, 10 * MINUTE).unwrap();
+        let mut started = Vec::new();
+        for minute in 11..=60 {
+            starts(&mut schedule, minute * MINUTE);
+            if matches!(&schedule.messages[0].body, Some(Body::CheckScheduled(check)) if check.cancel) {
+                assert_ne!(minute, 12, "the backfill's execution has not had a whole interval");
+                started.extend(finish(&mut schedule, minute * MINUTE + 1));
+            }
+        }
+        assert!([1, 2, 11, 59, 60].iter().all(|minute| started.contains(minute)), "{started:?}");
+    }
+}
+
+#[test]
 fn backfill_refuses_huge_future_and_empty_periods() {
     let now_ms = 1_000_000 * MINUTE;
     for (period, cause) in [(0..now_ms, "more than 10000"), (now_ms..u64::MAX, "future"), (DAY..DAY, "before")] {

@@ -1,6 +1,7 @@
 //! Schedules.
 
 use bytes::Bytes;
+use orbit_actors::internal::LiveOccurrences;
 use orbit_wire::api as pb;
 
 use super::executions::PAGE_SIZE;
@@ -179,10 +180,10 @@ async fn trigger(service: Service, request: pb::TriggerScheduleRequest) -> Resul
 
 async fn backfill(service: Service, request: pb::BackfillScheduleRequest) -> Result<pb::BackfillScheduleResponse> {
     let period = filter::time_ms("from", &request.from)?..filter::time_ms("to", &request.to)?;
-    let queued = service.engine().backfill_schedule(&request.schedule_id, period, &|name| service.sees(name)).await;
-    let occurrences =
-        service.access().audit(&change(&BACKFILL, &request.schedule_id), queued.map_err(schedule_error))?;
-    Ok(pb::BackfillScheduleResponse { occurrences })
+    let live = if request.keep_live() { LiveOccurrences::Keep } else { LiveOccurrences::BufferOne };
+    let id = &request.schedule_id;
+    let queued = service.engine().backfill_schedule_with(id, period, live, &|name| service.sees(name)).await;
+    service.access().audit(&change(&BACKFILL, id), queued.map_err(schedule_error))
 }
 
 async fn preview(service: Service, request: pb::PreviewScheduleRequest) -> Result<pb::PreviewScheduleResponse> {

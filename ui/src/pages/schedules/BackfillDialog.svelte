@@ -17,6 +17,7 @@
   let { schedule, onchange, onclose }: { schedule: Schedule; onchange: () => void; onclose: () => void } = $props();
   let from = $state("");
   let to = $state("");
+  let keepLive = $state(false);
   const { cron, timezone, interval } = $derived(schedule);
   const zone = $derived(clock.utc ? "UTC" : Intl.DateTimeFormat().resolvedOptions().timeZone);
   const [fromMs, toMs] = $derived([from, to].map((text) => Date.parse(clock.utc ? `${text}Z` : text)));
@@ -29,7 +30,8 @@
 
   async function backfill() {
     const path = `schedules/${encodeURIComponent(schedule.schedule_id)}/backfill`;
-    const result = await send<{ occurrences: number }>("POST", path, { from: isoTime(fromMs), to: isoTime(toMs) });
+    const body = { from: isoTime(fromMs), to: isoTime(toMs), keep_live: keepLive || undefined };
+    const result = await send<{ occurrences: number }>("POST", path, body);
     toast(`Backfill of ${plural(result.occurrences, "occurrence")} started.`);
     onchange();
   }
@@ -50,6 +52,12 @@
     <TextField label="From" type="datetime-local" required hint="Inclusive, in {zone}" bind:value={from} />
     <TextField label="To" type="datetime-local" required hint="Exclusive, in {zone}" bind:value={to} />
   </div>
+  {#if schedule.overlap !== "allow"}
+    <label class="row"><input type="checkbox" bind:checked={keepLive} />Keep every live occurrence</label>
+    {#if !keepLive && !schedule.paused}
+      <Banner tone="warning">Of the occurrences that become due during the backfill, only the first will run.</Banner>
+    {/if}
+  {/if}
   {#if preview.error}
     <ErrorBanner error={preview.error} />
   {:else if times.length}

@@ -93,8 +93,12 @@ impl Schedule {
 
     /// Queues the past occurrences at or after `since` and before `until`, both in RFC 3339. Returns their number.
     pub async fn backfill(&self, since: &str, until: &str) -> Result<u64, Error> {
-        let request =
-            api::BackfillScheduleRequest { schedule_id: self.id.clone(), from: since.into(), to: until.into() };
+        let request = api::BackfillScheduleRequest {
+            schedule_id: self.id.clone(),
+            from: since.into(),
+            to: until.into(),
+            keep_live: None,
+        };
         Ok(rpc!(self.client, backfill_schedule, request, IfUnapplied)?.occurrences)
     }
 }

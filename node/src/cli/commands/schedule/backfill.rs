@@ -32,6 +32,9 @@ pub(crate) struct Backfill {
     /// End of the period, exclusive; defaults to now.
     #[arg(long, value_name = "TIME", value_parser = past_time_ms)]
     to: Option<u64>,
+    /// Run every occurrence that becomes due meanwhile, in turns with the backfill; by default only the first runs.
+    #[arg(long)]
+    keep_live: bool,
     #[command(flatten)]
     remote: Remote,
 }
@@ -39,6 +42,8 @@ pub(crate) struct Backfill {
 #[derive(Deserialize)]
 struct BackfillResponse {
     occurrences: usize,
+    #[serde(default)]
+    warnings: Vec<String>,
 }
 
 fn past_time_ms(text: &str) -> Result<u64, String> {
@@ -57,11 +62,16 @@ impl RemoteCommand for Backfill {
         let id = self.schedule.as_str();
         let period = [self.from, self.to.unwrap_or_else(values::now_ms)];
         let [from, to] = period.map(|ms| time::milliseconds(ms).replace(' ', "T"));
+        let mut body = json!({ "from": from, "to": to });
+        if self.keep_live {
+            body["keep_live"] = true.into();
+        }
         // Do not retry: the period could be queued twice, and executions that expire in between would run again.
         let call = Call::post(["v1", "schedules", id, "backfill"], Idempotency::NotIdempotent);
-        let response = send_change(client, id, &call.json(&json!({ "from": from, "to": to }))).await?;
-        self.remote.show(&response, output, |output, BackfillResponse { occurrences }| {
+        let response = send_change(client, id, &call.json(&body)).await?;
+        self.remote.show(&response, output, |output, BackfillResponse { occurrences, warnings }| {
             output.line(format_args!("{id}: {} queued", counted(occurrences, "occurrence")));
+            output.warnings(id, &warnings);
             if occurrences > 0 {
                 output.note(format_args!("follow the backfill with `orbit schedule show {id}`"));
             }
