@@ -123,7 +123,8 @@ fn new_input_is_refused_while_the_outcome_is_unknown() {
 #[test]
 fn failed_run_migrates_only_with_a_redrive() {
     let mut driver = charging(&ORDER.replace(", compensate: {task: release}", ""));
-    assert!(driver.migrate(fix_and_retry()).is_err(), "nothing has failed yet");
+    let resolve = Migrate { redrive: Some(redrive(Resolve, &[])), ..edit(" * 100", "") };
+    assert!(driver.migrate(resolve).is_err(), "nothing has failed yet");
     assert_eq!(driver.run.definition().version.to_string(), "1.0.0");
     driver.fail("charge", false, false);
     driver.apply(redrive(Fail, &[])).unwrap();

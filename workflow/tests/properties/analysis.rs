@@ -105,7 +105,13 @@ fn check_rerun(origin: &Execution, kept: &Execution, world: &World) -> Result<()
     let compensated = origin.undos.iter().filter(|(_, undo)| undo.outcome.is_some());
     let compensated: Vec<_> = compensated.filter_map(|(key, _)| origin.unit(key)?.idempotency_key.as_ref()).collect();
     for (key, unit) in kept.units.iter() {
-        if unit.work.is_some() || unit.idempotency_key.as_ref().is_some_and(|key| compensated.contains(&key)) {
+        // A finished block is kept together with its `always` compensations.
+        let undo = world.definition.step_named(World::id_of(key)).and_then(|step| step.compensate.as_ref());
+        let is_released =
+            undo.is_some_and(|undo| undo.always) && kept.undos.get(key).is_some_and(|undo| undo.outcome.is_some());
+        if unit.work.is_some()
+            || !is_released && unit.idempotency_key.as_ref().is_some_and(|key| compensated.contains(&key))
+        {
             faults.push(format!("{key} has a recipient, or was compensated"));
         }
         if unit.is_resolved() && world.run.state().unit(key).map(|later| later.done) != Some(unit.done) {
