@@ -62,3 +62,11 @@ and 1 more
     assert_eq!((report["findings_total"].as_u64(), report["shards"][1]["shard"].as_u64(), code), (Some(3), Some(1), 1));
     assert_eq!(report["shards"][0]["replicas"][1]["not_compared"], "it does not answer");
 }
+
+#[test]
+fn problems_lists_a_stalled_schedule() {
+    let stall = r#"{"kind":"schedule","id":"nightly","workflow":"job","message":"No progress","since_ms":1}"#;
+    let server = Fake::new(move |_| ok(&format!(r#"{{"groups":[],"unreachable_nodes":[],"other_stalls":[{stall}]}}"#)));
+    let (out, err, _) = server.orbit(&["problems"]);
+    assert!(out.contains("schedule/nightly") && err.contains("tip: stalled"), "{out}{err}");
+}

@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use orbit_raft::state_store::read::Reader;
 use orbit_wire::engine::Message;
+use orbit_wire::engine::message::Body;
 use orbit_wire::node::Stall;
 use tokio::time::Instant;
 
@@ -145,6 +146,10 @@ fn find_timers(context: &Context, reader: &Reader<'_>, due: &mut Vec<DueWork>) -
 fn find_messages(reader: &Reader<'_>, due: &mut Vec<DueWork>) -> Result<()> {
     visit_first_messages(reader, |slot, key, row| {
         let (execution_id, cause) = match table::decode("messages", row) {
+            // An execution may have the same id as the schedule.
+            Ok(Message { from, to, body: Some(Body::StartScheduled(_) | Body::CheckScheduled(_)), .. }) => {
+                (format!("schedule/{from}"), format!("its message to {to} cannot be delivered"))
+            }
             Ok(Message { from, to, .. }) => (from, format!("its message to {to} cannot be delivered")),
             Err(error) => (format!("outbox/{slot}"), error.to_string()),
         };

@@ -78,6 +78,8 @@ async fn current_shards(replicas: &[LocalReplica], served: Arc<BTreeSet<Queue>>)
     Ok(ShardSet {
         groups: replicas.iter().map(|one| (one.id(), one.group().clone())).collect(),
         context: ProblemContext { now_ms, shards: router.shard_count(), set_aside, stalls, served },
+        // The limits only give names to stalls, so a list must not fail with them.
+        limits: router.definitions.limits().unwrap_or_default(),
     })
 }
 

@@ -5,6 +5,7 @@ pub(crate) mod history;
 mod inbox;
 pub(crate) mod limits;
 pub(crate) mod list;
+mod other_stalls;
 pub(crate) mod page;
 pub(crate) mod problems;
 mod queues;

@@ -1,16 +1,19 @@
 //! The shards that one node reads for a list or count.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use orbit_raft::internal::GroupHandle;
 
 use super::problems::ProblemContext;
 use crate::id::{ShardId, shard_of};
+use crate::limit::Catalog;
 
 /// Local replicas that are up to date.
 pub(crate) struct ShardSet {
     pub(crate) groups: BTreeMap<ShardId, GroupHandle>,
     pub(crate) context: ProblemContext,
+    pub(crate) limits: Arc<Catalog>,
 }
 
 impl ShardSet {

@@ -16,6 +16,7 @@
   import FirstSteps from "./FirstSteps.svelte";
   import Latest from "./Latest.svelte";
   import { loadOverview } from "./load";
+  import OtherStalls from "./OtherStalls.svelte";
   import ProblemCard from "./ProblemCard.svelte";
   import Tiles from "./Tiles.svelte";
   import { byUrgency, isComplete, isStuck } from "./triage";
@@ -33,6 +34,7 @@
   const overview = resource((signal) => loadOverview(workflow, period.ms, signal), { intervalMs: 5000 });
   const groups = $derived(overview.data ? byUrgency(overview.data.problems) : []);
   const affected = $derived(groups.filter((group) => group.count > 0));
+  const hasStuckWork = $derived(affected.some(isStuck) || Boolean(overview.data?.problems.other_stalls?.length));
   const needsQueues = $derived(can("inspect") && affected.some((group) => group.kind === "no_worker"));
 
   const workflows = resource(loadWorkflows, { intervalMs: 30_000 });
@@ -97,6 +99,7 @@
             : "Choose a workflow to narrow the search."}
         </Banner>
       {/if}
+      {#if problems.other_stalls?.length}<OtherStalls stalls={problems.other_stalls} />{/if}
       {#if isEmpty}
         <FirstSteps />
       {:else}
@@ -109,7 +112,7 @@
               of {formatCount(Math.max(stuck.count, unfinished.count), unfinished.at_least)} unfinished
             </span>
           </p>
-        {:else if isComplete(problems) && !overview.error && clusterRuns && !affected.some(isStuck)}
+        {:else if isComplete(problems) && !overview.error && clusterRuns && !hasStuckWork}
           <!-- The problems of a child are not those of its parent, so one workflow's counts cannot rule them out. -->
           {const mayWait = $derived(scope.workflow && unfinished.count > 0)}
           <Banner tone={affected.length > 0 || mayWait ? "info" : "ok"}>

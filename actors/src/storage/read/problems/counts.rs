@@ -13,7 +13,7 @@ use super::inspect::Inspection;
 use super::survey::Survey;
 use crate::api::query::{ExecutionQuery, GroupBy, ProblemKind};
 use crate::error::Result;
-use crate::storage::read::ShardSet;
+use crate::storage::read::{ShardSet, other_stalls};
 use crate::storage::search_index::ListPosition;
 use crate::wire_format::Proto;
 
@@ -142,6 +142,8 @@ pub(crate) struct ProblemCounts {
     /// The kinds whose counts are lower bounds.
     incomplete: BTreeSet<String>,
     now_ms: u64,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    other_stalls: Vec<Proto<pb::StalledWork>>,
 }
 
 impl ProblemCounts {
@@ -171,7 +173,8 @@ impl ProblemCounts {
                 Ok(())
             })?;
         }
-        Ok(Self { causes, incomplete, now_ms: shards.context.now_ms })
+        let other_stalls = other_stalls::read(shards, query).into_iter().map(Proto).collect();
+        Ok(Self { causes, incomplete, now_ms: shards.context.now_ms, other_stalls })
     }
 
     pub(crate) fn merge(mut parts: Vec<Self>, unreachable_nodes: Vec<u64>) -> pb::ListProblemsResponse {
@@ -183,7 +186,8 @@ impl ProblemCounts {
             problem_group(kind, causes, parts.iter().any(|part| part.incomplete.contains(kind.name())))
         });
         let as_of_ms = parts.iter().map(|part| part.now_ms).min().unwrap_or(0);
-        pb::ListProblemsResponse { groups: groups.into(), unreachable_nodes, as_of_ms }
+        let other_stalls = other_stalls::oldest(parts.into_iter().flat_map(|part| part.other_stalls).map(|one| one.0));
+        pb::ListProblemsResponse { groups: groups.into(), unreachable_nodes, as_of_ms, other_stalls }
     }
 }
 

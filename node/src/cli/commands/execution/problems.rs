@@ -40,6 +40,17 @@ const REMEDIES: [(&str, &str); 10] = [
 struct Response {
     groups: Vec<Group>,
     unreachable_nodes: Vec<u64>,
+    #[serde(default)]
+    other_stalls: Vec<StalledWork>,
+}
+
+#[derive(Deserialize)]
+struct StalledWork {
+    kind: String,
+    id: String,
+    workflow: Option<String>,
+    message: String,
+    since_ms: u64,
 }
 
 #[derive(Deserialize)]
@@ -86,16 +97,24 @@ pub(super) fn note_remedies(output: &mut Output, was_found: impl Fn(&str) -> boo
     }
 }
 
-fn print(output: &mut Output, Response { groups, unreachable_nodes }: Response) {
+fn print(output: &mut Output, Response { groups, unreachable_nodes, other_stalls }: Response) {
     let headings = ["PROBLEM", "COUNT", "WORKFLOW", "OLDEST", "SINCE", "WHY"];
-    table::print(output, &headings, groups.iter().flat_map(rows).collect(), "no problems found");
+    let all = groups.iter().flat_map(rows).chain(other_stalls.iter().map(stall_row));
+    table::print(output, &headings, all.collect(), "no problems found");
     for Group { kind, .. } in groups.iter().filter(|group| group.at_least) {
         output.note(format_args!("{kind}: counting stopped early; `orbit list --problem {kind} --all` looks further"));
     }
     for node in unreachable_nodes {
         output.note(format_args!("node {node} did not respond, so its workers are not counted"));
     }
-    note_remedies(output, |kind| groups.iter().any(|group| group.kind == kind && group.count > 0));
+    let has_group = |kind: &str| groups.iter().any(|group| group.kind == kind && group.count > 0);
+    note_remedies(output, |kind| has_group(kind) || (kind == "stalled" && !other_stalls.is_empty()));
+}
+
+fn stall_row(StalledWork { kind, id, workflow, message, since_ms }: &StalledWork) -> Vec<String> {
+    let subject = if kind == "execution" { id.clone() } else { format!("{kind}/{id}") };
+    let workflow = workflow.as_deref().unwrap_or("-").to_owned();
+    vec!["stalled".to_owned(), "1".to_owned(), workflow, subject, time::seconds(*since_ms), message.clone()]
 }
 
 fn rows(group: &Group) -> Vec<Vec<String>> {
