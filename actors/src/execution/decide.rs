@@ -266,7 +266,6 @@ impl ExecutionActorState {
             loaded.number == ready.unit.run
                 && place.is_some_and(|(queue, order, _)| queue == ready.queue && order == ready.order)
         };
-        // If the task is no longer ready, dropping the slot frees it.
         if self.load().is_ok_and(|loaded| loaded.is_some_and(waits)) {
             // No retry is recorded for this dispatch: if the commit fails, the dispatcher rereads the queue's rows.
             if !self.update_task_claim(commit, &ready.unit.unit) {
@@ -279,7 +278,7 @@ impl ExecutionActorState {
                 self.context.dispatcher.enqueue(self.context.shard, ready);
             }
         } else {
-            self.context.dispatcher.withdraw(self.context.shard, &ready.queue, &ready.order, &ready.unit);
+            self.decline_offer(commit, ready, slot);
         }
     }
 

@@ -56,6 +56,7 @@ mod remove;
 pub(crate) mod request;
 mod scheduled;
 mod signal;
+mod stale_offer;
 mod start;
 mod stop_children;
 mod successor;

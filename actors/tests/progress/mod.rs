@@ -2,6 +2,7 @@
 
 mod carry_over;
 mod fan_out;
+mod orphan_rows;
 mod other_stalls;
 mod random;
 mod receivers;
