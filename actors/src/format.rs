@@ -18,6 +18,7 @@
 //!                   placement: table 40, generations in member ids, and reads of shards on other nodes
 //!   5       0.9.0   rules 2; children that continue; successors; the sender's context in messages;
 //!                   runs that receive their carried signals, or stop their children, in several commits;
+//!                   in table 37, the record of a resume;
 //!                   table 25, the watermarks of single receivers; batches that filter by the problem `stalled`
 //! ```
 //!
@@ -93,6 +94,8 @@ pub(crate) const RESENT_SIGNALS: u32 = 5;
 pub(crate) const LIMIT_KEYS: u32 = 5;
 /// The first format whose backfills may keep the live occurrences of their schedule.
 pub(crate) const KEPT_OCCURRENCES: u32 = 5;
+/// The first format that stores the progress and the report of a resume, and its extension of timeouts.
+pub(crate) const RESUME_RECORDS: u32 = 5;
 /// The first format in which a receiver of messages may have its own watermark.
 pub(crate) const RECEIVER_WATERMARKS: u32 = 5;
 /// The first format whose batches may filter by the problem `stalled`.

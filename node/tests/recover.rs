@@ -1,6 +1,7 @@
 //! Follows the runbook for recovering from a lost quorum, with real node processes.
 
 mod placed;
+mod resume;
 
 use serde_json::Value;
 

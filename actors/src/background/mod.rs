@@ -7,6 +7,7 @@
 //! - `permit_owner`: grants the permits of limits; `claim_reviewer`: applies new limits to existing work
 //! - `permit_barrier`: waits for the permit requests that are under way
 //! - `registration_pruner`: deletes the registrations of ended worker sessions
+//! - `resume_barrier`: holds the timers of a resumed cluster until its waiting messages have arrived, on every node
 //! - `stall_detector`: finds due work that does not happen
 //! - `trace_exporter`: derives spans from the log
 //!
@@ -28,6 +29,7 @@ mod outbox_sender;
 mod permit_barrier;
 mod permit_owner;
 mod registration_pruner;
+mod resume_barrier;
 mod retention;
 mod scheduler;
 mod stall_detector;
@@ -49,7 +51,10 @@ pub(crate) fn spawn_for_replica(router: &Arc<Router>, shard: &Arc<Shard>, settin
     tasks
 }
 
-/// Starts the loop of the metadata group. It runs until it is aborted.
-pub(crate) fn spawn_for_metadata(router: &Arc<Router>) -> JoinHandle<()> {
-    tokio::spawn(registration_pruner::run(Arc::clone(router)))
+/// Starts the loops of the metadata group. They run until they are aborted.
+pub(crate) fn spawn_for_metadata(router: &Arc<Router>) -> Vec<JoinHandle<()>> {
+    vec![
+        tokio::spawn(registration_pruner::run(Arc::clone(router))),
+        tokio::spawn(resume_barrier::run(Arc::clone(router))),
+    ]
 }

@@ -46,6 +46,8 @@ const BACKFILL_CHUNK_SIZE: usize = 100;
 
 /// Deletes expired data whenever this node leads the shard. The engine aborts this task at shutdown.
 pub(super) async fn run(shard: Arc<Shard>) {
+    // A keyed signal must not expire while the subscription of its wait is in the outbox of a restored cluster.
+    shard.context.pause.until_running().await;
     shard.while_leader(|| retention_loop(&shard)).await;
 }
 

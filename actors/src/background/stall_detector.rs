@@ -125,12 +125,14 @@ fn find_split_decisions(reader: &Reader<'_>, due: &mut Vec<DueWork>) -> Result<(
 
 /// Adds the oldest timer of each execution that has fired without an effect, and the next timer to fire.
 fn find_timers(context: &Context, reader: &Reader<'_>, due: &mut Vec<DueWork>) -> Result<()> {
-    let (mut oldest, mut rows) = (BTreeMap::new(), 0);
-    let scanned = reader.scan(&table::timers_before(context.group.now_ms()), |key, _| {
+    let (mut oldest, mut rows, now_ms) = (BTreeMap::new(), 0, context.group.now_ms());
+    let scanned = reader.scan(&table::timers_before(now_ms), |key, _| {
         let Some(timer) = Timer::from_key(key) else { return ControlFlow::Continue(()) };
         rows += 1;
         let goes_on = rows < ROWS_MAX && context.timers.has_fired(&timer);
-        oldest.entry(Arc::clone(&timer.unit.execution_id)).or_insert(timer);
+        if context.timers.due_ms(&timer) < now_ms {
+            oldest.entry(Arc::clone(&timer.unit.execution_id)).or_insert(timer);
+        }
         if goes_on { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
     });
     due.extend(oldest.into_iter().map(|(id, timer)| {

@@ -140,8 +140,14 @@ impl<E: Environment> Restore<'_, E> {
         }
         writes.extend((1..).zip(nodes).map(|(id, row)| table::put(table::node(id), table::encode(row))));
         let Selection { cluster, backup: id, point, .. } = self.selection;
-        let record =
-            RestoreRecord { cluster: cluster.clone(), backup: id.clone(), time_ms: point.time_ms, paused: true };
+        let record = RestoreRecord {
+            cluster: cluster.clone(),
+            backup: id.clone(),
+            time_ms: point.time_ms,
+            paused: true,
+            outages: backup::restore(reader)?.value.outages,
+            ..RestoreRecord::default()
+        };
         writes.extend([table::delete(backup::state_key()), table::put(backup::restore_key(), table::encode(&record))]);
         Ok(writes)
     }

@@ -76,8 +76,8 @@ impl Cluster {
             }
             Err(error) => return Err(error),
         }
-        if self.router.pause.is_paused() && !meta.read(crate::storage::backup::restore)?.value.paused {
-            self.router.pause.end();
+        if self.router.pause.is_paused() {
+            self.router.pause.update(meta.read(crate::storage::backup::restore)?.value);
         }
         if self.formats.allows(format::CLUSTERS).is_err() {
             return Ok(());

@@ -1,6 +1,6 @@
 //! State that a shard actor shares with its execution actors. None of it is replicated.
 //!
-//! - `timers`, `short_timers`, `heartbeat_timeouts`: the next deadlines
+//! - `timers`, `short_timers`, `extended_timeouts`, `heartbeat_timeouts`: the next deadlines
 //! - `waiters`: callers that wait for an execution to change or end; `streams`: executions with a live stream
 //! - `pending_outbox`: outbox slots with unsent messages; `limits`: permit requests; `topic_locks`: keyed signals
 //! - `pause`: the pause of a restored cluster; `lost_tasks`: dispatches that paused executions have lost
@@ -45,6 +45,7 @@ use waiters::Waiters;
 
 mod crash_journal;
 mod due_schedules;
+mod extended_timeouts;
 mod heartbeat_timeouts;
 mod limits;
 mod lost_tasks;
@@ -188,7 +189,7 @@ impl Context {
             progress: services.progress,
             journal: Arc::clone(&services.journal),
             pause: services.pause.clone(),
-            is_dispatching: AtomicBool::new(!services.pause.is_paused()),
+            is_dispatching: AtomicBool::new(services.pause.is_running()),
             outbox: PendingOutbox::default(),
             batches: Notify::new(),
             expiries: Notify::new(),

@@ -1,28 +1,76 @@
-//! Tracks whether a restored cluster is still paused. Only a restore pauses a cluster, so a node reads the flag once at
-//! start-up, and afterwards the pause can only end.
+//! The pause of a restored cluster. Only a restore pauses a cluster, so on a running node the phases only advance.
+//!
+//! ```text
+//!   paused ── resume ─▶ delivering ── the waiting messages have arrived ─▶ running
+//!   requests            also messages, batches and schedules               also tasks, timers and retention
+//! ```
 
+use orbit_wire::engine::RestoreRecord;
 use tokio::sync::watch;
 
-/// The pause flag of a restored cluster. While paused, the cluster commits requests but dispatches no tasks, and runs
-/// no timers, messages, batches or retention. Clones share the state.
+/// This node's copy of the restore record. Clones share the state.
 #[derive(Clone, Debug)]
-pub(crate) struct ClusterPause(watch::Sender<bool>);
+pub(crate) struct ClusterPause(watch::Sender<RestoreRecord>);
 
 impl ClusterPause {
-    pub(crate) fn new(is_paused: bool) -> Self {
-        Self(watch::Sender::new(is_paused))
+    pub(crate) fn new(record: RestoreRecord) -> Self {
+        Self(watch::Sender::new(record))
     }
 
     pub(crate) fn is_paused(&self) -> bool {
-        *self.0.borrow()
+        self.0.borrow().paused
     }
 
-    pub(crate) fn end(&self) {
-        self.0.send_replace(false);
+    /// True if tasks, timers and retention may run.
+    pub(crate) fn is_running(&self) -> bool {
+        is_running(&self.0.borrow())
+    }
+
+    /// Ends the pause if the stored record says so.
+    pub(crate) fn update(&self, stored: RestoreRecord) {
+        self.0.send_if_modified(|known| {
+            let resumes = known.paused && !stored.paused;
+            if resumes {
+                // Set the flag here too, because cluster format 4 does not store it.
+                *known = RestoreRecord { is_delivering: true, ..stored };
+            }
+            resumes
+        });
+    }
+
+    pub(crate) fn end_delivery(&self) {
+        self.0.send_modify(|known| known.is_delivering = false);
     }
 
     pub(crate) async fn ended(&self) {
         // The wait cannot fail, because `self` owns a sender.
-        let _ = self.0.subscribe().wait_for(|is_paused| !is_paused).await;
+        let _ = self.0.subscribe().wait_for(|known| !known.paused).await;
+    }
+
+    pub(crate) async fn until_running(&self) {
+        let _ = self.0.subscribe().wait_for(is_running).await;
+    }
+
+    /// The time by which a timeout that began at `started_ms` is extended.
+    pub(crate) fn extension_ms(&self, started_ms: u64) -> u64 {
+        self.0.borrow().outages.iter().map(|outage| outage.to_ms.saturating_sub(outage.from_ms.max(started_ms))).sum()
+    }
+}
+
+fn is_running(record: &RestoreRecord) -> bool {
+    !record.paused && !record.is_delivering
+}
+
+#[cfg(test)]
+mod tests {
+    use orbit_wire::engine::OutagePeriod;
+
+    use super::*;
+
+    #[test]
+    fn timeout_is_extended_by_the_outages_since_its_start() {
+        let outages = vec![OutagePeriod { from_ms: 10, to_ms: 20 }, OutagePeriod { from_ms: 100, to_ms: 200 }];
+        let pause = ClusterPause::new(RestoreRecord { outages, ..RestoreRecord::default() });
+        assert_eq!([0, 15, 50, 170, 200].map(|started_ms| pause.extension_ms(started_ms)), [110, 105, 100, 30, 0]);
     }
 }

@@ -14,6 +14,7 @@ use orbit_raft::disk::KeyRange;
 use orbit_raft::internal::GroupHandle;
 use tokio::sync::{Notify, Semaphore};
 
+use super::extended_timeouts::ExtendedTimeouts;
 use super::short_timers::ShortTimers;
 use crate::error::Result;
 use crate::failure::of_storage;
@@ -54,6 +55,7 @@ struct TimerState {
     /// Timers armed during the current scan, which the scan may miss. `None` between scans.
     deferred: Option<Vec<Timer>>,
     short: ShortTimers,
+    extended: ExtendedTimeouts,
     /// Timers that have fired ahead of the cursor, and whose rows still exist.
     ahead: BTreeSet<Timer>,
 }
@@ -105,6 +107,8 @@ impl TimerState {
         while due.len() < limit && self.behind.first().is_some_and(|timer| timer.due_ms <= now_ms) {
             due.extend(self.behind.pop_first());
         }
+        let room = limit.saturating_sub(due.len());
+        due.extend(std::iter::from_fn(|| self.extended.pop_due(now_ms)).take(room));
     }
 
     /// Begins a scan if a timer row is due. Returns the scan's id and the key range to read.
@@ -150,6 +154,7 @@ impl Timers {
                 }
                 Change::NoTimer(timer) => self.with(|armed| {
                     armed.short.remove(workflow, timer);
+                    armed.extended.remove(timer);
                     armed.ahead.remove(timer);
                 }),
                 _ => {}
@@ -179,6 +184,17 @@ impl Timers {
     /// True if the timer was sent to its execution, and so is not part of a backlog.
     pub(crate) fn has_fired(&self, timer: &Timer) -> bool {
         self.with(|armed| armed.has_fired(timer))
+    }
+
+    /// Makes a timer that has just fired fire again at `until_ms`.
+    pub(crate) fn extend(&self, timer: &Timer, until_ms: u64) {
+        self.with(|armed| armed.extended.insert(timer, until_ms));
+        self.wake();
+    }
+
+    /// The due time of a timer, with its extension.
+    pub(crate) fn due_ms(&self, timer: &Timer) -> u64 {
+        self.with(|armed| armed.extended.until_ms(timer)).unwrap_or(timer.due_ms)
     }
 
     /// Wakes the timer loop to recompute its next deadline.
@@ -258,7 +274,7 @@ impl Timers {
     pub(crate) fn next_ms(&self) -> Option<u64> {
         self.with(|armed| {
             let behind = armed.behind.first().map(|timer| timer.due_ms);
-            behind.into_iter().chain(armed.next_ms).min()
+            behind.into_iter().chain(armed.next_ms).chain(armed.extended.next_ms()).min()
         })
     }
 }

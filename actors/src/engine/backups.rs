@@ -1,18 +1,17 @@
-//! Operations on backups and on the pause of a restored cluster. These methods are not part of the public API.
+//! Operations on backups. These methods are not part of the public API.
 
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use opentelemetry::metrics::Meter;
 use orbit_wire::api as pb;
-use orbit_wire::engine::{BackupState, RestoreRecord};
+use orbit_wire::engine::BackupState;
 
 use super::EngineCore;
 use crate::backup::catalog::Catalog;
 use crate::backup::service::Backups;
 use crate::backup::store::{BackupSettings, DEFAULT_TARGET};
 use crate::error::Result;
-use crate::storage::backup::{self, Pending};
 
 impl EngineCore {
     fn backups(&self) -> Result<Arc<Backups>> {
@@ -53,55 +52,6 @@ impl EngineCore {
     pub async fn prune_backups(&self, target: &str, retention: Option<Duration>, dry_run: bool) -> Result<Vec<String>> {
         let backups = self.backups()?;
         backups.until_closed(backups.prune(target, retention, dry_run)).await
-    }
-
-    /// True if the cluster is paused after a restore, as far as this node knows.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn is_paused(&self) -> bool {
-        self.router().is_ok_and(|router| router.pause.is_paused())
-    }
-
-    /// The backup that this cluster was restored from, if any.
-    pub async fn restored_from(&self) -> Result<Option<RestoreRecord>> {
-        let router = self.router()?;
-        router.peers.read_index(router.definitions.meta(), None).await?;
-        let row = router.definitions.meta().read(backup::restore)?;
-        Ok(row.stored.map(|_| row.value))
-    }
-
-    /// Ends the pause of a restored cluster, and reports the work that was waiting. With `dry_run`, the cluster stays
-    /// paused.
-    pub async fn resume_cluster(&self, dry_run: bool) -> Result<pb::ResumeClusterResponse> {
-        let router = self.router()?;
-        let meta = router.definitions.meta();
-        router.peers.read_index(meta, None).await?;
-        let mut row = meta.read(backup::restore)?;
-        if !row.value.paused {
-            return Ok(pb::ResumeClusterResponse::default());
-        }
-        let mut totals = <[Pending; 4]>::default();
-        for shard in 0..router.shard_count() {
-            let of_shard = router.shard_at(shard).pending_work().await?;
-            totals.iter_mut().zip(of_shard).for_each(|(total, more)| total.merge(more));
-        }
-        if !dry_run {
-            row.value.paused = false;
-            // Ignore whether the write applied: its precondition fails only if another request has just resumed the
-            // cluster.
-            router.peers.propose(meta, "", vec![backup::update(backup::restore_key(), &row)]).await?;
-            router.pause.end();
-            tracing::info!("the cluster has been resumed");
-        }
-        let [overdue_timers, overdue_timeouts, tasks_in_flight, overdue_schedules] =
-            totals.map(|Pending { count, examples }| Some(pb::PendingWork { count, examples }));
-        Ok(pb::ResumeClusterResponse {
-            was_paused: true,
-            overdue_timers,
-            overdue_timeouts,
-            tasks_in_flight,
-            overdue_schedules,
-        })
     }
 }
 

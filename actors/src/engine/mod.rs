@@ -52,6 +52,7 @@ mod replica_manager;
 mod rerun;
 mod rerun_chain;
 mod rerun_report;
+mod resume;
 pub(crate) mod schedules;
 mod status;
 pub(crate) mod stream;

@@ -109,8 +109,8 @@ impl EngineCore {
             tokio::spawn(router.dispatcher.clone().run_timers()),
             tokio::spawn(become_ready(Arc::clone(&router), availability, ready.clone())),
             tokio::spawn(coordinator::run(Arc::clone(&backups))),
-            background::spawn_for_metadata(&router),
         ];
+        tasks.extend(background::spawn_for_metadata(&router));
         tasks.extend(router.workers.spawn());
         tasks.extend(cluster.spawn(clocks));
 
@@ -141,7 +141,7 @@ fn build_router(
     formats: &Formats,
     settings: &Settings,
 ) -> Result<(Arc<Router>, Services)> {
-    let pause = ClusterPause::new(groups.meta.read(backup::restore)?.value.paused);
+    let pause = ClusterPause::new(groups.meta.read(backup::restore)?.value);
     if pause.is_paused() {
         tracing::warn!("the cluster was restored and is paused; check it, then run `orbit cluster resume`");
     }

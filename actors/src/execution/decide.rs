@@ -378,7 +378,11 @@ impl ExecutionActorState {
         if self.load().is_ok_and(|loaded| loaded.is_none_or(|loaded| loaded.number != timer.unit.run)) {
             return;
         }
-        self.context.telemetry.metrics.timer_fired(self.context.group.now_ms().saturating_sub(timer.due_ms));
+        let (due_ms, now_ms) = (self.extended_due_ms(timer), self.context.group.now_ms());
+        if due_ms > now_ms {
+            return self.context.timers.extend(timer, due_ms);
+        }
+        self.context.telemetry.metrics.timer_fired(now_ms.saturating_sub(due_ms));
         let unit = &timer.unit.unit;
         self.count_rewrite(commit, unit);
         // If the timer is obsolete, the run rejects the command and nothing changes.

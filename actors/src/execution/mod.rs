@@ -49,6 +49,7 @@ mod mailbox;
 pub(crate) mod migrate;
 mod next_run;
 mod observe;
+mod outage;
 pub(crate) mod outbox;
 mod pending_rows;
 mod queue;

@@ -8,7 +8,7 @@
 //! - `epoch`: backup epochs and cuts; `schedules`: reads and writes of schedules
 //! - `list`: lists and counts over all shards; `limits`: the holders and waiters of limits
 //! - `correlation`: keyed signals; `refresh`: the quorum read that unauthenticated requests share
-//! - `webhooks`: the cached webhooks, and their deliveries
+//! - `webhooks`: the cached webhooks, and their deliveries; `undelivered`: the messages that a resume waits for
 //! - `results`: sends task results to the leader, together with the worker's free slots
 //! - `worker_directory`: shares worker sessions and demand between nodes
 //! - `registrations`: lets sessions outlive a restart; `queues`: backlog and workers per task
@@ -49,6 +49,7 @@ mod results;
 mod schedules;
 mod shard_read;
 pub(crate) mod stream;
+mod undelivered;
 pub(crate) mod wait;
 mod watermarks;
 mod webhooks;
@@ -71,6 +72,7 @@ pub(crate) fn read_registry() -> ReadRegistry {
     queues::register(&mut registry);
     reads::register(&mut registry);
     schedules::register(&mut registry);
+    undelivered::register(&mut registry);
     watermarks::register(&mut registry);
     stream::register(&mut registry);
     correlation::register(&mut registry);

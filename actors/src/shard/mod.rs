@@ -219,7 +219,7 @@ impl ShardState {
             return;
         }
         self.resign();
-        let timers = (!self.context.pause.is_paused()).then(|| self.start_timers(myself));
+        let timers = self.context.pause.is_running().then(|| self.start_timers(myself));
         let is_paused = timers.is_none();
         self.leading = Some(LeaderState { term, since: Instant::now(), residents: Residents::default(), timers });
         tracing::info!(shard = self.context.shard, %term, "this node leads the shard");
@@ -248,7 +248,7 @@ impl ShardState {
     /// Starts the tasks and timers of a leader that was elected while the cluster was paused. Does nothing until the
     /// pause has ended.
     fn end_pause(&mut self, myself: &ActorRef<ShardMsg>) {
-        if self.leading.as_ref().is_none_or(|leading| leading.timers.is_some()) || self.context.pause.is_paused() {
+        if self.leading.as_ref().is_none_or(|leading| leading.timers.is_some()) || !self.context.pause.is_running() {
             return;
         }
         if let Err(error) = recovery::recover_tasks_and_timers(&self.context, myself) {

@@ -49,7 +49,7 @@ impl Restorer {
             groups: Some(selection.groups().into()),
             groups_done: Some(0),
             bytes: Some(0),
-            error: None,
+            ..Default::default()
         });
         Ok(self.progress.borrow().clone())
     }

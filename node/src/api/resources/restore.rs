@@ -39,7 +39,7 @@ const RESUME: Spec = Spec {
     grpc: &["/orbit.api.v1.OrbitService/ResumeCluster"],
     permission: Permission::Needs(Right::Administer),
     audit: Some("resume-cluster"),
-    errors: &[],
+    errors: &[Code::ClusterFormat],
 };
 
 pub(super) fn register(registry: &mut Registry<Service>) {
@@ -87,21 +87,12 @@ async fn restore_member(service: Service, request: pb::RestoreClusterRequest) ->
 }
 
 async fn get(service: Service, _: pb::GetRestoreRequest) -> Result<pb::Restore> {
-    let Some(record) = service.engine().restored_from().await? else {
-        return Ok(pb::Restore { status: "NONE".to_owned(), ..Default::default() });
-    };
-    Ok(pb::Restore {
-        status: if record.paused { "PAUSED" } else { "RESUMED" }.to_owned(),
-        backup_id: Some(record.backup),
-        source_cluster: Some(record.cluster),
-        time_ms: Some(record.time_ms),
-        ..Default::default()
-    })
+    Ok(service.engine().restore_report().await?)
 }
 
 async fn resume(service: Service, request: pb::ResumeClusterRequest) -> Result<pb::ResumeClusterResponse> {
     if request.dry_run {
         service.access().skip_audit();
     }
-    Ok(service.engine().resume_cluster(request.dry_run).await?)
+    Ok(service.engine().resume_cluster_with(request).await?)
 }

@@ -10,6 +10,7 @@
   import type { Restore } from "../../lib/schemas";
   import { canCall } from "../../lib/session.svelte";
   import ResumeDialog from "./ResumeDialog.svelte";
+  import ResumeReport from "./ResumeReport.svelte";
 
   const current = resource((signal) => get<Restore>("cluster/restore", {}, signal), { intervalMs: 5000 });
   const restore = $derived(current.data);
@@ -18,6 +19,12 @@
 
 {#if restore?.status === "RESUMED"}
   <p class="muted">Restored to <Time ms={restore.time_ms} /> from backup <code>{restore.backup_id}</code>.</p>
+  {#if restore.resume}
+    <details>
+      <summary>Resumed <Time ms={restore.resumed_at_ms} /></summary>
+      <ResumeReport report={restore.resume} />
+    </details>
+  {/if}
 {:else if restore && restore.status !== "NONE"}
   <Card title="Restore">
     {#snippet actions()}

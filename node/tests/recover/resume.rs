@@ -1,0 +1,130 @@
+//! Timeouts that become due during the pause of a restored cluster.
+
+use serde_json::{Value, json};
+
+use super::DATA;
+use crate::process::{NodeProcess, eventually};
+use crate::support::Ask;
+
+const SETTINGS: &str = "--backup-target=backups --backup-interval=off --limits-stall-timeout-ms=1000";
+const TIMEOUT_MS: u64 = 8_000;
+const KEYED: &str = r#"
+name: keyed
+version: 1.0.0
+signals: {paid: {}}
+steps: [{id: wait, await: {signal: paid, key: "${execution.id}", until: count == input.count, timeout: 1s}}]
+"#;
+/// Workflows that end after `TIMEOUT_MS`, each by another kind of timer.
+const TIMERS: [(&str, &str); 6] = [
+    ("sleep", "steps: [{id: a, sleep: 8s}]"),
+    ("wait", "steps: [{id: a, await: {signal: go, timeout: 8s}}]"),
+    ("deadline", "steps: [{id: a, await: {signal: go}, deadline: 8s}]"),
+    ("block", "steps: [{id: a, steps: [{id: b, await: {signal: go}}], deadline: 8s}]"),
+    ("run", "timeout: 8s, steps: [{id: a, await: {signal: go}}]"),
+    ("queue", "steps: [{id: a, task: work, queue_timeout: 8s, retry: {max_attempts: 1}}]"),
+];
+
+fn start_node(node: &mut NodeProcess, mode: &str) {
+    let settings = SETTINGS.replace("=backups", &format!("={}", node.dir.path().join("backups").display()));
+    node.start(mode, &format!("{DATA} {settings}"));
+}
+
+fn new_node() -> NodeProcess {
+    let mut node = NodeProcess::new();
+    std::fs::create_dir(node.dir.path().join("backups")).unwrap();
+    start_node(&mut node, "dev");
+    node.wait_until_ready();
+    node
+}
+
+fn back_up_and_restore(node: &mut NodeProcess) {
+    node.cli("backup create").unwrap();
+    node.kill();
+    std::fs::remove_dir_all(node.dir.path().join("data")).unwrap();
+    start_node(node, "server");
+    node.cli("backup restore --retry-for 60s").unwrap();
+    node.wait_until_ready();
+}
+
+fn restart(node: &mut NodeProcess) {
+    node.kill();
+    start_node(node, "server");
+    node.wait_until_ready();
+}
+
+fn start(node: &NodeProcess, workflow: &str, id: &str, input: &Value) {
+    let body = json!({"workflow": workflow, "execution_id": id, "input": input});
+    node.ok(Ask::new("POST", "/v1/executions").json(&body.to_string()));
+}
+
+fn get(node: &NodeProcess, path: &str) -> Value {
+    node.ok(Ask::new("GET", &format!("/v1/{path}")))
+}
+
+fn wait_until_overdue(node: &NodeProcess, count: u64) {
+    eventually("overdue timers", || {
+        let work = node.ok(Ask::new("POST", "/v1/cluster/resume").json(r#"{"dry_run": true}"#));
+        (work["overdue_timers"]["count"].as_u64()? + work["overdue_timeouts"]["count"].as_u64()? == count).then_some(())
+    });
+}
+
+fn count(node: &NodeProcess, status: &str) -> Value {
+    get(node, &format!("executions:count?status={status}"))["count"].clone()
+}
+
+#[test]
+fn keyed_signals_of_the_pause_win_against_overdue_timeouts_also_across_a_restart() {
+    for restarts in [false, true] {
+        let mut node = new_node();
+        node.deploy(KEYED);
+        back_up_and_restore(&mut node);
+        // One key delivers one signal at a time, so a long queue outlasts all other messages.
+        for (id, signals) in (0..50).map(|n| (format!("e{n}"), if n == 0 { 500 } else { 2 })) {
+            start(&node, "keyed", &id, &json!({"count": signals}));
+            for _ in 0..signals {
+                node.ok(Ask::new("POST", &format!("/v1/signals/keyed/paid?key={id}")).json("{}"));
+            }
+        }
+        start(&node, "keyed", "unpaid", &json!({"count": 1}));
+        wait_until_overdue(&node, 51);
+        node.cli("cluster resume --yes").unwrap();
+        if restarts {
+            restart(&mut node);
+        }
+        eventually("the end of all executions", || (count(&node, "RUNNING") == 0).then_some(()));
+        assert_eq!([count(&node, "COMPLETED"), count(&node, "FAILED")], [50, 1]);
+        node.cli("admin check").unwrap();
+    }
+}
+
+#[test]
+fn extended_timeouts_keep_their_remaining_time_and_the_report_is_stored() {
+    let mut node = new_node();
+    let common = "version: 1.0.0, signals: {go: {}}, tasks: {work: {version: 1.0.0}}";
+    node.deploy(&TIMERS.map(|(name, rest)| format!("{{name: {name}, {common}, {rest}}}\n")).join("---\n"));
+    TIMERS.iter().for_each(|(name, _)| start(&node, name, name, &json!({})));
+    back_up_and_restore(&mut node);
+    start(&node, "wait", "answered", &json!({}));
+    wait_until_overdue(&node, 7);
+    let printed = node.cli("cluster resume --yes --extend-timeouts --output json").unwrap();
+    let report: Value = serde_json::from_str(&printed).unwrap();
+    let extension_ms = report["timeouts_extended_by_ms"].as_u64().unwrap();
+    start(&node, "wait", "later", &json!({}));
+    node.cli("watch sleep").unwrap();
+    node.cli("signal answered go").unwrap();
+    restart(&mut node);
+
+    eventually("the end of all executions", || {
+        assert!(!node.cli("problems").unwrap().contains("stalled"));
+        (count(&node, "RUNNING") == 0).then_some(())
+    });
+    for id in TIMERS.map(|(name, _)| name).into_iter().chain(["later"]) {
+        let state = get(&node, &format!("executions/{id}"));
+        let took_ms = state["updated_at_ms"].as_u64().unwrap() - state["created_at_ms"].as_u64().unwrap();
+        assert_eq!(took_ms >= TIMEOUT_MS + extension_ms, !["sleep", "later"].contains(&id), "{id}: {took_ms} ms");
+    }
+    assert_eq!(get(&node, "executions/answered")["status"], "COMPLETED");
+    assert_eq!(get(&node, "cluster/restore")["resume"], report);
+    assert!(node.cli("cluster resume --report").unwrap().contains("does not count towards timeouts"));
+    node.cli("admin check").unwrap();
+}
