@@ -157,7 +157,10 @@ def lost_quorum(_: Workload) -> None:
     stop, dry_run, start = re.split(r"(?m)^(?=kubectl run|kubectl scale .*=3)", runbook)
     shell(stop)
     assert "WRITES LOST" in shell(dry_run)
-    shell(dry_run.replace("--dry-run", "--yes") + start)
+    recovered = shell(dry_run.replace("--dry-run", "--yes"))
+    assert "Succeeded" in recovered, recovered
+    assert "WRITES LOST" in recovered, recovered
+    assert "WRITES LOST" in shell(start), "the survivor has the stored report"
 
     release.wait_healthy()
     assert release.orbit("cluster")["cluster"] != old_cluster

@@ -56,6 +56,7 @@ fn one_survivor_of_three_forms_a_cluster_that_new_nodes_join() {
     assert_eq!(report["groups"].as_array().unwrap().len(), 3);
     assert!(recover(&survivor, "").unwrap_err().contains("NOT_CONFIRMED"));
     assert_eq!(files(&survivor), before);
+    assert!(recover(&survivor, "--report").unwrap_err().contains("there is no report"));
     let report = recover(&survivor, "--yes").unwrap();
     assert!(report.contains("If a shard had writes after the time shown, they are lost, even if acknowledged:\n"));
     assert!(report.contains("LAST WRITE"), "{report}");
@@ -64,6 +65,7 @@ fn one_survivor_of_three_forms_a_cluster_that_new_nodes_join() {
     survivor.start("server", &settings);
     survivor.wait_until_ready();
     assert_ne!(cluster(&survivor)["cluster"], old_cluster);
+    assert_eq!(recover(&survivor, "--report").unwrap(), report);
     returning.start("server", &settings);
     returning.wait_for_log("belongs to another cluster");
     assert_eq!(cluster(&survivor)["nodes"].as_array().unwrap().len(), 1);

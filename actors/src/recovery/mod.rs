@@ -131,6 +131,9 @@ impl Recovery {
     /// Like [`Self::commit`], with a directory for each survivor.
     #[doc(hidden)]
     pub fn commit_all(self) -> Result<Vec<PathBuf>, RecoveryError> {
+        // Store the report first. It cannot be computed again once the data is replaced.
+        let json = serde_json::to_vec_pretty(&self.report).map_err(of_storage)?;
+        self.copies.iter().try_for_each(|copy| copy.save_report(&json))?;
         Ok(quorum_recovery::commit_all(self.copies)?)
     }
 }

@@ -116,6 +116,15 @@ impl StagedCopy {
         self.identity.node
     }
 
+    /// Durably stores the recovery's report in the node's data directory.
+    ///
+    /// # Errors
+    /// The file cannot be written.
+    #[doc(hidden)]
+    pub fn save_report(&self, json: &[u8]) -> Result<(), Error> {
+        identity::write_synced(&report_path(&self.data_dir, &self.identity), json)
+    }
+
     /// Replaces the node's data with the copy, which must be closed. Returns the directory that keeps the old data.
     ///
     /// # Errors
@@ -126,6 +135,20 @@ impl StagedCopy {
         self.original = None;
         swap::finish(&self.data_dir, &self.identity)
     }
+}
+
+fn report_path(data_dir: &Path, new: &Identity) -> PathBuf {
+    data_dir.join(format!("recovery-report-{}.json", new.cluster))
+}
+
+/// The report of the recovery that formed the node's cluster, if the node was a survivor. The node may be running.
+///
+/// # Errors
+/// A file cannot be read.
+#[doc(hidden)]
+pub fn stored_report(data_dir: &Path) -> Result<Option<String>, Error> {
+    let Some(current) = identity::read_identity(data_dir)? else { return Ok(None) };
+    identity::read_if_there(&report_path(data_dir, &current))
 }
 
 impl Drop for StagedCopy {

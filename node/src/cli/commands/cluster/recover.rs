@@ -2,8 +2,9 @@
 
 use std::path::PathBuf;
 
-use orbit_actors::recovery::{GroupReport, Recovery, RecoveryError, Report};
-use orbit_raft::quorum_recovery::finish_all_interrupted;
+use orbit_actors::recovery::{Recovery, RecoveryError};
+use orbit_raft::quorum_recovery::{finish_all_interrupted, stored_report};
+use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use crate::cli::Error;
@@ -25,14 +26,62 @@ pub(crate) struct Recover {
     /// Do not prompt for confirmation.
     #[arg(long, short, conflicts_with = "dry_run")]
     yes: bool,
+    /// Only show the stored report of the last recovery. The node may be running.
+    #[arg(long, conflicts_with_all = ["dry_run", "yes", "empty_shard"])]
+    report: bool,
     /// Output format.
     #[arg(short, long, value_enum, default_value_t = OutputFormat::Table)]
     output: OutputFormat,
 }
 
+/// A new or stored report, as far as the table shows it.
+#[derive(Deserialize)]
+struct Report {
+    nodes: Vec<u64>,
+    removed_nodes: Vec<u64>,
+    groups: Vec<GroupReport>,
+    affected: Vec<AffectedExecution>,
+}
+
+#[derive(Deserialize)]
+struct GroupReport {
+    shard: Option<u16>,
+    last_write_ms: u64,
+    known_incomplete: bool,
+    node: u64,
+    catching_up: bool,
+    empty: bool,
+}
+
+#[derive(Deserialize)]
+struct AffectedExecution {
+    execution_id: String,
+    reason: String,
+    message: String,
+}
+
 impl Recover {
     pub(crate) fn run(&self, output: &mut Output) -> Vec<Error> {
-        self.recover(output).err().into_iter().collect()
+        let result = if self.report { self.show_stored(output) } else { self.recover(output) };
+        result.err().into_iter().collect()
+    }
+
+    fn show(&self, output: &mut Output, report: &impl Serialize) -> Result<(), Error> {
+        let table = || serde_json::to_value(report).and_then(serde_json::from_value::<Report>).map_err(unreadable);
+        match self.output {
+            OutputFormat::Table => print_report(output, &table()?),
+            format => output.value(format, report),
+        }
+        Ok(())
+    }
+
+    fn show_stored(&self, output: &mut Output) -> Result<(), Error> {
+        for dir in &self.data_dir {
+            if let Some(text) = stored_report(dir).map_err(unreadable)? {
+                return self.show(output, &serde_json::from_str::<serde_json::Value>(&text).map_err(unreadable)?);
+            }
+        }
+        Err(Error::Usage("there is no report; give the data directory of a node that was recovered".to_owned()))
     }
 
     fn recover(&self, output: &mut Output) -> Result<(), Error> {
@@ -47,10 +96,7 @@ impl Recover {
         let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().map_err(Error::Runtime)?;
         let empty_shards = self.empty_shard.iter().copied().collect();
         let recovery = runtime.block_on(Recovery::prepare_all(&self.data_dir, &empty_shards, Uuid::now_v7()))?;
-        match self.output {
-            OutputFormat::Table => print_report(output, recovery.report()),
-            format => output.value(format, recovery.report()),
-        }
+        self.show(output, recovery.report())?;
         if self.dry_run {
             output.note("dry run: the data is unchanged");
             return Ok(());
@@ -65,6 +111,10 @@ impl Recover {
         print_next_steps(output, &old_data);
         Ok(())
     }
+}
+
+fn unreadable(error: impl std::fmt::Display) -> Error {
+    Error::System(format!("the report cannot be read: {error}"))
 }
 
 fn these_nodes(count: usize) -> &'static str {
@@ -114,6 +164,7 @@ fn print_next_steps(output: &mut Output, old_data: &[PathBuf]) {
          directories",
         these_nodes(old_data.len())
     ));
+    output.note("`orbit cluster recover --report --data-dir DIR` shows the report again");
     for path in old_data {
         output.note(format_args!("the old data is in {}; delete it when the cluster is healthy", path.display()));
     }
