@@ -18,7 +18,7 @@
 //!                   placement: table 40, generations in member ids, and reads of shards on other nodes
 //!   5       0.9.0   rules 2; children that continue; successors; the sender's context in messages;
 //!                   runs that receive their carried signals, or stop their children, in several commits;
-//!                   in table 37, the record of a resume;
+//!                   in table 37, the record of a resume, and the last time at which the cluster ran;
 //!                   table 25, the watermarks of single receivers; batches that filter by the problem `stalled`
 //! ```
 //!
@@ -96,6 +96,8 @@ pub(crate) const LIMIT_KEYS: u32 = 5;
 pub(crate) const KEPT_OCCURRENCES: u32 = 5;
 /// The first format that stores the progress and the report of a resume, and its extension of timeouts.
 pub(crate) const RESUME_RECORDS: u32 = 5;
+/// The first format that stores the last time at which the cluster ran.
+pub(crate) const CLOCK_RECORD: u32 = 5;
 /// The first format in which a receiver of messages may have its own watermark.
 pub(crate) const RECEIVER_WATERMARKS: u32 = 5;
 /// The first format whose batches may filter by the problem `stalled`.

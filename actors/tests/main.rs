@@ -9,6 +9,7 @@ mod callbacks;
 mod check;
 mod child_keys;
 mod children;
+mod clock_jump;
 mod commands;
 mod cut_off;
 mod delivery;

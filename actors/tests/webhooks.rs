@@ -135,7 +135,10 @@ async fn refusals_store_nothing_and_the_check_finds_damaged_rows() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn delivery_receipt_outlives_the_execution_and_the_delivery_log_and_then_expires() {
-    let mut cluster = Cluster::start(1, settings(1)).await;
+    // From format 5 on, retention would wait after the jumps below.
+    let mut settings = settings(1);
+    settings.knows.format = 4;
+    let mut cluster = Cluster::start(1, settings).await;
     prepare(cluster.node(1)).await;
     assert_eq!(deliver(cluster.node(1), "start", "{}").await, "started");
     let webhook = authenticate(cluster.node(1), "start", "secret").await.unwrap();

@@ -330,6 +330,10 @@ impl GroupClock {
         self.now_and_settled().0
     }
 
+    pub(crate) fn wall_ms(&self) -> u64 {
+        micros(self.clocks.read().wall) / 1000
+    }
+
     /// Returns the current log time, and a flag that is true once this process has trusted its wall clock.
     fn now_and_settled(&self) -> (u64, bool) {
         let peers = self.peers.load(Ordering::Relaxed);

@@ -244,6 +244,11 @@ impl<E: Environment> Group<E> {
         self.0.clock.now_ms()
     }
 
+    /// This node's wall clock, in milliseconds since 1970.
+    pub(crate) fn wall_ms(&self) -> u64 {
+        self.0.clock.wall_ms()
+    }
+
     /// Transfers leadership to another voter and waits briefly for that voter to take over. [`Group::leadership`] shows
     /// the result. New proposals are held back during the transfer, so that their outcome is never unknown: afterwards
     /// they either proceed on this node or are rejected.

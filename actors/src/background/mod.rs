@@ -7,6 +7,7 @@
 //! - `permit_owner`: grants the permits of limits; `claim_reviewer`: applies new limits to existing work
 //! - `permit_barrier`: waits for the permit requests that are under way
 //! - `registration_pruner`: deletes the registrations of ended worker sessions
+//! - `clock_recorder`: records that the cluster runs, so that a jump of its time shows
 //! - `resume_barrier`: holds the timers of a resumed cluster until its waiting messages have arrived, on every node
 //! - `stall_detector`: finds due work that does not happen
 //! - `trace_exporter`: derives spans from the log
@@ -24,6 +25,7 @@ use crate::shard::Shard;
 mod batch_action;
 mod batch_runner;
 mod claim_reviewer;
+mod clock_recorder;
 mod outbox_lanes;
 mod outbox_sender;
 mod permit_barrier;
@@ -55,6 +57,7 @@ pub(crate) fn spawn_for_replica(router: &Arc<Router>, shard: &Arc<Shard>, settin
 pub(crate) fn spawn_for_metadata(router: &Arc<Router>) -> Vec<JoinHandle<()>> {
     vec![
         tokio::spawn(registration_pruner::run(Arc::clone(router))),
+        tokio::spawn(clock_recorder::run(Arc::clone(router))),
         tokio::spawn(resume_barrier::run(Arc::clone(router))),
     ]
 }

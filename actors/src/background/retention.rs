@@ -26,7 +26,7 @@ use crate::shard::Shard;
 use crate::storage::expiry::{self, Subject};
 use crate::storage::read::{self, attribute_rows};
 use crate::storage::search_index::{self, ListPosition};
-use crate::storage::table;
+use crate::storage::{clock, table};
 
 /// Number of expiry index rows (hints) that are processed at a time.
 const CHUNK_SIZE: usize = 64;
@@ -60,7 +60,7 @@ async fn retention_loop(shard: &Arc<Shard>) {
     // Failed removals are therefore retried only by the next full scan.
     let (mut from, mut rescan_at) = (expiry::due(0).from, Instant::now() + RESCAN_INTERVAL);
     loop {
-        let now_ms = shard.context.group.now_ms();
+        let now_ms = clock::retention_time_ms(shard.context.definitions.meta(), &shard.context.group);
         let pause = match expire_chunk(shard, &from, now_ms).await {
             Ok(Some(last)) => {
                 from = [&last[..], &[0]].concat();

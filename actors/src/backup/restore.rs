@@ -20,7 +20,7 @@ use super::layout::Folder;
 use super::store::{BackupFault, BackupStore};
 use crate::cluster::bootstrap::FIRST_NODE;
 use crate::error::{Code, Error, Result};
-use crate::storage::{backup, placement, table};
+use crate::storage::{backup, clock, placement, table};
 
 /// Files that are downloaded while an earlier one is written.
 const READ_AHEAD: usize = 3;
@@ -149,6 +149,8 @@ impl<E: Environment> Restore<'_, E> {
             ..RestoreRecord::default()
         };
         writes.extend([table::delete(backup::state_key()), table::put(backup::restore_key(), table::encode(&record))]);
+        // The age of the backup is no jump of the clock.
+        writes.push(table::delete(clock::key()));
         Ok(writes)
     }
 }

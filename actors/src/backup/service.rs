@@ -220,7 +220,8 @@ impl Backups {
         retention: Option<Duration>,
         is_dry_run: bool,
     ) -> Result<Vec<String>> {
-        let since_ms = self.meta().now_ms().saturating_sub(millis(retention.unwrap_or(self.settings.retention)));
+        let now_ms = crate::storage::clock::retention_time_ms(self.meta(), self.meta());
+        let since_ms = now_ms.saturating_sub(millis(retention.unwrap_or(self.settings.retention)));
         let before = self.state().await?.value;
         let failed = before.failed_job.as_ref().map(|job| job.id.as_str());
         let mut expired = Catalog(self.settings.target(target)?).expired(&self.cluster, since_ms, failed).await?;

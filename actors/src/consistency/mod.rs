@@ -22,6 +22,7 @@ use scan::Scan;
 mod batches;
 mod callbacks;
 mod checker;
+mod cluster_rows;
 mod index;
 mod limits;
 mod messages;

@@ -105,6 +105,7 @@ impl Scan {
             Stage::Deliveries(from) => {
                 if self.shard.0 == 0 && from.is_empty() {
                     definitions.meta().read(|meta| super::webhooks::check_catalog(meta, &mut self.findings));
+                    super::cluster_rows::check(definitions.meta(), &mut self.findings);
                 }
                 super::webhooks::scan_chunk(reader, from, &mut self.findings)?
                     .map_or_else(|| Stage::Batches(table::batches().from), Stage::Deliveries)

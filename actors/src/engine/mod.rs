@@ -31,6 +31,7 @@ use crate::routing::{Router, ShardClient};
 pub(crate) mod backtest;
 mod backups;
 pub(crate) mod batches;
+pub(crate) mod clock;
 mod cluster;
 mod commands;
 mod correlation;

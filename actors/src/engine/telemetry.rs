@@ -30,6 +30,7 @@ impl EngineCore {
 /// Registers the gauges that are read from the router.
 pub(super) fn observe(meter: &Meter, router: &Arc<Router>, availability: watch::Receiver<Availability>) {
     observe_availability(meter, router.shard_count(), availability);
+    super::clock::observe(meter, router);
     observe_members(meter, Arc::downgrade(router));
     observe_overdue_schedules(meter, Arc::downgrade(router));
     let (weak, pause) = (Arc::downgrade(router), router.pause.clone());

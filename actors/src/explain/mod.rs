@@ -25,7 +25,7 @@ mod causes;
 mod headline;
 mod limit;
 mod steps;
-mod text;
+pub(crate) mod text;
 mod units;
 mod wait;
 

@@ -52,7 +52,7 @@ pub(super) fn counted(count: u64, noun: &str) -> String {
 }
 
 /// A duration, rounded to the largest unit that it contains at least twice.
-pub(super) fn duration(ms: u64) -> String {
+pub(crate) fn duration(ms: u64) -> String {
     let units = [("day", 86_400_000), ("hour", 3_600_000), ("minute", 60_000), ("second", 1_000)];
     let (name, size) = units.into_iter().find(|(_, size)| ms >= 2 * size).unwrap_or(("second", 1_000));
     if ms < size { format!("{ms} ms") } else { counted(ms.saturating_add(size / 2) / size, name) }

@@ -66,7 +66,10 @@ pub(super) async fn reconcile(
 }
 
 /// The id and newest run number of each execution of a shard that `is_wanted` selects.
-fn list(group: &GroupHandle, is_wanted: impl Fn(u64, &str, &ListRow) -> bool) -> Result<Vec<(Arc<str>, u32)>> {
+pub(super) fn list(
+    group: &GroupHandle,
+    is_wanted: impl Fn(u64, &str, &ListRow) -> bool,
+) -> Result<Vec<(Arc<str>, u32)>> {
     let mut found = Vec::new();
     let visit = |key: &[u8], value: &[u8]| {
         // Skip rows that cannot be read; `admin check` reports them.

@@ -8,6 +8,7 @@
 //! - `report`: what may be lost, and the executions affected;
 //! - `messages`: makes outboxes and inboxes agree;
 //! - `executions`: repairs the links between executions on different shards;
+//! - `time_reset`: sets shard time back to the clock, on request;
 //! - `permits`: rebuilds the holders and waiters of limits; `correlation`: the waits of correlation keys.
 
 mod correlation;
@@ -18,6 +19,7 @@ mod report;
 mod schedules;
 mod selection;
 mod survivors;
+mod time_reset;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -62,6 +64,16 @@ pub struct Recovery {
     report: Report,
 }
 
+/// The time at which the recovered shards continue.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ShardTime {
+    /// Not before their last writes.
+    Keep,
+    /// That of this machine's clock.
+    Reset,
+}
+
 /// A Raft group in the copied data, and the point where its log ended in the old cluster.
 struct Replica {
     group: GroupHandle,
@@ -88,6 +100,17 @@ impl Recovery {
         empty_shards: &BTreeSet<u16>,
         cluster: Uuid,
     ) -> Result<Self, RecoveryError> {
+        Self::prepare_with(data_dirs, empty_shards, cluster, ShardTime::Keep).await
+    }
+
+    /// Like [`Self::prepare_all`], with a choice of the time.
+    #[doc(hidden)]
+    pub async fn prepare_with(
+        data_dirs: &[PathBuf],
+        empty_shards: &BTreeSet<u16>,
+        cluster: Uuid,
+        time: ShardTime,
+    ) -> Result<Self, RecoveryError> {
         if data_dirs.is_empty() {
             return Err(refusal("a recovery needs at least one data directory".to_owned()).into());
         }
@@ -95,12 +118,15 @@ impl Recovery {
         let mut copies = data_dirs.iter().map(|dir| StagedCopy::create(dir, cluster)).collect::<Result<Vec<_>, _>>()?;
         // Sort by node, so that the choice among equal replicas does not depend on the order of the arguments.
         copies.sort_by_key(StagedCopy::node);
+        if time == ShardTime::Reset {
+            time_reset::rewind_logs(&copies).await?;
+        }
         let mut survivors = Vec::new();
         let repairing = async {
             for copy in &copies {
                 survivors.push(Survivor::start(copy).await?);
             }
-            Ok::<_, RecoveryError>(repair(&survivors, empty_shards, cluster).await?)
+            Ok::<_, RecoveryError>(repair(&survivors, empty_shards, cluster, time).await?)
         };
         let mut repaired = repairing.await;
         for survivor in survivors {
@@ -143,6 +169,7 @@ async fn repair(
     survivors: &[Survivor<'_>],
     empty_shards: &BTreeSet<u16>,
     cluster: Uuid,
+    time: ShardTime,
 ) -> Result<(Report, Addresses)> {
     let meta = survivors::open_metadata(survivors).await?;
     let record = bootstrap::read(&meta.group, &format::knows())?.ok_or_else(|| incomplete("the cluster record"))?;
@@ -154,7 +181,11 @@ async fn repair(
         group.set_addresses(Addresses::from([(*node, addresses[node].clone())])).await.map_err(of_storage)?;
     }
     let lost = messages::reconcile(&shards).await?;
-    let affected = executions::reconcile(&meta.group, &shards, &lost).await?;
+    let mut affected = executions::reconcile(&meta.group, &shards, &lost).await?;
+    if time == ShardTime::Reset {
+        affected.extend(time_reset::reconcile(&meta.group, &shards).await?);
+        affected.sort();
+    }
     schedules::reconcile(&shards).await?;
     correlation::reconcile(&shards).await?;
     permits::reconcile(&meta.group, &shards).await?;

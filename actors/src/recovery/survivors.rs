@@ -73,7 +73,7 @@ impl<'a> Survivor<'a> {
         self.node.shutdown().await.map_err(of_storage).and(synced)
     }
 
-    async fn open(&self, id: GroupId) -> Result<Replica> {
+    pub(super) async fn open(&self, id: GroupId) -> Result<Replica> {
         let found = self.copy.replica(id).ok_or_else(|| match id.get() {
             0 => incomplete("the metadata group"),
             number => incomplete(&format!("shard {}", number - 1)),

@@ -12,7 +12,7 @@
 //! - `due`: the next occurrence, jitter and the catch-up rule
 //! - `executions`: overlap policies, the backlog and reports
 //! - `live`: occurrences that become due during a backfill
-//! - `view`: the API form
+//! - `view`: the API form; `rewind`: the repair after a clock jump
 
 use std::ops::Range;
 
@@ -29,6 +29,7 @@ use timing::Timing;
 mod due;
 mod executions;
 mod live;
+mod rewind;
 pub(crate) mod settings;
 #[cfg(test)]
 mod tests;

@@ -22,7 +22,7 @@ use crate::error::Result;
 use crate::failure::of_storage;
 
 const GROUP_ROWS: Table = table(17);
-const CLUSTER_ROWS: Table = table(37);
+pub(super) const CLUSTER_ROWS: Table = table(37);
 
 fn epoch_key() -> Vec<u8> {
     ordered(GROUP_ROWS, b"e")

@@ -10,6 +10,7 @@
 //! - `webhooks`: webhooks and their deliveries; `placement`: where the replicas of each shard belong
 //! - `correlation`: correlation keys; `completions`: the tokens of deferred tasks
 //! - `receiver_watermarks`: the last messages of executions that have held up their slot
+//! - `clock`: the last time at which the cluster ran, and the time by which data expires
 //! - `read`, `run_snapshot`, `awaited`: queries on one replica
 
 use bytes::Bytes;
@@ -24,6 +25,7 @@ pub(crate) mod backup;
 pub(crate) mod batch;
 pub(crate) mod catalog;
 pub(crate) mod claims;
+pub(crate) mod clock;
 pub(crate) mod completions;
 pub(crate) mod correlation;
 pub(crate) mod expiry;

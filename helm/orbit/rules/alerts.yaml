@@ -144,6 +144,14 @@ groups:
           summary: The clock of {{ $labels.instance }} is over 500 ms off the cluster median.
           runbook: docs/alerts.md#orbitclockskew
 
+      - alert: OrbitTimeJumped
+        expr: orbit_clock_jump_seconds > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Time on {{ $labels.instance }} has jumped, so retention waits and schedules may be late.
+          runbook: docs/alerts.md#orbittimejumped
+
       # cert-manager renews with a third of the lifetime left. Older nodes do not report the lifetime.
       - alert: OrbitCertificateExpiring
         expr: |

@@ -29,6 +29,7 @@ erase! {
         id() -> GroupId;
         is_deleted() -> bool;
         now_ms() -> u64;
+        wall_ms() -> u64;
         status() -> GroupStatus;
         leadership() -> watch::Receiver<Leadership>;
         stand_for_election(stands: bool);

@@ -3,11 +3,13 @@
 //! All changes are made in a copy, so the original stays usable until [`StagedCopy::commit`].
 //!
 //! - `membership`: makes the node the only voter of a group, and commits its whole log;
+//! - `rewind`: sets log time back;
 //! - `share`: copies a group to the other survivors;
 //! - `swap`: replaces the data with the copy, in steps that can be resumed after a crash;
 //! - `two_phase`: does so for several survivors together.
 
 mod membership;
+mod rewind;
 mod share;
 mod swap;
 mod two_phase;

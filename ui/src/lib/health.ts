@@ -15,6 +15,7 @@ export interface Health {
   status: "ok" | "starting" | "draining" | "cut_off";
   reason?: string;
   degraded?: string;
+  time_warning?: { message: string };
   unavailable_shards?: number[];
   node?: string;
   shards?: Shard[];

@@ -45,3 +45,9 @@
     <a href="#/cluster">Review the restore</a>
   </Banner>
 {/if}
+{#if health.data?.time_warning}
+  <Banner tone="warning">
+    <strong>The cluster's time may be wrong.</strong>
+    <p class="sentence">{health.data.time_warning.message}</p>
+  </Banner>
+{/if}

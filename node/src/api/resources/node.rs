@@ -2,6 +2,7 @@
 
 use axum::http::StatusCode;
 use axum::response::Response;
+use orbit_actors::internal::TimeWarning;
 use orbit_wire::api as pb;
 use serde::Serialize;
 
@@ -101,6 +102,8 @@ async fn health_http(service: Service, call: Call) -> Result<Response> {
         unavailable_shards: Vec<u16>,
         #[serde(skip_serializing_if = "Vec::is_empty")]
         remote_shards: Vec<u16>,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        time_warning: Option<TimeWarning>,
     }
     let Empty {} = call.query()?;
     let (mut health, mut remote_shards) = (service.health(), Vec::new());
@@ -114,7 +117,8 @@ async fn health_http(service: Service, call: Call) -> Result<Response> {
     let outage = service.engine().outage();
     let degraded = outage.as_ref().filter(|_| health.is_ok()).map(ToString::to_string);
     let unavailable_shards = outage.map(|outage| outage.shards).unwrap_or_default();
-    response::json(status, &Body { health, degraded, unavailable_shards, remote_shards })
+    let time_warning = service.engine().time_warning();
+    response::json(status, &Body { health, degraded, unavailable_shards, remote_shards, time_warning })
 }
 
 async fn metrics_http(service: Service, call: Call) -> Result<Response> {

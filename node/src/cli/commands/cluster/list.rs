@@ -110,9 +110,8 @@ pub(super) fn print(output: &mut Output, nodes: ClusterState) {
     }
 }
 
-async fn outage(client: &Client) -> Option<String> {
-    let health: serde_json::Value = client.once(&Call::get(["v1", "health"])).await.ok()?.read().ok()?;
-    health["degraded"].as_str().map(str::to_owned)
+async fn health(client: &Client) -> Option<serde_json::Value> {
+    client.once(&Call::get(["v1", "health"])).await.ok()?.read().ok()
 }
 
 /// Lists the nodes once.
@@ -129,7 +128,11 @@ impl RemoteCommand for ListNodes<'_> {
         // cluster, a few unreachable nodes are enough for a shard to lose its quorum.
         let has_unreachable =
             response.read::<ClusterState>().is_ok_and(|state| state.nodes.iter().any(|node| !node.answers));
-        let outage = if has_unreachable { outage(client).await } else { None };
+        let health = health(client).await.unwrap_or_default();
+        let outage = health["degraded"].as_str().filter(|_| has_unreachable).map(str::to_owned);
+        if let Some(warning) = health["time_warning"]["message"].as_str() {
+            output.note(warning);
+        }
         self.remote()
             .show(&response, output, |output, state: ClusterState| print(output, ClusterState { outage, ..state }))
     }

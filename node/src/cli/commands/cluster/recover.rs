@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use orbit_actors::recovery::{Recovery, RecoveryError};
+use orbit_actors::recovery::{Recovery, RecoveryError, ShardTime};
 use orbit_raft::quorum_recovery::{finish_all_interrupted, stored_report};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
@@ -20,6 +20,9 @@ pub(crate) struct Recover {
     /// Shards that no survivor has, separated by commas. They start empty, and all their data is lost.
     #[arg(long, value_name = "SHARD", value_delimiter = ',')]
     empty_shard: Vec<u16>,
+    /// Also set shard time and schedules back to this machine's clock, after a clock was far ahead.
+    #[arg(long)]
+    reset_time: bool,
     /// Show what may be lost and which executions are affected, without changing the data.
     #[arg(long)]
     dry_run: bool,
@@ -27,7 +30,7 @@ pub(crate) struct Recover {
     #[arg(long, short, conflicts_with = "dry_run")]
     yes: bool,
     /// Only show the stored report of the last recovery. The node may be running.
-    #[arg(long, conflicts_with_all = ["dry_run", "yes", "empty_shard"])]
+    #[arg(long, conflicts_with_all = ["dry_run", "yes", "empty_shard", "reset_time"])]
     report: bool,
     /// Output format.
     #[arg(short, long, value_enum, default_value_t = OutputFormat::Table)]
@@ -95,7 +98,8 @@ impl Recover {
         }
         let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().map_err(Error::Runtime)?;
         let empty_shards = self.empty_shard.iter().copied().collect();
-        let recovery = runtime.block_on(Recovery::prepare_all(&self.data_dir, &empty_shards, Uuid::now_v7()))?;
+        let time = if self.reset_time { ShardTime::Reset } else { ShardTime::Keep };
+        let recovery = runtime.block_on(Recovery::prepare_with(&self.data_dir, &empty_shards, Uuid::now_v7(), time))?;
         self.show(output, recovery.report())?;
         if self.dry_run {
             output.note("dry run: the data is unchanged");

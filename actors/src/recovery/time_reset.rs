@@ -1,0 +1,87 @@
+//! Sets shard time back to this machine's clock, after it has followed a clock that was far ahead (decision 0504).
+
+use std::sync::Arc;
+
+use futures::future::try_join_all;
+use orbit_raft::clock::{Clock, SystemClock};
+use orbit_raft::internal::GroupHandle;
+use orbit_raft::quorum_recovery::StagedCopy;
+use orbit_wire::engine::{ListRow, Status};
+use workflow::internal::working::RunState;
+use workflow::state::RunStatus;
+
+use super::survivors::Survivor;
+use super::{AffectedExecution, RecoveryError, Replica, commit, executions};
+use crate::error::Result;
+use crate::explain::text::duration;
+use crate::failure::of_storage;
+use crate::settings::millis;
+use crate::storage::rows::RunRows;
+use crate::storage::schedule::{self, StoredSchedule};
+use crate::storage::{clock, table};
+
+const PAGE_SIZE: usize = 1_000;
+
+/// Lowers the time of all replicas. It comes first, because the other repairs store times.
+pub(super) async fn rewind_logs(copies: &[StagedCopy]) -> Result<(), RecoveryError> {
+    for copy in copies {
+        let survivor = Survivor::start(copy).await?;
+        let applied = try_join_all(copy.groups().into_iter().map(|id| survivor.open(id))).await.map(drop);
+        applied.and(survivor.stop().await)?;
+        copy.rewind_time(millis(SystemClock.read().wall))?;
+    }
+    Ok(())
+}
+
+/// Sets the schedules back, and returns the executions whose histories keep the wrong time.
+pub(super) async fn reconcile(meta: &GroupHandle, shards: &[Replica]) -> Result<Vec<AffectedExecution>> {
+    commit(meta, vec![table::delete(clock::key())]).await?;
+    let mut affected = Vec::new();
+    for Replica { group, .. } in shards {
+        rewind_schedules(group).await?;
+        affected.extend(executions_ahead(group)?);
+    }
+    Ok(affected)
+}
+
+async fn rewind_schedules(group: &GroupHandle) -> Result<()> {
+    let mut after = String::new();
+    loop {
+        let page = group.read(|reader| schedule::list(reader, |_| true, &after, PAGE_SIZE))?;
+        let Some((last, _)) = page.last() else { return Ok(()) };
+        after.clone_from(last);
+        let mut writes = Vec::new();
+        for (id, _) in &page {
+            let Some(mut stored) = group.read(|reader| StoredSchedule::read(reader, id))? else { continue };
+            stored.schedule.rewind(group.now_ms());
+            writes.extend(stored.update_part().into_iter().flat_map(|part| part.writes));
+        }
+        commit(group, writes).await?;
+    }
+}
+
+fn executions_ahead(group: &GroupHandle) -> Result<Vec<AffectedExecution>> {
+    let (now_ms, mut affected) = (group.now_ms(), Vec::new());
+    let is_wanted = |created_at_ms: u64, _: &str, row: &ListRow| {
+        created_at_ms > now_ms || !matches!(row.status(), Status::Completed | Status::Cancelled)
+    };
+    for (id, run) in executions::list(group, is_wanted)? {
+        let rows = RunRows::shared(group.clone(), Arc::clone(&id), run);
+        let Some(state) = RunState::asleep(&rows).map_err(of_storage)? else { continue };
+        let mut report =
+            |reason, message| affected.push(AffectedExecution { execution_id: id.to_string(), reason, message });
+        if let Some(at_ms) =
+            state.head.scheduled_at_ms.filter(|at_ms| state.head.schedule_id.is_some() && *at_ms > now_ms)
+        {
+            let time = duration(at_ms - now_ms);
+            report("ran_early", format!("its occurrence is due in {time}, and is skipped while this execution exists"));
+        }
+        if state.head.updated_at_ms > now_ms
+            && !matches!(state.head.status, RunStatus::Completed | RunStatus::Cancelled)
+        {
+            let time = duration(state.head.updated_at_ms - now_ms);
+            report("time_ahead", format!("its history is {time} ahead, so its timers and timeouts are that late"));
+        }
+    }
+    Ok(affected)
+}
