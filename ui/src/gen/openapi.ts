@@ -22,10 +22,12 @@ export interface components {
         };
         BackfillScheduleRequest: {
             from: string;
+            keep_live?: boolean | null;
             to: string;
         };
         BackfillScheduleResponse: {
             occurrences: number;
+            warnings: string[];
         };
         BacktestExample: {
             detail?: string;
@@ -80,6 +82,8 @@ export interface components {
             stopped?: boolean;
             total: components["schemas"]["Count"];
             version?: string;
+            warned?: components["schemas"]["Count"];
+            warnings?: string[];
         };
         BatchBody: {
             action: "cancel" | "pause" | "resume" | "redrive" | "signal" | "delete" | "migrate";
@@ -97,6 +101,7 @@ export interface components {
             redrive_action?: "retry" | "resolve" | "fail" | null;
             signal?: string | null;
             steps?: string[] | null;
+            update_queued_tasks?: boolean | null;
             version?: string | null;
         };
         BatchFault: {
@@ -115,7 +120,7 @@ export interface components {
             error_code?: string | null;
             id_prefix?: string | null;
             parent?: string | null;
-            problem?: "stuck" | "internal_error" | "suspended" | "no_worker" | "retrying" | "long_pause" | "refused_migration" | "compensation_failed" | "failed" | null | "stalled";
+            problem?: "stuck" | "internal_error" | "suspended" | "no_worker" | "retrying" | "long_pause" | "refused_migration" | "compensation_failed" | "failed" | null | "stalled" | "uncertain_effects";
             schedule?: string | null;
             since?: string | number | null;
             status?: string | null;
@@ -139,6 +144,8 @@ export interface components {
             stopped: boolean;
             total: number;
             version?: string;
+            warned: number;
+            warnings: string[];
         };
         BatchStarted: {
             at_least?: boolean;
@@ -169,6 +176,7 @@ export interface components {
             drop_compensations?: boolean | null;
             execution_ids?: string[] | null;
             filter?: components["schemas"]["ExecutionFilterInput"];
+            update_queued_tasks?: boolean | null;
             version: string;
         };
         CheckMigrationResponse: {
@@ -394,7 +402,10 @@ export interface components {
             schedule_id?: string;
             steps: components["schemas"]["StepSummary"][];
             summary: components["schemas"]["ExecutionSummary"];
+            superseded_by?: string;
             trace_id?: string;
+            uncertain_effects: string[];
+            uncertain_effects_omitted: number;
             units: components["schemas"]["UnitSummary"][];
             units_omitted: number;
         };
@@ -453,6 +464,11 @@ export interface components {
             runtime_version: string;
             shards: components["schemas"]["Shard"][];
             status: "ok" | "starting" | "cut_off" | "draining";
+            time_warning?: {
+                difference_ms: components["schemas"]["Count"];
+                kind: string;
+                message: string;
+            };
             unavailable_shards?: components["schemas"]["Count"][];
             worker_sessions: components["schemas"]["Count"];
         };
@@ -550,6 +566,7 @@ export interface components {
             burst?: number;
             concurrency?: number;
             key?: string;
+            key_per_run?: boolean;
             overrides: {
                 [key: string]: components["schemas"]["LimitOverride"];
             };
@@ -591,6 +608,7 @@ export interface components {
         ListProblemsResponse: {
             as_of_ms: number;
             groups: components["schemas"]["ProblemGroup"][];
+            other_stalls: components["schemas"]["StalledWork"][];
             unreachable_nodes: number[];
         };
         ListQueuesResponse: {
@@ -611,6 +629,7 @@ export interface components {
             at?: string | null;
             drop_compensations?: boolean | null;
             dry_run?: boolean | null;
+            update_queued_tasks?: boolean | null;
             version: string;
         };
         MigrateExecutionResponse: {
@@ -689,9 +708,12 @@ export interface components {
             event_count: number;
             events: components["schemas"]["Json"][];
             execution_id: string;
+            repeats: components["schemas"]["RepeatedWork"][];
             run: number;
             status: string;
+            superseded_by?: string;
             truncated: boolean;
+            warnings: string[];
         };
         PreviewScheduleRequest: {
             after_ms?: number | null;
@@ -801,6 +823,11 @@ export interface components {
             name: string;
             version: string;
         };
+        RepeatedWork: {
+            execution_id: string;
+            units: string[];
+            units_omitted: number;
+        };
         ReplicaCheck: {
             hash?: string;
             name: string;
@@ -818,7 +845,9 @@ export interface components {
             execution_id: string;
             kept_steps: string[];
             repeated_steps: string[];
+            repeats: components["schemas"]["RepeatedWork"][];
             version: string;
+            warnings: string[];
         };
         Restore: {
             backup_id?: string;
@@ -826,6 +855,8 @@ export interface components {
             error?: string;
             groups?: number;
             groups_done?: number;
+            resume?: components["schemas"]["ResumeClusterResponse"];
+            resumed_at_ms?: number;
             source_cluster?: string;
             status: string;
             time_ms?: number;
@@ -843,12 +874,14 @@ export interface components {
         };
         ResumeClusterRequest: {
             dry_run?: boolean | null;
+            extend_timeouts?: boolean | null;
         };
         ResumeClusterResponse: {
             overdue_schedules?: components["schemas"]["PendingWork"];
             overdue_timeouts?: components["schemas"]["PendingWork"];
             overdue_timers?: components["schemas"]["PendingWork"];
             tasks_in_flight?: components["schemas"]["PendingWork"];
+            timeouts_extended_by_ms?: number;
             was_paused: boolean;
         };
         ResumeScheduleRequest: Record<string, never>;
@@ -924,6 +957,7 @@ export interface components {
             concurrency?: number | null;
             dry_run?: boolean | null;
             key?: string | null;
+            key_per_run?: boolean | null;
             overrides?: {
                 [key: string]: components["schemas"]["LimitOverrideInput"];
             } | null;
@@ -997,6 +1031,13 @@ export interface components {
             signal: string;
         };
         Span: number;
+        StalledWork: {
+            id: string;
+            kind: string;
+            message: string;
+            since_ms: number;
+            workflow?: string;
+        };
         StartBody: {
             execution_id?: string | null;
             fairness_key?: string | null;
@@ -1029,6 +1070,7 @@ export interface components {
             omitted?: ("input" | "output")[];
             output?: components["schemas"]["Json"];
             parent?: components["schemas"]["Parent"];
+            repeats?: components["schemas"]["RepeatedWork"][];
             run: components["schemas"]["Count"];
             schedule_id?: string;
             start_at_ms?: components["schemas"]["Time"];
@@ -1041,6 +1083,7 @@ export interface components {
             updated_at_ms: components["schemas"]["Time"];
             version: string;
             waiting_for: components["schemas"]["Texts"];
+            warnings?: string[];
             workflow: string;
         };
         Status: "RUNNING" | "PAUSED" | "COMPLETED" | "FAILED" | "CANCELLED" | "TIMED_OUT" | "CONTINUED";
@@ -1442,6 +1485,7 @@ export type RegisteredWorkflow = components['schemas']['RegisteredWorkflow'];
 export type RegisteredWorkflows = components['schemas']['RegisteredWorkflows'];
 export type ReinstateWorkflowRequest = components['schemas']['ReinstateWorkflowRequest'];
 export type ReinstateWorkflowResponse = components['schemas']['ReinstateWorkflowResponse'];
+export type RepeatedWork = components['schemas']['RepeatedWork'];
 export type ReplicaCheck = components['schemas']['ReplicaCheck'];
 export type RerunExecutionRequest = components['schemas']['RerunExecutionRequest'];
 export type RerunExecutionResponse = components['schemas']['RerunExecutionResponse'];
@@ -1472,6 +1516,7 @@ export type SignalByKeyResponse = components['schemas']['SignalByKeyResponse'];
 export type SignalWithStartBody = components['schemas']['SignalWithStartBody'];
 export type Signalled = components['schemas']['Signalled'];
 export type Span = components['schemas']['Span'];
+export type StalledWork = components['schemas']['StalledWork'];
 export type StartBody = components['schemas']['StartBody'];
 export type Started = components['schemas']['Started'];
 export type State = components['schemas']['State'];

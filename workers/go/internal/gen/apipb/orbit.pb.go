@@ -2355,6 +2355,7 @@ type StartBatchRequest struct {
 	Version           *string                `protobuf:"bytes,14,opt,name=version,proto3,oneof" json:"version,omitempty"`
 	At                *string                `protobuf:"bytes,15,opt,name=at,proto3,oneof" json:"at,omitempty"`
 	DropCompensations *bool                  `protobuf:"varint,16,opt,name=drop_compensations,json=dropCompensations,proto3,oneof" json:"drop_compensations,omitempty"`
+	UpdateQueuedTasks *bool                  `protobuf:"varint,17,opt,name=update_queued_tasks,json=updateQueuedTasks,proto3,oneof" json:"update_queued_tasks,omitempty"`
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -2497,6 +2498,13 @@ func (x *StartBatchRequest) GetAt() string {
 func (x *StartBatchRequest) GetDropCompensations() bool {
 	if x != nil && x.DropCompensations != nil {
 		return *x.DropCompensations
+	}
+	return false
+}
+
+func (x *StartBatchRequest) GetUpdateQueuedTasks() bool {
+	if x != nil && x.UpdateQueuedTasks != nil {
+		return *x.UpdateQueuedTasks
 	}
 	return false
 }
@@ -2672,6 +2680,8 @@ type Batch struct {
 	FinishedAtMs  *uint64                `protobuf:"varint,11,opt,name=finished_at_ms,json=finishedAtMs,proto3,oneof" json:"finished_at_ms,omitempty"`
 	Note          *string                `protobuf:"bytes,12,opt,name=note,proto3,oneof" json:"note,omitempty"`
 	Version       *string                `protobuf:"bytes,13,opt,name=version,proto3,oneof" json:"version,omitempty"`
+	Warnings      []string               `protobuf:"bytes,14,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	Warned        uint64                 `protobuf:"varint,15,opt,name=warned,proto3" json:"warned,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2795,6 +2805,20 @@ func (x *Batch) GetVersion() string {
 		return *x.Version
 	}
 	return ""
+}
+
+func (x *Batch) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
+func (x *Batch) GetWarned() uint64 {
+	if x != nil {
+		return x.Warned
+	}
+	return 0
 }
 
 type BatchFault struct {
@@ -6383,6 +6407,8 @@ type Restore struct {
 	GroupsDone    *uint32                `protobuf:"varint,6,opt,name=groups_done,json=groupsDone,proto3,oneof" json:"groups_done,omitempty"`
 	Bytes         *uint64                `protobuf:"varint,7,opt,name=bytes,proto3,oneof" json:"bytes,omitempty"`
 	Error         *string                `protobuf:"bytes,8,opt,name=error,proto3,oneof" json:"error,omitempty"`
+	ResumedAtMs   *uint64                `protobuf:"varint,9,opt,name=resumed_at_ms,json=resumedAtMs,proto3,oneof" json:"resumed_at_ms,omitempty"`
+	Resume        *ResumeClusterResponse `protobuf:"bytes,10,opt,name=resume,proto3" json:"resume,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6473,11 +6499,26 @@ func (x *Restore) GetError() string {
 	return ""
 }
 
+func (x *Restore) GetResumedAtMs() uint64 {
+	if x != nil && x.ResumedAtMs != nil {
+		return *x.ResumedAtMs
+	}
+	return 0
+}
+
+func (x *Restore) GetResume() *ResumeClusterResponse {
+	if x != nil {
+		return x.Resume
+	}
+	return nil
+}
+
 type ResumeClusterRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	DryRun        bool                   `protobuf:"varint,1,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	DryRun         bool                   `protobuf:"varint,1,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	ExtendTimeouts bool                   `protobuf:"varint,2,opt,name=extend_timeouts,json=extendTimeouts,proto3" json:"extend_timeouts,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ResumeClusterRequest) Reset() {
@@ -6517,15 +6558,23 @@ func (x *ResumeClusterRequest) GetDryRun() bool {
 	return false
 }
 
+func (x *ResumeClusterRequest) GetExtendTimeouts() bool {
+	if x != nil {
+		return x.ExtendTimeouts
+	}
+	return false
+}
+
 type ResumeClusterResponse struct {
-	state            protoimpl.MessageState `protogen:"open.v1"`
-	WasPaused        bool                   `protobuf:"varint,1,opt,name=was_paused,json=wasPaused,proto3" json:"was_paused,omitempty"`
-	OverdueTimers    *PendingWork           `protobuf:"bytes,2,opt,name=overdue_timers,json=overdueTimers,proto3" json:"overdue_timers,omitempty"`
-	OverdueTimeouts  *PendingWork           `protobuf:"bytes,3,opt,name=overdue_timeouts,json=overdueTimeouts,proto3" json:"overdue_timeouts,omitempty"`
-	TasksInFlight    *PendingWork           `protobuf:"bytes,4,opt,name=tasks_in_flight,json=tasksInFlight,proto3" json:"tasks_in_flight,omitempty"`
-	OverdueSchedules *PendingWork           `protobuf:"bytes,5,opt,name=overdue_schedules,json=overdueSchedules,proto3" json:"overdue_schedules,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	state                protoimpl.MessageState `protogen:"open.v1"`
+	WasPaused            bool                   `protobuf:"varint,1,opt,name=was_paused,json=wasPaused,proto3" json:"was_paused,omitempty"`
+	OverdueTimers        *PendingWork           `protobuf:"bytes,2,opt,name=overdue_timers,json=overdueTimers,proto3" json:"overdue_timers,omitempty"`
+	OverdueTimeouts      *PendingWork           `protobuf:"bytes,3,opt,name=overdue_timeouts,json=overdueTimeouts,proto3" json:"overdue_timeouts,omitempty"`
+	TasksInFlight        *PendingWork           `protobuf:"bytes,4,opt,name=tasks_in_flight,json=tasksInFlight,proto3" json:"tasks_in_flight,omitempty"`
+	OverdueSchedules     *PendingWork           `protobuf:"bytes,5,opt,name=overdue_schedules,json=overdueSchedules,proto3" json:"overdue_schedules,omitempty"`
+	TimeoutsExtendedByMs *uint64                `protobuf:"varint,6,opt,name=timeouts_extended_by_ms,json=timeoutsExtendedByMs,proto3,oneof" json:"timeouts_extended_by_ms,omitempty"`
+	unknownFields        protoimpl.UnknownFields
+	sizeCache            protoimpl.SizeCache
 }
 
 func (x *ResumeClusterResponse) Reset() {
@@ -6591,6 +6640,13 @@ func (x *ResumeClusterResponse) GetOverdueSchedules() *PendingWork {
 		return x.OverdueSchedules
 	}
 	return nil
+}
+
+func (x *ResumeClusterResponse) GetTimeoutsExtendedByMs() uint64 {
+	if x != nil && x.TimeoutsExtendedByMs != nil {
+		return *x.TimeoutsExtendedByMs
+	}
+	return 0
 }
 
 type PendingWork struct {
@@ -7738,6 +7794,7 @@ type BackfillScheduleRequest struct {
 	ScheduleId    string                 `protobuf:"bytes,1,opt,name=schedule_id,json=scheduleId,proto3" json:"schedule_id,omitempty"`
 	From          string                 `protobuf:"bytes,2,opt,name=from,proto3" json:"from,omitempty"`
 	To            string                 `protobuf:"bytes,3,opt,name=to,proto3" json:"to,omitempty"`
+	KeepLive      *bool                  `protobuf:"varint,4,opt,name=keep_live,json=keepLive,proto3,oneof" json:"keep_live,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7793,9 +7850,17 @@ func (x *BackfillScheduleRequest) GetTo() string {
 	return ""
 }
 
+func (x *BackfillScheduleRequest) GetKeepLive() bool {
+	if x != nil && x.KeepLive != nil {
+		return *x.KeepLive
+	}
+	return false
+}
+
 type BackfillScheduleResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Occurrences   uint64                 `protobuf:"varint,1,opt,name=occurrences,proto3" json:"occurrences,omitempty"`
+	Warnings      []string               `protobuf:"bytes,2,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7835,6 +7900,13 @@ func (x *BackfillScheduleResponse) GetOccurrences() uint64 {
 		return x.Occurrences
 	}
 	return 0
+}
+
+func (x *BackfillScheduleResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
 }
 
 type PreviewScheduleRequest struct {
@@ -8022,6 +8094,7 @@ type ListProblemsResponse struct {
 	Groups           []*ProblemGroup        `protobuf:"bytes,1,rep,name=groups,proto3" json:"groups,omitempty"`
 	UnreachableNodes []uint64               `protobuf:"varint,2,rep,packed,name=unreachable_nodes,json=unreachableNodes,proto3" json:"unreachable_nodes,omitempty"`
 	AsOfMs           uint64                 `protobuf:"varint,3,opt,name=as_of_ms,json=asOfMs,proto3" json:"as_of_ms,omitempty"`
+	OtherStalls      []*StalledWork         `protobuf:"bytes,4,rep,name=other_stalls,json=otherStalls,proto3" json:"other_stalls,omitempty"`
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -8077,6 +8150,89 @@ func (x *ListProblemsResponse) GetAsOfMs() uint64 {
 	return 0
 }
 
+func (x *ListProblemsResponse) GetOtherStalls() []*StalledWork {
+	if x != nil {
+		return x.OtherStalls
+	}
+	return nil
+}
+
+type StalledWork struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Kind          string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
+	Id            string                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
+	Workflow      *string                `protobuf:"bytes,3,opt,name=workflow,proto3,oneof" json:"workflow,omitempty"`
+	Message       string                 `protobuf:"bytes,4,opt,name=message,proto3" json:"message,omitempty"`
+	SinceMs       uint64                 `protobuf:"varint,5,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StalledWork) Reset() {
+	*x = StalledWork{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[122]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StalledWork) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StalledWork) ProtoMessage() {}
+
+func (x *StalledWork) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[122]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StalledWork.ProtoReflect.Descriptor instead.
+func (*StalledWork) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{122}
+}
+
+func (x *StalledWork) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *StalledWork) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *StalledWork) GetWorkflow() string {
+	if x != nil && x.Workflow != nil {
+		return *x.Workflow
+	}
+	return ""
+}
+
+func (x *StalledWork) GetMessage() string {
+	if x != nil {
+		return x.Message
+	}
+	return ""
+}
+
+func (x *StalledWork) GetSinceMs() uint64 {
+	if x != nil {
+		return x.SinceMs
+	}
+	return 0
+}
+
 type Problem struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Kind          string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
@@ -8091,7 +8247,7 @@ type Problem struct {
 
 func (x *Problem) Reset() {
 	*x = Problem{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[122]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8103,7 +8259,7 @@ func (x *Problem) String() string {
 func (*Problem) ProtoMessage() {}
 
 func (x *Problem) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[122]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8116,7 +8272,7 @@ func (x *Problem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Problem.ProtoReflect.Descriptor instead.
 func (*Problem) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{122}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *Problem) GetKind() string {
@@ -8175,7 +8331,7 @@ type ProblemGroup struct {
 
 func (x *ProblemGroup) Reset() {
 	*x = ProblemGroup{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[123]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8187,7 +8343,7 @@ func (x *ProblemGroup) String() string {
 func (*ProblemGroup) ProtoMessage() {}
 
 func (x *ProblemGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[123]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8200,7 +8356,7 @@ func (x *ProblemGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProblemGroup.ProtoReflect.Descriptor instead.
 func (*ProblemGroup) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{123}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *ProblemGroup) GetKind() string {
@@ -8257,7 +8413,7 @@ type ProblemCause struct {
 
 func (x *ProblemCause) Reset() {
 	*x = ProblemCause{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[124]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8269,7 +8425,7 @@ func (x *ProblemCause) String() string {
 func (*ProblemCause) ProtoMessage() {}
 
 func (x *ProblemCause) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[124]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8282,7 +8438,7 @@ func (x *ProblemCause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProblemCause.ProtoReflect.Descriptor instead.
 func (*ProblemCause) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{124}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *ProblemCause) GetWorkflow() string {
@@ -8325,7 +8481,7 @@ type ExecutionCount struct {
 
 func (x *ExecutionCount) Reset() {
 	*x = ExecutionCount{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[125]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8337,7 +8493,7 @@ func (x *ExecutionCount) String() string {
 func (*ExecutionCount) ProtoMessage() {}
 
 func (x *ExecutionCount) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[125]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8350,7 +8506,7 @@ func (x *ExecutionCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecutionCount.ProtoReflect.Descriptor instead.
 func (*ExecutionCount) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{125}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *ExecutionCount) GetWorkflow() string {
@@ -8391,7 +8547,7 @@ type ListBatchesRequest struct {
 
 func (x *ListBatchesRequest) Reset() {
 	*x = ListBatchesRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[126]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8403,7 +8559,7 @@ func (x *ListBatchesRequest) String() string {
 func (*ListBatchesRequest) ProtoMessage() {}
 
 func (x *ListBatchesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[126]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8416,7 +8572,7 @@ func (x *ListBatchesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBatchesRequest.ProtoReflect.Descriptor instead.
 func (*ListBatchesRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{126}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *ListBatchesRequest) GetLimit() uint32 {
@@ -8443,7 +8599,7 @@ type ListBatchesResponse struct {
 
 func (x *ListBatchesResponse) Reset() {
 	*x = ListBatchesResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[127]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8455,7 +8611,7 @@ func (x *ListBatchesResponse) String() string {
 func (*ListBatchesResponse) ProtoMessage() {}
 
 func (x *ListBatchesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[127]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8468,7 +8624,7 @@ func (x *ListBatchesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBatchesResponse.ProtoReflect.Descriptor instead.
 func (*ListBatchesResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{127}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *ListBatchesResponse) GetBatches() []*Batch {
@@ -8495,7 +8651,7 @@ type ExplainExecutionRequest struct {
 
 func (x *ExplainExecutionRequest) Reset() {
 	*x = ExplainExecutionRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[128]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8507,7 +8663,7 @@ func (x *ExplainExecutionRequest) String() string {
 func (*ExplainExecutionRequest) ProtoMessage() {}
 
 func (x *ExplainExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[128]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8520,7 +8676,7 @@ func (x *ExplainExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainExecutionRequest.ProtoReflect.Descriptor instead.
 func (*ExplainExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{128}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *ExplainExecutionRequest) GetExecutionId() string {
@@ -8538,32 +8694,35 @@ func (x *ExplainExecutionRequest) GetRun() uint32 {
 }
 
 type Explanation struct {
-	state             protoimpl.MessageState `protogen:"open.v1"`
-	Summary           *ExecutionSummary      `protobuf:"bytes,1,opt,name=summary,proto3" json:"summary,omitempty"`
-	Message           string                 `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
-	Units             []*UnitSummary         `protobuf:"bytes,3,rep,name=units,proto3" json:"units,omitempty"`
-	UnitsOmitted      uint64                 `protobuf:"varint,4,opt,name=units_omitted,json=unitsOmitted,proto3" json:"units_omitted,omitempty"`
-	RootCause         *RootCause             `protobuf:"bytes,5,opt,name=root_cause,json=rootCause,proto3" json:"root_cause,omitempty"`
-	Steps             []*StepSummary         `protobuf:"bytes,6,rep,name=steps,proto3" json:"steps,omitempty"`
-	LastSeq           uint64                 `protobuf:"varint,7,opt,name=last_seq,json=lastSeq,proto3" json:"last_seq,omitempty"`
-	LatestRun         uint32                 `protobuf:"varint,8,opt,name=latest_run,json=latestRun,proto3" json:"latest_run,omitempty"`
-	ParentExecutionId *string                `protobuf:"bytes,9,opt,name=parent_execution_id,json=parentExecutionId,proto3,oneof" json:"parent_execution_id,omitempty"`
-	ParentUnit        *string                `protobuf:"bytes,10,opt,name=parent_unit,json=parentUnit,proto3,oneof" json:"parent_unit,omitempty"`
-	ScheduleId        *string                `protobuf:"bytes,11,opt,name=schedule_id,json=scheduleId,proto3,oneof" json:"schedule_id,omitempty"`
-	Compensation      *string                `protobuf:"bytes,12,opt,name=compensation,proto3,oneof" json:"compensation,omitempty"`
-	InternalError     *Error                 `protobuf:"bytes,13,opt,name=internal_error,json=internalError,proto3" json:"internal_error,omitempty"`
-	TraceId           *string                `protobuf:"bytes,14,opt,name=trace_id,json=traceId,proto3,oneof" json:"trace_id,omitempty"`
-	AsOfMs            uint64                 `protobuf:"varint,15,opt,name=as_of_ms,json=asOfMs,proto3" json:"as_of_ms,omitempty"`
-	Annotations       []*Annotation          `protobuf:"bytes,16,rep,name=annotations,proto3" json:"annotations,omitempty"`
-	NextVersion       *string                `protobuf:"bytes,17,opt,name=next_version,json=nextVersion,proto3,oneof" json:"next_version,omitempty"`
-	Limit             *LimitWait             `protobuf:"bytes,18,opt,name=limit,proto3" json:"limit,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	state                   protoimpl.MessageState `protogen:"open.v1"`
+	Summary                 *ExecutionSummary      `protobuf:"bytes,1,opt,name=summary,proto3" json:"summary,omitempty"`
+	Message                 string                 `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
+	Units                   []*UnitSummary         `protobuf:"bytes,3,rep,name=units,proto3" json:"units,omitempty"`
+	UnitsOmitted            uint64                 `protobuf:"varint,4,opt,name=units_omitted,json=unitsOmitted,proto3" json:"units_omitted,omitempty"`
+	RootCause               *RootCause             `protobuf:"bytes,5,opt,name=root_cause,json=rootCause,proto3" json:"root_cause,omitempty"`
+	Steps                   []*StepSummary         `protobuf:"bytes,6,rep,name=steps,proto3" json:"steps,omitempty"`
+	LastSeq                 uint64                 `protobuf:"varint,7,opt,name=last_seq,json=lastSeq,proto3" json:"last_seq,omitempty"`
+	LatestRun               uint32                 `protobuf:"varint,8,opt,name=latest_run,json=latestRun,proto3" json:"latest_run,omitempty"`
+	ParentExecutionId       *string                `protobuf:"bytes,9,opt,name=parent_execution_id,json=parentExecutionId,proto3,oneof" json:"parent_execution_id,omitempty"`
+	ParentUnit              *string                `protobuf:"bytes,10,opt,name=parent_unit,json=parentUnit,proto3,oneof" json:"parent_unit,omitempty"`
+	ScheduleId              *string                `protobuf:"bytes,11,opt,name=schedule_id,json=scheduleId,proto3,oneof" json:"schedule_id,omitempty"`
+	Compensation            *string                `protobuf:"bytes,12,opt,name=compensation,proto3,oneof" json:"compensation,omitempty"`
+	InternalError           *Error                 `protobuf:"bytes,13,opt,name=internal_error,json=internalError,proto3" json:"internal_error,omitempty"`
+	TraceId                 *string                `protobuf:"bytes,14,opt,name=trace_id,json=traceId,proto3,oneof" json:"trace_id,omitempty"`
+	AsOfMs                  uint64                 `protobuf:"varint,15,opt,name=as_of_ms,json=asOfMs,proto3" json:"as_of_ms,omitempty"`
+	Annotations             []*Annotation          `protobuf:"bytes,16,rep,name=annotations,proto3" json:"annotations,omitempty"`
+	NextVersion             *string                `protobuf:"bytes,17,opt,name=next_version,json=nextVersion,proto3,oneof" json:"next_version,omitempty"`
+	Limit                   *LimitWait             `protobuf:"bytes,18,opt,name=limit,proto3" json:"limit,omitempty"`
+	SupersededBy            *string                `protobuf:"bytes,19,opt,name=superseded_by,json=supersededBy,proto3,oneof" json:"superseded_by,omitempty"`
+	UncertainEffects        []string               `protobuf:"bytes,20,rep,name=uncertain_effects,json=uncertainEffects,proto3" json:"uncertain_effects,omitempty"`
+	UncertainEffectsOmitted uint64                 `protobuf:"varint,21,opt,name=uncertain_effects_omitted,json=uncertainEffectsOmitted,proto3" json:"uncertain_effects_omitted,omitempty"`
+	unknownFields           protoimpl.UnknownFields
+	sizeCache               protoimpl.SizeCache
 }
 
 func (x *Explanation) Reset() {
 	*x = Explanation{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[129]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8575,7 +8734,7 @@ func (x *Explanation) String() string {
 func (*Explanation) ProtoMessage() {}
 
 func (x *Explanation) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[129]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8588,7 +8747,7 @@ func (x *Explanation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Explanation.ProtoReflect.Descriptor instead.
 func (*Explanation) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{129}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *Explanation) GetSummary() *ExecutionSummary {
@@ -8717,6 +8876,27 @@ func (x *Explanation) GetLimit() *LimitWait {
 	return nil
 }
 
+func (x *Explanation) GetSupersededBy() string {
+	if x != nil && x.SupersededBy != nil {
+		return *x.SupersededBy
+	}
+	return ""
+}
+
+func (x *Explanation) GetUncertainEffects() []string {
+	if x != nil {
+		return x.UncertainEffects
+	}
+	return nil
+}
+
+func (x *Explanation) GetUncertainEffectsOmitted() uint64 {
+	if x != nil {
+		return x.UncertainEffectsOmitted
+	}
+	return 0
+}
+
 type RootCause struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	ExecutionId   string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
@@ -8728,7 +8908,7 @@ type RootCause struct {
 
 func (x *RootCause) Reset() {
 	*x = RootCause{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[130]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8740,7 +8920,7 @@ func (x *RootCause) String() string {
 func (*RootCause) ProtoMessage() {}
 
 func (x *RootCause) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[130]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8753,7 +8933,7 @@ func (x *RootCause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RootCause.ProtoReflect.Descriptor instead.
 func (*RootCause) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{130}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *RootCause) GetExecutionId() string {
@@ -8792,7 +8972,7 @@ type StepSummary struct {
 
 func (x *StepSummary) Reset() {
 	*x = StepSummary{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[131]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8804,7 +8984,7 @@ func (x *StepSummary) String() string {
 func (*StepSummary) ProtoMessage() {}
 
 func (x *StepSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[131]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8817,7 +8997,7 @@ func (x *StepSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepSummary.ProtoReflect.Descriptor instead.
 func (*StepSummary) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{131}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *StepSummary) GetStep() string {
@@ -8879,7 +9059,7 @@ type StatusCount struct {
 
 func (x *StatusCount) Reset() {
 	*x = StatusCount{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[132]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8891,7 +9071,7 @@ func (x *StatusCount) String() string {
 func (*StatusCount) ProtoMessage() {}
 
 func (x *StatusCount) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[132]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8904,7 +9084,7 @@ func (x *StatusCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusCount.ProtoReflect.Descriptor instead.
 func (*StatusCount) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{132}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *StatusCount) GetStatus() string {
@@ -8944,7 +9124,7 @@ type UnitSummary struct {
 
 func (x *UnitSummary) Reset() {
 	*x = UnitSummary{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[133]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8956,7 +9136,7 @@ func (x *UnitSummary) String() string {
 func (*UnitSummary) ProtoMessage() {}
 
 func (x *UnitSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[133]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8969,7 +9149,7 @@ func (x *UnitSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnitSummary.ProtoReflect.Descriptor instead.
 func (*UnitSummary) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{133}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *UnitSummary) GetKey() string {
@@ -9093,7 +9273,7 @@ type Wait struct {
 
 func (x *Wait) Reset() {
 	*x = Wait{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[134]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9105,7 +9285,7 @@ func (x *Wait) String() string {
 func (*Wait) ProtoMessage() {}
 
 func (x *Wait) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[134]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9118,7 +9298,7 @@ func (x *Wait) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Wait.ProtoReflect.Descriptor instead.
 func (*Wait) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{134}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *Wait) GetReason() string {
@@ -9187,7 +9367,7 @@ type BufferedSignal struct {
 
 func (x *BufferedSignal) Reset() {
 	*x = BufferedSignal{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[135]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9199,7 +9379,7 @@ func (x *BufferedSignal) String() string {
 func (*BufferedSignal) ProtoMessage() {}
 
 func (x *BufferedSignal) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[135]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9212,7 +9392,7 @@ func (x *BufferedSignal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BufferedSignal.ProtoReflect.Descriptor instead.
 func (*BufferedSignal) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{135}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *BufferedSignal) GetSignal() string {
@@ -9245,7 +9425,7 @@ type SearchUnitsRequest struct {
 
 func (x *SearchUnitsRequest) Reset() {
 	*x = SearchUnitsRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[136]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9257,7 +9437,7 @@ func (x *SearchUnitsRequest) String() string {
 func (*SearchUnitsRequest) ProtoMessage() {}
 
 func (x *SearchUnitsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[136]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9270,7 +9450,7 @@ func (x *SearchUnitsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchUnitsRequest.ProtoReflect.Descriptor instead.
 func (*SearchUnitsRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{136}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *SearchUnitsRequest) GetExecutionId() string {
@@ -9339,7 +9519,7 @@ type SearchUnitsResponse struct {
 
 func (x *SearchUnitsResponse) Reset() {
 	*x = SearchUnitsResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[137]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9351,7 +9531,7 @@ func (x *SearchUnitsResponse) String() string {
 func (*SearchUnitsResponse) ProtoMessage() {}
 
 func (x *SearchUnitsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[137]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9364,7 +9544,7 @@ func (x *SearchUnitsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchUnitsResponse.ProtoReflect.Descriptor instead.
 func (*SearchUnitsResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{137}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *SearchUnitsResponse) GetUnits() []*UnitSummary {
@@ -9393,7 +9573,7 @@ type GetUnitRequest struct {
 
 func (x *GetUnitRequest) Reset() {
 	*x = GetUnitRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[138]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9405,7 +9585,7 @@ func (x *GetUnitRequest) String() string {
 func (*GetUnitRequest) ProtoMessage() {}
 
 func (x *GetUnitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[138]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9418,7 +9598,7 @@ func (x *GetUnitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUnitRequest.ProtoReflect.Descriptor instead.
 func (*GetUnitRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{138}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *GetUnitRequest) GetExecutionId() string {
@@ -9464,7 +9644,7 @@ type Unit struct {
 
 func (x *Unit) Reset() {
 	*x = Unit{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[139]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9476,7 +9656,7 @@ func (x *Unit) String() string {
 func (*Unit) ProtoMessage() {}
 
 func (x *Unit) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[139]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9489,7 +9669,7 @@ func (x *Unit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unit.ProtoReflect.Descriptor instead.
 func (*Unit) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{139}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *Unit) GetSummary() *UnitSummary {
@@ -9551,7 +9731,7 @@ type EvaluateExpressionRequest struct {
 
 func (x *EvaluateExpressionRequest) Reset() {
 	*x = EvaluateExpressionRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[140]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9563,7 +9743,7 @@ func (x *EvaluateExpressionRequest) String() string {
 func (*EvaluateExpressionRequest) ProtoMessage() {}
 
 func (x *EvaluateExpressionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[140]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9576,7 +9756,7 @@ func (x *EvaluateExpressionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EvaluateExpressionRequest.ProtoReflect.Descriptor instead.
 func (*EvaluateExpressionRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{140}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *EvaluateExpressionRequest) GetExecutionId() string {
@@ -9602,7 +9782,7 @@ type EvaluateExpressionResponse struct {
 
 func (x *EvaluateExpressionResponse) Reset() {
 	*x = EvaluateExpressionResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[141]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9614,7 +9794,7 @@ func (x *EvaluateExpressionResponse) String() string {
 func (*EvaluateExpressionResponse) ProtoMessage() {}
 
 func (x *EvaluateExpressionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[141]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9627,7 +9807,7 @@ func (x *EvaluateExpressionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EvaluateExpressionResponse.ProtoReflect.Descriptor instead.
 func (*EvaluateExpressionResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{141}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *EvaluateExpressionResponse) GetValue() []byte {
@@ -9647,7 +9827,7 @@ type CountStepsRequest struct {
 
 func (x *CountStepsRequest) Reset() {
 	*x = CountStepsRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[142]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9659,7 +9839,7 @@ func (x *CountStepsRequest) String() string {
 func (*CountStepsRequest) ProtoMessage() {}
 
 func (x *CountStepsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[142]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9672,7 +9852,7 @@ func (x *CountStepsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountStepsRequest.ProtoReflect.Descriptor instead.
 func (*CountStepsRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{142}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *CountStepsRequest) GetName() string {
@@ -9700,7 +9880,7 @@ type CountStepsResponse struct {
 
 func (x *CountStepsResponse) Reset() {
 	*x = CountStepsResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[143]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9712,7 +9892,7 @@ func (x *CountStepsResponse) String() string {
 func (*CountStepsResponse) ProtoMessage() {}
 
 func (x *CountStepsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[143]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9725,7 +9905,7 @@ func (x *CountStepsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountStepsResponse.ProtoReflect.Descriptor instead.
 func (*CountStepsResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{143}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *CountStepsResponse) GetSteps() []*StepCount {
@@ -9760,7 +9940,7 @@ type StepCount struct {
 
 func (x *StepCount) Reset() {
 	*x = StepCount{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[144]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9772,7 +9952,7 @@ func (x *StepCount) String() string {
 func (*StepCount) ProtoMessage() {}
 
 func (x *StepCount) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[144]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9785,7 +9965,7 @@ func (x *StepCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepCount.ProtoReflect.Descriptor instead.
 func (*StepCount) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{144}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *StepCount) GetStep() string {
@@ -9817,7 +9997,7 @@ type GetCallerRequest struct {
 
 func (x *GetCallerRequest) Reset() {
 	*x = GetCallerRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[145]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9829,7 +10009,7 @@ func (x *GetCallerRequest) String() string {
 func (*GetCallerRequest) ProtoMessage() {}
 
 func (x *GetCallerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[145]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9842,7 +10022,7 @@ func (x *GetCallerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetCallerRequest.ProtoReflect.Descriptor instead.
 func (*GetCallerRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{145}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{146}
 }
 
 type Caller struct {
@@ -9857,7 +10037,7 @@ type Caller struct {
 
 func (x *Caller) Reset() {
 	*x = Caller{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[146]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9869,7 +10049,7 @@ func (x *Caller) String() string {
 func (*Caller) ProtoMessage() {}
 
 func (x *Caller) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[146]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9882,7 +10062,7 @@ func (x *Caller) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Caller.ProtoReflect.Descriptor instead.
 func (*Caller) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{146}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *Caller) GetName() string {
@@ -9933,7 +10113,7 @@ type Annotation struct {
 
 func (x *Annotation) Reset() {
 	*x = Annotation{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[147]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9945,7 +10125,7 @@ func (x *Annotation) String() string {
 func (*Annotation) ProtoMessage() {}
 
 func (x *Annotation) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[147]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9958,7 +10138,7 @@ func (x *Annotation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Annotation.ProtoReflect.Descriptor instead.
 func (*Annotation) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{147}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *Annotation) GetType() string {
@@ -10052,13 +10232,14 @@ type MigrateExecutionRequest struct {
 	At                *string                `protobuf:"bytes,3,opt,name=at,proto3,oneof" json:"at,omitempty"`
 	DropCompensations bool                   `protobuf:"varint,4,opt,name=drop_compensations,json=dropCompensations,proto3" json:"drop_compensations,omitempty"`
 	DryRun            bool                   `protobuf:"varint,5,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	UpdateQueuedTasks bool                   `protobuf:"varint,6,opt,name=update_queued_tasks,json=updateQueuedTasks,proto3" json:"update_queued_tasks,omitempty"`
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
 
 func (x *MigrateExecutionRequest) Reset() {
 	*x = MigrateExecutionRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[148]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10070,7 +10251,7 @@ func (x *MigrateExecutionRequest) String() string {
 func (*MigrateExecutionRequest) ProtoMessage() {}
 
 func (x *MigrateExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[148]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10083,7 +10264,7 @@ func (x *MigrateExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrateExecutionRequest.ProtoReflect.Descriptor instead.
 func (*MigrateExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{148}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *MigrateExecutionRequest) GetExecutionId() string {
@@ -10121,6 +10302,13 @@ func (x *MigrateExecutionRequest) GetDryRun() bool {
 	return false
 }
 
+func (x *MigrateExecutionRequest) GetUpdateQueuedTasks() bool {
+	if x != nil {
+		return x.UpdateQueuedTasks
+	}
+	return false
+}
+
 type MigrateExecutionResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	ExecutionId   string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
@@ -10137,7 +10325,7 @@ type MigrateExecutionResponse struct {
 
 func (x *MigrateExecutionResponse) Reset() {
 	*x = MigrateExecutionResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[149]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10149,7 +10337,7 @@ func (x *MigrateExecutionResponse) String() string {
 func (*MigrateExecutionResponse) ProtoMessage() {}
 
 func (x *MigrateExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[149]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10162,7 +10350,7 @@ func (x *MigrateExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrateExecutionResponse.ProtoReflect.Descriptor instead.
 func (*MigrateExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{149}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *MigrateExecutionResponse) GetExecutionId() string {
@@ -10231,7 +10419,7 @@ type MigrationFinding struct {
 
 func (x *MigrationFinding) Reset() {
 	*x = MigrationFinding{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[150]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10243,7 +10431,7 @@ func (x *MigrationFinding) String() string {
 func (*MigrationFinding) ProtoMessage() {}
 
 func (x *MigrationFinding) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[150]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10256,7 +10444,7 @@ func (x *MigrationFinding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationFinding.ProtoReflect.Descriptor instead.
 func (*MigrationFinding) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{150}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *MigrationFinding) GetStep() string {
@@ -10281,13 +10469,14 @@ type CheckMigrationRequest struct {
 	At                *string                `protobuf:"bytes,4,opt,name=at,proto3,oneof" json:"at,omitempty"`
 	DropCompensations bool                   `protobuf:"varint,5,opt,name=drop_compensations,json=dropCompensations,proto3" json:"drop_compensations,omitempty"`
 	Cursor            *string                `protobuf:"bytes,6,opt,name=cursor,proto3,oneof" json:"cursor,omitempty"`
+	UpdateQueuedTasks bool                   `protobuf:"varint,7,opt,name=update_queued_tasks,json=updateQueuedTasks,proto3" json:"update_queued_tasks,omitempty"`
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
 
 func (x *CheckMigrationRequest) Reset() {
 	*x = CheckMigrationRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[151]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10299,7 +10488,7 @@ func (x *CheckMigrationRequest) String() string {
 func (*CheckMigrationRequest) ProtoMessage() {}
 
 func (x *CheckMigrationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[151]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10312,7 +10501,7 @@ func (x *CheckMigrationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckMigrationRequest.ProtoReflect.Descriptor instead.
 func (*CheckMigrationRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{151}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *CheckMigrationRequest) GetFilter() *ExecutionFilter {
@@ -10357,6 +10546,13 @@ func (x *CheckMigrationRequest) GetCursor() string {
 	return ""
 }
 
+func (x *CheckMigrationRequest) GetUpdateQueuedTasks() bool {
+	if x != nil {
+		return x.UpdateQueuedTasks
+	}
+	return false
+}
+
 type CheckMigrationResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Version       string                 `protobuf:"bytes,1,opt,name=version,proto3" json:"version,omitempty"`
@@ -10372,7 +10568,7 @@ type CheckMigrationResponse struct {
 
 func (x *CheckMigrationResponse) Reset() {
 	*x = CheckMigrationResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[152]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10384,7 +10580,7 @@ func (x *CheckMigrationResponse) String() string {
 func (*CheckMigrationResponse) ProtoMessage() {}
 
 func (x *CheckMigrationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[152]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10397,7 +10593,7 @@ func (x *CheckMigrationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckMigrationResponse.ProtoReflect.Descriptor instead.
 func (*CheckMigrationResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{152}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *CheckMigrationResponse) GetVersion() string {
@@ -10461,7 +10657,7 @@ type FindingGroup struct {
 
 func (x *FindingGroup) Reset() {
 	*x = FindingGroup{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[153]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10473,7 +10669,7 @@ func (x *FindingGroup) String() string {
 func (*FindingGroup) ProtoMessage() {}
 
 func (x *FindingGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[153]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10486,7 +10682,7 @@ func (x *FindingGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindingGroup.ProtoReflect.Descriptor instead.
 func (*FindingGroup) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{153}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *FindingGroup) GetStep() string {
@@ -10530,7 +10726,7 @@ type RerunExecutionRequest struct {
 
 func (x *RerunExecutionRequest) Reset() {
 	*x = RerunExecutionRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[154]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10542,7 +10738,7 @@ func (x *RerunExecutionRequest) String() string {
 func (*RerunExecutionRequest) ProtoMessage() {}
 
 func (x *RerunExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[154]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10555,7 +10751,7 @@ func (x *RerunExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RerunExecutionRequest.ProtoReflect.Descriptor instead.
 func (*RerunExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{154}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *RerunExecutionRequest) GetExecutionId() string {
@@ -10600,13 +10796,15 @@ type RerunExecutionResponse struct {
 	Created       bool                   `protobuf:"varint,3,opt,name=created,proto3" json:"created,omitempty"`
 	KeptSteps     []string               `protobuf:"bytes,4,rep,name=kept_steps,json=keptSteps,proto3" json:"kept_steps,omitempty"`
 	RepeatedSteps []string               `protobuf:"bytes,5,rep,name=repeated_steps,json=repeatedSteps,proto3" json:"repeated_steps,omitempty"`
+	Warnings      []string               `protobuf:"bytes,6,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	Repeats       []*RepeatedWork        `protobuf:"bytes,7,rep,name=repeats,proto3" json:"repeats,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RerunExecutionResponse) Reset() {
 	*x = RerunExecutionResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[155]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10618,7 +10816,7 @@ func (x *RerunExecutionResponse) String() string {
 func (*RerunExecutionResponse) ProtoMessage() {}
 
 func (x *RerunExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[155]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10631,7 +10829,7 @@ func (x *RerunExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RerunExecutionResponse.ProtoReflect.Descriptor instead.
 func (*RerunExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{155}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *RerunExecutionResponse) GetExecutionId() string {
@@ -10669,6 +10867,80 @@ func (x *RerunExecutionResponse) GetRepeatedSteps() []string {
 	return nil
 }
 
+func (x *RerunExecutionResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
+func (x *RerunExecutionResponse) GetRepeats() []*RepeatedWork {
+	if x != nil {
+		return x.Repeats
+	}
+	return nil
+}
+
+type RepeatedWork struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	ExecutionId   string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
+	Units         []string               `protobuf:"bytes,2,rep,name=units,proto3" json:"units,omitempty"`
+	UnitsOmitted  uint64                 `protobuf:"varint,3,opt,name=units_omitted,json=unitsOmitted,proto3" json:"units_omitted,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RepeatedWork) Reset() {
+	*x = RepeatedWork{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[157]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RepeatedWork) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RepeatedWork) ProtoMessage() {}
+
+func (x *RepeatedWork) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[157]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RepeatedWork.ProtoReflect.Descriptor instead.
+func (*RepeatedWork) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{157}
+}
+
+func (x *RepeatedWork) GetExecutionId() string {
+	if x != nil {
+		return x.ExecutionId
+	}
+	return ""
+}
+
+func (x *RepeatedWork) GetUnits() []string {
+	if x != nil {
+		return x.Units
+	}
+	return nil
+}
+
+func (x *RepeatedWork) GetUnitsOmitted() uint64 {
+	if x != nil {
+		return x.UnitsOmitted
+	}
+	return 0
+}
+
 type PreviewCommandRequest struct {
 	state             protoimpl.MessageState `protogen:"open.v1"`
 	ExecutionId       string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
@@ -10687,7 +10959,7 @@ type PreviewCommandRequest struct {
 
 func (x *PreviewCommandRequest) Reset() {
 	*x = PreviewCommandRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[156]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10699,7 +10971,7 @@ func (x *PreviewCommandRequest) String() string {
 func (*PreviewCommandRequest) ProtoMessage() {}
 
 func (x *PreviewCommandRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[156]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10712,7 +10984,7 @@ func (x *PreviewCommandRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewCommandRequest.ProtoReflect.Descriptor instead.
 func (*PreviewCommandRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{156}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *PreviewCommandRequest) GetExecutionId() string {
@@ -10794,13 +11066,16 @@ type PreviewCommandResponse struct {
 	Events        [][]byte               `protobuf:"bytes,5,rep,name=events,proto3" json:"events,omitempty"`
 	EventCount    uint64                 `protobuf:"varint,6,opt,name=event_count,json=eventCount,proto3" json:"event_count,omitempty"`
 	Truncated     bool                   `protobuf:"varint,7,opt,name=truncated,proto3" json:"truncated,omitempty"`
+	Warnings      []string               `protobuf:"bytes,8,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	Repeats       []*RepeatedWork        `protobuf:"bytes,9,rep,name=repeats,proto3" json:"repeats,omitempty"`
+	SupersededBy  *string                `protobuf:"bytes,10,opt,name=superseded_by,json=supersededBy,proto3,oneof" json:"superseded_by,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PreviewCommandResponse) Reset() {
 	*x = PreviewCommandResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[157]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10812,7 +11087,7 @@ func (x *PreviewCommandResponse) String() string {
 func (*PreviewCommandResponse) ProtoMessage() {}
 
 func (x *PreviewCommandResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[157]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10825,7 +11100,7 @@ func (x *PreviewCommandResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewCommandResponse.ProtoReflect.Descriptor instead.
 func (*PreviewCommandResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{157}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *PreviewCommandResponse) GetExecutionId() string {
@@ -10877,6 +11152,27 @@ func (x *PreviewCommandResponse) GetTruncated() bool {
 	return false
 }
 
+func (x *PreviewCommandResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
+func (x *PreviewCommandResponse) GetRepeats() []*RepeatedWork {
+	if x != nil {
+		return x.Repeats
+	}
+	return nil
+}
+
+func (x *PreviewCommandResponse) GetSupersededBy() string {
+	if x != nil && x.SupersededBy != nil {
+		return *x.SupersededBy
+	}
+	return ""
+}
+
 type Effect struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Kind          string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
@@ -10889,7 +11185,7 @@ type Effect struct {
 
 func (x *Effect) Reset() {
 	*x = Effect{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[158]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10901,7 +11197,7 @@ func (x *Effect) String() string {
 func (*Effect) ProtoMessage() {}
 
 func (x *Effect) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[158]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10914,7 +11210,7 @@ func (x *Effect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Effect.ProtoReflect.Descriptor instead.
 func (*Effect) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{158}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *Effect) GetKind() string {
@@ -10955,7 +11251,7 @@ type WithdrawWorkflowRequest struct {
 
 func (x *WithdrawWorkflowRequest) Reset() {
 	*x = WithdrawWorkflowRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[159]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10967,7 +11263,7 @@ func (x *WithdrawWorkflowRequest) String() string {
 func (*WithdrawWorkflowRequest) ProtoMessage() {}
 
 func (x *WithdrawWorkflowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[159]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10980,7 +11276,7 @@ func (x *WithdrawWorkflowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawWorkflowRequest.ProtoReflect.Descriptor instead.
 func (*WithdrawWorkflowRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{159}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *WithdrawWorkflowRequest) GetName() string {
@@ -11009,7 +11305,7 @@ type WithdrawWorkflowResponse struct {
 
 func (x *WithdrawWorkflowResponse) Reset() {
 	*x = WithdrawWorkflowResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[160]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11021,7 +11317,7 @@ func (x *WithdrawWorkflowResponse) String() string {
 func (*WithdrawWorkflowResponse) ProtoMessage() {}
 
 func (x *WithdrawWorkflowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[160]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11034,7 +11330,7 @@ func (x *WithdrawWorkflowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawWorkflowResponse.ProtoReflect.Descriptor instead.
 func (*WithdrawWorkflowResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{160}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *WithdrawWorkflowResponse) GetName() string {
@@ -11075,7 +11371,7 @@ type ReinstateWorkflowRequest struct {
 
 func (x *ReinstateWorkflowRequest) Reset() {
 	*x = ReinstateWorkflowRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[161]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11087,7 +11383,7 @@ func (x *ReinstateWorkflowRequest) String() string {
 func (*ReinstateWorkflowRequest) ProtoMessage() {}
 
 func (x *ReinstateWorkflowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[161]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11100,7 +11396,7 @@ func (x *ReinstateWorkflowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReinstateWorkflowRequest.ProtoReflect.Descriptor instead.
 func (*ReinstateWorkflowRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{161}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *ReinstateWorkflowRequest) GetName() string {
@@ -11128,7 +11424,7 @@ type ReinstateWorkflowResponse struct {
 
 func (x *ReinstateWorkflowResponse) Reset() {
 	*x = ReinstateWorkflowResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[162]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11140,7 +11436,7 @@ func (x *ReinstateWorkflowResponse) String() string {
 func (*ReinstateWorkflowResponse) ProtoMessage() {}
 
 func (x *ReinstateWorkflowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[162]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11153,7 +11449,7 @@ func (x *ReinstateWorkflowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReinstateWorkflowResponse.ProtoReflect.Descriptor instead.
 func (*ReinstateWorkflowResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{162}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *ReinstateWorkflowResponse) GetName() string {
@@ -11188,7 +11484,7 @@ type DiffWorkflowRequest struct {
 
 func (x *DiffWorkflowRequest) Reset() {
 	*x = DiffWorkflowRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[163]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11200,7 +11496,7 @@ func (x *DiffWorkflowRequest) String() string {
 func (*DiffWorkflowRequest) ProtoMessage() {}
 
 func (x *DiffWorkflowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[163]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11213,7 +11509,7 @@ func (x *DiffWorkflowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffWorkflowRequest.ProtoReflect.Descriptor instead.
 func (*DiffWorkflowRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{163}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *DiffWorkflowRequest) GetName() string {
@@ -11250,7 +11546,7 @@ type DiffWorkflowResponse struct {
 
 func (x *DiffWorkflowResponse) Reset() {
 	*x = DiffWorkflowResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[164]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11262,7 +11558,7 @@ func (x *DiffWorkflowResponse) String() string {
 func (*DiffWorkflowResponse) ProtoMessage() {}
 
 func (x *DiffWorkflowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[164]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11275,7 +11571,7 @@ func (x *DiffWorkflowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffWorkflowResponse.ProtoReflect.Descriptor instead.
 func (*DiffWorkflowResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{164}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *DiffWorkflowResponse) GetName() string {
@@ -11324,7 +11620,7 @@ type ComparedVersion struct {
 
 func (x *ComparedVersion) Reset() {
 	*x = ComparedVersion{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[165]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11336,7 +11632,7 @@ func (x *ComparedVersion) String() string {
 func (*ComparedVersion) ProtoMessage() {}
 
 func (x *ComparedVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[165]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11349,7 +11645,7 @@ func (x *ComparedVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ComparedVersion.ProtoReflect.Descriptor instead.
 func (*ComparedVersion) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{165}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *ComparedVersion) GetVersion() string {
@@ -11386,7 +11682,7 @@ type DefinitionChange struct {
 
 func (x *DefinitionChange) Reset() {
 	*x = DefinitionChange{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[166]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11398,7 +11694,7 @@ func (x *DefinitionChange) String() string {
 func (*DefinitionChange) ProtoMessage() {}
 
 func (x *DefinitionChange) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[166]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11411,7 +11707,7 @@ func (x *DefinitionChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DefinitionChange.ProtoReflect.Descriptor instead.
 func (*DefinitionChange) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{166}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *DefinitionChange) GetKind() string {
@@ -11462,7 +11758,7 @@ type BacktestWorkflowRequest struct {
 
 func (x *BacktestWorkflowRequest) Reset() {
 	*x = BacktestWorkflowRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[167]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11474,7 +11770,7 @@ func (x *BacktestWorkflowRequest) String() string {
 func (*BacktestWorkflowRequest) ProtoMessage() {}
 
 func (x *BacktestWorkflowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[167]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11487,7 +11783,7 @@ func (x *BacktestWorkflowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BacktestWorkflowRequest.ProtoReflect.Descriptor instead.
 func (*BacktestWorkflowRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{167}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *BacktestWorkflowRequest) GetSource() string {
@@ -11539,7 +11835,7 @@ type BacktestWorkflowResponse struct {
 
 func (x *BacktestWorkflowResponse) Reset() {
 	*x = BacktestWorkflowResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[168]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11551,7 +11847,7 @@ func (x *BacktestWorkflowResponse) String() string {
 func (*BacktestWorkflowResponse) ProtoMessage() {}
 
 func (x *BacktestWorkflowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[168]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11564,7 +11860,7 @@ func (x *BacktestWorkflowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BacktestWorkflowResponse.ProtoReflect.Descriptor instead.
 func (*BacktestWorkflowResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{168}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *BacktestWorkflowResponse) GetWorkflow() string {
@@ -11622,7 +11918,7 @@ type BacktestGroup struct {
 
 func (x *BacktestGroup) Reset() {
 	*x = BacktestGroup{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[169]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11634,7 +11930,7 @@ func (x *BacktestGroup) String() string {
 func (*BacktestGroup) ProtoMessage() {}
 
 func (x *BacktestGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[169]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11647,7 +11943,7 @@ func (x *BacktestGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BacktestGroup.ProtoReflect.Descriptor instead.
 func (*BacktestGroup) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{169}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *BacktestGroup) GetKind() string {
@@ -11695,7 +11991,7 @@ type BacktestExample struct {
 
 func (x *BacktestExample) Reset() {
 	*x = BacktestExample{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[170]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11707,7 +12003,7 @@ func (x *BacktestExample) String() string {
 func (*BacktestExample) ProtoMessage() {}
 
 func (x *BacktestExample) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[170]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11720,7 +12016,7 @@ func (x *BacktestExample) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BacktestExample.ProtoReflect.Descriptor instead.
 func (*BacktestExample) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{170}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *BacktestExample) GetExecutionId() string {
@@ -11747,13 +12043,14 @@ type LimitSettings struct {
 	Burst         *uint32                   `protobuf:"varint,6,opt,name=burst,proto3,oneof" json:"burst,omitempty"`
 	WhenFull      *string                   `protobuf:"bytes,7,opt,name=when_full,json=whenFull,proto3,oneof" json:"when_full,omitempty"`
 	Overrides     map[string]*LimitOverride `protobuf:"bytes,8,rep,name=overrides,proto3" json:"overrides,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	KeyPerRun     *bool                     `protobuf:"varint,9,opt,name=key_per_run,json=keyPerRun,proto3,oneof" json:"key_per_run,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *LimitSettings) Reset() {
 	*x = LimitSettings{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[171]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11765,7 +12062,7 @@ func (x *LimitSettings) String() string {
 func (*LimitSettings) ProtoMessage() {}
 
 func (x *LimitSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[171]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11778,7 +12075,7 @@ func (x *LimitSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitSettings.ProtoReflect.Descriptor instead.
 func (*LimitSettings) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{171}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *LimitSettings) GetTask() string {
@@ -11837,6 +12134,13 @@ func (x *LimitSettings) GetOverrides() map[string]*LimitOverride {
 	return nil
 }
 
+func (x *LimitSettings) GetKeyPerRun() bool {
+	if x != nil && x.KeyPerRun != nil {
+		return *x.KeyPerRun
+	}
+	return false
+}
+
 type LimitOverride struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Concurrency   *uint32                `protobuf:"varint,1,opt,name=concurrency,proto3,oneof" json:"concurrency,omitempty"`
@@ -11848,7 +12152,7 @@ type LimitOverride struct {
 
 func (x *LimitOverride) Reset() {
 	*x = LimitOverride{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[172]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11860,7 +12164,7 @@ func (x *LimitOverride) String() string {
 func (*LimitOverride) ProtoMessage() {}
 
 func (x *LimitOverride) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[172]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11873,7 +12177,7 @@ func (x *LimitOverride) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitOverride.ProtoReflect.Descriptor instead.
 func (*LimitOverride) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{172}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *LimitOverride) GetConcurrency() uint32 {
@@ -11911,7 +12215,7 @@ type Limit struct {
 
 func (x *Limit) Reset() {
 	*x = Limit{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[173]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11923,7 +12227,7 @@ func (x *Limit) String() string {
 func (*Limit) ProtoMessage() {}
 
 func (x *Limit) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[173]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11936,7 +12240,7 @@ func (x *Limit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Limit.ProtoReflect.Descriptor instead.
 func (*Limit) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{173}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *Limit) GetName() string {
@@ -11994,7 +12298,7 @@ type LimitUsage struct {
 
 func (x *LimitUsage) Reset() {
 	*x = LimitUsage{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[174]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12006,7 +12310,7 @@ func (x *LimitUsage) String() string {
 func (*LimitUsage) ProtoMessage() {}
 
 func (x *LimitUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[174]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12019,7 +12323,7 @@ func (x *LimitUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitUsage.ProtoReflect.Descriptor instead.
 func (*LimitUsage) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{174}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *LimitUsage) GetHeld() uint64 {
@@ -12069,7 +12373,7 @@ type SetLimitRequest struct {
 
 func (x *SetLimitRequest) Reset() {
 	*x = SetLimitRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[175]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12081,7 +12385,7 @@ func (x *SetLimitRequest) String() string {
 func (*SetLimitRequest) ProtoMessage() {}
 
 func (x *SetLimitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[175]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12094,7 +12398,7 @@ func (x *SetLimitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLimitRequest.ProtoReflect.Descriptor instead.
 func (*SetLimitRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{175}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *SetLimitRequest) GetName() string {
@@ -12136,7 +12440,7 @@ type SetLimitResponse struct {
 
 func (x *SetLimitResponse) Reset() {
 	*x = SetLimitResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[176]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12148,7 +12452,7 @@ func (x *SetLimitResponse) String() string {
 func (*SetLimitResponse) ProtoMessage() {}
 
 func (x *SetLimitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[176]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12161,7 +12465,7 @@ func (x *SetLimitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLimitResponse.ProtoReflect.Descriptor instead.
 func (*SetLimitResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{176}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *SetLimitResponse) GetLimit() *Limit {
@@ -12193,7 +12497,7 @@ type ListLimitsRequest struct {
 
 func (x *ListLimitsRequest) Reset() {
 	*x = ListLimitsRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[177]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12205,7 +12509,7 @@ func (x *ListLimitsRequest) String() string {
 func (*ListLimitsRequest) ProtoMessage() {}
 
 func (x *ListLimitsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[177]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12218,7 +12522,7 @@ func (x *ListLimitsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLimitsRequest.ProtoReflect.Descriptor instead.
 func (*ListLimitsRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{177}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{179}
 }
 
 type ListLimitsResponse struct {
@@ -12230,7 +12534,7 @@ type ListLimitsResponse struct {
 
 func (x *ListLimitsResponse) Reset() {
 	*x = ListLimitsResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[178]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12242,7 +12546,7 @@ func (x *ListLimitsResponse) String() string {
 func (*ListLimitsResponse) ProtoMessage() {}
 
 func (x *ListLimitsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[178]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12255,7 +12559,7 @@ func (x *ListLimitsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLimitsResponse.ProtoReflect.Descriptor instead.
 func (*ListLimitsResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{178}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *ListLimitsResponse) GetLimits() []*Limit {
@@ -12275,7 +12579,7 @@ type GetLimitRequest struct {
 
 func (x *GetLimitRequest) Reset() {
 	*x = GetLimitRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[179]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12287,7 +12591,7 @@ func (x *GetLimitRequest) String() string {
 func (*GetLimitRequest) ProtoMessage() {}
 
 func (x *GetLimitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[179]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12300,7 +12604,7 @@ func (x *GetLimitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLimitRequest.ProtoReflect.Descriptor instead.
 func (*GetLimitRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{179}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *GetLimitRequest) GetName() string {
@@ -12328,7 +12632,7 @@ type GetLimitResponse struct {
 
 func (x *GetLimitResponse) Reset() {
 	*x = GetLimitResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[180]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12340,7 +12644,7 @@ func (x *GetLimitResponse) String() string {
 func (*GetLimitResponse) ProtoMessage() {}
 
 func (x *GetLimitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[180]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12353,7 +12657,7 @@ func (x *GetLimitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLimitResponse.ProtoReflect.Descriptor instead.
 func (*GetLimitResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{180}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *GetLimitResponse) GetLimit() *Limit {
@@ -12393,7 +12697,7 @@ type LimitKey struct {
 
 func (x *LimitKey) Reset() {
 	*x = LimitKey{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[181]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12405,7 +12709,7 @@ func (x *LimitKey) String() string {
 func (*LimitKey) ProtoMessage() {}
 
 func (x *LimitKey) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[181]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12418,7 +12722,7 @@ func (x *LimitKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitKey.ProtoReflect.Descriptor instead.
 func (*LimitKey) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{181}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *LimitKey) GetKey() string {
@@ -12489,7 +12793,7 @@ type Permit struct {
 
 func (x *Permit) Reset() {
 	*x = Permit{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[182]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12501,7 +12805,7 @@ func (x *Permit) String() string {
 func (*Permit) ProtoMessage() {}
 
 func (x *Permit) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[182]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12514,7 +12818,7 @@ func (x *Permit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Permit.ProtoReflect.Descriptor instead.
 func (*Permit) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{182}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *Permit) GetExecutionId() string {
@@ -12554,7 +12858,7 @@ type DeleteLimitRequest struct {
 
 func (x *DeleteLimitRequest) Reset() {
 	*x = DeleteLimitRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[183]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12566,7 +12870,7 @@ func (x *DeleteLimitRequest) String() string {
 func (*DeleteLimitRequest) ProtoMessage() {}
 
 func (x *DeleteLimitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[183]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12579,7 +12883,7 @@ func (x *DeleteLimitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteLimitRequest.ProtoReflect.Descriptor instead.
 func (*DeleteLimitRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{183}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *DeleteLimitRequest) GetName() string {
@@ -12598,7 +12902,7 @@ type DeleteLimitResponse struct {
 
 func (x *DeleteLimitResponse) Reset() {
 	*x = DeleteLimitResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[184]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12610,7 +12914,7 @@ func (x *DeleteLimitResponse) String() string {
 func (*DeleteLimitResponse) ProtoMessage() {}
 
 func (x *DeleteLimitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[184]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12623,7 +12927,7 @@ func (x *DeleteLimitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteLimitResponse.ProtoReflect.Descriptor instead.
 func (*DeleteLimitResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{184}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *DeleteLimitResponse) GetName() string {
@@ -12645,7 +12949,7 @@ type LimitWait struct {
 
 func (x *LimitWait) Reset() {
 	*x = LimitWait{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[185]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12657,7 +12961,7 @@ func (x *LimitWait) String() string {
 func (*LimitWait) ProtoMessage() {}
 
 func (x *LimitWait) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[185]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12670,7 +12974,7 @@ func (x *LimitWait) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitWait.ProtoReflect.Descriptor instead.
 func (*LimitWait) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{185}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *LimitWait) GetName() string {
@@ -12715,7 +13019,7 @@ type SignalByKeyRequest struct {
 
 func (x *SignalByKeyRequest) Reset() {
 	*x = SignalByKeyRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[186]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12727,7 +13031,7 @@ func (x *SignalByKeyRequest) String() string {
 func (*SignalByKeyRequest) ProtoMessage() {}
 
 func (x *SignalByKeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[186]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12740,7 +13044,7 @@ func (x *SignalByKeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignalByKeyRequest.ProtoReflect.Descriptor instead.
 func (*SignalByKeyRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{186}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *SignalByKeyRequest) GetWorkflow() string {
@@ -12798,7 +13102,7 @@ type SignalByKeyResponse struct {
 
 func (x *SignalByKeyResponse) Reset() {
 	*x = SignalByKeyResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[187]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12810,7 +13114,7 @@ func (x *SignalByKeyResponse) String() string {
 func (*SignalByKeyResponse) ProtoMessage() {}
 
 func (x *SignalByKeyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[187]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12823,7 +13127,7 @@ func (x *SignalByKeyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignalByKeyResponse.ProtoReflect.Descriptor instead.
 func (*SignalByKeyResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{187}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *SignalByKeyResponse) GetAccepted() bool {
@@ -12872,7 +13176,7 @@ type ListKeyedSignalsRequest struct {
 
 func (x *ListKeyedSignalsRequest) Reset() {
 	*x = ListKeyedSignalsRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[188]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12884,7 +13188,7 @@ func (x *ListKeyedSignalsRequest) String() string {
 func (*ListKeyedSignalsRequest) ProtoMessage() {}
 
 func (x *ListKeyedSignalsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[188]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12897,7 +13201,7 @@ func (x *ListKeyedSignalsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKeyedSignalsRequest.ProtoReflect.Descriptor instead.
 func (*ListKeyedSignalsRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{188}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *ListKeyedSignalsRequest) GetWorkflow() string {
@@ -12932,7 +13236,7 @@ type ListKeyedSignalsResponse struct {
 
 func (x *ListKeyedSignalsResponse) Reset() {
 	*x = ListKeyedSignalsResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[189]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12944,7 +13248,7 @@ func (x *ListKeyedSignalsResponse) String() string {
 func (*ListKeyedSignalsResponse) ProtoMessage() {}
 
 func (x *ListKeyedSignalsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[189]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12957,7 +13261,7 @@ func (x *ListKeyedSignalsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKeyedSignalsResponse.ProtoReflect.Descriptor instead.
 func (*ListKeyedSignalsResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{189}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *ListKeyedSignalsResponse) GetSignals() []*KeyedSignal {
@@ -12997,7 +13301,7 @@ type KeyedSignal struct {
 
 func (x *KeyedSignal) Reset() {
 	*x = KeyedSignal{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[190]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13009,7 +13313,7 @@ func (x *KeyedSignal) String() string {
 func (*KeyedSignal) ProtoMessage() {}
 
 func (x *KeyedSignal) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[190]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13022,7 +13326,7 @@ func (x *KeyedSignal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyedSignal.ProtoReflect.Descriptor instead.
 func (*KeyedSignal) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{190}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *KeyedSignal) GetSignal() string {
@@ -13094,7 +13398,7 @@ type KeyedWait struct {
 
 func (x *KeyedWait) Reset() {
 	*x = KeyedWait{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[191]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13106,7 +13410,7 @@ func (x *KeyedWait) String() string {
 func (*KeyedWait) ProtoMessage() {}
 
 func (x *KeyedWait) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[191]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13119,7 +13423,7 @@ func (x *KeyedWait) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyedWait.ProtoReflect.Descriptor instead.
 func (*KeyedWait) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{191}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *KeyedWait) GetExecutionId() string {
@@ -13167,7 +13471,7 @@ type CompleteDeferredRequest struct {
 
 func (x *CompleteDeferredRequest) Reset() {
 	*x = CompleteDeferredRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[192]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13179,7 +13483,7 @@ func (x *CompleteDeferredRequest) String() string {
 func (*CompleteDeferredRequest) ProtoMessage() {}
 
 func (x *CompleteDeferredRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[192]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13192,7 +13496,7 @@ func (x *CompleteDeferredRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompleteDeferredRequest.ProtoReflect.Descriptor instead.
 func (*CompleteDeferredRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{192}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *CompleteDeferredRequest) GetToken() string {
@@ -13223,7 +13527,7 @@ type FailDeferredRequest struct {
 
 func (x *FailDeferredRequest) Reset() {
 	*x = FailDeferredRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[193]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13235,7 +13539,7 @@ func (x *FailDeferredRequest) String() string {
 func (*FailDeferredRequest) ProtoMessage() {}
 
 func (x *FailDeferredRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[193]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13248,7 +13552,7 @@ func (x *FailDeferredRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailDeferredRequest.ProtoReflect.Descriptor instead.
 func (*FailDeferredRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{193}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *FailDeferredRequest) GetToken() string {
@@ -13303,7 +13607,7 @@ type DeferredResultResponse struct {
 
 func (x *DeferredResultResponse) Reset() {
 	*x = DeferredResultResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[194]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13315,7 +13619,7 @@ func (x *DeferredResultResponse) String() string {
 func (*DeferredResultResponse) ProtoMessage() {}
 
 func (x *DeferredResultResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[194]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13328,7 +13632,7 @@ func (x *DeferredResultResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeferredResultResponse.ProtoReflect.Descriptor instead.
 func (*DeferredResultResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{194}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *DeferredResultResponse) GetAccepted() bool {
@@ -13357,7 +13661,7 @@ type StreamExecutionRequest struct {
 
 func (x *StreamExecutionRequest) Reset() {
 	*x = StreamExecutionRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[195]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13369,7 +13673,7 @@ func (x *StreamExecutionRequest) String() string {
 func (*StreamExecutionRequest) ProtoMessage() {}
 
 func (x *StreamExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[195]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13382,7 +13686,7 @@ func (x *StreamExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StreamExecutionRequest.ProtoReflect.Descriptor instead.
 func (*StreamExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{195}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *StreamExecutionRequest) GetExecutionId() string {
@@ -13428,7 +13732,7 @@ type ExecutionUpdate struct {
 
 func (x *ExecutionUpdate) Reset() {
 	*x = ExecutionUpdate{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[196]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13440,7 +13744,7 @@ func (x *ExecutionUpdate) String() string {
 func (*ExecutionUpdate) ProtoMessage() {}
 
 func (x *ExecutionUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[196]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13453,7 +13757,7 @@ func (x *ExecutionUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecutionUpdate.ProtoReflect.Descriptor instead.
 func (*ExecutionUpdate) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{196}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *ExecutionUpdate) GetKind() string {
@@ -13525,7 +13829,7 @@ type WebhookSettings struct {
 
 func (x *WebhookSettings) Reset() {
 	*x = WebhookSettings{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[197]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13537,7 +13841,7 @@ func (x *WebhookSettings) String() string {
 func (*WebhookSettings) ProtoMessage() {}
 
 func (x *WebhookSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[197]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13550,7 +13854,7 @@ func (x *WebhookSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookSettings.ProtoReflect.Descriptor instead.
 func (*WebhookSettings) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{197}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *WebhookSettings) GetWorkflow() string {
@@ -13650,7 +13954,7 @@ type HmacSettings struct {
 
 func (x *HmacSettings) Reset() {
 	*x = HmacSettings{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[198]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13662,7 +13966,7 @@ func (x *HmacSettings) String() string {
 func (*HmacSettings) ProtoMessage() {}
 
 func (x *HmacSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[198]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13675,7 +13979,7 @@ func (x *HmacSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HmacSettings.ProtoReflect.Descriptor instead.
 func (*HmacSettings) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{198}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{200}
 }
 
 func (x *HmacSettings) GetHeader() string {
@@ -13730,7 +14034,7 @@ type Webhook struct {
 
 func (x *Webhook) Reset() {
 	*x = Webhook{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[199]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13742,7 +14046,7 @@ func (x *Webhook) String() string {
 func (*Webhook) ProtoMessage() {}
 
 func (x *Webhook) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[199]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13755,7 +14059,7 @@ func (x *Webhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Webhook.ProtoReflect.Descriptor instead.
 func (*Webhook) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{199}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *Webhook) GetName() string {
@@ -13832,7 +14136,7 @@ type CreateWebhookRequest struct {
 
 func (x *CreateWebhookRequest) Reset() {
 	*x = CreateWebhookRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[200]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13844,7 +14148,7 @@ func (x *CreateWebhookRequest) String() string {
 func (*CreateWebhookRequest) ProtoMessage() {}
 
 func (x *CreateWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[200]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13857,7 +14161,7 @@ func (x *CreateWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateWebhookRequest.ProtoReflect.Descriptor instead.
 func (*CreateWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{200}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{202}
 }
 
 func (x *CreateWebhookRequest) GetName() string {
@@ -13890,7 +14194,7 @@ type ListWebhooksRequest struct {
 
 func (x *ListWebhooksRequest) Reset() {
 	*x = ListWebhooksRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[201]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13902,7 +14206,7 @@ func (x *ListWebhooksRequest) String() string {
 func (*ListWebhooksRequest) ProtoMessage() {}
 
 func (x *ListWebhooksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[201]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13915,7 +14219,7 @@ func (x *ListWebhooksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWebhooksRequest.ProtoReflect.Descriptor instead.
 func (*ListWebhooksRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{201}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{203}
 }
 
 func (x *ListWebhooksRequest) GetWorkflow() string {
@@ -13934,7 +14238,7 @@ type ListWebhooksResponse struct {
 
 func (x *ListWebhooksResponse) Reset() {
 	*x = ListWebhooksResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[202]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13946,7 +14250,7 @@ func (x *ListWebhooksResponse) String() string {
 func (*ListWebhooksResponse) ProtoMessage() {}
 
 func (x *ListWebhooksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[202]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13959,7 +14263,7 @@ func (x *ListWebhooksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWebhooksResponse.ProtoReflect.Descriptor instead.
 func (*ListWebhooksResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{202}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{204}
 }
 
 func (x *ListWebhooksResponse) GetWebhooks() []*Webhook {
@@ -13978,7 +14282,7 @@ type GetWebhookRequest struct {
 
 func (x *GetWebhookRequest) Reset() {
 	*x = GetWebhookRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[203]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13990,7 +14294,7 @@ func (x *GetWebhookRequest) String() string {
 func (*GetWebhookRequest) ProtoMessage() {}
 
 func (x *GetWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[203]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14003,7 +14307,7 @@ func (x *GetWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetWebhookRequest.ProtoReflect.Descriptor instead.
 func (*GetWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{203}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{205}
 }
 
 func (x *GetWebhookRequest) GetName() string {
@@ -14024,7 +14328,7 @@ type UpdateWebhookRequest struct {
 
 func (x *UpdateWebhookRequest) Reset() {
 	*x = UpdateWebhookRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[204]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[206]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14036,7 +14340,7 @@ func (x *UpdateWebhookRequest) String() string {
 func (*UpdateWebhookRequest) ProtoMessage() {}
 
 func (x *UpdateWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[204]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[206]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14049,7 +14353,7 @@ func (x *UpdateWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateWebhookRequest.ProtoReflect.Descriptor instead.
 func (*UpdateWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{204}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{206}
 }
 
 func (x *UpdateWebhookRequest) GetName() string {
@@ -14084,7 +14388,7 @@ type RotateWebhookSecretRequest struct {
 
 func (x *RotateWebhookSecretRequest) Reset() {
 	*x = RotateWebhookSecretRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[205]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[207]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14096,7 +14400,7 @@ func (x *RotateWebhookSecretRequest) String() string {
 func (*RotateWebhookSecretRequest) ProtoMessage() {}
 
 func (x *RotateWebhookSecretRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[205]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[207]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14109,7 +14413,7 @@ func (x *RotateWebhookSecretRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateWebhookSecretRequest.ProtoReflect.Descriptor instead.
 func (*RotateWebhookSecretRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{205}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{207}
 }
 
 func (x *RotateWebhookSecretRequest) GetName() string {
@@ -14142,7 +14446,7 @@ type DeleteWebhookRequest struct {
 
 func (x *DeleteWebhookRequest) Reset() {
 	*x = DeleteWebhookRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[206]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[208]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14154,7 +14458,7 @@ func (x *DeleteWebhookRequest) String() string {
 func (*DeleteWebhookRequest) ProtoMessage() {}
 
 func (x *DeleteWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[206]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[208]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14167,7 +14471,7 @@ func (x *DeleteWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteWebhookRequest.ProtoReflect.Descriptor instead.
 func (*DeleteWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{206}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{208}
 }
 
 func (x *DeleteWebhookRequest) GetName() string {
@@ -14186,7 +14490,7 @@ type DeleteWebhookResponse struct {
 
 func (x *DeleteWebhookResponse) Reset() {
 	*x = DeleteWebhookResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[207]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[209]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14198,7 +14502,7 @@ func (x *DeleteWebhookResponse) String() string {
 func (*DeleteWebhookResponse) ProtoMessage() {}
 
 func (x *DeleteWebhookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[207]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[209]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14211,7 +14515,7 @@ func (x *DeleteWebhookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteWebhookResponse.ProtoReflect.Descriptor instead.
 func (*DeleteWebhookResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{207}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{209}
 }
 
 func (x *DeleteWebhookResponse) GetName() string {
@@ -14231,7 +14535,7 @@ type ListWebhookDeliveriesRequest struct {
 
 func (x *ListWebhookDeliveriesRequest) Reset() {
 	*x = ListWebhookDeliveriesRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[208]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[210]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14243,7 +14547,7 @@ func (x *ListWebhookDeliveriesRequest) String() string {
 func (*ListWebhookDeliveriesRequest) ProtoMessage() {}
 
 func (x *ListWebhookDeliveriesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[208]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[210]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14256,7 +14560,7 @@ func (x *ListWebhookDeliveriesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWebhookDeliveriesRequest.ProtoReflect.Descriptor instead.
 func (*ListWebhookDeliveriesRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{208}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{210}
 }
 
 func (x *ListWebhookDeliveriesRequest) GetName() string {
@@ -14282,7 +14586,7 @@ type ListWebhookDeliveriesResponse struct {
 
 func (x *ListWebhookDeliveriesResponse) Reset() {
 	*x = ListWebhookDeliveriesResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[209]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[211]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14294,7 +14598,7 @@ func (x *ListWebhookDeliveriesResponse) String() string {
 func (*ListWebhookDeliveriesResponse) ProtoMessage() {}
 
 func (x *ListWebhookDeliveriesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[209]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[211]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14307,7 +14611,7 @@ func (x *ListWebhookDeliveriesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWebhookDeliveriesResponse.ProtoReflect.Descriptor instead.
 func (*ListWebhookDeliveriesResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{209}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{211}
 }
 
 func (x *ListWebhookDeliveriesResponse) GetDeliveries() []*WebhookDelivery {
@@ -14332,7 +14636,7 @@ type WebhookDelivery struct {
 
 func (x *WebhookDelivery) Reset() {
 	*x = WebhookDelivery{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[210]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[212]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14344,7 +14648,7 @@ func (x *WebhookDelivery) String() string {
 func (*WebhookDelivery) ProtoMessage() {}
 
 func (x *WebhookDelivery) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[210]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[212]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14357,7 +14661,7 @@ func (x *WebhookDelivery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookDelivery.ProtoReflect.Descriptor instead.
 func (*WebhookDelivery) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{210}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{212}
 }
 
 func (x *WebhookDelivery) GetReceivedAtMs() uint64 {
@@ -14675,7 +14979,7 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\v_error_codeB\t\n" +
 	"\a_parentB\f\n" +
 	"\n" +
-	"_id_prefix\"\x8c\x05\n" +
+	"_id_prefix\"\xd9\x05\n" +
 	"\x11StartBatchRequest\x125\n" +
 	"\x06filter\x18\x01 \x01(\v2\x1d.orbit.api.v1.ExecutionFilterR\x06filter\x12\x16\n" +
 	"\x06action\x18\x02 \x01(\tR\x06action\x12\x17\n" +
@@ -14693,7 +14997,9 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\x04note\x18\r \x01(\tH\x06R\x04note\x88\x01\x01\x12\x1d\n" +
 	"\aversion\x18\x0e \x01(\tH\aR\aversion\x88\x01\x01\x12\x13\n" +
 	"\x02at\x18\x0f \x01(\tH\bR\x02at\x88\x01\x01\x122\n" +
-	"\x12drop_compensations\x18\x10 \x01(\bH\tR\x11dropCompensations\x88\x01\x01B\t\n" +
+	"\x12drop_compensations\x18\x10 \x01(\bH\tR\x11dropCompensations\x88\x01\x01\x123\n" +
+	"\x13update_queued_tasks\x18\x11 \x01(\bH\n" +
+	"R\x11updateQueuedTasks\x88\x01\x01B\t\n" +
 	"\a_reasonB\b\n" +
 	"\x06_forceB\x11\n" +
 	"\x0f_redrive_actionB\t\n" +
@@ -14705,7 +15011,8 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\n" +
 	"\b_versionB\x05\n" +
 	"\x03_atB\x15\n" +
-	"\x13_drop_compensations\"\x97\x01\n" +
+	"\x13_drop_compensationsB\x16\n" +
+	"\x14_update_queued_tasks\"\x97\x01\n" +
 	"\x12StartBatchResponse\x12\x1e\n" +
 	"\bbatch_id\x18\x01 \x01(\tH\x00R\abatchId\x88\x01\x01\x12\x14\n" +
 	"\x05total\x18\x02 \x01(\x04R\x05total\x12\x19\n" +
@@ -14715,7 +15022,7 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\x0fGetBatchRequest\x12\x19\n" +
 	"\bbatch_id\x18\x01 \x01(\tR\abatchId\"-\n" +
 	"\x10StopBatchRequest\x12\x19\n" +
-	"\bbatch_id\x18\x01 \x01(\tR\abatchId\"\xaa\x03\n" +
+	"\bbatch_id\x18\x01 \x01(\tR\abatchId\"\xde\x03\n" +
 	"\x05Batch\x12\x19\n" +
 	"\bbatch_id\x18\x01 \x01(\tR\abatchId\x12\x16\n" +
 	"\x06action\x18\x02 \x01(\tR\x06action\x12\x16\n" +
@@ -14730,7 +15037,9 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	" \x01(\x04R\vcreatedAtMs\x12)\n" +
 	"\x0efinished_at_ms\x18\v \x01(\x04H\x00R\ffinishedAtMs\x88\x01\x01\x12\x17\n" +
 	"\x04note\x18\f \x01(\tH\x01R\x04note\x88\x01\x01\x12\x1d\n" +
-	"\aversion\x18\r \x01(\tH\x02R\aversion\x88\x01\x01B\x11\n" +
+	"\aversion\x18\r \x01(\tH\x02R\aversion\x88\x01\x01\x12\x1a\n" +
+	"\bwarnings\x18\x0e \x03(\tR\bwarnings\x12\x16\n" +
+	"\x06warned\x18\x0f \x01(\x04R\x06warnedB\x11\n" +
 	"\x0f_finished_at_msB\a\n" +
 	"\x05_noteB\n" +
 	"\n" +
@@ -15046,7 +15355,7 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\x03_atB\n" +
 	"\n" +
 	"\b_cluster\"\x13\n" +
-	"\x11GetRestoreRequest\"\xe2\x02\n" +
+	"\x11GetRestoreRequest\"\xda\x03\n" +
 	"\aRestore\x12\x16\n" +
 	"\x06status\x18\x01 \x01(\tR\x06status\x12 \n" +
 	"\tbackup_id\x18\x02 \x01(\tH\x00R\bbackupId\x88\x01\x01\x12*\n" +
@@ -15056,7 +15365,10 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\vgroups_done\x18\x06 \x01(\rH\x04R\n" +
 	"groupsDone\x88\x01\x01\x12\x19\n" +
 	"\x05bytes\x18\a \x01(\x04H\x05R\x05bytes\x88\x01\x01\x12\x19\n" +
-	"\x05error\x18\b \x01(\tH\x06R\x05error\x88\x01\x01B\f\n" +
+	"\x05error\x18\b \x01(\tH\x06R\x05error\x88\x01\x01\x12'\n" +
+	"\rresumed_at_ms\x18\t \x01(\x04H\aR\vresumedAtMs\x88\x01\x01\x12;\n" +
+	"\x06resume\x18\n" +
+	" \x01(\v2#.orbit.api.v1.ResumeClusterResponseR\x06resumeB\f\n" +
 	"\n" +
 	"_backup_idB\x11\n" +
 	"\x0f_source_clusterB\n" +
@@ -15065,16 +15377,20 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\a_groupsB\x0e\n" +
 	"\f_groups_doneB\b\n" +
 	"\x06_bytesB\b\n" +
-	"\x06_error\"/\n" +
+	"\x06_errorB\x10\n" +
+	"\x0e_resumed_at_ms\"X\n" +
 	"\x14ResumeClusterRequest\x12\x17\n" +
-	"\adry_run\x18\x01 \x01(\bR\x06dryRun\"\xc9\x02\n" +
+	"\adry_run\x18\x01 \x01(\bR\x06dryRun\x12'\n" +
+	"\x0fextend_timeouts\x18\x02 \x01(\bR\x0eextendTimeouts\"\xa1\x03\n" +
 	"\x15ResumeClusterResponse\x12\x1d\n" +
 	"\n" +
 	"was_paused\x18\x01 \x01(\bR\twasPaused\x12@\n" +
 	"\x0eoverdue_timers\x18\x02 \x01(\v2\x19.orbit.api.v1.PendingWorkR\roverdueTimers\x12D\n" +
 	"\x10overdue_timeouts\x18\x03 \x01(\v2\x19.orbit.api.v1.PendingWorkR\x0foverdueTimeouts\x12A\n" +
 	"\x0ftasks_in_flight\x18\x04 \x01(\v2\x19.orbit.api.v1.PendingWorkR\rtasksInFlight\x12F\n" +
-	"\x11overdue_schedules\x18\x05 \x01(\v2\x19.orbit.api.v1.PendingWorkR\x10overdueSchedules\"?\n" +
+	"\x11overdue_schedules\x18\x05 \x01(\v2\x19.orbit.api.v1.PendingWorkR\x10overdueSchedules\x12:\n" +
+	"\x17timeouts_extended_by_ms\x18\x06 \x01(\x04H\x00R\x14timeoutsExtendedByMs\x88\x01\x01B\x1a\n" +
+	"\x18_timeouts_extended_by_ms\"?\n" +
 	"\vPendingWork\x12\x14\n" +
 	"\x05count\x18\x01 \x01(\x04R\x05count\x12\x1a\n" +
 	"\bexamples\x18\x02 \x03(\tR\bexamples\"\xd0\x04\n" +
@@ -15225,14 +15541,18 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\vschedule_id\x18\x01 \x01(\tR\n" +
 	"scheduleId\"<\n" +
 	"\x17TriggerScheduleResponse\x12!\n" +
-	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\"^\n" +
+	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\"\x8e\x01\n" +
 	"\x17BackfillScheduleRequest\x12\x1f\n" +
 	"\vschedule_id\x18\x01 \x01(\tR\n" +
 	"scheduleId\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\tR\x04from\x12\x0e\n" +
-	"\x02to\x18\x03 \x01(\tR\x02to\"<\n" +
+	"\x02to\x18\x03 \x01(\tR\x02to\x12 \n" +
+	"\tkeep_live\x18\x04 \x01(\bH\x00R\bkeepLive\x88\x01\x01B\f\n" +
+	"\n" +
+	"_keep_live\"X\n" +
 	"\x18BackfillScheduleResponse\x12 \n" +
-	"\voccurrences\x18\x01 \x01(\x04R\voccurrences\"\xe8\x01\n" +
+	"\voccurrences\x18\x01 \x01(\x04R\voccurrences\x12\x1a\n" +
+	"\bwarnings\x18\x02 \x03(\tR\bwarnings\"\xe8\x01\n" +
 	"\x16PreviewScheduleRequest\x12\x17\n" +
 	"\x04cron\x18\x01 \x01(\tH\x00R\x04cron\x88\x01\x01\x12\x1f\n" +
 	"\btimezone\x18\x02 \x01(\tH\x01R\btimezone\x88\x01\x01\x12\x1f\n" +
@@ -15252,11 +15572,19 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\bworkflow\x18\x01 \x01(\tH\x00R\bworkflow\x88\x01\x01\x12+\n" +
 	"\x0ffailed_since_ms\x18\x02 \x01(\x04H\x01R\rfailedSinceMs\x88\x01\x01B\v\n" +
 	"\t_workflowB\x12\n" +
-	"\x10_failed_since_ms\"\x91\x01\n" +
+	"\x10_failed_since_ms\"\xcf\x01\n" +
 	"\x14ListProblemsResponse\x122\n" +
 	"\x06groups\x18\x01 \x03(\v2\x1a.orbit.api.v1.ProblemGroupR\x06groups\x12+\n" +
 	"\x11unreachable_nodes\x18\x02 \x03(\x04R\x10unreachableNodes\x12\x18\n" +
-	"\bas_of_ms\x18\x03 \x01(\x04R\x06asOfMs\"\xd7\x01\n" +
+	"\bas_of_ms\x18\x03 \x01(\x04R\x06asOfMs\x12<\n" +
+	"\fother_stalls\x18\x04 \x03(\v2\x19.orbit.api.v1.StalledWorkR\votherStalls\"\x94\x01\n" +
+	"\vStalledWork\x12\x12\n" +
+	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x0e\n" +
+	"\x02id\x18\x02 \x01(\tR\x02id\x12\x1f\n" +
+	"\bworkflow\x18\x03 \x01(\tH\x00R\bworkflow\x88\x01\x01\x12\x18\n" +
+	"\amessage\x18\x04 \x01(\tR\amessage\x12\x19\n" +
+	"\bsince_ms\x18\x05 \x01(\x04R\asinceMsB\v\n" +
+	"\t_workflow\"\xd7\x01\n" +
 	"\aProblem\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x17\n" +
@@ -15306,7 +15634,7 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\x17ExplainExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x15\n" +
 	"\x03run\x18\x02 \x01(\rH\x00R\x03run\x88\x01\x01B\x06\n" +
-	"\x04_run\"\xf4\x06\n" +
+	"\x04_run\"\x99\b\n" +
 	"\vExplanation\x128\n" +
 	"\asummary\x18\x01 \x01(\v2\x1e.orbit.api.v1.ExecutionSummaryR\asummary\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12/\n" +
@@ -15330,13 +15658,17 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\bas_of_ms\x18\x0f \x01(\x04R\x06asOfMs\x12:\n" +
 	"\vannotations\x18\x10 \x03(\v2\x18.orbit.api.v1.AnnotationR\vannotations\x12&\n" +
 	"\fnext_version\x18\x11 \x01(\tH\x05R\vnextVersion\x88\x01\x01\x12-\n" +
-	"\x05limit\x18\x12 \x01(\v2\x17.orbit.api.v1.LimitWaitR\x05limitB\x16\n" +
+	"\x05limit\x18\x12 \x01(\v2\x17.orbit.api.v1.LimitWaitR\x05limit\x12(\n" +
+	"\rsuperseded_by\x18\x13 \x01(\tH\x06R\fsupersededBy\x88\x01\x01\x12+\n" +
+	"\x11uncertain_effects\x18\x14 \x03(\tR\x10uncertainEffects\x12:\n" +
+	"\x19uncertain_effects_omitted\x18\x15 \x01(\x04R\x17uncertainEffectsOmittedB\x16\n" +
 	"\x14_parent_execution_idB\x0e\n" +
 	"\f_parent_unitB\x0e\n" +
 	"\f_schedule_idB\x0f\n" +
 	"\r_compensationB\v\n" +
 	"\t_trace_idB\x0f\n" +
-	"\r_next_version\"j\n" +
+	"\r_next_versionB\x10\n" +
+	"\x0e_superseded_by\"j\n" +
 	"\tRootCause\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x17\n" +
 	"\x04unit\x18\x02 \x01(\tH\x00R\x04unit\x88\x01\x01\x12\x18\n" +
@@ -15488,13 +15820,14 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\x14_origin_execution_idB\r\n" +
 	"\v_origin_runB\f\n" +
 	"\n" +
-	"_from_step\"\xba\x01\n" +
+	"_from_step\"\xea\x01\n" +
 	"\x17MigrateExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x13\n" +
 	"\x02at\x18\x03 \x01(\tH\x00R\x02at\x88\x01\x01\x12-\n" +
 	"\x12drop_compensations\x18\x04 \x01(\bR\x11dropCompensations\x12\x17\n" +
-	"\adry_run\x18\x05 \x01(\bR\x06dryRunB\x05\n" +
+	"\adry_run\x18\x05 \x01(\bR\x06dryRun\x12.\n" +
+	"\x13update_queued_tasks\x18\x06 \x01(\bR\x11updateQueuedTasksB\x05\n" +
 	"\x03_at\"\xd0\x02\n" +
 	"\x18MigrateExecutionResponse\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x10\n" +
@@ -15508,14 +15841,15 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\x10MigrationFinding\x12\x17\n" +
 	"\x04step\x18\x01 \x01(\tH\x00R\x04step\x88\x01\x01\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessageB\a\n" +
-	"\x05_step\"\x80\x02\n" +
+	"\x05_step\"\xb0\x02\n" +
 	"\x15CheckMigrationRequest\x125\n" +
 	"\x06filter\x18\x01 \x01(\v2\x1d.orbit.api.v1.ExecutionFilterR\x06filter\x12#\n" +
 	"\rexecution_ids\x18\x02 \x03(\tR\fexecutionIds\x12\x18\n" +
 	"\aversion\x18\x03 \x01(\tR\aversion\x12\x13\n" +
 	"\x02at\x18\x04 \x01(\tH\x00R\x02at\x88\x01\x01\x12-\n" +
 	"\x12drop_compensations\x18\x05 \x01(\bR\x11dropCompensations\x12\x1b\n" +
-	"\x06cursor\x18\x06 \x01(\tH\x01R\x06cursor\x88\x01\x01B\x05\n" +
+	"\x06cursor\x18\x06 \x01(\tH\x01R\x06cursor\x88\x01\x01\x12.\n" +
+	"\x13update_queued_tasks\x18\a \x01(\bR\x11updateQueuedTasksB\x05\n" +
 	"\x03_atB\t\n" +
 	"\a_cursor\"\xac\x02\n" +
 	"\x16CheckMigrationResponse\x12\x18\n" +
@@ -15542,14 +15876,20 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\adry_run\x18\x05 \x01(\bR\x06dryRunB\n" +
 	"\n" +
 	"\b_versionB\x13\n" +
-	"\x11_new_execution_id\"\xb5\x01\n" +
+	"\x11_new_execution_id\"\x87\x02\n" +
 	"\x16RerunExecutionResponse\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x18\n" +
 	"\acreated\x18\x03 \x01(\bR\acreated\x12\x1d\n" +
 	"\n" +
 	"kept_steps\x18\x04 \x03(\tR\tkeptSteps\x12%\n" +
-	"\x0erepeated_steps\x18\x05 \x03(\tR\rrepeatedSteps\"\xbd\x03\n" +
+	"\x0erepeated_steps\x18\x05 \x03(\tR\rrepeatedSteps\x12\x1a\n" +
+	"\bwarnings\x18\x06 \x03(\tR\bwarnings\x124\n" +
+	"\arepeats\x18\a \x03(\v2\x1a.orbit.api.v1.RepeatedWorkR\arepeats\"l\n" +
+	"\fRepeatedWork\x12!\n" +
+	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x14\n" +
+	"\x05units\x18\x02 \x03(\tR\x05units\x12#\n" +
+	"\runits_omitted\x18\x03 \x01(\x04R\funitsOmitted\"\xbd\x03\n" +
 	"\x15PreviewCommandRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x16\n" +
 	"\x06action\x18\x02 \x01(\tR\x06action\x12\x19\n" +
@@ -15570,7 +15910,7 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\x13_drop_compensationsB\t\n" +
 	"\a_signalB\n" +
 	"\n" +
-	"\b_payload\"\xec\x01\n" +
+	"\b_payload\"\xfa\x02\n" +
 	"\x16PreviewCommandResponse\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x10\n" +
 	"\x03run\x18\x02 \x01(\rR\x03run\x12\x16\n" +
@@ -15579,7 +15919,12 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\x06events\x18\x05 \x03(\fR\x06events\x12\x1f\n" +
 	"\vevent_count\x18\x06 \x01(\x04R\n" +
 	"eventCount\x12\x1c\n" +
-	"\ttruncated\x18\a \x01(\bR\ttruncated\"n\n" +
+	"\ttruncated\x18\a \x01(\bR\ttruncated\x12\x1a\n" +
+	"\bwarnings\x18\b \x03(\tR\bwarnings\x124\n" +
+	"\arepeats\x18\t \x03(\v2\x1a.orbit.api.v1.RepeatedWorkR\arepeats\x12(\n" +
+	"\rsuperseded_by\x18\n" +
+	" \x01(\tH\x00R\fsupersededBy\x88\x01\x01B\x10\n" +
+	"\x0e_superseded_by\"n\n" +
 	"\x06Effect\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x17\n" +
 	"\x04step\x18\x02 \x01(\tH\x00R\x04step\x88\x01\x01\x12\x14\n" +
@@ -15656,7 +16001,7 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\x0fBacktestExample\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x1b\n" +
 	"\x06detail\x18\x02 \x01(\tH\x00R\x06detail\x88\x01\x01B\t\n" +
-	"\a_detail\"\xd1\x03\n" +
+	"\a_detail\"\x86\x04\n" +
 	"\rLimitSettings\x12\x17\n" +
 	"\x04task\x18\x01 \x01(\tH\x00R\x04task\x88\x01\x01\x12\x1f\n" +
 	"\bworkflow\x18\x02 \x01(\tH\x01R\bworkflow\x88\x01\x01\x12\x15\n" +
@@ -15665,7 +16010,8 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\x04rate\x18\x05 \x01(\tH\x04R\x04rate\x88\x01\x01\x12\x19\n" +
 	"\x05burst\x18\x06 \x01(\rH\x05R\x05burst\x88\x01\x01\x12 \n" +
 	"\twhen_full\x18\a \x01(\tH\x06R\bwhenFull\x88\x01\x01\x12H\n" +
-	"\toverrides\x18\b \x03(\v2*.orbit.api.v1.LimitSettings.OverridesEntryR\toverrides\x1aY\n" +
+	"\toverrides\x18\b \x03(\v2*.orbit.api.v1.LimitSettings.OverridesEntryR\toverrides\x12#\n" +
+	"\vkey_per_run\x18\t \x01(\bH\aR\tkeyPerRun\x88\x01\x01\x1aY\n" +
 	"\x0eOverridesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x121\n" +
 	"\x05value\x18\x02 \x01(\v2\x1b.orbit.api.v1.LimitOverrideR\x05value:\x028\x01B\a\n" +
@@ -15676,7 +16022,8 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\x05_rateB\b\n" +
 	"\x06_burstB\f\n" +
 	"\n" +
-	"_when_full\"\x8d\x01\n" +
+	"_when_fullB\x0e\n" +
+	"\f_key_per_run\"\x8d\x01\n" +
 	"\rLimitOverride\x12%\n" +
 	"\vconcurrency\x18\x01 \x01(\rH\x00R\vconcurrency\x88\x01\x01\x12\x17\n" +
 	"\x04rate\x18\x02 \x01(\tH\x01R\x04rate\x88\x01\x01\x12\x19\n" +
@@ -16048,7 +16395,7 @@ func file_orbit_api_v1_orbit_proto_rawDescGZIP() []byte {
 	return file_orbit_api_v1_orbit_proto_rawDescData
 }
 
-var file_orbit_api_v1_orbit_proto_msgTypes = make([]protoimpl.MessageInfo, 214)
+var file_orbit_api_v1_orbit_proto_msgTypes = make([]protoimpl.MessageInfo, 216)
 var file_orbit_api_v1_orbit_proto_goTypes = []any{
 	(*GetPayloadRequest)(nil),             // 0: orbit.api.v1.GetPayloadRequest
 	(*GetPayloadResponse)(nil),            // 1: orbit.api.v1.GetPayloadResponse
@@ -16172,110 +16519,112 @@ var file_orbit_api_v1_orbit_proto_goTypes = []any{
 	(*PreviewScheduleResponse)(nil),       // 119: orbit.api.v1.PreviewScheduleResponse
 	(*ListProblemsRequest)(nil),           // 120: orbit.api.v1.ListProblemsRequest
 	(*ListProblemsResponse)(nil),          // 121: orbit.api.v1.ListProblemsResponse
-	(*Problem)(nil),                       // 122: orbit.api.v1.Problem
-	(*ProblemGroup)(nil),                  // 123: orbit.api.v1.ProblemGroup
-	(*ProblemCause)(nil),                  // 124: orbit.api.v1.ProblemCause
-	(*ExecutionCount)(nil),                // 125: orbit.api.v1.ExecutionCount
-	(*ListBatchesRequest)(nil),            // 126: orbit.api.v1.ListBatchesRequest
-	(*ListBatchesResponse)(nil),           // 127: orbit.api.v1.ListBatchesResponse
-	(*ExplainExecutionRequest)(nil),       // 128: orbit.api.v1.ExplainExecutionRequest
-	(*Explanation)(nil),                   // 129: orbit.api.v1.Explanation
-	(*RootCause)(nil),                     // 130: orbit.api.v1.RootCause
-	(*StepSummary)(nil),                   // 131: orbit.api.v1.StepSummary
-	(*StatusCount)(nil),                   // 132: orbit.api.v1.StatusCount
-	(*UnitSummary)(nil),                   // 133: orbit.api.v1.UnitSummary
-	(*Wait)(nil),                          // 134: orbit.api.v1.Wait
-	(*BufferedSignal)(nil),                // 135: orbit.api.v1.BufferedSignal
-	(*SearchUnitsRequest)(nil),            // 136: orbit.api.v1.SearchUnitsRequest
-	(*SearchUnitsResponse)(nil),           // 137: orbit.api.v1.SearchUnitsResponse
-	(*GetUnitRequest)(nil),                // 138: orbit.api.v1.GetUnitRequest
-	(*Unit)(nil),                          // 139: orbit.api.v1.Unit
-	(*EvaluateExpressionRequest)(nil),     // 140: orbit.api.v1.EvaluateExpressionRequest
-	(*EvaluateExpressionResponse)(nil),    // 141: orbit.api.v1.EvaluateExpressionResponse
-	(*CountStepsRequest)(nil),             // 142: orbit.api.v1.CountStepsRequest
-	(*CountStepsResponse)(nil),            // 143: orbit.api.v1.CountStepsResponse
-	(*StepCount)(nil),                     // 144: orbit.api.v1.StepCount
-	(*GetCallerRequest)(nil),              // 145: orbit.api.v1.GetCallerRequest
-	(*Caller)(nil),                        // 146: orbit.api.v1.Caller
-	(*Annotation)(nil),                    // 147: orbit.api.v1.Annotation
-	(*MigrateExecutionRequest)(nil),       // 148: orbit.api.v1.MigrateExecutionRequest
-	(*MigrateExecutionResponse)(nil),      // 149: orbit.api.v1.MigrateExecutionResponse
-	(*MigrationFinding)(nil),              // 150: orbit.api.v1.MigrationFinding
-	(*CheckMigrationRequest)(nil),         // 151: orbit.api.v1.CheckMigrationRequest
-	(*CheckMigrationResponse)(nil),        // 152: orbit.api.v1.CheckMigrationResponse
-	(*FindingGroup)(nil),                  // 153: orbit.api.v1.FindingGroup
-	(*RerunExecutionRequest)(nil),         // 154: orbit.api.v1.RerunExecutionRequest
-	(*RerunExecutionResponse)(nil),        // 155: orbit.api.v1.RerunExecutionResponse
-	(*PreviewCommandRequest)(nil),         // 156: orbit.api.v1.PreviewCommandRequest
-	(*PreviewCommandResponse)(nil),        // 157: orbit.api.v1.PreviewCommandResponse
-	(*Effect)(nil),                        // 158: orbit.api.v1.Effect
-	(*WithdrawWorkflowRequest)(nil),       // 159: orbit.api.v1.WithdrawWorkflowRequest
-	(*WithdrawWorkflowResponse)(nil),      // 160: orbit.api.v1.WithdrawWorkflowResponse
-	(*ReinstateWorkflowRequest)(nil),      // 161: orbit.api.v1.ReinstateWorkflowRequest
-	(*ReinstateWorkflowResponse)(nil),     // 162: orbit.api.v1.ReinstateWorkflowResponse
-	(*DiffWorkflowRequest)(nil),           // 163: orbit.api.v1.DiffWorkflowRequest
-	(*DiffWorkflowResponse)(nil),          // 164: orbit.api.v1.DiffWorkflowResponse
-	(*ComparedVersion)(nil),               // 165: orbit.api.v1.ComparedVersion
-	(*DefinitionChange)(nil),              // 166: orbit.api.v1.DefinitionChange
-	(*BacktestWorkflowRequest)(nil),       // 167: orbit.api.v1.BacktestWorkflowRequest
-	(*BacktestWorkflowResponse)(nil),      // 168: orbit.api.v1.BacktestWorkflowResponse
-	(*BacktestGroup)(nil),                 // 169: orbit.api.v1.BacktestGroup
-	(*BacktestExample)(nil),               // 170: orbit.api.v1.BacktestExample
-	(*LimitSettings)(nil),                 // 171: orbit.api.v1.LimitSettings
-	(*LimitOverride)(nil),                 // 172: orbit.api.v1.LimitOverride
-	(*Limit)(nil),                         // 173: orbit.api.v1.Limit
-	(*LimitUsage)(nil),                    // 174: orbit.api.v1.LimitUsage
-	(*SetLimitRequest)(nil),               // 175: orbit.api.v1.SetLimitRequest
-	(*SetLimitResponse)(nil),              // 176: orbit.api.v1.SetLimitResponse
-	(*ListLimitsRequest)(nil),             // 177: orbit.api.v1.ListLimitsRequest
-	(*ListLimitsResponse)(nil),            // 178: orbit.api.v1.ListLimitsResponse
-	(*GetLimitRequest)(nil),               // 179: orbit.api.v1.GetLimitRequest
-	(*GetLimitResponse)(nil),              // 180: orbit.api.v1.GetLimitResponse
-	(*LimitKey)(nil),                      // 181: orbit.api.v1.LimitKey
-	(*Permit)(nil),                        // 182: orbit.api.v1.Permit
-	(*DeleteLimitRequest)(nil),            // 183: orbit.api.v1.DeleteLimitRequest
-	(*DeleteLimitResponse)(nil),           // 184: orbit.api.v1.DeleteLimitResponse
-	(*LimitWait)(nil),                     // 185: orbit.api.v1.LimitWait
-	(*SignalByKeyRequest)(nil),            // 186: orbit.api.v1.SignalByKeyRequest
-	(*SignalByKeyResponse)(nil),           // 187: orbit.api.v1.SignalByKeyResponse
-	(*ListKeyedSignalsRequest)(nil),       // 188: orbit.api.v1.ListKeyedSignalsRequest
-	(*ListKeyedSignalsResponse)(nil),      // 189: orbit.api.v1.ListKeyedSignalsResponse
-	(*KeyedSignal)(nil),                   // 190: orbit.api.v1.KeyedSignal
-	(*KeyedWait)(nil),                     // 191: orbit.api.v1.KeyedWait
-	(*CompleteDeferredRequest)(nil),       // 192: orbit.api.v1.CompleteDeferredRequest
-	(*FailDeferredRequest)(nil),           // 193: orbit.api.v1.FailDeferredRequest
-	(*DeferredResultResponse)(nil),        // 194: orbit.api.v1.DeferredResultResponse
-	(*StreamExecutionRequest)(nil),        // 195: orbit.api.v1.StreamExecutionRequest
-	(*ExecutionUpdate)(nil),               // 196: orbit.api.v1.ExecutionUpdate
-	(*WebhookSettings)(nil),               // 197: orbit.api.v1.WebhookSettings
-	(*HmacSettings)(nil),                  // 198: orbit.api.v1.HmacSettings
-	(*Webhook)(nil),                       // 199: orbit.api.v1.Webhook
-	(*CreateWebhookRequest)(nil),          // 200: orbit.api.v1.CreateWebhookRequest
-	(*ListWebhooksRequest)(nil),           // 201: orbit.api.v1.ListWebhooksRequest
-	(*ListWebhooksResponse)(nil),          // 202: orbit.api.v1.ListWebhooksResponse
-	(*GetWebhookRequest)(nil),             // 203: orbit.api.v1.GetWebhookRequest
-	(*UpdateWebhookRequest)(nil),          // 204: orbit.api.v1.UpdateWebhookRequest
-	(*RotateWebhookSecretRequest)(nil),    // 205: orbit.api.v1.RotateWebhookSecretRequest
-	(*DeleteWebhookRequest)(nil),          // 206: orbit.api.v1.DeleteWebhookRequest
-	(*DeleteWebhookResponse)(nil),         // 207: orbit.api.v1.DeleteWebhookResponse
-	(*ListWebhookDeliveriesRequest)(nil),  // 208: orbit.api.v1.ListWebhookDeliveriesRequest
-	(*ListWebhookDeliveriesResponse)(nil), // 209: orbit.api.v1.ListWebhookDeliveriesResponse
-	(*WebhookDelivery)(nil),               // 210: orbit.api.v1.WebhookDelivery
-	nil,                                   // 211: orbit.api.v1.ListExecutionsRequest.AttributesEntry
-	nil,                                   // 212: orbit.api.v1.ExecutionFilter.AttributesEntry
-	nil,                                   // 213: orbit.api.v1.LimitSettings.OverridesEntry
+	(*StalledWork)(nil),                   // 122: orbit.api.v1.StalledWork
+	(*Problem)(nil),                       // 123: orbit.api.v1.Problem
+	(*ProblemGroup)(nil),                  // 124: orbit.api.v1.ProblemGroup
+	(*ProblemCause)(nil),                  // 125: orbit.api.v1.ProblemCause
+	(*ExecutionCount)(nil),                // 126: orbit.api.v1.ExecutionCount
+	(*ListBatchesRequest)(nil),            // 127: orbit.api.v1.ListBatchesRequest
+	(*ListBatchesResponse)(nil),           // 128: orbit.api.v1.ListBatchesResponse
+	(*ExplainExecutionRequest)(nil),       // 129: orbit.api.v1.ExplainExecutionRequest
+	(*Explanation)(nil),                   // 130: orbit.api.v1.Explanation
+	(*RootCause)(nil),                     // 131: orbit.api.v1.RootCause
+	(*StepSummary)(nil),                   // 132: orbit.api.v1.StepSummary
+	(*StatusCount)(nil),                   // 133: orbit.api.v1.StatusCount
+	(*UnitSummary)(nil),                   // 134: orbit.api.v1.UnitSummary
+	(*Wait)(nil),                          // 135: orbit.api.v1.Wait
+	(*BufferedSignal)(nil),                // 136: orbit.api.v1.BufferedSignal
+	(*SearchUnitsRequest)(nil),            // 137: orbit.api.v1.SearchUnitsRequest
+	(*SearchUnitsResponse)(nil),           // 138: orbit.api.v1.SearchUnitsResponse
+	(*GetUnitRequest)(nil),                // 139: orbit.api.v1.GetUnitRequest
+	(*Unit)(nil),                          // 140: orbit.api.v1.Unit
+	(*EvaluateExpressionRequest)(nil),     // 141: orbit.api.v1.EvaluateExpressionRequest
+	(*EvaluateExpressionResponse)(nil),    // 142: orbit.api.v1.EvaluateExpressionResponse
+	(*CountStepsRequest)(nil),             // 143: orbit.api.v1.CountStepsRequest
+	(*CountStepsResponse)(nil),            // 144: orbit.api.v1.CountStepsResponse
+	(*StepCount)(nil),                     // 145: orbit.api.v1.StepCount
+	(*GetCallerRequest)(nil),              // 146: orbit.api.v1.GetCallerRequest
+	(*Caller)(nil),                        // 147: orbit.api.v1.Caller
+	(*Annotation)(nil),                    // 148: orbit.api.v1.Annotation
+	(*MigrateExecutionRequest)(nil),       // 149: orbit.api.v1.MigrateExecutionRequest
+	(*MigrateExecutionResponse)(nil),      // 150: orbit.api.v1.MigrateExecutionResponse
+	(*MigrationFinding)(nil),              // 151: orbit.api.v1.MigrationFinding
+	(*CheckMigrationRequest)(nil),         // 152: orbit.api.v1.CheckMigrationRequest
+	(*CheckMigrationResponse)(nil),        // 153: orbit.api.v1.CheckMigrationResponse
+	(*FindingGroup)(nil),                  // 154: orbit.api.v1.FindingGroup
+	(*RerunExecutionRequest)(nil),         // 155: orbit.api.v1.RerunExecutionRequest
+	(*RerunExecutionResponse)(nil),        // 156: orbit.api.v1.RerunExecutionResponse
+	(*RepeatedWork)(nil),                  // 157: orbit.api.v1.RepeatedWork
+	(*PreviewCommandRequest)(nil),         // 158: orbit.api.v1.PreviewCommandRequest
+	(*PreviewCommandResponse)(nil),        // 159: orbit.api.v1.PreviewCommandResponse
+	(*Effect)(nil),                        // 160: orbit.api.v1.Effect
+	(*WithdrawWorkflowRequest)(nil),       // 161: orbit.api.v1.WithdrawWorkflowRequest
+	(*WithdrawWorkflowResponse)(nil),      // 162: orbit.api.v1.WithdrawWorkflowResponse
+	(*ReinstateWorkflowRequest)(nil),      // 163: orbit.api.v1.ReinstateWorkflowRequest
+	(*ReinstateWorkflowResponse)(nil),     // 164: orbit.api.v1.ReinstateWorkflowResponse
+	(*DiffWorkflowRequest)(nil),           // 165: orbit.api.v1.DiffWorkflowRequest
+	(*DiffWorkflowResponse)(nil),          // 166: orbit.api.v1.DiffWorkflowResponse
+	(*ComparedVersion)(nil),               // 167: orbit.api.v1.ComparedVersion
+	(*DefinitionChange)(nil),              // 168: orbit.api.v1.DefinitionChange
+	(*BacktestWorkflowRequest)(nil),       // 169: orbit.api.v1.BacktestWorkflowRequest
+	(*BacktestWorkflowResponse)(nil),      // 170: orbit.api.v1.BacktestWorkflowResponse
+	(*BacktestGroup)(nil),                 // 171: orbit.api.v1.BacktestGroup
+	(*BacktestExample)(nil),               // 172: orbit.api.v1.BacktestExample
+	(*LimitSettings)(nil),                 // 173: orbit.api.v1.LimitSettings
+	(*LimitOverride)(nil),                 // 174: orbit.api.v1.LimitOverride
+	(*Limit)(nil),                         // 175: orbit.api.v1.Limit
+	(*LimitUsage)(nil),                    // 176: orbit.api.v1.LimitUsage
+	(*SetLimitRequest)(nil),               // 177: orbit.api.v1.SetLimitRequest
+	(*SetLimitResponse)(nil),              // 178: orbit.api.v1.SetLimitResponse
+	(*ListLimitsRequest)(nil),             // 179: orbit.api.v1.ListLimitsRequest
+	(*ListLimitsResponse)(nil),            // 180: orbit.api.v1.ListLimitsResponse
+	(*GetLimitRequest)(nil),               // 181: orbit.api.v1.GetLimitRequest
+	(*GetLimitResponse)(nil),              // 182: orbit.api.v1.GetLimitResponse
+	(*LimitKey)(nil),                      // 183: orbit.api.v1.LimitKey
+	(*Permit)(nil),                        // 184: orbit.api.v1.Permit
+	(*DeleteLimitRequest)(nil),            // 185: orbit.api.v1.DeleteLimitRequest
+	(*DeleteLimitResponse)(nil),           // 186: orbit.api.v1.DeleteLimitResponse
+	(*LimitWait)(nil),                     // 187: orbit.api.v1.LimitWait
+	(*SignalByKeyRequest)(nil),            // 188: orbit.api.v1.SignalByKeyRequest
+	(*SignalByKeyResponse)(nil),           // 189: orbit.api.v1.SignalByKeyResponse
+	(*ListKeyedSignalsRequest)(nil),       // 190: orbit.api.v1.ListKeyedSignalsRequest
+	(*ListKeyedSignalsResponse)(nil),      // 191: orbit.api.v1.ListKeyedSignalsResponse
+	(*KeyedSignal)(nil),                   // 192: orbit.api.v1.KeyedSignal
+	(*KeyedWait)(nil),                     // 193: orbit.api.v1.KeyedWait
+	(*CompleteDeferredRequest)(nil),       // 194: orbit.api.v1.CompleteDeferredRequest
+	(*FailDeferredRequest)(nil),           // 195: orbit.api.v1.FailDeferredRequest
+	(*DeferredResultResponse)(nil),        // 196: orbit.api.v1.DeferredResultResponse
+	(*StreamExecutionRequest)(nil),        // 197: orbit.api.v1.StreamExecutionRequest
+	(*ExecutionUpdate)(nil),               // 198: orbit.api.v1.ExecutionUpdate
+	(*WebhookSettings)(nil),               // 199: orbit.api.v1.WebhookSettings
+	(*HmacSettings)(nil),                  // 200: orbit.api.v1.HmacSettings
+	(*Webhook)(nil),                       // 201: orbit.api.v1.Webhook
+	(*CreateWebhookRequest)(nil),          // 202: orbit.api.v1.CreateWebhookRequest
+	(*ListWebhooksRequest)(nil),           // 203: orbit.api.v1.ListWebhooksRequest
+	(*ListWebhooksResponse)(nil),          // 204: orbit.api.v1.ListWebhooksResponse
+	(*GetWebhookRequest)(nil),             // 205: orbit.api.v1.GetWebhookRequest
+	(*UpdateWebhookRequest)(nil),          // 206: orbit.api.v1.UpdateWebhookRequest
+	(*RotateWebhookSecretRequest)(nil),    // 207: orbit.api.v1.RotateWebhookSecretRequest
+	(*DeleteWebhookRequest)(nil),          // 208: orbit.api.v1.DeleteWebhookRequest
+	(*DeleteWebhookResponse)(nil),         // 209: orbit.api.v1.DeleteWebhookResponse
+	(*ListWebhookDeliveriesRequest)(nil),  // 210: orbit.api.v1.ListWebhookDeliveriesRequest
+	(*ListWebhookDeliveriesResponse)(nil), // 211: orbit.api.v1.ListWebhookDeliveriesResponse
+	(*WebhookDelivery)(nil),               // 212: orbit.api.v1.WebhookDelivery
+	nil,                                   // 213: orbit.api.v1.ListExecutionsRequest.AttributesEntry
+	nil,                                   // 214: orbit.api.v1.ExecutionFilter.AttributesEntry
+	nil,                                   // 215: orbit.api.v1.LimitSettings.OverridesEntry
 }
 var file_orbit_api_v1_orbit_proto_depIdxs = []int32{
 	4,   // 0: orbit.api.v1.RegisterWorkflowsResponse.workflows:type_name -> orbit.api.v1.RegisteredWorkflow
 	7,   // 1: orbit.api.v1.ListWorkflowsResponse.workflows:type_name -> orbit.api.v1.WorkflowSummary
-	211, // 2: orbit.api.v1.ListExecutionsRequest.attributes:type_name -> orbit.api.v1.ListExecutionsRequest.AttributesEntry
+	213, // 2: orbit.api.v1.ListExecutionsRequest.attributes:type_name -> orbit.api.v1.ListExecutionsRequest.AttributesEntry
 	14,  // 3: orbit.api.v1.ListExecutionsResponse.executions:type_name -> orbit.api.v1.ExecutionSummary
 	15,  // 4: orbit.api.v1.ExecutionSummary.error:type_name -> orbit.api.v1.Error
-	122, // 5: orbit.api.v1.ExecutionSummary.problems:type_name -> orbit.api.v1.Problem
+	123, // 5: orbit.api.v1.ExecutionSummary.problems:type_name -> orbit.api.v1.Problem
 	14,  // 6: orbit.api.v1.ExecutionState.summary:type_name -> orbit.api.v1.ExecutionSummary
-	147, // 7: orbit.api.v1.GetHistoryResponse.annotations:type_name -> orbit.api.v1.Annotation
+	148, // 7: orbit.api.v1.GetHistoryResponse.annotations:type_name -> orbit.api.v1.Annotation
 	23,  // 8: orbit.api.v1.SignalExecutionRequest.start:type_name -> orbit.api.v1.SignalStart
-	212, // 9: orbit.api.v1.ExecutionFilter.attributes:type_name -> orbit.api.v1.ExecutionFilter.AttributesEntry
+	214, // 9: orbit.api.v1.ExecutionFilter.attributes:type_name -> orbit.api.v1.ExecutionFilter.AttributesEntry
 	32,  // 10: orbit.api.v1.StartBatchRequest.filter:type_name -> orbit.api.v1.ExecutionFilter
 	38,  // 11: orbit.api.v1.Batch.errors:type_name -> orbit.api.v1.BatchFault
 	41,  // 12: orbit.api.v1.Cluster.nodes:type_name -> orbit.api.v1.ClusterNode
@@ -16289,253 +16638,257 @@ var file_orbit_api_v1_orbit_proto_depIdxs = []int32{
 	63,  // 20: orbit.api.v1.ShardCheck.findings:type_name -> orbit.api.v1.Finding
 	64,  // 21: orbit.api.v1.ShardCheck.replicas:type_name -> orbit.api.v1.ReplicaCheck
 	32,  // 22: orbit.api.v1.CountExecutionsRequest.filter:type_name -> orbit.api.v1.ExecutionFilter
-	125, // 23: orbit.api.v1.CountExecutionsResponse.groups:type_name -> orbit.api.v1.ExecutionCount
+	126, // 23: orbit.api.v1.CountExecutionsResponse.groups:type_name -> orbit.api.v1.ExecutionCount
 	71,  // 24: orbit.api.v1.ListRunsResponse.runs:type_name -> orbit.api.v1.RunSummary
 	74,  // 25: orbit.api.v1.ListWorkersResponse.workers:type_name -> orbit.api.v1.WorkerSummary
 	75,  // 26: orbit.api.v1.WorkerSummary.contracts:type_name -> orbit.api.v1.WorkerContract
 	78,  // 27: orbit.api.v1.ListQueuesResponse.queues:type_name -> orbit.api.v1.QueueSummary
 	88,  // 28: orbit.api.v1.ListBackupsResponse.backups:type_name -> orbit.api.v1.Backup
-	101, // 29: orbit.api.v1.ResumeClusterResponse.overdue_timers:type_name -> orbit.api.v1.PendingWork
-	101, // 30: orbit.api.v1.ResumeClusterResponse.overdue_timeouts:type_name -> orbit.api.v1.PendingWork
-	101, // 31: orbit.api.v1.ResumeClusterResponse.tasks_in_flight:type_name -> orbit.api.v1.PendingWork
-	101, // 32: orbit.api.v1.ResumeClusterResponse.overdue_schedules:type_name -> orbit.api.v1.PendingWork
-	104, // 33: orbit.api.v1.Schedule.backlog:type_name -> orbit.api.v1.ScheduleBacklog
-	105, // 34: orbit.api.v1.Schedule.recent:type_name -> orbit.api.v1.ScheduleOccurrence
-	103, // 35: orbit.api.v1.ListSchedulesResponse.schedules:type_name -> orbit.api.v1.Schedule
-	123, // 36: orbit.api.v1.ListProblemsResponse.groups:type_name -> orbit.api.v1.ProblemGroup
-	124, // 37: orbit.api.v1.ProblemGroup.causes:type_name -> orbit.api.v1.ProblemCause
-	122, // 38: orbit.api.v1.ProblemCause.problem:type_name -> orbit.api.v1.Problem
-	37,  // 39: orbit.api.v1.ListBatchesResponse.batches:type_name -> orbit.api.v1.Batch
-	14,  // 40: orbit.api.v1.Explanation.summary:type_name -> orbit.api.v1.ExecutionSummary
-	133, // 41: orbit.api.v1.Explanation.units:type_name -> orbit.api.v1.UnitSummary
-	130, // 42: orbit.api.v1.Explanation.root_cause:type_name -> orbit.api.v1.RootCause
-	131, // 43: orbit.api.v1.Explanation.steps:type_name -> orbit.api.v1.StepSummary
-	15,  // 44: orbit.api.v1.Explanation.internal_error:type_name -> orbit.api.v1.Error
-	147, // 45: orbit.api.v1.Explanation.annotations:type_name -> orbit.api.v1.Annotation
-	185, // 46: orbit.api.v1.Explanation.limit:type_name -> orbit.api.v1.LimitWait
-	132, // 47: orbit.api.v1.StepSummary.counts:type_name -> orbit.api.v1.StatusCount
-	133, // 48: orbit.api.v1.StepSummary.unit:type_name -> orbit.api.v1.UnitSummary
-	15,  // 49: orbit.api.v1.UnitSummary.error:type_name -> orbit.api.v1.Error
-	134, // 50: orbit.api.v1.UnitSummary.wait:type_name -> orbit.api.v1.Wait
-	135, // 51: orbit.api.v1.Wait.unmatched:type_name -> orbit.api.v1.BufferedSignal
-	185, // 52: orbit.api.v1.Wait.limit:type_name -> orbit.api.v1.LimitWait
-	133, // 53: orbit.api.v1.SearchUnitsResponse.units:type_name -> orbit.api.v1.UnitSummary
-	133, // 54: orbit.api.v1.Unit.summary:type_name -> orbit.api.v1.UnitSummary
-	144, // 55: orbit.api.v1.CountStepsResponse.steps:type_name -> orbit.api.v1.StepCount
-	150, // 56: orbit.api.v1.MigrateExecutionResponse.obstacles:type_name -> orbit.api.v1.MigrationFinding
-	150, // 57: orbit.api.v1.MigrateExecutionResponse.warnings:type_name -> orbit.api.v1.MigrationFinding
-	158, // 58: orbit.api.v1.MigrateExecutionResponse.effects:type_name -> orbit.api.v1.Effect
-	32,  // 59: orbit.api.v1.CheckMigrationRequest.filter:type_name -> orbit.api.v1.ExecutionFilter
-	153, // 60: orbit.api.v1.CheckMigrationResponse.obstacles:type_name -> orbit.api.v1.FindingGroup
-	153, // 61: orbit.api.v1.CheckMigrationResponse.warnings:type_name -> orbit.api.v1.FindingGroup
-	158, // 62: orbit.api.v1.PreviewCommandResponse.effects:type_name -> orbit.api.v1.Effect
-	165, // 63: orbit.api.v1.DiffWorkflowResponse.from:type_name -> orbit.api.v1.ComparedVersion
-	165, // 64: orbit.api.v1.DiffWorkflowResponse.to:type_name -> orbit.api.v1.ComparedVersion
-	166, // 65: orbit.api.v1.DiffWorkflowResponse.changes:type_name -> orbit.api.v1.DefinitionChange
-	32,  // 66: orbit.api.v1.BacktestWorkflowRequest.filter:type_name -> orbit.api.v1.ExecutionFilter
-	169, // 67: orbit.api.v1.BacktestWorkflowResponse.groups:type_name -> orbit.api.v1.BacktestGroup
-	170, // 68: orbit.api.v1.BacktestGroup.examples:type_name -> orbit.api.v1.BacktestExample
-	213, // 69: orbit.api.v1.LimitSettings.overrides:type_name -> orbit.api.v1.LimitSettings.OverridesEntry
-	171, // 70: orbit.api.v1.Limit.settings:type_name -> orbit.api.v1.LimitSettings
-	174, // 71: orbit.api.v1.Limit.usage:type_name -> orbit.api.v1.LimitUsage
-	171, // 72: orbit.api.v1.SetLimitRequest.settings:type_name -> orbit.api.v1.LimitSettings
-	173, // 73: orbit.api.v1.SetLimitResponse.limit:type_name -> orbit.api.v1.Limit
-	173, // 74: orbit.api.v1.ListLimitsResponse.limits:type_name -> orbit.api.v1.Limit
-	173, // 75: orbit.api.v1.GetLimitResponse.limit:type_name -> orbit.api.v1.Limit
-	181, // 76: orbit.api.v1.GetLimitResponse.keys:type_name -> orbit.api.v1.LimitKey
-	182, // 77: orbit.api.v1.LimitKey.holders:type_name -> orbit.api.v1.Permit
-	182, // 78: orbit.api.v1.LimitKey.waiters:type_name -> orbit.api.v1.Permit
-	181, // 79: orbit.api.v1.LimitWait.usage:type_name -> orbit.api.v1.LimitKey
-	190, // 80: orbit.api.v1.ListKeyedSignalsResponse.signals:type_name -> orbit.api.v1.KeyedSignal
-	191, // 81: orbit.api.v1.ListKeyedSignalsResponse.waits:type_name -> orbit.api.v1.KeyedWait
-	198, // 82: orbit.api.v1.WebhookSettings.hmac:type_name -> orbit.api.v1.HmacSettings
-	197, // 83: orbit.api.v1.Webhook.settings:type_name -> orbit.api.v1.WebhookSettings
-	197, // 84: orbit.api.v1.CreateWebhookRequest.settings:type_name -> orbit.api.v1.WebhookSettings
-	199, // 85: orbit.api.v1.ListWebhooksResponse.webhooks:type_name -> orbit.api.v1.Webhook
-	197, // 86: orbit.api.v1.UpdateWebhookRequest.settings:type_name -> orbit.api.v1.WebhookSettings
-	210, // 87: orbit.api.v1.ListWebhookDeliveriesResponse.deliveries:type_name -> orbit.api.v1.WebhookDelivery
-	172, // 88: orbit.api.v1.LimitSettings.OverridesEntry.value:type_name -> orbit.api.v1.LimitOverride
-	2,   // 89: orbit.api.v1.OrbitService.RegisterWorkflows:input_type -> orbit.api.v1.RegisterWorkflowsRequest
-	5,   // 90: orbit.api.v1.OrbitService.ListWorkflows:input_type -> orbit.api.v1.ListWorkflowsRequest
-	8,   // 91: orbit.api.v1.OrbitService.GetWorkflow:input_type -> orbit.api.v1.GetWorkflowRequest
-	10,  // 92: orbit.api.v1.OrbitService.StartExecution:input_type -> orbit.api.v1.StartExecutionRequest
-	12,  // 93: orbit.api.v1.OrbitService.ListExecutions:input_type -> orbit.api.v1.ListExecutionsRequest
-	16,  // 94: orbit.api.v1.OrbitService.GetExecution:input_type -> orbit.api.v1.GetExecutionRequest
-	18,  // 95: orbit.api.v1.OrbitService.GetHistory:input_type -> orbit.api.v1.GetHistoryRequest
-	20,  // 96: orbit.api.v1.OrbitService.WaitExecution:input_type -> orbit.api.v1.WaitExecutionRequest
-	21,  // 97: orbit.api.v1.OrbitService.CancelExecution:input_type -> orbit.api.v1.CancelExecutionRequest
-	22,  // 98: orbit.api.v1.OrbitService.SignalExecution:input_type -> orbit.api.v1.SignalExecutionRequest
-	25,  // 99: orbit.api.v1.OrbitService.QueryExecution:input_type -> orbit.api.v1.QueryExecutionRequest
-	27,  // 100: orbit.api.v1.OrbitService.PauseExecution:input_type -> orbit.api.v1.PauseExecutionRequest
-	28,  // 101: orbit.api.v1.OrbitService.ResumeExecution:input_type -> orbit.api.v1.ResumeExecutionRequest
-	29,  // 102: orbit.api.v1.OrbitService.RedriveExecution:input_type -> orbit.api.v1.RedriveExecutionRequest
-	30,  // 103: orbit.api.v1.OrbitService.DeleteExecution:input_type -> orbit.api.v1.DeleteExecutionRequest
-	33,  // 104: orbit.api.v1.OrbitService.StartBatch:input_type -> orbit.api.v1.StartBatchRequest
-	35,  // 105: orbit.api.v1.OrbitService.GetBatch:input_type -> orbit.api.v1.GetBatchRequest
-	36,  // 106: orbit.api.v1.OrbitService.StopBatch:input_type -> orbit.api.v1.StopBatchRequest
-	39,  // 107: orbit.api.v1.OrbitService.GetCluster:input_type -> orbit.api.v1.GetClusterRequest
-	43,  // 108: orbit.api.v1.OrbitService.GetClusterPlan:input_type -> orbit.api.v1.GetClusterPlanRequest
-	47,  // 109: orbit.api.v1.OrbitService.GetClusterPlacement:input_type -> orbit.api.v1.GetClusterPlacementRequest
-	48,  // 110: orbit.api.v1.OrbitService.SetClusterReplicas:input_type -> orbit.api.v1.SetClusterReplicasRequest
-	53,  // 111: orbit.api.v1.OrbitService.TransferLeadership:input_type -> orbit.api.v1.TransferLeadershipRequest
-	57,  // 112: orbit.api.v1.OrbitService.LeaveCluster:input_type -> orbit.api.v1.LeaveClusterRequest
-	55,  // 113: orbit.api.v1.OrbitService.RaiseCluster:input_type -> orbit.api.v1.RaiseClusterRequest
-	58,  // 114: orbit.api.v1.OrbitService.DrainNode:input_type -> orbit.api.v1.DrainNodeRequest
-	60,  // 115: orbit.api.v1.OrbitService.CheckCluster:input_type -> orbit.api.v1.CheckClusterRequest
-	65,  // 116: orbit.api.v1.OrbitService.CountExecutions:input_type -> orbit.api.v1.CountExecutionsRequest
-	67,  // 117: orbit.api.v1.OrbitService.ListUnits:input_type -> orbit.api.v1.ListUnitsRequest
-	69,  // 118: orbit.api.v1.OrbitService.ListRuns:input_type -> orbit.api.v1.ListRunsRequest
-	72,  // 119: orbit.api.v1.OrbitService.ListWorkers:input_type -> orbit.api.v1.ListWorkersRequest
-	76,  // 120: orbit.api.v1.OrbitService.ListQueues:input_type -> orbit.api.v1.ListQueuesRequest
-	79,  // 121: orbit.api.v1.OrbitService.InitCluster:input_type -> orbit.api.v1.InitClusterRequest
-	81,  // 122: orbit.api.v1.OrbitService.JoinCluster:input_type -> orbit.api.v1.JoinClusterRequest
-	83,  // 123: orbit.api.v1.OrbitService.SetLogLevel:input_type -> orbit.api.v1.SetLogLevelRequest
-	85,  // 124: orbit.api.v1.OrbitService.GetMetrics:input_type -> orbit.api.v1.GetMetricsRequest
-	87,  // 125: orbit.api.v1.OrbitService.CreateBackup:input_type -> orbit.api.v1.CreateBackupRequest
-	89,  // 126: orbit.api.v1.OrbitService.ListBackups:input_type -> orbit.api.v1.ListBackupsRequest
-	91,  // 127: orbit.api.v1.OrbitService.GetBackup:input_type -> orbit.api.v1.GetBackupRequest
-	92,  // 128: orbit.api.v1.OrbitService.VerifyBackup:input_type -> orbit.api.v1.VerifyBackupRequest
-	94,  // 129: orbit.api.v1.OrbitService.PruneBackups:input_type -> orbit.api.v1.PruneBackupsRequest
-	96,  // 130: orbit.api.v1.OrbitService.RestoreCluster:input_type -> orbit.api.v1.RestoreClusterRequest
-	97,  // 131: orbit.api.v1.OrbitService.GetRestore:input_type -> orbit.api.v1.GetRestoreRequest
-	99,  // 132: orbit.api.v1.OrbitService.ResumeCluster:input_type -> orbit.api.v1.ResumeClusterRequest
-	102, // 133: orbit.api.v1.OrbitService.CreateSchedule:input_type -> orbit.api.v1.CreateScheduleRequest
-	106, // 134: orbit.api.v1.OrbitService.ListSchedules:input_type -> orbit.api.v1.ListSchedulesRequest
-	108, // 135: orbit.api.v1.OrbitService.GetSchedule:input_type -> orbit.api.v1.GetScheduleRequest
-	109, // 136: orbit.api.v1.OrbitService.UpdateSchedule:input_type -> orbit.api.v1.UpdateScheduleRequest
-	110, // 137: orbit.api.v1.OrbitService.DeleteSchedule:input_type -> orbit.api.v1.DeleteScheduleRequest
-	112, // 138: orbit.api.v1.OrbitService.PauseSchedule:input_type -> orbit.api.v1.PauseScheduleRequest
-	113, // 139: orbit.api.v1.OrbitService.ResumeSchedule:input_type -> orbit.api.v1.ResumeScheduleRequest
-	114, // 140: orbit.api.v1.OrbitService.TriggerSchedule:input_type -> orbit.api.v1.TriggerScheduleRequest
-	116, // 141: orbit.api.v1.OrbitService.BackfillSchedule:input_type -> orbit.api.v1.BackfillScheduleRequest
-	118, // 142: orbit.api.v1.OrbitService.PreviewSchedule:input_type -> orbit.api.v1.PreviewScheduleRequest
-	120, // 143: orbit.api.v1.OrbitService.ListProblems:input_type -> orbit.api.v1.ListProblemsRequest
-	126, // 144: orbit.api.v1.OrbitService.ListBatches:input_type -> orbit.api.v1.ListBatchesRequest
-	128, // 145: orbit.api.v1.OrbitService.ExplainExecution:input_type -> orbit.api.v1.ExplainExecutionRequest
-	136, // 146: orbit.api.v1.OrbitService.SearchUnits:input_type -> orbit.api.v1.SearchUnitsRequest
-	138, // 147: orbit.api.v1.OrbitService.GetUnit:input_type -> orbit.api.v1.GetUnitRequest
-	140, // 148: orbit.api.v1.OrbitService.EvaluateExpression:input_type -> orbit.api.v1.EvaluateExpressionRequest
-	142, // 149: orbit.api.v1.OrbitService.CountSteps:input_type -> orbit.api.v1.CountStepsRequest
-	145, // 150: orbit.api.v1.OrbitService.GetCaller:input_type -> orbit.api.v1.GetCallerRequest
-	148, // 151: orbit.api.v1.OrbitService.MigrateExecution:input_type -> orbit.api.v1.MigrateExecutionRequest
-	151, // 152: orbit.api.v1.OrbitService.CheckMigration:input_type -> orbit.api.v1.CheckMigrationRequest
-	154, // 153: orbit.api.v1.OrbitService.RerunExecution:input_type -> orbit.api.v1.RerunExecutionRequest
-	156, // 154: orbit.api.v1.OrbitService.PreviewCommand:input_type -> orbit.api.v1.PreviewCommandRequest
-	159, // 155: orbit.api.v1.OrbitService.WithdrawWorkflow:input_type -> orbit.api.v1.WithdrawWorkflowRequest
-	161, // 156: orbit.api.v1.OrbitService.ReinstateWorkflow:input_type -> orbit.api.v1.ReinstateWorkflowRequest
-	163, // 157: orbit.api.v1.OrbitService.DiffWorkflow:input_type -> orbit.api.v1.DiffWorkflowRequest
-	167, // 158: orbit.api.v1.OrbitService.BacktestWorkflow:input_type -> orbit.api.v1.BacktestWorkflowRequest
-	175, // 159: orbit.api.v1.OrbitService.SetLimit:input_type -> orbit.api.v1.SetLimitRequest
-	177, // 160: orbit.api.v1.OrbitService.ListLimits:input_type -> orbit.api.v1.ListLimitsRequest
-	179, // 161: orbit.api.v1.OrbitService.GetLimit:input_type -> orbit.api.v1.GetLimitRequest
-	183, // 162: orbit.api.v1.OrbitService.DeleteLimit:input_type -> orbit.api.v1.DeleteLimitRequest
-	186, // 163: orbit.api.v1.OrbitService.SignalByKey:input_type -> orbit.api.v1.SignalByKeyRequest
-	188, // 164: orbit.api.v1.OrbitService.ListKeyedSignals:input_type -> orbit.api.v1.ListKeyedSignalsRequest
-	192, // 165: orbit.api.v1.OrbitService.CompleteDeferred:input_type -> orbit.api.v1.CompleteDeferredRequest
-	193, // 166: orbit.api.v1.OrbitService.FailDeferred:input_type -> orbit.api.v1.FailDeferredRequest
-	195, // 167: orbit.api.v1.OrbitService.StreamExecution:input_type -> orbit.api.v1.StreamExecutionRequest
-	200, // 168: orbit.api.v1.OrbitService.CreateWebhook:input_type -> orbit.api.v1.CreateWebhookRequest
-	201, // 169: orbit.api.v1.OrbitService.ListWebhooks:input_type -> orbit.api.v1.ListWebhooksRequest
-	203, // 170: orbit.api.v1.OrbitService.GetWebhook:input_type -> orbit.api.v1.GetWebhookRequest
-	204, // 171: orbit.api.v1.OrbitService.UpdateWebhook:input_type -> orbit.api.v1.UpdateWebhookRequest
-	205, // 172: orbit.api.v1.OrbitService.RotateWebhookSecret:input_type -> orbit.api.v1.RotateWebhookSecretRequest
-	206, // 173: orbit.api.v1.OrbitService.DeleteWebhook:input_type -> orbit.api.v1.DeleteWebhookRequest
-	208, // 174: orbit.api.v1.OrbitService.ListWebhookDeliveries:input_type -> orbit.api.v1.ListWebhookDeliveriesRequest
-	0,   // 175: orbit.api.v1.PayloadService.GetInput:input_type -> orbit.api.v1.GetPayloadRequest
-	0,   // 176: orbit.api.v1.PayloadService.GetOutput:input_type -> orbit.api.v1.GetPayloadRequest
-	3,   // 177: orbit.api.v1.OrbitService.RegisterWorkflows:output_type -> orbit.api.v1.RegisterWorkflowsResponse
-	6,   // 178: orbit.api.v1.OrbitService.ListWorkflows:output_type -> orbit.api.v1.ListWorkflowsResponse
-	9,   // 179: orbit.api.v1.OrbitService.GetWorkflow:output_type -> orbit.api.v1.GetWorkflowResponse
-	11,  // 180: orbit.api.v1.OrbitService.StartExecution:output_type -> orbit.api.v1.StartExecutionResponse
-	13,  // 181: orbit.api.v1.OrbitService.ListExecutions:output_type -> orbit.api.v1.ListExecutionsResponse
-	17,  // 182: orbit.api.v1.OrbitService.GetExecution:output_type -> orbit.api.v1.ExecutionState
-	19,  // 183: orbit.api.v1.OrbitService.GetHistory:output_type -> orbit.api.v1.GetHistoryResponse
-	17,  // 184: orbit.api.v1.OrbitService.WaitExecution:output_type -> orbit.api.v1.ExecutionState
-	17,  // 185: orbit.api.v1.OrbitService.CancelExecution:output_type -> orbit.api.v1.ExecutionState
-	24,  // 186: orbit.api.v1.OrbitService.SignalExecution:output_type -> orbit.api.v1.SignalExecutionResponse
-	26,  // 187: orbit.api.v1.OrbitService.QueryExecution:output_type -> orbit.api.v1.QueryExecutionResponse
-	17,  // 188: orbit.api.v1.OrbitService.PauseExecution:output_type -> orbit.api.v1.ExecutionState
-	17,  // 189: orbit.api.v1.OrbitService.ResumeExecution:output_type -> orbit.api.v1.ExecutionState
-	17,  // 190: orbit.api.v1.OrbitService.RedriveExecution:output_type -> orbit.api.v1.ExecutionState
-	31,  // 191: orbit.api.v1.OrbitService.DeleteExecution:output_type -> orbit.api.v1.DeleteExecutionResponse
-	34,  // 192: orbit.api.v1.OrbitService.StartBatch:output_type -> orbit.api.v1.StartBatchResponse
-	37,  // 193: orbit.api.v1.OrbitService.GetBatch:output_type -> orbit.api.v1.Batch
-	37,  // 194: orbit.api.v1.OrbitService.StopBatch:output_type -> orbit.api.v1.Batch
-	40,  // 195: orbit.api.v1.OrbitService.GetCluster:output_type -> orbit.api.v1.Cluster
-	44,  // 196: orbit.api.v1.OrbitService.GetClusterPlan:output_type -> orbit.api.v1.ClusterPlan
-	49,  // 197: orbit.api.v1.OrbitService.GetClusterPlacement:output_type -> orbit.api.v1.ClusterPlacement
-	49,  // 198: orbit.api.v1.OrbitService.SetClusterReplicas:output_type -> orbit.api.v1.ClusterPlacement
-	54,  // 199: orbit.api.v1.OrbitService.TransferLeadership:output_type -> orbit.api.v1.TransferLeadershipResponse
-	40,  // 200: orbit.api.v1.OrbitService.LeaveCluster:output_type -> orbit.api.v1.Cluster
-	56,  // 201: orbit.api.v1.OrbitService.RaiseCluster:output_type -> orbit.api.v1.RaiseClusterResponse
-	59,  // 202: orbit.api.v1.OrbitService.DrainNode:output_type -> orbit.api.v1.DrainNodeResponse
-	61,  // 203: orbit.api.v1.OrbitService.CheckCluster:output_type -> orbit.api.v1.CheckReport
-	66,  // 204: orbit.api.v1.OrbitService.CountExecutions:output_type -> orbit.api.v1.CountExecutionsResponse
-	68,  // 205: orbit.api.v1.OrbitService.ListUnits:output_type -> orbit.api.v1.ListUnitsResponse
-	70,  // 206: orbit.api.v1.OrbitService.ListRuns:output_type -> orbit.api.v1.ListRunsResponse
-	73,  // 207: orbit.api.v1.OrbitService.ListWorkers:output_type -> orbit.api.v1.ListWorkersResponse
-	77,  // 208: orbit.api.v1.OrbitService.ListQueues:output_type -> orbit.api.v1.ListQueuesResponse
-	80,  // 209: orbit.api.v1.OrbitService.InitCluster:output_type -> orbit.api.v1.InitClusterResponse
-	82,  // 210: orbit.api.v1.OrbitService.JoinCluster:output_type -> orbit.api.v1.JoinClusterResponse
-	84,  // 211: orbit.api.v1.OrbitService.SetLogLevel:output_type -> orbit.api.v1.SetLogLevelResponse
-	86,  // 212: orbit.api.v1.OrbitService.GetMetrics:output_type -> orbit.api.v1.GetMetricsResponse
-	88,  // 213: orbit.api.v1.OrbitService.CreateBackup:output_type -> orbit.api.v1.Backup
-	90,  // 214: orbit.api.v1.OrbitService.ListBackups:output_type -> orbit.api.v1.ListBackupsResponse
-	88,  // 215: orbit.api.v1.OrbitService.GetBackup:output_type -> orbit.api.v1.Backup
-	93,  // 216: orbit.api.v1.OrbitService.VerifyBackup:output_type -> orbit.api.v1.VerifyBackupResponse
-	95,  // 217: orbit.api.v1.OrbitService.PruneBackups:output_type -> orbit.api.v1.PruneBackupsResponse
-	98,  // 218: orbit.api.v1.OrbitService.RestoreCluster:output_type -> orbit.api.v1.Restore
-	98,  // 219: orbit.api.v1.OrbitService.GetRestore:output_type -> orbit.api.v1.Restore
-	100, // 220: orbit.api.v1.OrbitService.ResumeCluster:output_type -> orbit.api.v1.ResumeClusterResponse
-	103, // 221: orbit.api.v1.OrbitService.CreateSchedule:output_type -> orbit.api.v1.Schedule
-	107, // 222: orbit.api.v1.OrbitService.ListSchedules:output_type -> orbit.api.v1.ListSchedulesResponse
-	103, // 223: orbit.api.v1.OrbitService.GetSchedule:output_type -> orbit.api.v1.Schedule
-	103, // 224: orbit.api.v1.OrbitService.UpdateSchedule:output_type -> orbit.api.v1.Schedule
-	111, // 225: orbit.api.v1.OrbitService.DeleteSchedule:output_type -> orbit.api.v1.DeleteScheduleResponse
-	103, // 226: orbit.api.v1.OrbitService.PauseSchedule:output_type -> orbit.api.v1.Schedule
-	103, // 227: orbit.api.v1.OrbitService.ResumeSchedule:output_type -> orbit.api.v1.Schedule
-	115, // 228: orbit.api.v1.OrbitService.TriggerSchedule:output_type -> orbit.api.v1.TriggerScheduleResponse
-	117, // 229: orbit.api.v1.OrbitService.BackfillSchedule:output_type -> orbit.api.v1.BackfillScheduleResponse
-	119, // 230: orbit.api.v1.OrbitService.PreviewSchedule:output_type -> orbit.api.v1.PreviewScheduleResponse
-	121, // 231: orbit.api.v1.OrbitService.ListProblems:output_type -> orbit.api.v1.ListProblemsResponse
-	127, // 232: orbit.api.v1.OrbitService.ListBatches:output_type -> orbit.api.v1.ListBatchesResponse
-	129, // 233: orbit.api.v1.OrbitService.ExplainExecution:output_type -> orbit.api.v1.Explanation
-	137, // 234: orbit.api.v1.OrbitService.SearchUnits:output_type -> orbit.api.v1.SearchUnitsResponse
-	139, // 235: orbit.api.v1.OrbitService.GetUnit:output_type -> orbit.api.v1.Unit
-	141, // 236: orbit.api.v1.OrbitService.EvaluateExpression:output_type -> orbit.api.v1.EvaluateExpressionResponse
-	143, // 237: orbit.api.v1.OrbitService.CountSteps:output_type -> orbit.api.v1.CountStepsResponse
-	146, // 238: orbit.api.v1.OrbitService.GetCaller:output_type -> orbit.api.v1.Caller
-	149, // 239: orbit.api.v1.OrbitService.MigrateExecution:output_type -> orbit.api.v1.MigrateExecutionResponse
-	152, // 240: orbit.api.v1.OrbitService.CheckMigration:output_type -> orbit.api.v1.CheckMigrationResponse
-	155, // 241: orbit.api.v1.OrbitService.RerunExecution:output_type -> orbit.api.v1.RerunExecutionResponse
-	157, // 242: orbit.api.v1.OrbitService.PreviewCommand:output_type -> orbit.api.v1.PreviewCommandResponse
-	160, // 243: orbit.api.v1.OrbitService.WithdrawWorkflow:output_type -> orbit.api.v1.WithdrawWorkflowResponse
-	162, // 244: orbit.api.v1.OrbitService.ReinstateWorkflow:output_type -> orbit.api.v1.ReinstateWorkflowResponse
-	164, // 245: orbit.api.v1.OrbitService.DiffWorkflow:output_type -> orbit.api.v1.DiffWorkflowResponse
-	168, // 246: orbit.api.v1.OrbitService.BacktestWorkflow:output_type -> orbit.api.v1.BacktestWorkflowResponse
-	176, // 247: orbit.api.v1.OrbitService.SetLimit:output_type -> orbit.api.v1.SetLimitResponse
-	178, // 248: orbit.api.v1.OrbitService.ListLimits:output_type -> orbit.api.v1.ListLimitsResponse
-	180, // 249: orbit.api.v1.OrbitService.GetLimit:output_type -> orbit.api.v1.GetLimitResponse
-	184, // 250: orbit.api.v1.OrbitService.DeleteLimit:output_type -> orbit.api.v1.DeleteLimitResponse
-	187, // 251: orbit.api.v1.OrbitService.SignalByKey:output_type -> orbit.api.v1.SignalByKeyResponse
-	189, // 252: orbit.api.v1.OrbitService.ListKeyedSignals:output_type -> orbit.api.v1.ListKeyedSignalsResponse
-	194, // 253: orbit.api.v1.OrbitService.CompleteDeferred:output_type -> orbit.api.v1.DeferredResultResponse
-	194, // 254: orbit.api.v1.OrbitService.FailDeferred:output_type -> orbit.api.v1.DeferredResultResponse
-	196, // 255: orbit.api.v1.OrbitService.StreamExecution:output_type -> orbit.api.v1.ExecutionUpdate
-	199, // 256: orbit.api.v1.OrbitService.CreateWebhook:output_type -> orbit.api.v1.Webhook
-	202, // 257: orbit.api.v1.OrbitService.ListWebhooks:output_type -> orbit.api.v1.ListWebhooksResponse
-	199, // 258: orbit.api.v1.OrbitService.GetWebhook:output_type -> orbit.api.v1.Webhook
-	199, // 259: orbit.api.v1.OrbitService.UpdateWebhook:output_type -> orbit.api.v1.Webhook
-	199, // 260: orbit.api.v1.OrbitService.RotateWebhookSecret:output_type -> orbit.api.v1.Webhook
-	207, // 261: orbit.api.v1.OrbitService.DeleteWebhook:output_type -> orbit.api.v1.DeleteWebhookResponse
-	209, // 262: orbit.api.v1.OrbitService.ListWebhookDeliveries:output_type -> orbit.api.v1.ListWebhookDeliveriesResponse
-	1,   // 263: orbit.api.v1.PayloadService.GetInput:output_type -> orbit.api.v1.GetPayloadResponse
-	1,   // 264: orbit.api.v1.PayloadService.GetOutput:output_type -> orbit.api.v1.GetPayloadResponse
-	177, // [177:265] is the sub-list for method output_type
-	89,  // [89:177] is the sub-list for method input_type
-	89,  // [89:89] is the sub-list for extension type_name
-	89,  // [89:89] is the sub-list for extension extendee
-	0,   // [0:89] is the sub-list for field type_name
+	100, // 29: orbit.api.v1.Restore.resume:type_name -> orbit.api.v1.ResumeClusterResponse
+	101, // 30: orbit.api.v1.ResumeClusterResponse.overdue_timers:type_name -> orbit.api.v1.PendingWork
+	101, // 31: orbit.api.v1.ResumeClusterResponse.overdue_timeouts:type_name -> orbit.api.v1.PendingWork
+	101, // 32: orbit.api.v1.ResumeClusterResponse.tasks_in_flight:type_name -> orbit.api.v1.PendingWork
+	101, // 33: orbit.api.v1.ResumeClusterResponse.overdue_schedules:type_name -> orbit.api.v1.PendingWork
+	104, // 34: orbit.api.v1.Schedule.backlog:type_name -> orbit.api.v1.ScheduleBacklog
+	105, // 35: orbit.api.v1.Schedule.recent:type_name -> orbit.api.v1.ScheduleOccurrence
+	103, // 36: orbit.api.v1.ListSchedulesResponse.schedules:type_name -> orbit.api.v1.Schedule
+	124, // 37: orbit.api.v1.ListProblemsResponse.groups:type_name -> orbit.api.v1.ProblemGroup
+	122, // 38: orbit.api.v1.ListProblemsResponse.other_stalls:type_name -> orbit.api.v1.StalledWork
+	125, // 39: orbit.api.v1.ProblemGroup.causes:type_name -> orbit.api.v1.ProblemCause
+	123, // 40: orbit.api.v1.ProblemCause.problem:type_name -> orbit.api.v1.Problem
+	37,  // 41: orbit.api.v1.ListBatchesResponse.batches:type_name -> orbit.api.v1.Batch
+	14,  // 42: orbit.api.v1.Explanation.summary:type_name -> orbit.api.v1.ExecutionSummary
+	134, // 43: orbit.api.v1.Explanation.units:type_name -> orbit.api.v1.UnitSummary
+	131, // 44: orbit.api.v1.Explanation.root_cause:type_name -> orbit.api.v1.RootCause
+	132, // 45: orbit.api.v1.Explanation.steps:type_name -> orbit.api.v1.StepSummary
+	15,  // 46: orbit.api.v1.Explanation.internal_error:type_name -> orbit.api.v1.Error
+	148, // 47: orbit.api.v1.Explanation.annotations:type_name -> orbit.api.v1.Annotation
+	187, // 48: orbit.api.v1.Explanation.limit:type_name -> orbit.api.v1.LimitWait
+	133, // 49: orbit.api.v1.StepSummary.counts:type_name -> orbit.api.v1.StatusCount
+	134, // 50: orbit.api.v1.StepSummary.unit:type_name -> orbit.api.v1.UnitSummary
+	15,  // 51: orbit.api.v1.UnitSummary.error:type_name -> orbit.api.v1.Error
+	135, // 52: orbit.api.v1.UnitSummary.wait:type_name -> orbit.api.v1.Wait
+	136, // 53: orbit.api.v1.Wait.unmatched:type_name -> orbit.api.v1.BufferedSignal
+	187, // 54: orbit.api.v1.Wait.limit:type_name -> orbit.api.v1.LimitWait
+	134, // 55: orbit.api.v1.SearchUnitsResponse.units:type_name -> orbit.api.v1.UnitSummary
+	134, // 56: orbit.api.v1.Unit.summary:type_name -> orbit.api.v1.UnitSummary
+	145, // 57: orbit.api.v1.CountStepsResponse.steps:type_name -> orbit.api.v1.StepCount
+	151, // 58: orbit.api.v1.MigrateExecutionResponse.obstacles:type_name -> orbit.api.v1.MigrationFinding
+	151, // 59: orbit.api.v1.MigrateExecutionResponse.warnings:type_name -> orbit.api.v1.MigrationFinding
+	160, // 60: orbit.api.v1.MigrateExecutionResponse.effects:type_name -> orbit.api.v1.Effect
+	32,  // 61: orbit.api.v1.CheckMigrationRequest.filter:type_name -> orbit.api.v1.ExecutionFilter
+	154, // 62: orbit.api.v1.CheckMigrationResponse.obstacles:type_name -> orbit.api.v1.FindingGroup
+	154, // 63: orbit.api.v1.CheckMigrationResponse.warnings:type_name -> orbit.api.v1.FindingGroup
+	157, // 64: orbit.api.v1.RerunExecutionResponse.repeats:type_name -> orbit.api.v1.RepeatedWork
+	160, // 65: orbit.api.v1.PreviewCommandResponse.effects:type_name -> orbit.api.v1.Effect
+	157, // 66: orbit.api.v1.PreviewCommandResponse.repeats:type_name -> orbit.api.v1.RepeatedWork
+	167, // 67: orbit.api.v1.DiffWorkflowResponse.from:type_name -> orbit.api.v1.ComparedVersion
+	167, // 68: orbit.api.v1.DiffWorkflowResponse.to:type_name -> orbit.api.v1.ComparedVersion
+	168, // 69: orbit.api.v1.DiffWorkflowResponse.changes:type_name -> orbit.api.v1.DefinitionChange
+	32,  // 70: orbit.api.v1.BacktestWorkflowRequest.filter:type_name -> orbit.api.v1.ExecutionFilter
+	171, // 71: orbit.api.v1.BacktestWorkflowResponse.groups:type_name -> orbit.api.v1.BacktestGroup
+	172, // 72: orbit.api.v1.BacktestGroup.examples:type_name -> orbit.api.v1.BacktestExample
+	215, // 73: orbit.api.v1.LimitSettings.overrides:type_name -> orbit.api.v1.LimitSettings.OverridesEntry
+	173, // 74: orbit.api.v1.Limit.settings:type_name -> orbit.api.v1.LimitSettings
+	176, // 75: orbit.api.v1.Limit.usage:type_name -> orbit.api.v1.LimitUsage
+	173, // 76: orbit.api.v1.SetLimitRequest.settings:type_name -> orbit.api.v1.LimitSettings
+	175, // 77: orbit.api.v1.SetLimitResponse.limit:type_name -> orbit.api.v1.Limit
+	175, // 78: orbit.api.v1.ListLimitsResponse.limits:type_name -> orbit.api.v1.Limit
+	175, // 79: orbit.api.v1.GetLimitResponse.limit:type_name -> orbit.api.v1.Limit
+	183, // 80: orbit.api.v1.GetLimitResponse.keys:type_name -> orbit.api.v1.LimitKey
+	184, // 81: orbit.api.v1.LimitKey.holders:type_name -> orbit.api.v1.Permit
+	184, // 82: orbit.api.v1.LimitKey.waiters:type_name -> orbit.api.v1.Permit
+	183, // 83: orbit.api.v1.LimitWait.usage:type_name -> orbit.api.v1.LimitKey
+	192, // 84: orbit.api.v1.ListKeyedSignalsResponse.signals:type_name -> orbit.api.v1.KeyedSignal
+	193, // 85: orbit.api.v1.ListKeyedSignalsResponse.waits:type_name -> orbit.api.v1.KeyedWait
+	200, // 86: orbit.api.v1.WebhookSettings.hmac:type_name -> orbit.api.v1.HmacSettings
+	199, // 87: orbit.api.v1.Webhook.settings:type_name -> orbit.api.v1.WebhookSettings
+	199, // 88: orbit.api.v1.CreateWebhookRequest.settings:type_name -> orbit.api.v1.WebhookSettings
+	201, // 89: orbit.api.v1.ListWebhooksResponse.webhooks:type_name -> orbit.api.v1.Webhook
+	199, // 90: orbit.api.v1.UpdateWebhookRequest.settings:type_name -> orbit.api.v1.WebhookSettings
+	212, // 91: orbit.api.v1.ListWebhookDeliveriesResponse.deliveries:type_name -> orbit.api.v1.WebhookDelivery
+	174, // 92: orbit.api.v1.LimitSettings.OverridesEntry.value:type_name -> orbit.api.v1.LimitOverride
+	2,   // 93: orbit.api.v1.OrbitService.RegisterWorkflows:input_type -> orbit.api.v1.RegisterWorkflowsRequest
+	5,   // 94: orbit.api.v1.OrbitService.ListWorkflows:input_type -> orbit.api.v1.ListWorkflowsRequest
+	8,   // 95: orbit.api.v1.OrbitService.GetWorkflow:input_type -> orbit.api.v1.GetWorkflowRequest
+	10,  // 96: orbit.api.v1.OrbitService.StartExecution:input_type -> orbit.api.v1.StartExecutionRequest
+	12,  // 97: orbit.api.v1.OrbitService.ListExecutions:input_type -> orbit.api.v1.ListExecutionsRequest
+	16,  // 98: orbit.api.v1.OrbitService.GetExecution:input_type -> orbit.api.v1.GetExecutionRequest
+	18,  // 99: orbit.api.v1.OrbitService.GetHistory:input_type -> orbit.api.v1.GetHistoryRequest
+	20,  // 100: orbit.api.v1.OrbitService.WaitExecution:input_type -> orbit.api.v1.WaitExecutionRequest
+	21,  // 101: orbit.api.v1.OrbitService.CancelExecution:input_type -> orbit.api.v1.CancelExecutionRequest
+	22,  // 102: orbit.api.v1.OrbitService.SignalExecution:input_type -> orbit.api.v1.SignalExecutionRequest
+	25,  // 103: orbit.api.v1.OrbitService.QueryExecution:input_type -> orbit.api.v1.QueryExecutionRequest
+	27,  // 104: orbit.api.v1.OrbitService.PauseExecution:input_type -> orbit.api.v1.PauseExecutionRequest
+	28,  // 105: orbit.api.v1.OrbitService.ResumeExecution:input_type -> orbit.api.v1.ResumeExecutionRequest
+	29,  // 106: orbit.api.v1.OrbitService.RedriveExecution:input_type -> orbit.api.v1.RedriveExecutionRequest
+	30,  // 107: orbit.api.v1.OrbitService.DeleteExecution:input_type -> orbit.api.v1.DeleteExecutionRequest
+	33,  // 108: orbit.api.v1.OrbitService.StartBatch:input_type -> orbit.api.v1.StartBatchRequest
+	35,  // 109: orbit.api.v1.OrbitService.GetBatch:input_type -> orbit.api.v1.GetBatchRequest
+	36,  // 110: orbit.api.v1.OrbitService.StopBatch:input_type -> orbit.api.v1.StopBatchRequest
+	39,  // 111: orbit.api.v1.OrbitService.GetCluster:input_type -> orbit.api.v1.GetClusterRequest
+	43,  // 112: orbit.api.v1.OrbitService.GetClusterPlan:input_type -> orbit.api.v1.GetClusterPlanRequest
+	47,  // 113: orbit.api.v1.OrbitService.GetClusterPlacement:input_type -> orbit.api.v1.GetClusterPlacementRequest
+	48,  // 114: orbit.api.v1.OrbitService.SetClusterReplicas:input_type -> orbit.api.v1.SetClusterReplicasRequest
+	53,  // 115: orbit.api.v1.OrbitService.TransferLeadership:input_type -> orbit.api.v1.TransferLeadershipRequest
+	57,  // 116: orbit.api.v1.OrbitService.LeaveCluster:input_type -> orbit.api.v1.LeaveClusterRequest
+	55,  // 117: orbit.api.v1.OrbitService.RaiseCluster:input_type -> orbit.api.v1.RaiseClusterRequest
+	58,  // 118: orbit.api.v1.OrbitService.DrainNode:input_type -> orbit.api.v1.DrainNodeRequest
+	60,  // 119: orbit.api.v1.OrbitService.CheckCluster:input_type -> orbit.api.v1.CheckClusterRequest
+	65,  // 120: orbit.api.v1.OrbitService.CountExecutions:input_type -> orbit.api.v1.CountExecutionsRequest
+	67,  // 121: orbit.api.v1.OrbitService.ListUnits:input_type -> orbit.api.v1.ListUnitsRequest
+	69,  // 122: orbit.api.v1.OrbitService.ListRuns:input_type -> orbit.api.v1.ListRunsRequest
+	72,  // 123: orbit.api.v1.OrbitService.ListWorkers:input_type -> orbit.api.v1.ListWorkersRequest
+	76,  // 124: orbit.api.v1.OrbitService.ListQueues:input_type -> orbit.api.v1.ListQueuesRequest
+	79,  // 125: orbit.api.v1.OrbitService.InitCluster:input_type -> orbit.api.v1.InitClusterRequest
+	81,  // 126: orbit.api.v1.OrbitService.JoinCluster:input_type -> orbit.api.v1.JoinClusterRequest
+	83,  // 127: orbit.api.v1.OrbitService.SetLogLevel:input_type -> orbit.api.v1.SetLogLevelRequest
+	85,  // 128: orbit.api.v1.OrbitService.GetMetrics:input_type -> orbit.api.v1.GetMetricsRequest
+	87,  // 129: orbit.api.v1.OrbitService.CreateBackup:input_type -> orbit.api.v1.CreateBackupRequest
+	89,  // 130: orbit.api.v1.OrbitService.ListBackups:input_type -> orbit.api.v1.ListBackupsRequest
+	91,  // 131: orbit.api.v1.OrbitService.GetBackup:input_type -> orbit.api.v1.GetBackupRequest
+	92,  // 132: orbit.api.v1.OrbitService.VerifyBackup:input_type -> orbit.api.v1.VerifyBackupRequest
+	94,  // 133: orbit.api.v1.OrbitService.PruneBackups:input_type -> orbit.api.v1.PruneBackupsRequest
+	96,  // 134: orbit.api.v1.OrbitService.RestoreCluster:input_type -> orbit.api.v1.RestoreClusterRequest
+	97,  // 135: orbit.api.v1.OrbitService.GetRestore:input_type -> orbit.api.v1.GetRestoreRequest
+	99,  // 136: orbit.api.v1.OrbitService.ResumeCluster:input_type -> orbit.api.v1.ResumeClusterRequest
+	102, // 137: orbit.api.v1.OrbitService.CreateSchedule:input_type -> orbit.api.v1.CreateScheduleRequest
+	106, // 138: orbit.api.v1.OrbitService.ListSchedules:input_type -> orbit.api.v1.ListSchedulesRequest
+	108, // 139: orbit.api.v1.OrbitService.GetSchedule:input_type -> orbit.api.v1.GetScheduleRequest
+	109, // 140: orbit.api.v1.OrbitService.UpdateSchedule:input_type -> orbit.api.v1.UpdateScheduleRequest
+	110, // 141: orbit.api.v1.OrbitService.DeleteSchedule:input_type -> orbit.api.v1.DeleteScheduleRequest
+	112, // 142: orbit.api.v1.OrbitService.PauseSchedule:input_type -> orbit.api.v1.PauseScheduleRequest
+	113, // 143: orbit.api.v1.OrbitService.ResumeSchedule:input_type -> orbit.api.v1.ResumeScheduleRequest
+	114, // 144: orbit.api.v1.OrbitService.TriggerSchedule:input_type -> orbit.api.v1.TriggerScheduleRequest
+	116, // 145: orbit.api.v1.OrbitService.BackfillSchedule:input_type -> orbit.api.v1.BackfillScheduleRequest
+	118, // 146: orbit.api.v1.OrbitService.PreviewSchedule:input_type -> orbit.api.v1.PreviewScheduleRequest
+	120, // 147: orbit.api.v1.OrbitService.ListProblems:input_type -> orbit.api.v1.ListProblemsRequest
+	127, // 148: orbit.api.v1.OrbitService.ListBatches:input_type -> orbit.api.v1.ListBatchesRequest
+	129, // 149: orbit.api.v1.OrbitService.ExplainExecution:input_type -> orbit.api.v1.ExplainExecutionRequest
+	137, // 150: orbit.api.v1.OrbitService.SearchUnits:input_type -> orbit.api.v1.SearchUnitsRequest
+	139, // 151: orbit.api.v1.OrbitService.GetUnit:input_type -> orbit.api.v1.GetUnitRequest
+	141, // 152: orbit.api.v1.OrbitService.EvaluateExpression:input_type -> orbit.api.v1.EvaluateExpressionRequest
+	143, // 153: orbit.api.v1.OrbitService.CountSteps:input_type -> orbit.api.v1.CountStepsRequest
+	146, // 154: orbit.api.v1.OrbitService.GetCaller:input_type -> orbit.api.v1.GetCallerRequest
+	149, // 155: orbit.api.v1.OrbitService.MigrateExecution:input_type -> orbit.api.v1.MigrateExecutionRequest
+	152, // 156: orbit.api.v1.OrbitService.CheckMigration:input_type -> orbit.api.v1.CheckMigrationRequest
+	155, // 157: orbit.api.v1.OrbitService.RerunExecution:input_type -> orbit.api.v1.RerunExecutionRequest
+	158, // 158: orbit.api.v1.OrbitService.PreviewCommand:input_type -> orbit.api.v1.PreviewCommandRequest
+	161, // 159: orbit.api.v1.OrbitService.WithdrawWorkflow:input_type -> orbit.api.v1.WithdrawWorkflowRequest
+	163, // 160: orbit.api.v1.OrbitService.ReinstateWorkflow:input_type -> orbit.api.v1.ReinstateWorkflowRequest
+	165, // 161: orbit.api.v1.OrbitService.DiffWorkflow:input_type -> orbit.api.v1.DiffWorkflowRequest
+	169, // 162: orbit.api.v1.OrbitService.BacktestWorkflow:input_type -> orbit.api.v1.BacktestWorkflowRequest
+	177, // 163: orbit.api.v1.OrbitService.SetLimit:input_type -> orbit.api.v1.SetLimitRequest
+	179, // 164: orbit.api.v1.OrbitService.ListLimits:input_type -> orbit.api.v1.ListLimitsRequest
+	181, // 165: orbit.api.v1.OrbitService.GetLimit:input_type -> orbit.api.v1.GetLimitRequest
+	185, // 166: orbit.api.v1.OrbitService.DeleteLimit:input_type -> orbit.api.v1.DeleteLimitRequest
+	188, // 167: orbit.api.v1.OrbitService.SignalByKey:input_type -> orbit.api.v1.SignalByKeyRequest
+	190, // 168: orbit.api.v1.OrbitService.ListKeyedSignals:input_type -> orbit.api.v1.ListKeyedSignalsRequest
+	194, // 169: orbit.api.v1.OrbitService.CompleteDeferred:input_type -> orbit.api.v1.CompleteDeferredRequest
+	195, // 170: orbit.api.v1.OrbitService.FailDeferred:input_type -> orbit.api.v1.FailDeferredRequest
+	197, // 171: orbit.api.v1.OrbitService.StreamExecution:input_type -> orbit.api.v1.StreamExecutionRequest
+	202, // 172: orbit.api.v1.OrbitService.CreateWebhook:input_type -> orbit.api.v1.CreateWebhookRequest
+	203, // 173: orbit.api.v1.OrbitService.ListWebhooks:input_type -> orbit.api.v1.ListWebhooksRequest
+	205, // 174: orbit.api.v1.OrbitService.GetWebhook:input_type -> orbit.api.v1.GetWebhookRequest
+	206, // 175: orbit.api.v1.OrbitService.UpdateWebhook:input_type -> orbit.api.v1.UpdateWebhookRequest
+	207, // 176: orbit.api.v1.OrbitService.RotateWebhookSecret:input_type -> orbit.api.v1.RotateWebhookSecretRequest
+	208, // 177: orbit.api.v1.OrbitService.DeleteWebhook:input_type -> orbit.api.v1.DeleteWebhookRequest
+	210, // 178: orbit.api.v1.OrbitService.ListWebhookDeliveries:input_type -> orbit.api.v1.ListWebhookDeliveriesRequest
+	0,   // 179: orbit.api.v1.PayloadService.GetInput:input_type -> orbit.api.v1.GetPayloadRequest
+	0,   // 180: orbit.api.v1.PayloadService.GetOutput:input_type -> orbit.api.v1.GetPayloadRequest
+	3,   // 181: orbit.api.v1.OrbitService.RegisterWorkflows:output_type -> orbit.api.v1.RegisterWorkflowsResponse
+	6,   // 182: orbit.api.v1.OrbitService.ListWorkflows:output_type -> orbit.api.v1.ListWorkflowsResponse
+	9,   // 183: orbit.api.v1.OrbitService.GetWorkflow:output_type -> orbit.api.v1.GetWorkflowResponse
+	11,  // 184: orbit.api.v1.OrbitService.StartExecution:output_type -> orbit.api.v1.StartExecutionResponse
+	13,  // 185: orbit.api.v1.OrbitService.ListExecutions:output_type -> orbit.api.v1.ListExecutionsResponse
+	17,  // 186: orbit.api.v1.OrbitService.GetExecution:output_type -> orbit.api.v1.ExecutionState
+	19,  // 187: orbit.api.v1.OrbitService.GetHistory:output_type -> orbit.api.v1.GetHistoryResponse
+	17,  // 188: orbit.api.v1.OrbitService.WaitExecution:output_type -> orbit.api.v1.ExecutionState
+	17,  // 189: orbit.api.v1.OrbitService.CancelExecution:output_type -> orbit.api.v1.ExecutionState
+	24,  // 190: orbit.api.v1.OrbitService.SignalExecution:output_type -> orbit.api.v1.SignalExecutionResponse
+	26,  // 191: orbit.api.v1.OrbitService.QueryExecution:output_type -> orbit.api.v1.QueryExecutionResponse
+	17,  // 192: orbit.api.v1.OrbitService.PauseExecution:output_type -> orbit.api.v1.ExecutionState
+	17,  // 193: orbit.api.v1.OrbitService.ResumeExecution:output_type -> orbit.api.v1.ExecutionState
+	17,  // 194: orbit.api.v1.OrbitService.RedriveExecution:output_type -> orbit.api.v1.ExecutionState
+	31,  // 195: orbit.api.v1.OrbitService.DeleteExecution:output_type -> orbit.api.v1.DeleteExecutionResponse
+	34,  // 196: orbit.api.v1.OrbitService.StartBatch:output_type -> orbit.api.v1.StartBatchResponse
+	37,  // 197: orbit.api.v1.OrbitService.GetBatch:output_type -> orbit.api.v1.Batch
+	37,  // 198: orbit.api.v1.OrbitService.StopBatch:output_type -> orbit.api.v1.Batch
+	40,  // 199: orbit.api.v1.OrbitService.GetCluster:output_type -> orbit.api.v1.Cluster
+	44,  // 200: orbit.api.v1.OrbitService.GetClusterPlan:output_type -> orbit.api.v1.ClusterPlan
+	49,  // 201: orbit.api.v1.OrbitService.GetClusterPlacement:output_type -> orbit.api.v1.ClusterPlacement
+	49,  // 202: orbit.api.v1.OrbitService.SetClusterReplicas:output_type -> orbit.api.v1.ClusterPlacement
+	54,  // 203: orbit.api.v1.OrbitService.TransferLeadership:output_type -> orbit.api.v1.TransferLeadershipResponse
+	40,  // 204: orbit.api.v1.OrbitService.LeaveCluster:output_type -> orbit.api.v1.Cluster
+	56,  // 205: orbit.api.v1.OrbitService.RaiseCluster:output_type -> orbit.api.v1.RaiseClusterResponse
+	59,  // 206: orbit.api.v1.OrbitService.DrainNode:output_type -> orbit.api.v1.DrainNodeResponse
+	61,  // 207: orbit.api.v1.OrbitService.CheckCluster:output_type -> orbit.api.v1.CheckReport
+	66,  // 208: orbit.api.v1.OrbitService.CountExecutions:output_type -> orbit.api.v1.CountExecutionsResponse
+	68,  // 209: orbit.api.v1.OrbitService.ListUnits:output_type -> orbit.api.v1.ListUnitsResponse
+	70,  // 210: orbit.api.v1.OrbitService.ListRuns:output_type -> orbit.api.v1.ListRunsResponse
+	73,  // 211: orbit.api.v1.OrbitService.ListWorkers:output_type -> orbit.api.v1.ListWorkersResponse
+	77,  // 212: orbit.api.v1.OrbitService.ListQueues:output_type -> orbit.api.v1.ListQueuesResponse
+	80,  // 213: orbit.api.v1.OrbitService.InitCluster:output_type -> orbit.api.v1.InitClusterResponse
+	82,  // 214: orbit.api.v1.OrbitService.JoinCluster:output_type -> orbit.api.v1.JoinClusterResponse
+	84,  // 215: orbit.api.v1.OrbitService.SetLogLevel:output_type -> orbit.api.v1.SetLogLevelResponse
+	86,  // 216: orbit.api.v1.OrbitService.GetMetrics:output_type -> orbit.api.v1.GetMetricsResponse
+	88,  // 217: orbit.api.v1.OrbitService.CreateBackup:output_type -> orbit.api.v1.Backup
+	90,  // 218: orbit.api.v1.OrbitService.ListBackups:output_type -> orbit.api.v1.ListBackupsResponse
+	88,  // 219: orbit.api.v1.OrbitService.GetBackup:output_type -> orbit.api.v1.Backup
+	93,  // 220: orbit.api.v1.OrbitService.VerifyBackup:output_type -> orbit.api.v1.VerifyBackupResponse
+	95,  // 221: orbit.api.v1.OrbitService.PruneBackups:output_type -> orbit.api.v1.PruneBackupsResponse
+	98,  // 222: orbit.api.v1.OrbitService.RestoreCluster:output_type -> orbit.api.v1.Restore
+	98,  // 223: orbit.api.v1.OrbitService.GetRestore:output_type -> orbit.api.v1.Restore
+	100, // 224: orbit.api.v1.OrbitService.ResumeCluster:output_type -> orbit.api.v1.ResumeClusterResponse
+	103, // 225: orbit.api.v1.OrbitService.CreateSchedule:output_type -> orbit.api.v1.Schedule
+	107, // 226: orbit.api.v1.OrbitService.ListSchedules:output_type -> orbit.api.v1.ListSchedulesResponse
+	103, // 227: orbit.api.v1.OrbitService.GetSchedule:output_type -> orbit.api.v1.Schedule
+	103, // 228: orbit.api.v1.OrbitService.UpdateSchedule:output_type -> orbit.api.v1.Schedule
+	111, // 229: orbit.api.v1.OrbitService.DeleteSchedule:output_type -> orbit.api.v1.DeleteScheduleResponse
+	103, // 230: orbit.api.v1.OrbitService.PauseSchedule:output_type -> orbit.api.v1.Schedule
+	103, // 231: orbit.api.v1.OrbitService.ResumeSchedule:output_type -> orbit.api.v1.Schedule
+	115, // 232: orbit.api.v1.OrbitService.TriggerSchedule:output_type -> orbit.api.v1.TriggerScheduleResponse
+	117, // 233: orbit.api.v1.OrbitService.BackfillSchedule:output_type -> orbit.api.v1.BackfillScheduleResponse
+	119, // 234: orbit.api.v1.OrbitService.PreviewSchedule:output_type -> orbit.api.v1.PreviewScheduleResponse
+	121, // 235: orbit.api.v1.OrbitService.ListProblems:output_type -> orbit.api.v1.ListProblemsResponse
+	128, // 236: orbit.api.v1.OrbitService.ListBatches:output_type -> orbit.api.v1.ListBatchesResponse
+	130, // 237: orbit.api.v1.OrbitService.ExplainExecution:output_type -> orbit.api.v1.Explanation
+	138, // 238: orbit.api.v1.OrbitService.SearchUnits:output_type -> orbit.api.v1.SearchUnitsResponse
+	140, // 239: orbit.api.v1.OrbitService.GetUnit:output_type -> orbit.api.v1.Unit
+	142, // 240: orbit.api.v1.OrbitService.EvaluateExpression:output_type -> orbit.api.v1.EvaluateExpressionResponse
+	144, // 241: orbit.api.v1.OrbitService.CountSteps:output_type -> orbit.api.v1.CountStepsResponse
+	147, // 242: orbit.api.v1.OrbitService.GetCaller:output_type -> orbit.api.v1.Caller
+	150, // 243: orbit.api.v1.OrbitService.MigrateExecution:output_type -> orbit.api.v1.MigrateExecutionResponse
+	153, // 244: orbit.api.v1.OrbitService.CheckMigration:output_type -> orbit.api.v1.CheckMigrationResponse
+	156, // 245: orbit.api.v1.OrbitService.RerunExecution:output_type -> orbit.api.v1.RerunExecutionResponse
+	159, // 246: orbit.api.v1.OrbitService.PreviewCommand:output_type -> orbit.api.v1.PreviewCommandResponse
+	162, // 247: orbit.api.v1.OrbitService.WithdrawWorkflow:output_type -> orbit.api.v1.WithdrawWorkflowResponse
+	164, // 248: orbit.api.v1.OrbitService.ReinstateWorkflow:output_type -> orbit.api.v1.ReinstateWorkflowResponse
+	166, // 249: orbit.api.v1.OrbitService.DiffWorkflow:output_type -> orbit.api.v1.DiffWorkflowResponse
+	170, // 250: orbit.api.v1.OrbitService.BacktestWorkflow:output_type -> orbit.api.v1.BacktestWorkflowResponse
+	178, // 251: orbit.api.v1.OrbitService.SetLimit:output_type -> orbit.api.v1.SetLimitResponse
+	180, // 252: orbit.api.v1.OrbitService.ListLimits:output_type -> orbit.api.v1.ListLimitsResponse
+	182, // 253: orbit.api.v1.OrbitService.GetLimit:output_type -> orbit.api.v1.GetLimitResponse
+	186, // 254: orbit.api.v1.OrbitService.DeleteLimit:output_type -> orbit.api.v1.DeleteLimitResponse
+	189, // 255: orbit.api.v1.OrbitService.SignalByKey:output_type -> orbit.api.v1.SignalByKeyResponse
+	191, // 256: orbit.api.v1.OrbitService.ListKeyedSignals:output_type -> orbit.api.v1.ListKeyedSignalsResponse
+	196, // 257: orbit.api.v1.OrbitService.CompleteDeferred:output_type -> orbit.api.v1.DeferredResultResponse
+	196, // 258: orbit.api.v1.OrbitService.FailDeferred:output_type -> orbit.api.v1.DeferredResultResponse
+	198, // 259: orbit.api.v1.OrbitService.StreamExecution:output_type -> orbit.api.v1.ExecutionUpdate
+	201, // 260: orbit.api.v1.OrbitService.CreateWebhook:output_type -> orbit.api.v1.Webhook
+	204, // 261: orbit.api.v1.OrbitService.ListWebhooks:output_type -> orbit.api.v1.ListWebhooksResponse
+	201, // 262: orbit.api.v1.OrbitService.GetWebhook:output_type -> orbit.api.v1.Webhook
+	201, // 263: orbit.api.v1.OrbitService.UpdateWebhook:output_type -> orbit.api.v1.Webhook
+	201, // 264: orbit.api.v1.OrbitService.RotateWebhookSecret:output_type -> orbit.api.v1.Webhook
+	209, // 265: orbit.api.v1.OrbitService.DeleteWebhook:output_type -> orbit.api.v1.DeleteWebhookResponse
+	211, // 266: orbit.api.v1.OrbitService.ListWebhookDeliveries:output_type -> orbit.api.v1.ListWebhookDeliveriesResponse
+	1,   // 267: orbit.api.v1.PayloadService.GetInput:output_type -> orbit.api.v1.GetPayloadResponse
+	1,   // 268: orbit.api.v1.PayloadService.GetOutput:output_type -> orbit.api.v1.GetPayloadResponse
+	181, // [181:269] is the sub-list for method output_type
+	93,  // [93:181] is the sub-list for method input_type
+	93,  // [93:93] is the sub-list for extension type_name
+	93,  // [93:93] is the sub-list for extension extendee
+	0,   // [0:93] is the sub-list for field type_name
 }
 
 func init() { file_orbit_api_v1_orbit_proto_init() }
@@ -16597,60 +16950,62 @@ func file_orbit_api_v1_orbit_proto_init() {
 	file_orbit_api_v1_orbit_proto_msgTypes[94].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[96].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[98].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[100].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[102].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[103].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[105].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[106].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[107].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[109].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[116].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[118].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[120].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[122].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[123].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[125].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[124].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[126].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[127].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[128].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[129].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[130].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[131].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[133].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[132].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[134].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[136].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[138].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[135].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[137].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[139].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[146].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[140].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[147].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[148].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[150].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[149].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[151].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[152].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[153].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[154].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[156].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[155].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[158].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[159].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[160].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[163].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[164].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[162].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[165].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[166].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[167].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[168].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[169].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[170].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[171].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[172].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[173].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[174].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[175].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[179].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[176].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[177].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[181].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[182].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[185].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[186].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[183].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[184].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[187].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[188].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[189].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[190].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[193].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[194].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[192].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[195].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[196].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[197].OneofWrappers = []any{}
@@ -16658,17 +17013,19 @@ func file_orbit_api_v1_orbit_proto_init() {
 	file_orbit_api_v1_orbit_proto_msgTypes[199].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[200].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[201].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[204].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[205].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[208].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[202].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[203].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[206].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[207].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[210].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[212].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_orbit_api_v1_orbit_proto_rawDesc), len(file_orbit_api_v1_orbit_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   214,
+			NumMessages:   216,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

@@ -433,7 +433,7 @@ class ExecutionFilter(_message.Message):
     def __init__(self, status: _Optional[str] = ..., workflow: _Optional[str] = ..., version: _Optional[str] = ..., since_ms: _Optional[int] = ..., until_ms: _Optional[int] = ..., attention: bool = ..., attributes: _Optional[_Mapping[str, str]] = ..., schedule: _Optional[str] = ..., problem: _Optional[str] = ..., error_code: _Optional[str] = ..., parent: _Optional[str] = ..., id_prefix: _Optional[str] = ...) -> None: ...
 
 class StartBatchRequest(_message.Message):
-    __slots__ = ("filter", "action", "dry_run", "reason", "force", "steps", "redrive_action", "output", "signal", "payload", "execution_ids", "list_ids", "note", "version", "at", "drop_compensations")
+    __slots__ = ("filter", "action", "dry_run", "reason", "force", "steps", "redrive_action", "output", "signal", "payload", "execution_ids", "list_ids", "note", "version", "at", "drop_compensations", "update_queued_tasks")
     FILTER_FIELD_NUMBER: _ClassVar[int]
     ACTION_FIELD_NUMBER: _ClassVar[int]
     DRY_RUN_FIELD_NUMBER: _ClassVar[int]
@@ -450,6 +450,7 @@ class StartBatchRequest(_message.Message):
     VERSION_FIELD_NUMBER: _ClassVar[int]
     AT_FIELD_NUMBER: _ClassVar[int]
     DROP_COMPENSATIONS_FIELD_NUMBER: _ClassVar[int]
+    UPDATE_QUEUED_TASKS_FIELD_NUMBER: _ClassVar[int]
     filter: ExecutionFilter
     action: str
     dry_run: bool
@@ -466,7 +467,8 @@ class StartBatchRequest(_message.Message):
     version: str
     at: str
     drop_compensations: bool
-    def __init__(self, filter: _Optional[_Union[ExecutionFilter, _Mapping]] = ..., action: _Optional[str] = ..., dry_run: bool = ..., reason: _Optional[str] = ..., force: bool = ..., steps: _Optional[_Iterable[str]] = ..., redrive_action: _Optional[str] = ..., output: _Optional[bytes] = ..., signal: _Optional[str] = ..., payload: _Optional[bytes] = ..., execution_ids: _Optional[_Iterable[str]] = ..., list_ids: bool = ..., note: _Optional[str] = ..., version: _Optional[str] = ..., at: _Optional[str] = ..., drop_compensations: bool = ...) -> None: ...
+    update_queued_tasks: bool
+    def __init__(self, filter: _Optional[_Union[ExecutionFilter, _Mapping]] = ..., action: _Optional[str] = ..., dry_run: bool = ..., reason: _Optional[str] = ..., force: bool = ..., steps: _Optional[_Iterable[str]] = ..., redrive_action: _Optional[str] = ..., output: _Optional[bytes] = ..., signal: _Optional[str] = ..., payload: _Optional[bytes] = ..., execution_ids: _Optional[_Iterable[str]] = ..., list_ids: bool = ..., note: _Optional[str] = ..., version: _Optional[str] = ..., at: _Optional[str] = ..., drop_compensations: bool = ..., update_queued_tasks: bool = ...) -> None: ...
 
 class StartBatchResponse(_message.Message):
     __slots__ = ("batch_id", "total", "at_least", "execution_ids")
@@ -493,7 +495,7 @@ class StopBatchRequest(_message.Message):
     def __init__(self, batch_id: _Optional[str] = ...) -> None: ...
 
 class Batch(_message.Message):
-    __slots__ = ("batch_id", "action", "status", "stopped", "total", "at_least", "done", "failed", "errors", "created_at_ms", "finished_at_ms", "note", "version")
+    __slots__ = ("batch_id", "action", "status", "stopped", "total", "at_least", "done", "failed", "errors", "created_at_ms", "finished_at_ms", "note", "version", "warnings", "warned")
     BATCH_ID_FIELD_NUMBER: _ClassVar[int]
     ACTION_FIELD_NUMBER: _ClassVar[int]
     STATUS_FIELD_NUMBER: _ClassVar[int]
@@ -507,6 +509,8 @@ class Batch(_message.Message):
     FINISHED_AT_MS_FIELD_NUMBER: _ClassVar[int]
     NOTE_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
+    WARNINGS_FIELD_NUMBER: _ClassVar[int]
+    WARNED_FIELD_NUMBER: _ClassVar[int]
     batch_id: str
     action: str
     status: str
@@ -520,7 +524,9 @@ class Batch(_message.Message):
     finished_at_ms: int
     note: str
     version: str
-    def __init__(self, batch_id: _Optional[str] = ..., action: _Optional[str] = ..., status: _Optional[str] = ..., stopped: bool = ..., total: _Optional[int] = ..., at_least: bool = ..., done: _Optional[int] = ..., failed: _Optional[int] = ..., errors: _Optional[_Iterable[_Union[BatchFault, _Mapping]]] = ..., created_at_ms: _Optional[int] = ..., finished_at_ms: _Optional[int] = ..., note: _Optional[str] = ..., version: _Optional[str] = ...) -> None: ...
+    warnings: _containers.RepeatedScalarFieldContainer[str]
+    warned: int
+    def __init__(self, batch_id: _Optional[str] = ..., action: _Optional[str] = ..., status: _Optional[str] = ..., stopped: bool = ..., total: _Optional[int] = ..., at_least: bool = ..., done: _Optional[int] = ..., failed: _Optional[int] = ..., errors: _Optional[_Iterable[_Union[BatchFault, _Mapping]]] = ..., created_at_ms: _Optional[int] = ..., finished_at_ms: _Optional[int] = ..., note: _Optional[str] = ..., version: _Optional[str] = ..., warnings: _Optional[_Iterable[str]] = ..., warned: _Optional[int] = ...) -> None: ...
 
 class BatchFault(_message.Message):
     __slots__ = ("execution_id", "code", "message")
@@ -1114,7 +1120,7 @@ class GetRestoreRequest(_message.Message):
     def __init__(self) -> None: ...
 
 class Restore(_message.Message):
-    __slots__ = ("status", "backup_id", "source_cluster", "time_ms", "groups", "groups_done", "bytes", "error")
+    __slots__ = ("status", "backup_id", "source_cluster", "time_ms", "groups", "groups_done", "bytes", "error", "resumed_at_ms", "resume")
     STATUS_FIELD_NUMBER: _ClassVar[int]
     BACKUP_ID_FIELD_NUMBER: _ClassVar[int]
     SOURCE_CLUSTER_FIELD_NUMBER: _ClassVar[int]
@@ -1123,6 +1129,8 @@ class Restore(_message.Message):
     GROUPS_DONE_FIELD_NUMBER: _ClassVar[int]
     BYTES_FIELD_NUMBER: _ClassVar[int]
     ERROR_FIELD_NUMBER: _ClassVar[int]
+    RESUMED_AT_MS_FIELD_NUMBER: _ClassVar[int]
+    RESUME_FIELD_NUMBER: _ClassVar[int]
     status: str
     backup_id: str
     source_cluster: str
@@ -1131,27 +1139,33 @@ class Restore(_message.Message):
     groups_done: int
     bytes: int
     error: str
-    def __init__(self, status: _Optional[str] = ..., backup_id: _Optional[str] = ..., source_cluster: _Optional[str] = ..., time_ms: _Optional[int] = ..., groups: _Optional[int] = ..., groups_done: _Optional[int] = ..., bytes: _Optional[int] = ..., error: _Optional[str] = ...) -> None: ...
+    resumed_at_ms: int
+    resume: ResumeClusterResponse
+    def __init__(self, status: _Optional[str] = ..., backup_id: _Optional[str] = ..., source_cluster: _Optional[str] = ..., time_ms: _Optional[int] = ..., groups: _Optional[int] = ..., groups_done: _Optional[int] = ..., bytes: _Optional[int] = ..., error: _Optional[str] = ..., resumed_at_ms: _Optional[int] = ..., resume: _Optional[_Union[ResumeClusterResponse, _Mapping]] = ...) -> None: ...
 
 class ResumeClusterRequest(_message.Message):
-    __slots__ = ("dry_run",)
+    __slots__ = ("dry_run", "extend_timeouts")
     DRY_RUN_FIELD_NUMBER: _ClassVar[int]
+    EXTEND_TIMEOUTS_FIELD_NUMBER: _ClassVar[int]
     dry_run: bool
-    def __init__(self, dry_run: bool = ...) -> None: ...
+    extend_timeouts: bool
+    def __init__(self, dry_run: bool = ..., extend_timeouts: bool = ...) -> None: ...
 
 class ResumeClusterResponse(_message.Message):
-    __slots__ = ("was_paused", "overdue_timers", "overdue_timeouts", "tasks_in_flight", "overdue_schedules")
+    __slots__ = ("was_paused", "overdue_timers", "overdue_timeouts", "tasks_in_flight", "overdue_schedules", "timeouts_extended_by_ms")
     WAS_PAUSED_FIELD_NUMBER: _ClassVar[int]
     OVERDUE_TIMERS_FIELD_NUMBER: _ClassVar[int]
     OVERDUE_TIMEOUTS_FIELD_NUMBER: _ClassVar[int]
     TASKS_IN_FLIGHT_FIELD_NUMBER: _ClassVar[int]
     OVERDUE_SCHEDULES_FIELD_NUMBER: _ClassVar[int]
+    TIMEOUTS_EXTENDED_BY_MS_FIELD_NUMBER: _ClassVar[int]
     was_paused: bool
     overdue_timers: PendingWork
     overdue_timeouts: PendingWork
     tasks_in_flight: PendingWork
     overdue_schedules: PendingWork
-    def __init__(self, was_paused: bool = ..., overdue_timers: _Optional[_Union[PendingWork, _Mapping]] = ..., overdue_timeouts: _Optional[_Union[PendingWork, _Mapping]] = ..., tasks_in_flight: _Optional[_Union[PendingWork, _Mapping]] = ..., overdue_schedules: _Optional[_Union[PendingWork, _Mapping]] = ...) -> None: ...
+    timeouts_extended_by_ms: int
+    def __init__(self, was_paused: bool = ..., overdue_timers: _Optional[_Union[PendingWork, _Mapping]] = ..., overdue_timeouts: _Optional[_Union[PendingWork, _Mapping]] = ..., tasks_in_flight: _Optional[_Union[PendingWork, _Mapping]] = ..., overdue_schedules: _Optional[_Union[PendingWork, _Mapping]] = ..., timeouts_extended_by_ms: _Optional[int] = ...) -> None: ...
 
 class PendingWork(_message.Message):
     __slots__ = ("count", "examples")
@@ -1364,19 +1378,23 @@ class TriggerScheduleResponse(_message.Message):
     def __init__(self, execution_id: _Optional[str] = ...) -> None: ...
 
 class BackfillScheduleRequest(_message.Message):
-    __slots__ = ("schedule_id", "to")
+    __slots__ = ("schedule_id", "to", "keep_live")
     SCHEDULE_ID_FIELD_NUMBER: _ClassVar[int]
     FROM_FIELD_NUMBER: _ClassVar[int]
     TO_FIELD_NUMBER: _ClassVar[int]
+    KEEP_LIVE_FIELD_NUMBER: _ClassVar[int]
     schedule_id: str
     to: str
-    def __init__(self, schedule_id: _Optional[str] = ..., to: _Optional[str] = ..., **kwargs) -> None: ...
+    keep_live: bool
+    def __init__(self, schedule_id: _Optional[str] = ..., to: _Optional[str] = ..., keep_live: bool = ..., **kwargs) -> None: ...
 
 class BackfillScheduleResponse(_message.Message):
-    __slots__ = ("occurrences",)
+    __slots__ = ("occurrences", "warnings")
     OCCURRENCES_FIELD_NUMBER: _ClassVar[int]
+    WARNINGS_FIELD_NUMBER: _ClassVar[int]
     occurrences: int
-    def __init__(self, occurrences: _Optional[int] = ...) -> None: ...
+    warnings: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, occurrences: _Optional[int] = ..., warnings: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class PreviewScheduleRequest(_message.Message):
     __slots__ = ("cron", "timezone", "interval", "after_ms", "count")
@@ -1409,14 +1427,30 @@ class ListProblemsRequest(_message.Message):
     def __init__(self, workflow: _Optional[str] = ..., failed_since_ms: _Optional[int] = ...) -> None: ...
 
 class ListProblemsResponse(_message.Message):
-    __slots__ = ("groups", "unreachable_nodes", "as_of_ms")
+    __slots__ = ("groups", "unreachable_nodes", "as_of_ms", "other_stalls")
     GROUPS_FIELD_NUMBER: _ClassVar[int]
     UNREACHABLE_NODES_FIELD_NUMBER: _ClassVar[int]
     AS_OF_MS_FIELD_NUMBER: _ClassVar[int]
+    OTHER_STALLS_FIELD_NUMBER: _ClassVar[int]
     groups: _containers.RepeatedCompositeFieldContainer[ProblemGroup]
     unreachable_nodes: _containers.RepeatedScalarFieldContainer[int]
     as_of_ms: int
-    def __init__(self, groups: _Optional[_Iterable[_Union[ProblemGroup, _Mapping]]] = ..., unreachable_nodes: _Optional[_Iterable[int]] = ..., as_of_ms: _Optional[int] = ...) -> None: ...
+    other_stalls: _containers.RepeatedCompositeFieldContainer[StalledWork]
+    def __init__(self, groups: _Optional[_Iterable[_Union[ProblemGroup, _Mapping]]] = ..., unreachable_nodes: _Optional[_Iterable[int]] = ..., as_of_ms: _Optional[int] = ..., other_stalls: _Optional[_Iterable[_Union[StalledWork, _Mapping]]] = ...) -> None: ...
+
+class StalledWork(_message.Message):
+    __slots__ = ("kind", "id", "workflow", "message", "since_ms")
+    KIND_FIELD_NUMBER: _ClassVar[int]
+    ID_FIELD_NUMBER: _ClassVar[int]
+    WORKFLOW_FIELD_NUMBER: _ClassVar[int]
+    MESSAGE_FIELD_NUMBER: _ClassVar[int]
+    SINCE_MS_FIELD_NUMBER: _ClassVar[int]
+    kind: str
+    id: str
+    workflow: str
+    message: str
+    since_ms: int
+    def __init__(self, kind: _Optional[str] = ..., id: _Optional[str] = ..., workflow: _Optional[str] = ..., message: _Optional[str] = ..., since_ms: _Optional[int] = ...) -> None: ...
 
 class Problem(_message.Message):
     __slots__ = ("kind", "message", "unit", "error_code", "task_name", "since_ms")
@@ -1499,7 +1533,7 @@ class ExplainExecutionRequest(_message.Message):
     def __init__(self, execution_id: _Optional[str] = ..., run: _Optional[int] = ...) -> None: ...
 
 class Explanation(_message.Message):
-    __slots__ = ("summary", "message", "units", "units_omitted", "root_cause", "steps", "last_seq", "latest_run", "parent_execution_id", "parent_unit", "schedule_id", "compensation", "internal_error", "trace_id", "as_of_ms", "annotations", "next_version", "limit")
+    __slots__ = ("summary", "message", "units", "units_omitted", "root_cause", "steps", "last_seq", "latest_run", "parent_execution_id", "parent_unit", "schedule_id", "compensation", "internal_error", "trace_id", "as_of_ms", "annotations", "next_version", "limit", "superseded_by", "uncertain_effects", "uncertain_effects_omitted")
     SUMMARY_FIELD_NUMBER: _ClassVar[int]
     MESSAGE_FIELD_NUMBER: _ClassVar[int]
     UNITS_FIELD_NUMBER: _ClassVar[int]
@@ -1518,6 +1552,9 @@ class Explanation(_message.Message):
     ANNOTATIONS_FIELD_NUMBER: _ClassVar[int]
     NEXT_VERSION_FIELD_NUMBER: _ClassVar[int]
     LIMIT_FIELD_NUMBER: _ClassVar[int]
+    SUPERSEDED_BY_FIELD_NUMBER: _ClassVar[int]
+    UNCERTAIN_EFFECTS_FIELD_NUMBER: _ClassVar[int]
+    UNCERTAIN_EFFECTS_OMITTED_FIELD_NUMBER: _ClassVar[int]
     summary: ExecutionSummary
     message: str
     units: _containers.RepeatedCompositeFieldContainer[UnitSummary]
@@ -1536,7 +1573,10 @@ class Explanation(_message.Message):
     annotations: _containers.RepeatedCompositeFieldContainer[Annotation]
     next_version: str
     limit: LimitWait
-    def __init__(self, summary: _Optional[_Union[ExecutionSummary, _Mapping]] = ..., message: _Optional[str] = ..., units: _Optional[_Iterable[_Union[UnitSummary, _Mapping]]] = ..., units_omitted: _Optional[int] = ..., root_cause: _Optional[_Union[RootCause, _Mapping]] = ..., steps: _Optional[_Iterable[_Union[StepSummary, _Mapping]]] = ..., last_seq: _Optional[int] = ..., latest_run: _Optional[int] = ..., parent_execution_id: _Optional[str] = ..., parent_unit: _Optional[str] = ..., schedule_id: _Optional[str] = ..., compensation: _Optional[str] = ..., internal_error: _Optional[_Union[Error, _Mapping]] = ..., trace_id: _Optional[str] = ..., as_of_ms: _Optional[int] = ..., annotations: _Optional[_Iterable[_Union[Annotation, _Mapping]]] = ..., next_version: _Optional[str] = ..., limit: _Optional[_Union[LimitWait, _Mapping]] = ...) -> None: ...
+    superseded_by: str
+    uncertain_effects: _containers.RepeatedScalarFieldContainer[str]
+    uncertain_effects_omitted: int
+    def __init__(self, summary: _Optional[_Union[ExecutionSummary, _Mapping]] = ..., message: _Optional[str] = ..., units: _Optional[_Iterable[_Union[UnitSummary, _Mapping]]] = ..., units_omitted: _Optional[int] = ..., root_cause: _Optional[_Union[RootCause, _Mapping]] = ..., steps: _Optional[_Iterable[_Union[StepSummary, _Mapping]]] = ..., last_seq: _Optional[int] = ..., latest_run: _Optional[int] = ..., parent_execution_id: _Optional[str] = ..., parent_unit: _Optional[str] = ..., schedule_id: _Optional[str] = ..., compensation: _Optional[str] = ..., internal_error: _Optional[_Union[Error, _Mapping]] = ..., trace_id: _Optional[str] = ..., as_of_ms: _Optional[int] = ..., annotations: _Optional[_Iterable[_Union[Annotation, _Mapping]]] = ..., next_version: _Optional[str] = ..., limit: _Optional[_Union[LimitWait, _Mapping]] = ..., superseded_by: _Optional[str] = ..., uncertain_effects: _Optional[_Iterable[str]] = ..., uncertain_effects_omitted: _Optional[int] = ...) -> None: ...
 
 class RootCause(_message.Message):
     __slots__ = ("execution_id", "unit", "message")
@@ -1781,18 +1821,20 @@ class Annotation(_message.Message):
     def __init__(self, type: _Optional[str] = ..., seq: _Optional[int] = ..., timestamp_ms: _Optional[int] = ..., from_version: _Optional[str] = ..., from_definition_hash: _Optional[str] = ..., version: _Optional[str] = ..., definition_hash: _Optional[str] = ..., revised_steps: _Optional[_Iterable[str]] = ..., message: _Optional[str] = ..., origin_execution_id: _Optional[str] = ..., origin_run: _Optional[int] = ..., from_step: _Optional[str] = ...) -> None: ...
 
 class MigrateExecutionRequest(_message.Message):
-    __slots__ = ("execution_id", "version", "at", "drop_compensations", "dry_run")
+    __slots__ = ("execution_id", "version", "at", "drop_compensations", "dry_run", "update_queued_tasks")
     EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
     AT_FIELD_NUMBER: _ClassVar[int]
     DROP_COMPENSATIONS_FIELD_NUMBER: _ClassVar[int]
     DRY_RUN_FIELD_NUMBER: _ClassVar[int]
+    UPDATE_QUEUED_TASKS_FIELD_NUMBER: _ClassVar[int]
     execution_id: str
     version: str
     at: str
     drop_compensations: bool
     dry_run: bool
-    def __init__(self, execution_id: _Optional[str] = ..., version: _Optional[str] = ..., at: _Optional[str] = ..., drop_compensations: bool = ..., dry_run: bool = ...) -> None: ...
+    update_queued_tasks: bool
+    def __init__(self, execution_id: _Optional[str] = ..., version: _Optional[str] = ..., at: _Optional[str] = ..., drop_compensations: bool = ..., dry_run: bool = ..., update_queued_tasks: bool = ...) -> None: ...
 
 class MigrateExecutionResponse(_message.Message):
     __slots__ = ("execution_id", "run", "from_version", "version", "outcome", "obstacles", "warnings", "effects")
@@ -1823,20 +1865,22 @@ class MigrationFinding(_message.Message):
     def __init__(self, step: _Optional[str] = ..., message: _Optional[str] = ...) -> None: ...
 
 class CheckMigrationRequest(_message.Message):
-    __slots__ = ("filter", "execution_ids", "version", "at", "drop_compensations", "cursor")
+    __slots__ = ("filter", "execution_ids", "version", "at", "drop_compensations", "cursor", "update_queued_tasks")
     FILTER_FIELD_NUMBER: _ClassVar[int]
     EXECUTION_IDS_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
     AT_FIELD_NUMBER: _ClassVar[int]
     DROP_COMPENSATIONS_FIELD_NUMBER: _ClassVar[int]
     CURSOR_FIELD_NUMBER: _ClassVar[int]
+    UPDATE_QUEUED_TASKS_FIELD_NUMBER: _ClassVar[int]
     filter: ExecutionFilter
     execution_ids: _containers.RepeatedScalarFieldContainer[str]
     version: str
     at: str
     drop_compensations: bool
     cursor: str
-    def __init__(self, filter: _Optional[_Union[ExecutionFilter, _Mapping]] = ..., execution_ids: _Optional[_Iterable[str]] = ..., version: _Optional[str] = ..., at: _Optional[str] = ..., drop_compensations: bool = ..., cursor: _Optional[str] = ...) -> None: ...
+    update_queued_tasks: bool
+    def __init__(self, filter: _Optional[_Union[ExecutionFilter, _Mapping]] = ..., execution_ids: _Optional[_Iterable[str]] = ..., version: _Optional[str] = ..., at: _Optional[str] = ..., drop_compensations: bool = ..., cursor: _Optional[str] = ..., update_queued_tasks: bool = ...) -> None: ...
 
 class CheckMigrationResponse(_message.Message):
     __slots__ = ("version", "movable", "unchanged", "refused", "obstacles", "warnings", "next_cursor")
@@ -1883,18 +1927,32 @@ class RerunExecutionRequest(_message.Message):
     def __init__(self, execution_id: _Optional[str] = ..., from_step: _Optional[str] = ..., version: _Optional[str] = ..., new_execution_id: _Optional[str] = ..., dry_run: bool = ...) -> None: ...
 
 class RerunExecutionResponse(_message.Message):
-    __slots__ = ("execution_id", "version", "created", "kept_steps", "repeated_steps")
+    __slots__ = ("execution_id", "version", "created", "kept_steps", "repeated_steps", "warnings", "repeats")
     EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
     CREATED_FIELD_NUMBER: _ClassVar[int]
     KEPT_STEPS_FIELD_NUMBER: _ClassVar[int]
     REPEATED_STEPS_FIELD_NUMBER: _ClassVar[int]
+    WARNINGS_FIELD_NUMBER: _ClassVar[int]
+    REPEATS_FIELD_NUMBER: _ClassVar[int]
     execution_id: str
     version: str
     created: bool
     kept_steps: _containers.RepeatedScalarFieldContainer[str]
     repeated_steps: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, execution_id: _Optional[str] = ..., version: _Optional[str] = ..., created: bool = ..., kept_steps: _Optional[_Iterable[str]] = ..., repeated_steps: _Optional[_Iterable[str]] = ...) -> None: ...
+    warnings: _containers.RepeatedScalarFieldContainer[str]
+    repeats: _containers.RepeatedCompositeFieldContainer[RepeatedWork]
+    def __init__(self, execution_id: _Optional[str] = ..., version: _Optional[str] = ..., created: bool = ..., kept_steps: _Optional[_Iterable[str]] = ..., repeated_steps: _Optional[_Iterable[str]] = ..., warnings: _Optional[_Iterable[str]] = ..., repeats: _Optional[_Iterable[_Union[RepeatedWork, _Mapping]]] = ...) -> None: ...
+
+class RepeatedWork(_message.Message):
+    __slots__ = ("execution_id", "units", "units_omitted")
+    EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
+    UNITS_FIELD_NUMBER: _ClassVar[int]
+    UNITS_OMITTED_FIELD_NUMBER: _ClassVar[int]
+    execution_id: str
+    units: _containers.RepeatedScalarFieldContainer[str]
+    units_omitted: int
+    def __init__(self, execution_id: _Optional[str] = ..., units: _Optional[_Iterable[str]] = ..., units_omitted: _Optional[int] = ...) -> None: ...
 
 class PreviewCommandRequest(_message.Message):
     __slots__ = ("execution_id", "action", "force", "steps", "redrive_action", "output", "version", "drop_compensations", "signal", "payload")
@@ -1921,7 +1979,7 @@ class PreviewCommandRequest(_message.Message):
     def __init__(self, execution_id: _Optional[str] = ..., action: _Optional[str] = ..., force: bool = ..., steps: _Optional[_Iterable[str]] = ..., redrive_action: _Optional[str] = ..., output: _Optional[bytes] = ..., version: _Optional[str] = ..., drop_compensations: bool = ..., signal: _Optional[str] = ..., payload: _Optional[bytes] = ...) -> None: ...
 
 class PreviewCommandResponse(_message.Message):
-    __slots__ = ("execution_id", "run", "status", "effects", "events", "event_count", "truncated")
+    __slots__ = ("execution_id", "run", "status", "effects", "events", "event_count", "truncated", "warnings", "repeats", "superseded_by")
     EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
     RUN_FIELD_NUMBER: _ClassVar[int]
     STATUS_FIELD_NUMBER: _ClassVar[int]
@@ -1929,6 +1987,9 @@ class PreviewCommandResponse(_message.Message):
     EVENTS_FIELD_NUMBER: _ClassVar[int]
     EVENT_COUNT_FIELD_NUMBER: _ClassVar[int]
     TRUNCATED_FIELD_NUMBER: _ClassVar[int]
+    WARNINGS_FIELD_NUMBER: _ClassVar[int]
+    REPEATS_FIELD_NUMBER: _ClassVar[int]
+    SUPERSEDED_BY_FIELD_NUMBER: _ClassVar[int]
     execution_id: str
     run: int
     status: str
@@ -1936,7 +1997,10 @@ class PreviewCommandResponse(_message.Message):
     events: _containers.RepeatedScalarFieldContainer[bytes]
     event_count: int
     truncated: bool
-    def __init__(self, execution_id: _Optional[str] = ..., run: _Optional[int] = ..., status: _Optional[str] = ..., effects: _Optional[_Iterable[_Union[Effect, _Mapping]]] = ..., events: _Optional[_Iterable[bytes]] = ..., event_count: _Optional[int] = ..., truncated: bool = ...) -> None: ...
+    warnings: _containers.RepeatedScalarFieldContainer[str]
+    repeats: _containers.RepeatedCompositeFieldContainer[RepeatedWork]
+    superseded_by: str
+    def __init__(self, execution_id: _Optional[str] = ..., run: _Optional[int] = ..., status: _Optional[str] = ..., effects: _Optional[_Iterable[_Union[Effect, _Mapping]]] = ..., events: _Optional[_Iterable[bytes]] = ..., event_count: _Optional[int] = ..., truncated: bool = ..., warnings: _Optional[_Iterable[str]] = ..., repeats: _Optional[_Iterable[_Union[RepeatedWork, _Mapping]]] = ..., superseded_by: _Optional[str] = ...) -> None: ...
 
 class Effect(_message.Message):
     __slots__ = ("kind", "step", "count", "message")
@@ -2087,7 +2151,7 @@ class BacktestExample(_message.Message):
     def __init__(self, execution_id: _Optional[str] = ..., detail: _Optional[str] = ...) -> None: ...
 
 class LimitSettings(_message.Message):
-    __slots__ = ("task", "workflow", "key", "concurrency", "rate", "burst", "when_full", "overrides")
+    __slots__ = ("task", "workflow", "key", "concurrency", "rate", "burst", "when_full", "overrides", "key_per_run")
     class OverridesEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -2103,6 +2167,7 @@ class LimitSettings(_message.Message):
     BURST_FIELD_NUMBER: _ClassVar[int]
     WHEN_FULL_FIELD_NUMBER: _ClassVar[int]
     OVERRIDES_FIELD_NUMBER: _ClassVar[int]
+    KEY_PER_RUN_FIELD_NUMBER: _ClassVar[int]
     task: str
     workflow: str
     key: str
@@ -2111,7 +2176,8 @@ class LimitSettings(_message.Message):
     burst: int
     when_full: str
     overrides: _containers.MessageMap[str, LimitOverride]
-    def __init__(self, task: _Optional[str] = ..., workflow: _Optional[str] = ..., key: _Optional[str] = ..., concurrency: _Optional[int] = ..., rate: _Optional[str] = ..., burst: _Optional[int] = ..., when_full: _Optional[str] = ..., overrides: _Optional[_Mapping[str, LimitOverride]] = ...) -> None: ...
+    key_per_run: bool
+    def __init__(self, task: _Optional[str] = ..., workflow: _Optional[str] = ..., key: _Optional[str] = ..., concurrency: _Optional[int] = ..., rate: _Optional[str] = ..., burst: _Optional[int] = ..., when_full: _Optional[str] = ..., overrides: _Optional[_Mapping[str, LimitOverride]] = ..., key_per_run: bool = ...) -> None: ...
 
 class LimitOverride(_message.Message):
     __slots__ = ("concurrency", "rate", "burst")
