@@ -172,7 +172,11 @@ uiTest("a task that was cancelled in flight is named", async (tab) => {
   await client.send("POST", "workflows", document, "application/yaml");
   await client.start("post", "parcel", {});
   const contracts = [{ task_name: "send", contract_version: "1.0.0" }];
-  const { worker_session_id } = await client.post<{ worker_session_id: string }>("workers/register", { worker_id: "courier", runtime: "test", contracts });
+  const { worker_session_id } = await client.post<{ worker_session_id: string }>("workers/register", {
+    worker_id: "courier",
+    runtime: "test",
+    contracts,
+  });
   await client.post("workers/poll", { worker_session_id });
   await client.post("executions/parcel/cancel", {});
   await tab.open("executions/parcel");

@@ -13,7 +13,12 @@ export interface MigrationTarget {
 export function targetFields(target: MigrationTarget): MigrationTarget | undefined {
   const { version, at, drop_compensations, update_queued_tasks } = target;
   if (!version) return undefined;
-  return { version, at, drop_compensations: (at !== "next_run" && drop_compensations) || undefined, update_queued_tasks: (at === "now" && update_queued_tasks) || undefined };
+  return {
+    version,
+    at,
+    drop_compensations: (at !== "next_run" && drop_compensations) || undefined,
+    update_queued_tasks: (at === "now" && update_queued_tasks) || undefined,
+  };
 }
 
 /** The same as flags of a command. */
@@ -23,6 +28,6 @@ export function targetFlags(versionFlag: string, target: MigrationTarget): strin
     ...(version ? [versionFlag, version] : []),
     ...(at === "next_run" ? ["--at-next-run"] : []),
     ...(drop_compensations ? ["--drop-compensations"] : []),
-...(update_queued_tasks ? ["--update-queued-tasks"] : []),
+    ...(update_queued_tasks ? ["--update-queued-tasks"] : []),
   ];
 }

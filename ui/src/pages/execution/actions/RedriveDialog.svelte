@@ -63,8 +63,8 @@
     </p>
   {/if}
   {#if kind === "retry"}<p class="muted">
- A child continues from its failed step if it can. The preview warns of finished work that runs again.
-</p>{/if}
+      A child continues from its failed step if it can. The preview warns of finished work that runs again.
+    </p>{/if}
   {#if uncertain}<Banner tone="warning">
       The outcome of <code>{uncertain.key}</code> is unknown. An earlier attempt may have taken effect.
     </Banner>{/if}
