@@ -7,6 +7,7 @@ use orbit_actors::internal::EngineCore;
 use tokio::sync::watch;
 
 use crate::access::host_check::Names;
+use crate::api::hooks;
 pub use crate::api::service::Limits;
 use crate::api::service::{Node, Service};
 use crate::grpc::health::HealthPublisher;
@@ -30,5 +31,6 @@ pub fn routers(
         grpc_health,
         webhook_base_url: None,
     });
-    service.routers(Names::new(vec![name.to_owned()]), Arc::default())
+    let (http, grpc) = service.routers(Names::new(vec![name.to_owned()]), Arc::default());
+    (hooks::mount(http, &service), grpc)
 }

@@ -32,6 +32,7 @@ pub struct Request {
     method: Method,
     path: String,
     media_type: &'static str,
+    headers: Vec<(&'static str, String)>,
     body: Option<String>,
     input: Value,
 }
@@ -43,7 +44,7 @@ impl Request {
     pub fn get(name: &str, key: &str, path: &str) -> Self {
         let (path, media_type) = (path.to_owned(), "application/json");
         let (name, key) = (name.to_owned(), key.to_owned());
-        Self { name, key, method: Method::GET, path, media_type, body: None, input: Value::Null }
+        Self { name, key, method: Method::GET, path, media_type, headers: Vec::new(), body: None, input: Value::Null }
     }
 
     /// A POST request. Its JSON body is recorded as the input.
@@ -60,7 +61,18 @@ impl Request {
         Self { method: Method::PUT, ..Self::post(name, key, path, body) }
     }
 
-    pub(crate) fn delete(name: &str, key: &str, path: &str) -> Self {
+    /// Adds a header.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn header(mut self, name: &'static str, value: String) -> Self {
+        self.headers.push((name, value));
+        self
+    }
+
+    /// Like [`Request::get`], with the method DELETE.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn delete(name: &str, key: &str, path: &str) -> Self {
         Self { method: Method::DELETE, ..Self::get(name, key, path) }
     }
 
@@ -213,6 +225,7 @@ impl Client {
 async fn over_real_network(http: &reqwest::Client, node: &str, request: &Request) -> CallResult {
     let Request { method, path, media_type, body, .. } = request;
     let mut call = http.request(method.clone(), format!("http://{node}{path}"));
+    call = request.headers.iter().fold(call, |call, (name, value)| call.header(*name, value));
     if let Some(body) = body {
         call = call.header("content-type", *media_type).body(body.clone());
     }
@@ -245,6 +258,7 @@ async fn through(dial: &Dial, node: &str, request: &Request, answer_time_max: Du
     let mut carried = JoinSet::new();
     carried.spawn(connection);
     let call = hyper::Request::builder().method(method).uri(path).header("host", node);
+    let call = request.headers.iter().fold(call, |call, (name, value)| call.header(*name, value));
     let call = match body {
         Some(body) => call.header("content-type", *media_type).body(Full::new(Bytes::from(body.clone()))),
         None => call.body(Full::default()),

@@ -20,6 +20,7 @@
 //! - [`scenarios`]: plans that reproduce known failures;
 //! - [`run`](mod@run): runs one plan;
 //! - [`backup`]: backups during a run, and restores after it;
+//! - `bank`: a family of seeds that judges payments as the outside world sees them;
 //! - [`placement`]: observes replicas while they move;
 //! - [`scale`]: measures peer traffic and dispatch latency;
 //! - [`verdict`]: the result and coverage of a run.
@@ -30,6 +31,8 @@
 #![warn(missing_docs)]
 
 pub mod backup;
+#[doc(hidden)]
+pub mod bank;
 mod deprecated;
 pub mod environment;
 pub mod faults;

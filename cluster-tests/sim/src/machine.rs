@@ -159,7 +159,8 @@ impl Machine {
         match (self.plan.placement.origin, self.newer.load(Ordering::Relaxed)) {
             (Origin::Upgraded, _) if is_bootstrap => old,
             (Origin::OldFormat, false) => old,
-            (Origin::OldFormat, true) | (_, false) => knows,
+            (Origin::Format4, false) => SupportedFormats { version: "0.8.0".to_owned(), format: 4, ..knows },
+            (Origin::OldFormat | Origin::Format4, true) | (_, false) => knows,
             (_, true) => SupportedFormats { version: "99.0.0".to_owned(), format: knows.format + 1, ..knows },
         }
     }

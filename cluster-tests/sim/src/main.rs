@@ -13,9 +13,11 @@ use orbit_raft::failpoint::{NAMES, named};
 use orbit_sim::scale::report::{Figure, compare};
 use orbit_sim::scenarios::{ALL, at_scale};
 use orbit_sim::verdict::{Coverage, Outcome};
-use orbit_sim::{Plan, Verdict, process, run};
+use orbit_sim::{Plan, Verdict, bank, process, run};
 use serde_json::json;
 use tracing_subscriber::EnvFilter;
+
+mod bank_command;
 
 /// Uses jemalloc, because the system allocator would take a seventh of the run time.
 #[global_allocator]
@@ -49,7 +51,7 @@ enum Command {
     },
     /// Prints the plan of a seed or a scenario.
     Show {
-        /// The seed, the name of the scenario, or `scale-N` for the plan that `scale` runs on N nodes.
+        /// The seed, the name of the scenario, `bank-N` for a bank seed, or `scale-N` for the scale run on N nodes.
         name: String,
     },
     /// Runs many seeds.
@@ -84,6 +86,8 @@ enum Command {
         #[arg(long, requires = "name")]
         seeds: Option<u64>,
     },
+    /// Runs seeds that judge payments as a bank sees them.
+    Bank(bank_command::Arguments),
     /// Compares the peer traffic and dispatch latency of nine nodes and a larger cluster.
     Scale {
         /// The size of the larger cluster.
@@ -102,8 +106,8 @@ enum Command {
     },
     /// Shrinks the faults and load of a failing seed, and prints the smallest plan that still fails.
     Shrink {
-        /// The seed.
-        seed: u64,
+        /// The seed, or `bank-N` for a bank seed.
+        seed: String,
     },
 }
 
@@ -122,9 +126,10 @@ fn main() -> ExitCode {
         Command::Scenarios { name, failpoint, seeds } => {
             scenarios(name.as_deref(), failpoint.as_deref(), seeds).map(|verdicts| all_valid(&verdicts))
         }
+        Command::Bank(arguments) => bank_command::run(arguments),
         Command::Scale { nodes, figures } => scale(nodes.into(), figures.as_deref()),
         Command::Planted { seeds } => planted(seeds),
-        Command::Shrink { seed } => shrink(Plan::of(seed)).map(|()| true),
+        Command::Shrink { seed } => plan_named(&seed).and_then(shrink).map(|()| true),
     };
     match done {
         Ok(true) => ExitCode::SUCCESS,
@@ -139,7 +144,8 @@ fn main() -> ExitCode {
 fn plan_named(name: &str) -> Result<Plan, Failure> {
     let scenario = ALL.iter().find(|(known, _)| *known == name).map(|(_, plan)| plan());
     let nodes = name.strip_prefix("scale-").and_then(|nodes| nodes.parse().ok()).filter(|nodes| *nodes >= 9);
-    let plan = name.parse().ok().map(Plan::of).or(scenario).or(nodes.map(at_scale));
+    let bank = name.strip_prefix("bank-").and_then(|seed| seed.parse().ok()).map(bank::plan);
+    let plan = name.parse().ok().map(Plan::of).or(scenario).or(bank).or(nodes.map(at_scale));
     plan.ok_or_else(|| format!("{name} is neither a seed nor a scenario").into())
 }
 
@@ -285,11 +291,18 @@ fn all_valid(verdicts: &[Verdict]) -> bool {
 
 /// A scenario gets this many seeds to detect a failpoint, because any change to the nodes shifts the timing of a race.
 const FAILPOINT_SEEDS: u64 = 20;
+/// The bank has no scenarios, so its failpoints get more seeds.
+const BANK_FAILPOINT_SEEDS: u64 = 1_000;
 
-fn scenarios(name: Option<&str>, plant: Option<&str>, seeds: Option<u64>) -> Result<Vec<Verdict>, Failure> {
+fn check_failpoint(plant: Option<&str>) -> Result<(), Failure> {
     if let Some(plant) = plant.filter(|plant| cfg!(not(feature = "planted")) || bugs().all(|bug| bug != *plant)) {
         return Err(format!("this build has no failpoint named {plant}").into());
     }
+    Ok(())
+}
+
+fn scenarios(name: Option<&str>, plant: Option<&str>, seeds: Option<u64>) -> Result<Vec<Verdict>, Failure> {
+    check_failpoint(plant)?;
     let named: Vec<_> = ALL.iter().filter(|(known, _)| name.is_none_or(|name| name == *known)).collect();
     if named.is_empty() {
         return Err(format!("there is none of this name, only {}", ALL.map(|(name, _)| name).join(", ")).into());
@@ -343,6 +356,11 @@ fn bugs() -> impl Iterator<Item = &'static str> {
 fn find(bug: &str, seeds: u64) -> Result<Option<(String, Verdict)>, Failure> {
     let stories = Batch { plans: ALL.map(|(_, plan)| plan()).into(), plant: Some(bug), ..Batch::of(0, 0) };
     let found = |verdicts: Vec<Verdict>| verdicts.into_iter().find(|verdict| verdict.outcome == Outcome::Invalid);
+    if bank::FAILPOINTS.contains(&bug) {
+        let plans = (1..=BANK_FAILPOINT_SEEDS).map(bank::plan).collect();
+        let verdict = found(Batch { plans, ..stories }.run()?);
+        return Ok(verdict.map(|verdict| (format!("bank seed {}", verdict.seed), verdict)));
+    }
     if let Some(verdict) = found(stories.run()?) {
         let name = ALL.iter().find(|(_, plan)| plan().seed == verdict.seed).map_or("", |(name, _)| name);
         return Ok(Some((format!("`{name}`"), verdict)));
@@ -355,20 +373,23 @@ fn planted(seeds: u64) -> Result<bool, Failure> {
     if cfg!(not(feature = "planted")) {
         return Err("there is no bug in this build; make one with --features planted".into());
     }
-    let (mut needed, mut all) = (0, true);
+    let (mut needed, mut bank_seeds, mut all) = (0, Vec::new(), true);
     println!("| Failpoint | Detected by | First violation |\n|---|---|---|");
     for bug in bugs() {
         let Some((by, Verdict { seed, faults, .. })) = find(bug, seeds)? else {
-            println!("| `{bug}` | not in {seeds} seeds | |");
+            println!("| `{bug}` | not detected | |");
             all = false;
             continue;
         };
         if by.starts_with("seed") {
             needed = needed.max(seed);
+        } else if by.starts_with("bank") {
+            bank_seeds.push(seed);
         }
         println!("| `{bug}` | {by} | {} |", faults.first().map_or_else(String::new, |fault| brief(fault)));
     }
-    let plans = ALL.map(|(_, plan)| plan()).into_iter().chain((1..=needed).map(Plan::of)).collect();
+    let plans = ALL.map(|(_, plan)| plan()).into_iter().chain((1..=needed).map(Plan::of));
+    let plans = plans.chain(bank_seeds.into_iter().map(bank::plan)).collect();
     let clean = all_valid(&Batch { plans, ..Batch::of(0, 0) }.run()?);
     let is = if clean { "valid" } else { "NOT VALID" };
     let and_seeds = if needed == 0 { String::new() } else { format!(" and seeds up to {needed}") };
@@ -391,7 +412,9 @@ fn brief(fault: &str) -> String {
 
 /// The ways in which `shrink` reduces the load of a failing plan, so that its history has fewer operations to read.
 /// Each returns false if it cannot reduce the plan further.
-const LOAD_REDUCTIONS: [fn(&mut Plan) -> bool; 5] = [
+const LOAD_REDUCTIONS: [fn(&mut Plan) -> bool; 7] = [
+    |plan| plan.bank.as_mut().is_some_and(|bank| bank.shops.pop().is_some()),
+    |plan| plan.bank.as_mut().is_some_and(|bank| bank.shops.len() > 1 && bank.shops.drain(..1).count() > 0),
     |plan| plan.callers > 1 && lower(&mut plan.callers),
     |plan| plan.contestants > 0 && lower(&mut plan.contestants),
     |plan| plan.documents > 0 && lower(&mut plan.documents),

@@ -8,6 +8,7 @@ use rand::{Rng, SeedableRng};
 use serde::{Deserialize, Serialize};
 
 use crate::backup::BackupPlan;
+use crate::bank::BankPlan;
 use crate::faults::{Fault, ScheduledFault};
 use crate::placement::{Crash, MoveStep, Origin, PlacementPlan};
 use crate::scale::MeasurementPlan;
@@ -70,6 +71,9 @@ pub struct Plan {
     /// The measurement after healing, if there is one.
     #[serde(default)]
     pub measurement: Option<MeasurementPlan>,
+    /// The shops, if this is a bank run.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub bank: Option<BankPlan>,
     /// The fault schedule.
     pub faults: Vec<ScheduledFault>,
 }

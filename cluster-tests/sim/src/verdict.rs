@@ -63,6 +63,12 @@ pub struct Coverage {
     /// Moves of replicas and crashes during them, by case.
     #[serde(default)]
     pub moves: BTreeMap<String, u64>,
+    /// Payments of a bank run, by outcome.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub payments: BTreeMap<String, u64>,
+    /// Orders of a bank run, by each pair of features that met in them.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub pairs: BTreeMap<String, u64>,
 }
 
 impl Coverage {
@@ -116,6 +122,8 @@ impl std::ops::Add<&Self> for Coverage {
             limits: sum(self.limits, &more.limits),
             callbacks: sum(self.callbacks, &more.callbacks),
             moves: sum(self.moves, &more.moves),
+            payments: sum(self.payments, &more.payments),
+            pairs: sum(self.pairs, &more.pairs),
             left: self.left + more.left,
             raised: self.raised + more.raised,
             leaders_hit: self.leaders_hit + more.leaders_hit,

@@ -56,7 +56,8 @@ impl RetryingClient {
     }
 
     /// Makes one attempt. Returns `None` if the outcome is unknown or the error is retryable.
-    async fn try_once(&mut self, attempt: usize, request: &Request) -> Option<Response> {
+    #[doc(hidden)]
+    pub async fn try_once(&mut self, attempt: usize, request: &Request) -> Option<Response> {
         let mut at = self.shared.at.subscribe();
         // The wait cannot fail, because `Shared` owns the sender.
         let nodes = at.wait_for(|nodes| !nodes.is_empty()).await.ok()?.clone();

@@ -118,27 +118,42 @@ async fn sample(store: &MemoryStore, points_max: usize) -> turmoil::Result<Vec<S
 
 /// Restores one point and checks the node. Returns the number of messages in its outboxes.
 fn simulate(original: &Rc<Original>, selection: Selection, checks: Checks, dir: &Path) -> turmoil::Result<u64> {
+    let owned = Rc::clone(original);
+    let client = async move |engine, shared| judge(&owned, engine, &shared, checks).await;
+    on_restored_node(&original.plan, Arc::clone(&original.store), selection, original.elapsed, dir, client)
+}
+
+/// Restores one point on a new node, whose clock is ahead by `elapsed`. Runs `client` once the node is ready.
+pub(crate) fn on_restored_node<T: 'static>(
+    plan: &Plan,
+    store: Arc<MemoryStore>,
+    selection: Selection,
+    elapsed: Duration,
+    dir: &Path,
+    client: impl AsyncFnOnce(Engine<Simulated>, Arc<Shared>) -> turmoil::Result<T> + 'static,
+) -> turmoil::Result<T> {
     let clock = || turmoil::sim_elapsed().unwrap_or_default();
     let recorder = Recorder::timed(&dir.join("restored.jsonl"), clock)?;
-    let (shared, machine) = (Arc::new(Shared::new(recorder, Some(dial()))), Machine::for_restore(&original.plan));
-    machine.clock.set_ahead_ms(i64::try_from(original.elapsed.as_millis())?);
+    let (shared, machine) = (Arc::new(Shared::new(recorder, Some(dial()))), Machine::for_restore(plan));
+    machine.clock.set_ahead_ms(i64::try_from(elapsed.as_millis())?);
     shared.at.send_replace(vec![machine.addresses()]);
 
-    let mut sim = network(&original.plan);
-    let (store, node) = (Arc::clone(&original.store), Arc::clone(&machine));
+    let mut sim = network(plan);
+    let node = Arc::clone(&machine);
     sim.host(machine.name.clone(), move || restore_and_run(Arc::clone(&node), Arc::clone(&store), selection.clone()));
-    let result = Rc::new(RefCell::new(Ok(0)));
-    let (original, outcome, node) = (Rc::clone(original), Rc::clone(&result), Arc::clone(&machine));
+    let result = Rc::new(RefCell::new(None));
+    let (outcome, node) = (Rc::clone(&result), Arc::clone(&machine));
     sim.client(JUDGE, async move {
         let late = |_| Err(format!("I24: a restored node has not finished within {CHECKED_WITHIN:?}").into());
-        let checked = timeout(CHECKED_WITHIN, judge(&original, &node, &shared, checks)).await.unwrap_or_else(late);
-        *outcome.borrow_mut() = checked;
+        let work = async { client(ready_engine(&node).await?, shared).await };
+        let checked = timeout(CHECKED_WITHIN, work).await.unwrap_or_else(late);
+        *outcome.borrow_mut() = Some(checked);
         Ok(())
     });
     sim.run()?;
     sim.crash(machine.name.as_str());
     machine.ended();
-    result.replace(Ok(0))
+    result.take().ok_or("the client of a restored node has not run")?
 }
 
 async fn restore_and_run(machine: Arc<Machine>, store: Arc<MemoryStore>, selection: Selection) -> turmoil::Result {
@@ -175,7 +190,7 @@ fn check_watermarks(state: &MemoryDisk, selection: &Selection) -> turmoil::Resul
     Ok(())
 }
 
-async fn judge(original: &Original, machine: &Machine, shared: &Arc<Shared>, checks: Checks) -> turmoil::Result<u64> {
+async fn ready_engine(machine: &Machine) -> turmoil::Result<Engine<Simulated>> {
     let engine = loop {
         match machine.engine() {
             Some(engine) => break engine,
@@ -183,6 +198,15 @@ async fn judge(original: &Original, machine: &Machine, shared: &Arc<Shared>, che
         }
     };
     engine.ready().wait_for(|ready| *ready).await?;
+    Ok(engine)
+}
+
+async fn judge(
+    original: &Original,
+    engine: Engine<Simulated>,
+    shared: &Arc<Shared>,
+    checks: Checks,
+) -> turmoil::Result<u64> {
     let (events, in_transit) = (check_consistency(&engine).await?, engine.messages_under_way()?);
     let expected: usize = original.histories.values().map(|history| history.events.len()).sum();
     if checks.is_complete && events < expected as u64 {
@@ -196,7 +220,7 @@ async fn judge(original: &Original, machine: &Machine, shared: &Arc<Shared>, che
 }
 
 /// Runs `admin check`, and returns the number of events.
-async fn check_consistency(engine: &Engine<Simulated>) -> turmoil::Result<u64> {
+pub(crate) async fn check_consistency(engine: &Engine<Simulated>) -> turmoil::Result<u64> {
     let report = loop {
         match engine.check_cluster(None).await {
             Err(error) if error.code == Code::NoLeader => sleep(POLL_INTERVAL).await,

@@ -48,6 +48,8 @@ pub enum Origin {
     Upgraded,
     /// A cluster whose nodes support only the last format without placement, until they are upgraded.
     OldFormat,
+    /// A cluster whose nodes support only the format of 0.8.0, until they are upgraded.
+    Format4,
 }
 
 /// A step of a move. The node that first writes it to disk performs it.

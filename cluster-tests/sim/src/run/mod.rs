@@ -28,6 +28,7 @@ use crate::Plan;
 use crate::backup::messenger;
 use crate::backup::restore::{self, Original};
 use crate::backup::store::MemoryStore;
+use crate::bank::ledger::Bank;
 use crate::environment::{BEGAN_MS, dial};
 use crate::faults::{JUDGE, OPERATOR, WORKERS, World};
 use crate::machine::{Machine, lock};
@@ -36,6 +37,7 @@ use crate::placement::{NO_PLACEMENT, Origin, reader};
 use crate::scale::{Arrivals, Measurement};
 use crate::verdict::{Coverage, Verdict};
 
+mod bank;
 mod checks;
 mod operator;
 
@@ -72,6 +74,8 @@ struct Findings {
     coverage: Coverage,
     histories: BTreeMap<String, History>,
     measurement: Option<Measurement>,
+    /// The shops of a bank run whose cluster was lost.
+    market: Option<bank::Market>,
 }
 
 /// State shared by the run and its checker.
@@ -88,6 +92,7 @@ struct RunState {
     replicas: Mutex<Option<usize>>,
     observer: Arc<Mutex<Observer>>,
     arrivals: Arc<Mutex<Arrivals>>,
+    bank: Arc<Mutex<Bank>>,
     findings: Mutex<Findings>,
 }
 
@@ -114,25 +119,35 @@ pub fn run(plan: &Plan, dir: &Path) -> Result<Verdict, orbit_harness::Error> {
         store: Arc::clone(&store),
         phase: watch::Sender::new(Phase::Starting),
         operated: watch::Sender::new(false),
-        replicas: Mutex::new((plan.placement.origin == Origin::New).then_some(3)),
+        replicas: Mutex::new(matches!(plan.placement.origin, Origin::New | Origin::Format4).then_some(3)),
         observer: Arc::new(Mutex::new(Observer::new(machines.clone(), plan.shards))),
         arrivals: Arc::default(),
+        bank: Arc::default(),
         findings: Mutex::default(),
     });
     sim.client(WORKERS, work(Arc::clone(&state), plan.clone()));
-    sim.client(JUDGE, judge(Arc::clone(&state), plan.clone()));
+    match plan.bank {
+        Some(_) => sim.client(JUDGE, bank::judge(Arc::clone(&state), plan.clone())),
+        None => sim.client(JUDGE, judge(Arc::clone(&state), plan.clone())),
+    }
     let (orders, operator) = mpsc::unbounded_channel();
     sim.client(OPERATOR, operator::run(Arc::clone(&state), operator));
     let mut world = World::new(sim, machines, plan, orders, Arc::clone(&state.observer));
     let stopped = step_until_done(&mut world, plan, &state);
-    let findings = std::mem::take(&mut *lock(&state.findings));
+    let mut findings = std::mem::take(&mut *lock(&state.findings));
+    if let Some(market) = findings.market.take().filter(|_| findings.faults.is_empty()) {
+        match market.restore(&state, plan, dir) {
+            Ok(restored) => findings = restored,
+            Err(error) => findings.faults.push(error.to_string()),
+        }
+    }
     world.coverage.snapshots_installed = world.machines.iter().map(|machine| machine.disks().state.installs()).sum();
     let mut coverage = findings.coverage + &world.coverage;
     let observer = lock(&state.observer);
     coverage.moves.clone_from(&observer.cases);
     let watched = observer.faults().map(ToString::to_string);
     let mut faults: Vec<_> = findings.faults.into_iter().chain(stopped.err()).chain(watched).collect();
-    if faults.is_empty() {
+    if faults.is_empty() && plan.bank.is_none() {
         let (starts, elapsed) = (state.shared.ledger().starts.clone(), world.sim.elapsed());
         let original = Original { plan: plan.clone(), store, starts, histories: findings.histories, elapsed };
         faults.extend(restore::check(original, dir, &mut coverage).err());
@@ -234,7 +249,10 @@ async fn work(state: Arc<RunState>, plan: Plan) -> turmoil::Result {
         // Wait until the cluster is ready. Otherwise all workers would connect to the nodes that start first.
         let _ = state.phase.subscribe().wait_for(|phase| *phase >= Phase::Ready).await;
     }
-    let _workers = workers(&state.shared, plan.workers, &state.arrivals);
+    let _workers = match plan.bank {
+        Some(_) => crate::bank::worker::start(&state.shared, &state.bank, &plan),
+        None => workers(&state.shared, plan.workers, &state.arrivals),
+    };
     // The wait cannot fail, because `RunState` owns the sender.
     let _ = state.phase.subscribe().wait_for(|phase| *phase == Phase::Over).await;
     Ok(())
@@ -332,14 +350,15 @@ async fn judge(state: Arc<RunState>, plan: Plan) -> turmoil::Result {
     if lock(&state.replicas).is_none() {
         lock(&state.observer).cover(NO_PLACEMENT);
     }
-    let mut hash = Xxh3::new();
-    for history in histories.values() {
-        history.events.iter().for_each(|event| hash.update(event.0.to_string().as_bytes()));
-    }
-    let coverage = state.coverage(&histories);
-    let digest = format!("{:032x}", hash.digest128());
-    *lock(&state.findings) = Findings { faults, digest, coverage, histories, measurement };
+    let (coverage, digest) = (state.coverage(&histories), digest(histories.values()));
+    *lock(&state.findings) = Findings { faults, digest, coverage, histories, measurement, market: None };
     Ok(())
+}
+
+fn digest<'a>(histories: impl Iterator<Item = &'a History>) -> String {
+    let mut hash = Xxh3::new();
+    histories.flat_map(|history| &history.events).for_each(|event| hash.update(event.0.to_string().as_bytes()));
+    format!("{:032x}", hash.digest128())
 }
 
 impl RunState {

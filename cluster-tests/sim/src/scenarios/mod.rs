@@ -15,7 +15,7 @@ pub use moves::at_scale;
 type Scenario = fn() -> Plan;
 
 /// All scenarios by name.
-pub const ALL: [(&str, Scenario); 39] = [
+pub const ALL: [(&str, Scenario); 40] = [
     ("ack-before-disk", ack_before_disk),
     ("sync-good-after-bad", sync_good_after_bad),
     ("lost-disk-votes", lost_disk_votes),
@@ -33,6 +33,7 @@ pub const ALL: [(&str, Scenario); 39] = [
     ("half-of-the-nodes-back", half_of_the_nodes_back),
     ("format-raised-too-early", format_raised_too_early),
     ("format-raised-after-upgrade", format_raised_after_upgrade),
+    ("upgrade-from-format-4", upgrade_from_format_4),
     ("commit-after-its-deadline", commit_after_its_deadline),
     ("message-overtakes-a-cut", message_overtakes_a_cut),
     ("response-overtakes-a-cut", response_overtakes_a_cut),
@@ -82,6 +83,7 @@ fn plan(seed: u64, faults: impl IntoIterator<Item = (u64, u64, Fault)>) -> Plan 
         small_sizes: false,
         placement: PlacementPlan::default(),
         measurement: None,
+        bank: None,
         faults,
     }
 }
@@ -93,6 +95,24 @@ fn without_placement() -> PlacementPlan {
 
 fn full_power_cut() -> Fault {
     Fault::Power { nodes: (0..3).collect() }
+}
+
+/// A cluster of 0.8.0 is upgraded node by node under load. Open work must survive the format upgrade, and a power cut
+/// after it.
+fn upgrade_from_format_4() -> Plan {
+    let upgrades = (0..3).map(|node| (1_000 + 1_500 * node as u64, 1_000, Fault::Upgrade { node }));
+    let then = [(6_000, 0, Fault::Settle), (6_000, 0, Fault::Raise { node: 0 }), (11_000, 500, full_power_cut())];
+    Plan {
+        callers: 1,
+        contestants: 0,
+        documents: 3,
+        schedules: true,
+        migrations: true,
+        limits: true,
+        callbacks: true,
+        placement: PlacementPlan { origin: Origin::Format4, ..PlacementPlan::default() },
+        ..plan(60, upgrades.chain(then))
+    }
 }
 
 /// A member acknowledged writes before syncing them, so they were lost when all members lost power (etcd #14370). This
