@@ -52,9 +52,16 @@ impl EngineCore {
         let (id, target) = (&redrive.execution_id, migrate.map(|migrate| migrate.definition.hash.clone()));
         let mut report = self.router()?.redrive_report(redrive, record, target, may_read).await;
         if let Some(next) = &record.successor {
-            let RerunChain { owner, others, .. } = self.rerun_chain(id, record, id).await?;
+            let RerunChain { owner, mut others, .. } = self.rerun_chain(id, record, id).await?;
             let later = (owner != *id).then_some(Successor { execution_id: owner, owns_compensation: true, ..*next });
-            superseded(id, later.as_ref().unwrap_or(next), false).map_or(Ok(()), Err)?;
+            if let Some(refusal) = superseded(id, later.as_ref().unwrap_or(next), false) {
+                // An execution that is still running has handed no work to the owner.
+                if self.show(id, None).await?.summary.finished_at_ms.is_some() {
+                    return Err(refusal);
+                }
+                others.retain(|other| other != id);
+                others.extend(later.map(|owner| owner.execution_id));
+            }
             self.router()?.report_others(&mut report, &others, None, may_read).await;
             let next = &next.execution_id;
             report.warnings.insert(0, format!("{id} is superseded by {next}, whose work runs again"));
@@ -65,7 +72,7 @@ impl EngineCore {
     /// Keeps a later batch from redriving the rerun of a redriven execution as well.
     async fn supersede_last_rerun(&self, id: &str, record: &RunRecord) -> Result<()> {
         let chain = self.rerun_chain(id, record, id).await?;
-        if chain.last == id || chain.next.is_some() {
+        if chain.last == id || chain.owner != id || chain.next.is_some() {
             return Ok(());
         }
         let link = Successor { execution_id: id.to_owned(), is_redriven: true, ..Successor::default() };

@@ -25,7 +25,9 @@ impl ExecutionActorState {
 
     /// Refuses a redrive if a rerun may undo this execution's work, or if nobody would see a warning.
     pub(super) fn check_successor(&self, skips_superseded: bool) -> Result<()> {
-        let Some(next) = self.loaded.as_ref().and_then(|loaded| loaded.notes.successor.as_ref()) else { return Ok(()) };
+        // An execution that is still running has handed no work to its successor.
+        let loaded = self.loaded.as_ref().filter(|loaded| skips_superseded || loaded.run.state().is_over());
+        let Some(next) = loaded.and_then(|loaded| loaded.notes.successor.as_ref()) else { return Ok(()) };
         crate::failure::superseded(&self.id, next, skips_superseded).map_or(Ok(()), Err)
     }
 }

@@ -145,3 +145,21 @@ fn rerun_and_redrive_warn_of_what_handlers_have_done_and_left() {
         assert_says(&warnings, "1 of the event handlers of o did not finish");
     }
 }
+
+#[test]
+fn running_rerun_is_reported_and_can_be_redriven_beside_an_owner() {
+    let steps = CHARGE_AND_MAIL.replace("charge, task: t", "charge, task: t, compensate: {task: t}");
+    let shop = Shop::new(&[&document("order", &format!("on_failure: suspend\n{steps}"))]);
+    shop.start("order", "o");
+    shop.succeed("charge");
+    shop.succeed("mail");
+    shop.run("rerun o --from charge --id first");
+    shop.fail("charge");
+    assert_says(shop.run("rerun o --from mail --id owner"), "it is still running");
+    shop.succeed("mail");
+    assert_says(shop.run("redrive first"), "is superseded by owner");
+    shop.succeed("charge");
+    shop.succeed("mail");
+    shop.ends("first", "COMPLETED");
+    shop.verify();
+}

@@ -55,6 +55,7 @@ pub(crate) struct Repeats {
     notes: Vec<String>,
     /// True if a child had earlier runs, whose work is not listed.
     has_earlier_runs: bool,
+    is_running: bool,
     units: Vec<String>,
     units_omitted: u64,
     children: Vec<AffectedChild>,
@@ -70,6 +71,7 @@ impl Repeats {
             run.state().units.iter().filter(|(_, unit)| unit.idempotency_key.is_some() && unit.work.is_none());
         Self {
             workflow: run.definition().name.clone(),
+            is_running: !run.state().is_over(),
             units: repeated.iter().take(LISTED_MAX).map(ToString::to_string).collect(),
             units_omitted: repeated.len().saturating_sub(LISTED_MAX) as u64,
             children,
@@ -259,6 +261,9 @@ impl Router {
                 report.add_unknown(id, "it could not be checked");
                 continue;
             };
+            if found.is_running {
+                report.add_unknown(id, "it is still running");
+            }
             except.iter_mut().for_each(|keys| keys.append(&mut found.inherited));
             let RecoveryReport { warnings, repeats } = self.report_repeats(id, found, may_read).await;
             report.warnings.extend(warnings);
