@@ -98,3 +98,19 @@ fn reused_id_ignores_the_answer_for_its_predecessor() {
     assert_eq!(new.ends("o", "COMPLETED")["output"], "new");
     new.verify();
 }
+
+#[test]
+fn fix_of_a_queued_charge_keeps_the_key_that_the_old_cluster_used() {
+    let wrong = document("order", "steps: [{id: charge, task: t, input: {amount: 900}}]");
+    let (old, target) = backed_up(&[&wrong, &fixed(&wrong, "900", "9")]);
+    old.start("order", "o");
+    let backup = back_up(&old);
+    let first = old.succeed("charge");
+
+    let shop = restore(old, &target, &backup);
+    shop.run("migrate o --to 2.0.0 --update-queued-tasks");
+    shop.post("cluster/resume", json!({}));
+    let second = shop.succeed("charge");
+    assert_eq!((&second["input"]["amount"], &second["idempotency_key"]), (&json!(9), &first["idempotency_key"]));
+    shop.verify();
+}

@@ -114,7 +114,7 @@
     <TargetFields {workflow} current={filter?.version} bind:target={migration} />
     {#if migration.version}
       <Banner>
-        A step whose input changes gets a new idempotency key. An execution that cannot move is not redriven.
+        A step whose input changes can get a new idempotency key. An execution that cannot move is not redriven.
       </Banner>
     {/if}
   {:else if action === "signal"}

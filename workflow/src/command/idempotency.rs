@@ -1,11 +1,14 @@
 //! Derives the idempotency key of a new unit (L11). Work that is requested again after a restore must get its old key,
 //! so a key depends on what caused the work, and not on when that arrived.
 
-use crate::key;
-use crate::state::{Execution, Table};
+use std::collections::BTreeSet;
+
+use crate::key::{self, Key};
+use crate::state::{Execution, Table, Work};
 use crate::working::Event;
 
-/// The version of the rules for new runs. In version 2, the keys of an event handler derive from its signal.
+/// The version of the rules for new runs. In version 2, the keys of an event handler derive from its signal,
+/// and a task keeps its key until it is dispatched.
 pub const NEWEST_RULES: u32 = 2;
 
 const EVENT_HANDLER: &str = "on:event:";
@@ -18,10 +21,24 @@ pub(super) struct KeySource {
     pub seed: Option<u64>,
     /// A hash of the signal of each running event handler. Empty under rules 1.
     pub handlers: Table<String>,
+    pub dispatched: DispatchedUnits,
+}
+
+/// The units that were ever dispatched. It reads all dispatches on first use, and is valid until the next dispatch.
+#[derive(Debug, Default)]
+pub(crate) struct DispatchedUnits(Option<BTreeSet<Key>>);
+
+impl DispatchedUnits {
+    /// The idempotency key of a task that no worker has received.
+    pub(crate) fn unused_key<'a>(&mut self, step: &Key, state: &'a Execution) -> Option<&'a String> {
+        let unit = state.unit(step).filter(|unit| matches!(unit.work, Some(Work::Task(_))))?;
+        let all = self.0.get_or_insert_with(|| state.hand_overs.iter().map(|(_, it)| it.unit.clone()).collect());
+        unit.idempotency_key.as_ref().filter(|_| !all.contains(step))
+    }
 }
 
 impl KeySource {
-    /// Sets the key of a unit that `event` schedules first. Call it for every event, before the event is applied.
+    /// Sets the key of a unit that `event` schedules. Call it for every event, before the event is applied.
     pub(super) fn complete(&mut self, event: &mut Event, id: &str, state: &Execution) {
         match event {
             Event::WorkflowCreated(created) => self.rules = created.rules,
@@ -39,6 +56,16 @@ impl KeySource {
             {
                 scheduled.idempotency_key = self.key_of(&scheduled.step, id, state);
             }
+            // A task that was never dispatched keeps its key with a new input. After a restore, the old cluster may
+            // have used that key.
+            Event::StepScheduled(scheduled)
+                if self.rules >= 2 && scheduled.attempt > 1 && scheduled.input.is_some() =>
+            {
+                if let Some(key) = self.dispatched.unused_key(&scheduled.step, state) {
+                    scheduled.idempotency_key.clone_from(key);
+                }
+            }
+            Event::StepDispatched(_) => self.dispatched = DispatchedUnits::default(),
             _ => {}
         }
     }

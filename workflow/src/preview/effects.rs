@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::command::idempotency::DispatchedUnits;
 use crate::decide::{Action, Role};
 use crate::key::{self, COMPENSATE};
 use crate::state::Status;
@@ -24,6 +25,7 @@ pub struct Effect {
 pub(super) struct Effects {
     list: Vec<Effect>,
     positions: BTreeMap<String, usize>,
+    dispatched: DispatchedUnits,
 }
 
 impl Effects {
@@ -68,8 +70,11 @@ impl Effects {
         let is_loop = matches!(facts.role(path), Role::For | Role::Repeat) && facts.unit(key).is_some_and(|u| u.opened);
         let waits = facts.unit(key).is_some_and(|unit| matches!(unit.status, Status::Waiting | Status::Open));
         let (kind, message) = match event {
-            Event::StepScheduled(StepScheduled { attempt: 2.., input: Some(_), .. }) => {
-                ("revise", format!("retries {name} with a new input and a new idempotency key"))
+            Event::StepScheduled(StepScheduled { step, attempt: 2.., input: Some(_), .. }) => {
+                match self.dispatched.unused_key(step, facts.state) {
+                    Some(_) => ("revise", format!("runs {name} with a new input")),
+                    None => ("revise", format!("retries {name} with a new input and a new idempotency key")),
+                }
             }
             Event::StepScheduled(StepScheduled { attempt: 2.., .. }) => ("run", format!("retries {name}")),
             Event::StepScheduled(_) if !is_compensation => {

@@ -193,9 +193,12 @@ impl<'a> Replayer<'a> {
 fn as_emitted(mut decided: Event, rules: u32, state: &RunState, recorded: &Recorded) -> Event {
     if let (Event::StepScheduled(decided), Event::StepScheduled(recorded)) = (&mut decided, &recorded.event) {
         let has_seed = state.head.parent.is_some() || state.head.schedule_id.is_some();
-        if (has_seed || is_keyed_by_signal(rules, &decided.step))
-            && state.unit(&decided.step).is_none_or(|unit| unit.idempotency_key.is_none())
-        {
+        let is_taken = match state.unit(&decided.step).and_then(|unit| unit.idempotency_key.as_ref()) {
+            None => has_seed || is_keyed_by_signal(rules, &decided.step),
+            // A task that was never dispatched keeps its key with a new input.
+            Some(earlier) => rules >= 2 && *earlier == recorded.idempotency_key,
+        };
+        if is_taken {
             decided.idempotency_key.clone_from(&recorded.idempotency_key);
         }
         if decided.child != recorded.child {
