@@ -52,7 +52,9 @@ impl EngineCore {
         let (id, target) = (&redrive.execution_id, migrate.map(|migrate| migrate.definition.hash.clone()));
         let mut report = self.router()?.redrive_report(redrive, record, target, may_read).await;
         if let Some(next) = &record.successor {
-            let RerunChain { owner, mut others, .. } = self.rerun_chain(id, record, id).await?;
+            let chain = self.rerun_chain(id, record, id).await?;
+            self.report_redriven(&chain, &mut report).await?;
+            let RerunChain { owner, mut others, .. } = chain;
             let later = (owner != *id).then_some(Successor { execution_id: owner, owns_compensation: true, ..*next });
             if let Some(refusal) = superseded(id, later.as_ref().unwrap_or(next), false) {
                 // An execution that is still running has handed no work to the owner.
@@ -72,10 +74,12 @@ impl EngineCore {
     /// Keeps a later batch from redriving the rerun of a redriven execution as well.
     async fn supersede_last_rerun(&self, id: &str, record: &RunRecord) -> Result<()> {
         let chain = self.rerun_chain(id, record, id).await?;
-        if chain.last == id || chain.owner != id || chain.next.is_some() {
+        // The link names the earliest redriven execution, from which all others can be reached.
+        let is_later = |next: &Successor| next.is_redriven && chain.others.contains(&next.execution_id);
+        if chain.last == id || chain.owner != id || !chain.next.as_ref().is_none_or(is_later) {
             return Ok(());
         }
         let link = Successor { execution_id: id.to_owned(), is_redriven: true, ..Successor::default() };
-        self.set_successor(&chain.last, None, Some(link), None).await
+        self.set_successor(&chain.last, chain.next.as_ref(), Some(link), None).await
     }
 }

@@ -24,8 +24,25 @@ impl EngineCore {
         except.extend(kept.into_iter().cloned());
         let mut report = router.report_repeats(&chain.owner, found, may_read).await;
         router.report_others(&mut report, &chain.others, Some(except), may_read).await;
+        self.report_redriven(chain, &mut report).await?;
         report.warnings.extend(of_ancestors);
         Ok(report)
+    }
+
+    /// Adds the executions before the start of `chain`, from the earliest one that was redriven after its rerun.
+    pub(super) async fn report_redriven(&self, chain: &RerunChain, report: &mut RecoveryReport) -> Result<()> {
+        let is_new = |id: &&String| **id != chain.owner && !chain.others.contains(id);
+        let redriven = chain.next.as_ref().filter(|next| next.is_redriven).map(|next| &next.execution_id);
+        let Some(first) = redriven.filter(is_new) else { return Ok(()) };
+        report.add_unknown(first, "it was redriven after its rerun");
+        let record = match self.shard(first)?.run_record(first, None).await {
+            Err(error) if error.code == Code::NotFound => return Ok(()),
+            record => record?,
+        };
+        for id in self.rerun_chain(first, &record, first).await?.others.iter().filter(is_new) {
+            report.add_unknown(id, "it may have been redriven too");
+        }
+        Ok(())
     }
 
     /// The work of a child that has succeeded belongs to its ancestors. Refuses a rerun that could undo such work, or

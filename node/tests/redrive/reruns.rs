@@ -163,3 +163,24 @@ fn running_rerun_is_reported_and_can_be_redriven_beside_an_owner() {
     shop.ends("first", "COMPLETED");
     shop.verify();
 }
+
+#[test]
+fn last_rerun_names_all_earlier_executions_that_were_redriven() {
+    let shop = Shop::new(&[&document("order", "steps: [{id: charge, task: t}]")]);
+    shop.start("order", "o");
+    shop.fail("charge");
+    for id in ["first", "second"] {
+        shop.run(&format!("rerun o --from charge --id {id}"));
+        shop.fail("charge");
+    }
+    shop.run("redrive first");
+    shop.fail("charge");
+    shop.run("redrive o");
+    shop.succeed("charge");
+    let redrive = shop.post("executions/second/preview", json!({"action": "redrive"}));
+    let rerun = shop.post("executions/second/rerun", json!({"from_step": "charge", "dry_run": true}));
+    for report in [redrive, rerun] {
+        let named: Vec<_> = report["repeats"].as_array().unwrap().iter().map(|it| &it["execution_id"]).collect();
+        assert_eq!(named, ["o", "first"]);
+    }
+}

@@ -212,7 +212,7 @@ impl RecoveryReport {
         });
     }
 
-    fn add_unknown(&mut self, id: &str, reason: &str) {
+    pub(crate) fn add_unknown(&mut self, id: &str, reason: &str) {
         self.warnings.push(format!("finished work of {id} may run again with new idempotency keys: {reason}"));
         self.repeats.push(pb::RepeatedWork { execution_id: id.to_owned(), ..Default::default() });
     }
