@@ -14,6 +14,16 @@ use crate::http::transcode;
 use crate::operation::Spec;
 use crate::schema::{comment, is_required};
 
+/// Fields that were added to released responses. They are not required, because an older node omits them.
+const ADDED_FIELDS: [(&str, &[&str]); 6] = [
+    ("BackfillScheduleResponse", &["warnings"]),
+    ("Batch", &["warnings", "warned"]),
+    ("Explanation", &["uncertain_effects", "uncertain_effects_omitted"]),
+    ("ListProblemsResponse", &["other_stalls"]),
+    ("PreviewCommandResponse", &["warnings", "repeats"]),
+    ("RerunExecutionResponse", &["warnings", "repeats"]),
+];
+
 /// The direction of a message. Requests and responses need separate schemas, because an unset field may be null in a
 /// request but is absent in a response.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -116,10 +126,12 @@ impl Schemas {
         for field in &fields {
             let mut property = self.field(field, side)?;
             property["description"] = comment(field).into();
+            let is_added =
+                ADDED_FIELDS.iter().any(|(of, added)| *of == message.name() && added.contains(&field.name()));
             match side {
                 Side::Request if is_required(field) => required.push(field.name()),
                 Side::Request if property.get("type").is_some() => property["type"] = json!([property["type"], "null"]),
-                Side::Response if !transcode::is_optional(field) => required.push(field.name()),
+                Side::Response if !is_added && !transcode::is_optional(field) => required.push(field.name()),
                 _ => {}
             }
             schema["properties"][field.name()] = property;
