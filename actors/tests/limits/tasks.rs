@@ -1,6 +1,6 @@
 //! Task limits.
 
-use orbit_actors::api::{Redrive, StartExecution};
+use orbit_actors::api::{SendSignal, StartExecution};
 use orbit_wire::api::{GetLimitRequest, LimitOverride, LimitSettings, SetLimitRequest};
 
 use super::{Setup, task_limit};
@@ -84,12 +84,15 @@ async fn new_limit_counts_running_tasks_and_a_change_revokes_unused_permits() {
 #[tokio::test]
 async fn a_task_that_is_scheduled_and_paused_in_one_commit_leaves_no_waiter() {
     let test = Setup::new().await;
-    test.start("job", "a", "{}").await;
-    test.fail(&test.take("a").await, false).await;
+    let steps = "[{id: wait, await: {signal: go}}, {id: work, task: work, after: [wait]}]";
+    let head = "name: later, version: 1.0.0, signals: {go: {}}, tasks: {work: {version: 1.0.0}}";
+    support::deploy(&test.node, &format!("{{{head}, steps: {steps}}}")).await;
+    test.start("later", "a", "{}").await;
     test.set("none", task_limit(0)).await;
-    let redrive = Redrive { execution_id: "a".into(), steps: None, action: None, output: None };
+    let signal = SendSignal { execution_id: "a".into(), signal: "go".into(), ..SendSignal::default() };
     // On one thread, both requests are queued before the execution decides.
-    tokio::try_join!(biased; test.node.redrive(redrive), test.node.pause("a")).unwrap();
+    tokio::try_join!(biased; test.node.signal(signal), test.node.pause("a")).unwrap();
+    assert_eq!(test.node.show("a", None).await.unwrap().units["work"].status, "SCHEDULED");
     test.close().await;
 }
 
