@@ -75,12 +75,18 @@ fn enum_values_have_the_numbers_of_the_proto_file() {
     assert_eq!(ours, theirs);
 }
 
+/// The JSON and the stored form of the events and fields that the released types lack. Never edit a released line.
+const NEWER: &[(&str, &str)] = &[
+    (r#""type":"WorkflowResumed","waited_ms":7"#, "010801f201020807"),
+    (r#""type":"WorkflowRedriven","steps":[],"action":"retry","parent_attempt":2"#, "010801fa010410012002"),
+];
+
 #[test]
-fn newer_fields_have_their_golden_bytes() {
-    for (fields, bytes) in [
-        (r#""type":"WorkflowResumed","waited_ms":7"#, "010801f201020807"),
-        (r#""type":"WorkflowRedriven","steps":[],"action":"retry","parent_attempt":2"#, "010801fa010410012002"),
-    ] {
+fn newer_events_and_fields_have_their_golden_forms() {
+    for (_, name, _) in TABLE.iter().filter(|(_, name, _)| !workflow::event::Event::TYPES.contains(name)) {
+        assert!(NEWER.iter().any(|(fields, _)| fields.contains(name)), "{name} has no line in NEWER");
+    }
+    for &(fields, bytes) in NEWER {
         let json = format!(r#"{{"seq":1,"timestamp_ms":1,{fields}}}"#);
         let stored = super::encode_event(&workflow::internal::working::Recorded::from_json(&json).unwrap());
         assert_eq!(hex::encode(&stored), bytes);
