@@ -27,7 +27,7 @@ export interface components {
         };
         BackfillScheduleResponse: {
             occurrences: number;
-            warnings: string[];
+            warnings?: string[];
         };
         BacktestExample: {
             detail?: string;
@@ -144,8 +144,8 @@ export interface components {
             stopped: boolean;
             total: number;
             version?: string;
-            warned: number;
-            warnings: string[];
+            warned?: number;
+            warnings?: string[];
         };
         BatchStarted: {
             at_least?: boolean;
@@ -404,8 +404,8 @@ export interface components {
             summary: components["schemas"]["ExecutionSummary"];
             superseded_by?: string;
             trace_id?: string;
-            uncertain_effects: string[];
-            uncertain_effects_omitted: number;
+            uncertain_effects?: string[];
+            uncertain_effects_omitted?: number;
             units: components["schemas"]["UnitSummary"][];
             units_omitted: number;
         };
@@ -608,7 +608,7 @@ export interface components {
         ListProblemsResponse: {
             as_of_ms: number;
             groups: components["schemas"]["ProblemGroup"][];
-            other_stalls: components["schemas"]["StalledWork"][];
+            other_stalls?: components["schemas"]["StalledWork"][];
             unreachable_nodes: number[];
         };
         ListQueuesResponse: {
@@ -708,12 +708,12 @@ export interface components {
             event_count: number;
             events: components["schemas"]["Json"][];
             execution_id: string;
-            repeats: components["schemas"]["RepeatedWork"][];
+            repeats?: components["schemas"]["RepeatedWork"][];
             run: number;
             status: string;
             superseded_by?: string;
             truncated: boolean;
-            warnings: string[];
+            warnings?: string[];
         };
         PreviewScheduleRequest: {
             after_ms?: number | null;
@@ -845,9 +845,9 @@ export interface components {
             execution_id: string;
             kept_steps: string[];
             repeated_steps: string[];
-            repeats: components["schemas"]["RepeatedWork"][];
+            repeats?: components["schemas"]["RepeatedWork"][];
             version: string;
-            warnings: string[];
+            warnings?: string[];
         };
         Restore: {
             backup_id?: string;
