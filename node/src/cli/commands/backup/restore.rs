@@ -55,7 +55,8 @@ impl RemoteCommand for Restore {
         };
         self.remote.show(&response, output, |output, point: RestorePoint| {
             output.line(format_args!("Restored the cluster to {}. It is paused.", time::milliseconds(point.time_ms)));
-            output.note("once `orbit cluster` shows all nodes, run `orbit admin check`, then `orbit cluster resume`");
+            output.note("once `orbit cluster` shows all nodes, run `orbit admin check`");
+            output.note("repeat the fixes and requests since the restore point, then run `orbit cluster resume`");
         })
     }
 }

@@ -112,6 +112,9 @@ fn print(output: &mut Output, report: Report) {
     if !report.was_paused {
         return output.line("The cluster is not paused.");
     }
+    if report.timeouts_extended_by_ms.is_none() {
+        output.note("overdue timers include deadlines and the timeouts of waits; --extend-timeouts postpones those");
+    }
     let (timers, timeouts) = match report.timeouts_extended_by_ms {
         Some(_) => ("fire at once, except timeouts of waits and deadlines", "get the time that they had left"),
         None => ("fire at once", "fail their work; compensations may run"),
