@@ -120,7 +120,7 @@ class Schedule:
 
     async def backfill(self, since: datetime, until: datetime) -> int:
         """Queues the past occurrences at or after `since` and before `until`, and returns their number."""
-        period = {"from": since.astimezone(UTC).isoformat(), "to": until.astimezone(UTC).isoformat()}
+        period: dict[str, Any] = {"from": since.astimezone(UTC).isoformat(), "to": until.astimezone(UTC).isoformat()}
         method, request = "OrbitService/BackfillSchedule", pb.BackfillScheduleRequest(schedule_id=self.id, **period)
         return (await self._call(method, request, pb.BackfillScheduleResponse, idempotent=False)).occurrences
 
