@@ -1,4 +1,5 @@
 - name: given up by cancel
+  harmless: [hooks.deliver]  # A notification may stay.
   mocks: {hooks.prepare: {output: {id: h1}}, hooks.deliver: {error: {code: HTTP_503}}}
   cancel: 24h
   expect: {status: cancelled, includes: [StepSuspended deliver, StepCancelled deliver, "StepSucceeded compensate:prepare", WorkflowCancelled], calls: {hooks.forget: 1}}

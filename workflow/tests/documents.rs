@@ -37,6 +37,8 @@ fn compiled(name: &str, source: &str) -> Vec<Compiled> {
 fn normal_forms_match_the_golden_files() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden/normal_form");
     for (name, source) in sources() {
+        // If an example has changed since its release, the released text is in `sources/`.
+        let source = fs::read_to_string(folder.join(format!("../sources/{name}.yaml"))).unwrap_or(source);
         let documents = compiled(&name, &source);
         let forms: Vec<Json> = documents
             .iter()

@@ -312,7 +312,7 @@ fn examples_and_docs_have_no_warnings() {
         for document in sources.into_iter().filter_map(|source| compile_documents(source, Format::Yaml).ok()).flatten()
         {
             documents += 1;
-            // The examples of language rules leave steps without a compensation on purpose.
+            // The examples of language rules name their harmless tasks in their test files.
             let shows_rules = path.starts_with(root.join("examples/language"));
             let notes = document.notes.iter().filter(|it| !(shows_rules && it.message.contains("no `compensate`")));
             let advice = document.compiled.warnings.iter().chain(notes);

@@ -22,13 +22,9 @@ fn every_example_is_clean() {
         let all = explored(&source, &cases, &depth(1));
         let found = errors(&all);
         documents += 1;
-        // The examples of language rules misbehave on purpose. Their counterexamples must only be reproducible.
-        if !stem.contains("examples/language/") {
-            assert_eq!(found, "", "{stem}: {}", report(&all));
-            let first =
-                explored(&source, &cases, &ExploreOptions { only: Some(all.cases[0].name.clone()), ..depth(2) });
-            assert_eq!(errors(&first), "", "{stem}: {}", report(&first));
-        }
+        assert_eq!(found, "", "{stem}: {}", report(&all));
+        let first = explored(&source, &cases, &ExploreOptions { only: Some(all.cases[0].name.clone()), ..depth(2) });
+        assert_eq!(errors(&first), "", "{stem}: {}", report(&first));
     }
     assert!(documents > 100, "{documents}");
 }
