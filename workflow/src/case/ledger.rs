@@ -1,5 +1,5 @@
-//! What the tasks of a case did to the outside world. A step's status does not tell: a task that was cancelled or has
-//! timed out may have done its work. A unit has one idempotency key, so it takes effect at most once.
+//! The effects of a case's tasks on the outside world. A step's status does not show them: a cancelled or timed-out
+//! task may have done its work. A unit has one idempotency key, so it takes effect at most once.
 
 use std::collections::HashSet;
 

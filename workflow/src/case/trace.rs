@@ -1,4 +1,4 @@
-//! What a simulation did that its histories do not show: the mock of each dispatch, and what could have come first.
+//! Details of a simulation that its histories omit: the mock of each dispatch, and the competing arrivals.
 
 use std::rc::Rc;
 

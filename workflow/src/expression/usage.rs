@@ -1,4 +1,4 @@
-//! How an expression uses one of its variables, for checks of names that only the caller knows.
+//! The uses of a variable in an expression, for checks of names that only the caller knows.
 
 use super::Expression;
 use super::node::Node;

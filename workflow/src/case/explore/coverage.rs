@@ -1,4 +1,4 @@
-//! What the runs reached, where they hung, and what they left out.
+//! Coverage of an exploration: reached steps, endless waits and omissions.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
