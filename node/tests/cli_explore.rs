@@ -74,6 +74,17 @@ fn json_and_junit_report_findings_and_invalid_files() {
 }
 
 #[test]
+fn junit_has_only_characters_that_xml_allows() {
+    let folder = folder();
+    fs::write(folder.path().join("o.test.yaml"), r#"- {name: "a\uffffb", expect: {status: completed}}"#).unwrap();
+    for command in ["explore", "test"] {
+        cli(&folder, &format!("{command} o.yaml --junit {command}.xml"));
+        let xml = fs::read_to_string(folder.path().join(format!("{command}.xml"))).unwrap();
+        assert!(xml.contains("a\u{fffd}b") && !xml.contains('\u{ffff}'), "{xml}");
+    }
+}
+
+#[test]
 fn wrong_arguments_are_usage_errors() {
     let folder = folder();
     for arguments in

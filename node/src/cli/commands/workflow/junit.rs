@@ -1,6 +1,5 @@
 //! Results of cases as JUnit XML, for tools that show test results.
 
-use std::fs::File;
 use std::io;
 use std::path::Path;
 
@@ -38,5 +37,11 @@ pub(crate) fn write(file: &Path, suites: &[Suite]) -> io::Result<()> {
         }
         report.add_test_suite(xml);
     }
-    report.serialize(File::create(file)?).map_err(io::Error::other)
+    save(file, &report)
+}
+
+pub(super) fn save(file: &Path, report: &Report) -> io::Result<()> {
+    // XML forbids these two characters, and quick-junit removes only control characters.
+    let xml = report.to_string().map_err(io::Error::other)?.replace(['\u{fffe}', '\u{ffff}'], "\u{fffd}");
+    std::fs::write(file, xml)
 }

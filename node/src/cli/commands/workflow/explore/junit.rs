@@ -1,6 +1,5 @@
 //! Explorations as JUnit XML: a suite per document, and a test per explored case.
 
-use std::fs::File;
 use std::io;
 use std::path::Path;
 
@@ -8,6 +7,7 @@ use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 use workflow::internal::{Exploration, ExploredCase};
 
 use super::Document;
+use crate::cli::commands::workflow::junit::save;
 
 pub(super) fn write(file: &Path, documents: &[Document]) -> io::Result<()> {
     let mut report = Report::new("orbit explore");
@@ -26,7 +26,7 @@ pub(super) fn write(file: &Path, documents: &[Document]) -> io::Result<()> {
         }
         report.add_test_suite(suite);
     }
-    report.serialize(File::create(file)?).map_err(io::Error::other)
+    save(file, &report)
 }
 
 fn status(exploration: &Exploration, case: &ExploredCase) -> TestCaseStatus {
