@@ -1,6 +1,8 @@
 //! The checks that need no invariant, one per file.
 
 mod abandoned_effect;
+mod compensations;
+mod conditions;
 mod expression_error;
 mod partial_rollback;
 mod repeated_effect;
@@ -13,6 +15,7 @@ use serde::Deserialize;
 use super::ancestry::{Place, step_name};
 use super::ledger::{Effect, Undo};
 use super::world::World;
+use crate::state::RunStatus;
 use restart::Restarts;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Deserialize)]
@@ -56,13 +59,22 @@ impl<'w> Violation<'w> {
         let message = format!("`{label}` {verb} effect and {state}, {consequence}");
         let has_own = world.step_at(effect.place).is_some_and(|step| step.compensate.is_some());
         let caller = world.callers(effect.place).nth(1).filter(|_| has_own);
-        let help = if is_error {
+        let help = if !is_error {
+            "To wait for an operator instead, give the compensation `on_failure: suspend`.".to_owned()
+        } else if effect.compensation.is_some() {
+            help(effect, &format!("Retry only `{step}`, which keeps its key, and give it `on_failure: suspend`."))
+        } else if has_own && world.runs[effect.place.0.0].run.state().head.status == RunStatus::Continued {
+            help(effect, &format!("A run that has continued is never compensated. Move `{step}` into a parent."))
+        } else {
             let owner = caller.map_or_else(|| step.clone(), |(_, key)| step_name(key));
             help(effect, &format!("Give `{owner}` a `compensate`."))
-        } else {
-            "To wait for an operator instead, give the compensation `on_failure: suspend`.".to_owned()
         };
         Self { check, is_error, place: effect.place, code: None, message, help }
+    }
+
+    /// A note about an effect that may be intended.
+    fn note(check: Check, world: &World<'_>, effect: &Effect<'w>, consequence: &str, repair: &str) -> Self {
+        Self { is_error: false, help: help(effect, repair), ..Self::of(check, world, effect, consequence) }
     }
 }
 
@@ -75,15 +87,22 @@ fn help(effect: &Effect<'_>, repair: &str) -> String {
 
 /// Runs all checks. Each reports a step at most once per level.
 pub(super) fn check<'w>(world: &'w World<'_>, effects: &[Effect<'w>]) -> Vec<Violation<'w>> {
-    let standing: Vec<_> = effects.iter().filter(|effect| !effect.is_exempt && effect.undo != Undo::Done).collect();
-    let restarts = if standing.len() > 1 { Restarts::of(world) } else { Restarts::default() };
+    let kept = effects.iter().filter(|effect| !effect.is_harmless && effect.undo != Undo::Done);
+    let (standing, undoing): (Vec<_>, Vec<_>) = kept.partition(|effect| effect.compensation.is_none());
+    let may_repeat = standing.len() > 1 || undoing.iter().any(|effect| !effect.scopes.is_empty());
+    let restarts = if may_repeat { Restarts::of(world) } else { Restarts::default() };
     let mut found = expression_error::check(world);
     found.extend(partial_rollback::check(world, &standing));
-    found.extend(repeated_effect::check(world, &standing, &restarts));
-    let reported: HashSet<_> = found.iter().map(|violation| violation.place).collect();
-    found.extend(
-        abandoned_effect::check(world, &standing, &restarts).into_iter().filter(|it| !reported.contains(&it.place)),
-    );
+    for group in compensations::by_workflow(&undoing).iter().chain([&standing]) {
+        found.extend(repeated_effect::check(world, group, &restarts));
+        let reported: HashSet<_> = found.iter().map(|violation| violation.place).collect();
+        let abandoned = abandoned_effect::check(world, group, &restarts);
+        found.extend(abandoned.into_iter().filter(|it| !reported.contains(&it.place)));
+    }
+    found.extend(compensations::undone_twice(world, &undoing));
+    if found.is_empty() {
+        found.extend(partial_rollback::kept_after_failure(world, &standing));
+    }
     let mut seen = HashSet::new();
     found.retain(|Violation { check, is_error, place: (at, key), .. }| {
         seen.insert((*check, *is_error, &world.runs[at.0].run.definition().name, step_name(key)))

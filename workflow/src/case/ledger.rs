@@ -16,14 +16,17 @@ pub(super) const HTTP_TASK: &str = "orbit.http.request";
 /// A task unit that took effect, or may have.
 pub(super) struct Effect<'w> {
     pub(super) place: Place<'w>,
+    /// The compensation that this task is, or is part of.
+    pub(super) compensation: Option<Place<'w>>,
+    /// The unit and its enclosing scopes. They end below `compensation`.
     pub(super) scopes: Vec<Place<'w>>,
     pub(super) task: &'w str,
     pub(super) unit: &'w Unit,
     pub(super) undo: Undo,
     /// A worker or an operator has reported its success.
     is_confirmed: bool,
-    /// The task is harmless or is part of a compensation, so the built-in checks ignore it.
-    pub(super) is_exempt: bool,
+    /// The built-in checks ignore a harmless effect.
+    pub(super) is_harmless: bool,
 }
 
 /// The state of the compensation that is responsible for an effect.
@@ -38,6 +41,11 @@ pub(super) enum Undo {
 impl Effect<'_> {
     pub(super) fn is_unknown(&self) -> bool {
         !self.is_confirmed
+    }
+
+    /// The task and its input.
+    pub(super) fn request(&self) -> (&str, Option<&str>) {
+        (self.task, self.unit.input.as_ref().map(Payload::as_str))
     }
 
     /// The effect as an invariant sees it.
@@ -70,13 +78,15 @@ pub(super) fn effects<'w>(case: &Case, world: &'w World<'_>) -> Vec<Effect<'w>> 
         if !is_possible || !listed.insert(place) {
             continue;
         }
-        let scopes = world.scopes(place);
-        let compensates = world.callers(place).any(|(_, key)| key::is_undo(key));
+        let mut scopes = world.scopes(place);
         let mut names = scopes.iter().map(|(_, path)| key::last_segment(path).id).chain([task]);
-        let is_exempt =
-            compensates || is_safe_request(task, unit) || names.any(|it| case.harmless_in_file.contains(it));
-        let undo = if compensates { Undo::NotDue } else { undo(world, &scopes) };
-        effects.push(Effect { place, scopes, task, unit, undo, is_confirmed, is_exempt });
+        let is_harmless = is_safe_request(task, unit) || names.any(|it| case.harmless_in_file.contains(it));
+        let compensation = world.callers(place).find(|(_, key)| key::is_undo(key));
+        if let Some(level) = compensation.and_then(|(at, _)| scopes.iter().position(|scope| scope.0 == at)) {
+            scopes.truncate(level);
+        }
+        let undo = undo(world, &scopes);
+        effects.push(Effect { place, compensation, scopes, task, unit, undo, is_confirmed, is_harmless });
     }
     effects
 }

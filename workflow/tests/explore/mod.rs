@@ -4,6 +4,7 @@ mod case_fields;
 mod checks;
 mod examples;
 mod limits;
+mod repetitions;
 mod restarts;
 mod search;
 mod text;

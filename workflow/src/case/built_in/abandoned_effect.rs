@@ -1,12 +1,12 @@
 //! The workflow went on as if a task with an unknown outcome had not happened. That is an error if other work took its
 //! place: a fallback, the next try of a loop or a later run, or the winner of a race.
 
+use super::conditions::{needs_success, reads};
 use super::{Check, Restarts, Violation, is_left_behind};
 use crate::case::ancestry::step_name;
 use crate::case::ledger::{Effect, Undo};
 use crate::case::world::World;
 use crate::decide::Role;
-use crate::definition::{Definition, Kind};
 use crate::event::CloseReason;
 use crate::expression::Expression;
 use crate::key;
@@ -54,19 +54,6 @@ fn is_fallback(world: &World<'_>, effect: &Effect<'_>, other: &Effect<'_>) -> bo
         let nearby = other.scopes.iter().filter(|(run, scope)| *run == at && key::is_under(scope, key::parent(path)));
         let mut conditions = nearby.filter_map(|scope| world.step_at(*scope)?.when.as_ref());
         key::step_of(path) == path && conditions.any(|when| !needs_success(when) && reads(definition, when, id))
-    })
-}
-
-/// True for a condition such as `steps.a.status == 'succeeded' || …`, which a failure cannot make true.
-fn needs_success(when: &Expression) -> bool {
-    when.references().statuses.keys().eq(["succeeded"])
-        && !["!", "?", "null", "error"].iter().any(|part| when.text().contains(part))
-}
-
-/// True if `expression` reads the step `id`, directly or through one `compute` step.
-fn reads(definition: &Definition, expression: &Expression, id: &str) -> bool {
-    expression.references().steps.keys().filter_map(|name| definition.step_named(name)).any(|step| {
-        step.id == id || matches!(&step.kind, Kind::Compute(inner) if inner.references().steps.contains_key(id))
     })
 }
 

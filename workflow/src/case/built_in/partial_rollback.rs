@@ -23,17 +23,43 @@ pub(super) fn check<'w>(world: &'w World<'_>, standing: &[&Effect<'w>]) -> Vec<V
             }
             None => return None,
         };
-        let mut violation = Violation::of(Check::PartialRollback, world, effect, &consequence);
-        if let Some(step) = step_outside_rollback(world, effect) {
-            let repair = format!(
-                "An event handler that has finished is never compensated. Receive the signal with `await` in the main \
-                 steps, move `{step}` there, and give it a `compensate`."
-            );
-            violation.help = help(effect, &repair);
-        }
-        Some(violation)
+        Some(violation(world, effect, &consequence))
     })
     .collect()
+}
+
+/// A note about one effect that outlasts the failure of its execution. Only the author knows whether it may. If its
+/// step declares a compensation, a cancel counts too.
+pub(super) fn kept_after_failure<'w>(world: &'w World<'_>, standing: &[&Effect<'w>]) -> Option<Violation<'w>> {
+    let kept = standing.iter().filter(|it| !it.is_unknown() && it.undo == Undo::NotDue).filter_map(|effect| {
+        let top = world.top_run(effect.place.0);
+        let last = world.newest(world.runs[top.0].run.execution_id())?;
+        let has_own = world.step_at(effect.place).is_some_and(|step| step.compensate.is_some());
+        let consequence = match world.runs[last.0].run.state().head.status {
+            RunStatus::Failed | RunStatus::TimedOut => "although its execution failed",
+            RunStatus::Cancelled if has_own => "although its execution was cancelled",
+            _ => return None,
+        };
+        (effect.scopes.contains(&(top, key::ROOT)) && is_left_behind(world, effect)).then_some((
+            has_own,
+            effect,
+            consequence,
+        ))
+    });
+    let (_, effect, consequence) = kept.min_by_key(|(has_own, ..)| !has_own)?;
+    Some(Violation { is_error: false, ..violation(world, effect, consequence) })
+}
+
+fn violation<'w>(world: &World<'_>, effect: &Effect<'w>, consequence: &str) -> Violation<'w> {
+    let mut violation = Violation::of(Check::PartialRollback, world, effect, consequence);
+    if let Some(step) = step_outside_rollback(world, effect) {
+        let repair = format!(
+            "An event handler that has finished is never compensated. Receive the signal with `await` in the main \
+             steps, move `{step}` there, and give it a `compensate`."
+        );
+        violation.help = help(effect, &repair);
+    }
+    violation
 }
 
 /// The step of an event handler that caused the effect, if the workflow of that handler was rolled back.
