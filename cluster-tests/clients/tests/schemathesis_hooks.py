@@ -37,6 +37,7 @@ def before_call(context, case, **kwargs):
                 fields.update({name: value for name, value in existing.items() if name in fields})
     # A valid long poll would block for up to five minutes.
     waits = {"wait": (case.query, "timeout_ms"), "query": (case.query, "wait_ms"), "poll": (case.body, "wait_ms")}
+    waits["start"] = waits["poll"]
     fields, name = waits.get(operation, (None, None))
     if isinstance(fields, dict) and (fields.get(name) is None or str(fields[name]).isdigit()):
         fields[name] = 1

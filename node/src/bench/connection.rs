@@ -126,7 +126,14 @@ impl Caller {
         self.0.set_limit(request).await.map(drop).map_err(Error::call("setting a limit"))
     }
 
-    pub(super) async fn start(&mut self, workflow: &str, id: &str, input: Bytes) -> Result<(), StartError> {
+    /// Returns the final status, if the call `waits` and the node supports that.
+    pub(super) async fn start(
+        &mut self,
+        workflow: &str,
+        id: &str,
+        input: Bytes,
+        waits: bool,
+    ) -> Result<Option<String>, StartError> {
         let request = StartExecutionRequest {
             workflow: workflow.to_owned(),
             input,
@@ -135,12 +142,16 @@ impl Caller {
                 let hash = BuildHasherDefault::<DefaultHasher>::default().hash_one(id);
                 format!("tenant-{}", hash % u64::from(count.get()))
             }),
+            wait_ms: u64::try_from(WAIT.as_millis()).ok().filter(|_| waits),
             ..StartExecutionRequest::default()
         };
-        self.0.start_execution(request).await.map(drop).map_err(|status| match code(&status) {
-            "OVERLOADED" | "NO_LEADER" | "OUTCOME_UNKNOWN" => StartError::Busy,
-            _ => StartError::Refused(Box::new(status)),
-        })
+        let state = self.0.start_execution(request).await.map(|response| response.into_inner().state);
+        state.map(|state| Some(state?.summary?.status).filter(|status| status != "RUNNING")).map_err(
+            |status| match code(&status) {
+                "OVERLOADED" | "NO_LEADER" | "OUTCOME_UNKNOWN" => StartError::Busy,
+                _ => StartError::Refused(Box::new(status)),
+            },
+        )
     }
 
     /// Waits for an execution to finish, and returns its status.

@@ -176,15 +176,16 @@ async fn run_caller(
         let number = tally.next.fetch_add(1, Ordering::Relaxed);
         let Some(began) = tally.stopped.run_until_cancelled(pace.wait(number)).await else { return };
         let id = receipts.id(number, tally.measuring.load(Ordering::Relaxed));
-        match start(&mut caller, workflow, &id, &payload(input_bytes, &id), tally).await {
-            Ok(()) => {}
+        let end = match start(&mut caller, workflow, &id, &payload(input_bytes, &id), true, tally).await {
+            Ok(Some(status)) => Ok(status),
+            Ok(None) => caller.end(&id).await,
             Err(status) => {
                 tally.failed(format!("{id} was not started: {status}"));
                 sleep(RETRY_DELAY).await;
                 continue;
             }
-        }
-        match caller.end(&id).await {
+        };
+        match end {
             Ok(status) if status == "COMPLETED" => tally.completed(began.elapsed()),
             Ok(status) => tally.failed(format!("an execution ended as {status}, for example {id}")),
             Err(status) => tally.failed(format!("waiting for {id} failed: {status}")),
@@ -198,11 +199,12 @@ pub(super) async fn start(
     workflow: &str,
     id: &str,
     input: &Bytes,
+    waits: bool,
     tally: &Tally,
-) -> Result<(), Box<tonic::Status>> {
+) -> Result<Option<String>, Box<tonic::Status>> {
     loop {
-        match caller.start(workflow, id, input.clone()).await {
-            Ok(()) => return Ok(()),
+        match caller.start(workflow, id, input.clone(), waits).await {
+            Ok(status) => return Ok(status),
             Err(StartError::Busy) => tally.was_busy(),
             Err(StartError::Refused(status)) => return Err(status),
         }
@@ -227,7 +229,7 @@ pub(super) async fn start_all(
             loop {
                 let next = left.lock().unwrap_or_else(PoisonError::into_inner).next();
                 let Some((id, input)) = next else { return };
-                if let Err(status) = start(&mut caller, &workflow, &id, &input, &tally).await {
+                if let Err(status) = start(&mut caller, &workflow, &id, &input, false, &tally).await {
                     tally.failed(format!("{id} was not started: {status}"));
                 }
             }

@@ -71,8 +71,8 @@ async fn start_sleeps(mut caller: Caller, workflow: &str, stop: &CancellationTok
     let (prefix, mut ids) = (throughput::prefix(), Vec::new());
     loop {
         let id = format!("{prefix}-{}", ids.len());
-        match start(&mut caller, workflow, &id, &"{}".into(), tally).await {
-            Ok(()) => ids.push(id),
+        match start(&mut caller, workflow, &id, &"{}".into(), false, tally).await {
+            Ok(_) => ids.push(id),
             Err(status) => tally.failed(format!("{id} was not started: {status}")),
         }
         if stop.run_until_cancelled(sleep(SLEEP_INTERVAL)).await.is_none() {

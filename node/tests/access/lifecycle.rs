@@ -159,3 +159,19 @@ fn request_has_no_effect_if_its_credential_is_revoked_before_the_body_arrives() 
     eventually("the outcome", || audit(&node).into_iter().find(|record| record["action"] == "pause"));
     assert_eq!(get(&node, "admin", "/v1/executions/e").json()["status"], "RUNNING");
 }
+
+#[test]
+fn start_with_a_wait_needs_the_right_to_read_for_as_long_as_it_waits() {
+    let starter = entry("client", "starter", "workflows = ['shop-*'];actions = ['start']");
+    let node = secured(&[starter.clone(), client("shop", "")].concat());
+    let body = json!({"workflow": "shop-a", "execution_id": "e", "wait_ms": 300_000});
+    let exists = || get(&node, "admin", "/v1/executions/e").status == 200;
+    assert_eq!(call(&node, "starter", "POST /v1/executions", body.clone()).status, 403);
+    assert!(!exists());
+
+    let (waiting, address) = (request("shop", "POST /v1/executions", body), node.http);
+    let waiting = std::thread::spawn(move || waiting.send(address));
+    eventually("the start", || exists().then_some(()));
+    node.write("callers.toml", &starter);
+    assert_eq!(waiting.join().unwrap().json(), json!({"execution_id": "e", "run": 1, "created": true}));
+}

@@ -100,3 +100,22 @@ async fn version_and_delay_take_effect_over_grpc() {
         assert!(text.contains("1.0.0") && text.starts_with("name: job") == source, "{text}");
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn start_with_a_wait_returns_the_state_at_its_end() {
+    let nap = document("nap", "steps: [{id: nap, sleep: 200ms}]\nresult: awake");
+    let shop = Shop::new(&[&nap, &document("stuck", WAITS)]);
+    let start = |workflow, wait_ms: Option<u64>| {
+        shop.post("executions", json!({"workflow": workflow, "execution_id": workflow, "wait_ms": wait_ms}))
+    };
+    for created in [true, false] {
+        let started = start("nap", Some(60_000));
+        assert_eq!(pick(&started, "created state"), json!([created, shop.state("nap")]));
+        assert_eq!(pick(&started["state"], "status output"), json!(["COMPLETED", "awake"]));
+    }
+    assert_eq!(start("nap", None).get("state"), None);
+    assert_eq!(start("stuck", Some(1))["state"]["status"], "RUNNING");
+    let request = pb::StartExecutionRequest { workflow: "nap".into(), wait_ms: Some(60_000), ..Default::default() };
+    let started = grpc(&shop.node).await.start_execution(request).await.unwrap().into_inner();
+    assert_eq!(started.state.unwrap().summary.unwrap().status, "COMPLETED");
+}

@@ -3,7 +3,7 @@
 use axum::http::StatusCode;
 use axum::response::Response;
 use orbit_actors::api::{ExecutionState, StartExecution, Started, Summary};
-use orbit_actors::internal::{ExecutionQuery, ExplainedPage, GroupBy, StartTime};
+use orbit_actors::internal::{ExecutionQuery, ExplainedPage, GroupBy, RecoveryReport, StartTime};
 use orbit_wire::api as pb;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -13,6 +13,7 @@ use crate::access::audit::Change;
 use crate::api::filter::{self, Filter};
 use crate::api::registry::Body::Required;
 use crate::api::registry::Content::Json;
+use crate::api::state::FullState;
 use crate::api::validate::{self, Bounds};
 use crate::api::{Registry, Service, state};
 use crate::auth::Right;
@@ -136,18 +137,32 @@ pub(super) fn register(registry: &mut Registry<Service>) {
 }
 
 pub(crate) async fn start(service: &Service, request: StartExecution) -> Result<Started> {
-    start_at(service, request, None).await
+    start_at(service, request, None, false).await
 }
 
-async fn start_at(service: &Service, request: StartExecution, time: Option<StartTime>) -> Result<Started> {
+async fn start_at(service: &Service, request: StartExecution, time: Option<StartTime>, waits: bool) -> Result<Started> {
     let (workflow, requested_id) = (Some(request.workflow.clone()), request.execution_id.clone());
-    let started = match check_start(service, &request).map(|()| time) {
+    let allowed = if waits { service.access().require(Right::Read) } else { Ok(()) };
+    let started = match allowed.and_then(|()| check_start(service, &request)).map(|()| time) {
         Ok(None) => service.engine().start(request).await.map_err(Error::from),
         Ok(Some(time)) => service.engine().start_delayed(request, time).await.map_err(Error::from),
         Err(error) => Err(error),
     };
     let execution_id = started.as_ref().map_or(requested_id, |started| Some(started.execution_id.clone()));
     service.access().audit(&Change { execution_id, workflow, ..Change::of(&START) }, started)
+}
+
+/// The state after the wait of a start. A failed wait yields `None`: an error would suggest that the start had failed.
+async fn state_after(service: &Service, started: &Started, wait_ms: Option<u64>) -> Option<FullState> {
+    let (wait_ms, access) = (wait_ms?, service.access());
+    let state = Box::pin(async {
+        let state = wait(service, &started.execution_id, Some(wait_ms)).await?;
+        FullState::new(service, state, RecoveryReport::default()).await
+    });
+    tokio::select! {
+        state = access.while_connected(state) => state.ok(),
+        _ = access.revoked() => None,
+    }
 }
 
 pub(super) fn check_start(service: &Service, request: &StartExecution) -> Result<()> {
@@ -180,6 +195,14 @@ async fn start_http(service: Service, call: Call) -> Result<Response> {
         priority: Option<Number>,
         start_at_ms: Option<Number>,
         start_after_ms: Option<Number>,
+        wait_ms: Option<Number>,
+    }
+    #[derive(Serialize)]
+    struct Reply {
+        #[serde(flatten)]
+        started: Started,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        state: Option<FullState>,
     }
     let Empty {} = call.query()?;
     let body: Body = call.json().await?;
@@ -193,12 +216,13 @@ async fn start_http(service: Service, call: Call) -> Result<Response> {
         traceparent: service.access().traceparent.clone(),
     };
     let time = start_time(body.start_at_ms.map(|ms| ms.0), body.start_after_ms.map(|ms| ms.0))?;
-    let started = start_at(&service, request, time).await?;
-    response::json(if started.created { StatusCode::CREATED } else { StatusCode::OK }, &started)
+    let started = start_at(&service, request, time, body.wait_ms.is_some()).await?;
+    let state = state_after(&service, &started, body.wait_ms.map(|ms| ms.0)).await;
+    response::json(if started.created { StatusCode::CREATED } else { StatusCode::OK }, &Reply { started, state })
 }
 
 async fn start_grpc(service: Service, request: pb::StartExecutionRequest) -> Result<pb::StartExecutionResponse> {
-    let time = start_time(request.start_at_ms, request.start_after_ms)?;
+    let (time, wait_ms) = (start_time(request.start_at_ms, request.start_after_ms)?, request.wait_ms);
     let request = StartExecution {
         workflow: request.workflow,
         version: request.version,
@@ -208,8 +232,10 @@ async fn start_grpc(service: Service, request: pb::StartExecutionRequest) -> Res
         priority: request.priority.map(capped_priority),
         traceparent: service.access().traceparent.clone(),
     };
-    let Started { execution_id, run, created } = start_at(&service, request, time).await?;
-    Ok(pb::StartExecutionResponse { execution_id, run, created })
+    let started = start_at(&service, request, time, wait_ms.is_some()).await?;
+    let state = state_after(&service, &started, wait_ms).await.map(state::full_message).transpose()?;
+    let Started { execution_id, run, created } = started;
+    Ok(pb::StartExecutionResponse { execution_id, run, created, state })
 }
 
 pub(crate) async fn list(service: &Service, mut query: ExecutionQuery, limit: Option<u64>) -> Result<ExplainedPage> {
