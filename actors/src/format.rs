@@ -115,6 +115,8 @@ pub(crate) const RECEIVER_WATERMARKS: u32 = 5;
 pub(crate) const UNCERTAIN_RUNS: u32 = 5;
 /// The first format that marks the executions that may be retrying.
 pub(crate) const PROBLEM_INDEX: u32 = 5;
+/// The starts of schedules stay in the outbox for a moment after their delivery. An older checker would report them.
+pub(crate) const LINGERING_STARTS: u32 = 5;
 /// The first format with fair limits and drained workers, in which a task without a worker returns its permits.
 pub(crate) const FAIR_DISPATCH: u32 = 5;
 /// The first format whose batches may filter by the problem `stalled`.

@@ -7,6 +7,7 @@ use orbit_actors::engine::{Connection, Settings, UpgradeMode};
 use orbit_actors::format::knows;
 use orbit_actors::internal::{ExecutionQuery, ProblemFilter};
 use orbit_raft::SupportedFormats;
+use orbit_wire::api::CreateScheduleRequest;
 use tokio::time::sleep;
 
 use crate::support::counting::count;
@@ -80,6 +81,11 @@ async fn run_three(node: &Node, stream: &mut Connection, id: &str) {
     assert_eq!(tokio::join!(node.wait(id, MINUTE), serve).0.unwrap().summary.status, "COMPLETED");
 }
 
+/// The length of all shards' logs.
+fn entries(node: &Node) -> u64 {
+    node.replicas().into_iter().filter(|(group, _)| *group > 0).filter_map(|(_, replica)| replica.last_index).sum()
+}
+
 fn member(cluster: &Cluster, led_shards: usize) -> &Node {
     cluster.nodes.values().map(|member| &member.engine).find(|node| leads(node) == led_shards).unwrap()
 }
@@ -103,10 +109,9 @@ async fn start_through_a_follower_commits_its_first_dispatch() {
     deploy(follower, WORKFLOWS).await;
     let mut stream = connect(follower).await;
     run_three(follower, &mut stream, "first").await;
-    let entries = || leader.replicas().into_iter().find(|(group, _)| *group == 1).unwrap().1.last_index.unwrap();
-    let before = entries();
+    let before = entries(leader);
     run_three(follower, &mut stream, "counted").await;
-    assert!(entries() - before == 4 || !is_paused(), "{} entries", entries() - before);
+    assert!(entries(leader) - before == 4 || !is_paused(), "{} entries", entries(leader) - before);
 
     // A worker on the leader needs no calls between nodes, so it gets all tasks.
     let mut local = leader.connect(worker("local", &["work"])).await.unwrap();
@@ -260,5 +265,29 @@ async fn retention_does_not_pause_while_runs_are_overdue() {
     eventually("the first removal", async || (stored().await < 1_000).then_some(())).await;
     sleep(Duration::from_millis(1_200)).await;
     assert_eq!(stored().await, 0);
+    cluster.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn schedules_that_are_due_together_share_entries() {
+    let cluster = Cluster::start(1, settings(4)).await;
+    let node = cluster.node(1);
+    deploy(node, WORKFLOWS).await;
+    // Begin just after an occurrence, so that no schedule fires before the last one exists.
+    let create = async |number: u32| {
+        let (schedule_id, workflow, interval) = (format!("s{number}"), "sleeper".into(), Some("1m".into()));
+        let request = CreateScheduleRequest { schedule_id, workflow, interval, ..Default::default() };
+        node.create_schedule(request, &|_| true).await.unwrap();
+    };
+    let started = async || node.count(ListExecutions::default()).await.unwrap().0;
+    create(0).await;
+    while started().await == 0 {
+        sleep(MINUTE / 10).await;
+    }
+    futures::future::join_all((1..=400).map(create)).await;
+    let before = entries(node);
+    sleep(MINUTE + MINUTE / 10).await;
+    assert_eq!(started().await, 401);
+    assert!(entries(node) - before <= 0 || !is_paused(), "{} entries", entries(node) - before);
     cluster.end().await;
 }

@@ -111,7 +111,8 @@ impl OutboxSender {
         let (OutboxBatch { to, keys, messages, .. }, context) = (batch, &self.source.context);
         let epoch = context.group.read(backup::epoch).map_err(|error| error.to_string())?;
         let batch = MessageBatch { source: context.shard, epoch, messages, parent_trace: None };
-        let deletes_later = batch.messages.iter().all(|(_, message)| is_deleted_later(message));
+        let deletes_later =
+            batch.messages.iter().all(|(_, message)| is_deleted_later(message, context.formats.current()));
         let share = self.router.budgets.background.acquire(batch.cost()).await;
         let sent = tokio::time::timeout(SEND_TIMEOUT, self.router.shard(&to).send_messages(&to, batch)).await;
         let sent = sent.unwrap_or_else(|_| Err(outcome_unknown(&to)));

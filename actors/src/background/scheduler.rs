@@ -13,7 +13,7 @@ use crate::shard::Shard;
 use crate::storage::schedule::{self, StoredSchedule};
 
 /// Maximum schedules, and approximate maximum bytes of their messages, per log entry.
-const CHUNK_SIZE: usize = 8;
+const CHUNK_SIZE: usize = 64;
 const CHUNK_BYTES: usize = 512 << 10;
 /// The index is read from its start this often, which retries unreadable schedules and notices a clock jump.
 const RESCAN_INTERVAL: Duration = Duration::from_secs(30);

@@ -107,7 +107,7 @@ impl MessageCheck {
             }
             let own = self.separate.get(&receiver_watermarks::key(&message.to, self.source));
             let is_delivered = own.or(self.watermarks.get(&slot)).is_some_and(|mark| number <= *mark);
-            if is_delivered && (own.is_some() || is_deleted_later(&message)) {
+            if is_delivered && (own.is_some() || is_deleted_later(&message, crate::format::NEWEST)) {
                 self.lingering.extend((self.lingering.len() < LINGERING_MAX).then(|| key.to_vec()));
             } else if is_delivered {
                 let first = batch.take().filter(|(of, ..)| *of == slot);

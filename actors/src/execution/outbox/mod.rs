@@ -17,7 +17,7 @@ use orbit_wire::engine::{Message, StartChild};
 
 use crate::id::ShardId;
 use crate::storage::table::MessageNumber;
-use crate::{correlation, permits};
+use crate::{correlation, format, permits};
 
 pub(crate) use outgoing::{
     NO_SUCH_EXECUTION, answer_to, fit_format, outgoing, request, result, stop_request, stop_requests, with_result,
@@ -27,9 +27,12 @@ pub(crate) use outgoing::{
 pub(crate) const MESSAGES_MAX: usize = 64;
 
 /// True for messages whose deletion after delivery is deferred and batched. Deleting them at once would delay the next
-/// message in their outbox slot, for which work is waiting.
-pub(crate) fn is_deleted_later(message: &Message) -> bool {
-    permits::is_permit_message(message) || correlation::is_topic_message(message)
+/// message in their outbox slot, or cost a commit per schedule. A schedule's reports have no watermark, so they must
+/// not linger.
+pub(crate) fn is_deleted_later(message: &Message, cluster_format: u32) -> bool {
+    permits::is_permit_message(message)
+        || correlation::is_topic_message(message)
+        || matches!(message.body, Some(Body::StartScheduled(_))) && cluster_format >= format::LINGERING_STARTS
 }
 
 /// Messages for one execution, in order.
