@@ -49,8 +49,8 @@ pub(super) fn options(role: RocksRole, storage: StorageOptions) -> Result<Option
     // The table format is pinned, because older versions must be able to ingest the tables of newer ones.
     table.set_format_version(5);
     table.set_block_size(16 << 10);
-    // Keep the write buffers small: each database holds up to four in memory, whatever the workload, and buffers four
-    // times as large gave no more throughput. The state's buffer size also limits how much is replayed after a crash.
+    // Each database holds up to four write buffers in memory, whatever the workload. The state's buffer size also limits
+    // how much is replayed after a crash.
     match role {
         RocksRole::Log => {
             options.set_write_buffer_size(16 << 20);
@@ -60,17 +60,19 @@ pub(super) fn options(role: RocksRole, storage: StorageOptions) -> Result<Option
             table.set_block_cache(&Cache::new_lru_cache(8 << 20));
         }
         RocksRole::State => {
-            options.set_write_buffer_size(16 << 20);
+            let cache_bytes = storage.state_cache_bytes.unwrap_or(DEFAULT_STATE_CACHE_BYTES.load(Ordering::Relaxed));
+            // Larger buffers mean fewer compactions. They grow with the cache, which grows with the node's memory.
+            let buffer_bytes = (cache_bytes / 8).clamp(16 << 20, 64 << 20);
+            options.set_write_buffer_size(buffer_bytes);
             options.set_max_write_buffer_number(4);
             options.set_compression_type(DBCompressionType::Lz4);
-            // A flush writes only about 3 MB, and its hashed keys overlap the whole level below. Therefore compact
+            // A flush writes a fifth of a buffer, and its hashed keys overlap the whole level below. Therefore compact
             // several level-0 files at once, and keep the level below about as large as those files together.
             options.set_level_zero_file_num_compaction_trigger(8);
-            options.set_max_bytes_for_level_base(64 << 20);
+            options.set_max_bytes_for_level_base(4 * buffer_bytes as u64);
             options.set_target_file_size_base(16 << 20);
             options.set_target_file_size_multiplier(2);
             table.set_bloom_filter(10.0, false);
-            let cache_bytes = storage.state_cache_bytes.unwrap_or(DEFAULT_STATE_CACHE_BYTES.load(Ordering::Relaxed));
             let cache = Cache::new_lru_cache(cache_bytes);
             table.set_block_cache(&cache);
             options.set_blob_cache(&cache);
