@@ -98,7 +98,36 @@ async fn execution_of_three_tasks_stays_within_its_counts() {
     run_three(cluster.node(1), &mut stream, "first").await;
     let work = count(run_three(cluster.node(1), &mut stream, "counted")).await;
     let is_within = work.gets <= 13 && work.scans == 0 && work.puts + work.deletes <= 51 && work.tasks <= 5;
-    assert!(is_within || !is_paused(), "{work:?}");
+    assert!(is_within && work.allocations <= 0 || !is_paused(), "{work:?}");
+    cluster.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn replication_stays_within_its_counts() {
+    let cluster = Cluster::start(3, settings(1)).await;
+    let leader = member(&cluster, 1);
+    deploy(leader, WORKFLOWS).await;
+    let mut stream = connect(leader).await;
+    run_three(leader, &mut stream, "first").await;
+    let work = count(async {
+        for number in 0..20 {
+            run_three(leader, &mut stream, &format!("e{number}")).await;
+        }
+    });
+    let work = work.await;
+    assert!(work.appends <= 0 && work.messages <= 0 || !is_paused(), "{work:?}");
+    cluster.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn expiry_stays_within_its_counts() {
+    let cluster = Cluster::start(1, Settings { retention: MINUTE, ..settings(1) }).await;
+    let node = cluster.node(1);
+    deploy(node, WORKFLOWS).await;
+    run_three(node, &mut connect(node).await, "expired").await;
+    let work = count(sleep(2 * MINUTE)).await;
+    assert!(node.show("expired", None).await.is_err());
+    assert!(work.deletes <= 0 || !is_paused(), "{work:?}");
     cluster.end().await;
 }
 

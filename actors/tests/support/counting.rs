@@ -1,10 +1,15 @@
-//! Counts the work on the state disks of a test whose clock is paused.
+//! Counts the work on the state disks, the peer links and the heap of a test whose clock is paused.
 
+use std::alloc::System;
 use std::cell::Cell;
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use orbit_raft::disk::{Batch, Disk, Error, KeyRange, MemoryDisk, Op, StateDisk, View, Visit};
+use stats_alloc::{INSTRUMENTED_SYSTEM, StatsAlloc};
+
+#[global_allocator]
+static HEAP: &StatsAlloc<System> = &INSTRUMENTED_SYSTEM;
 
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Counts {
@@ -13,13 +18,18 @@ pub struct Counts {
     pub puts: u64,
     pub deletes: u64,
     pub tasks: u64,
+    pub allocations: usize,
+    /// Requests to peers that contain log entries.
+    pub appends: u64,
+    /// Messages with requests to peers.
+    pub messages: u64,
 }
 
 thread_local! {
     static COUNTS: Cell<Counts> = Cell::default();
 }
 
-fn add(counter: fn(&mut Counts) -> &mut u64) {
+pub(super) fn add(counter: fn(&mut Counts) -> &mut u64) {
     let mut counts = COUNTS.get();
     *counter(&mut counts) += 1;
     COUNTS.set(counts);
@@ -33,9 +43,9 @@ pub async fn count(work: impl Future<Output = ()>) -> Counts {
         tokio::task::yield_now().await;
     }
     COUNTS.take();
-    let first = task_id();
+    let (first, allocations) = (task_id(), HEAP.stats().allocations);
     work.await;
-    Counts { tasks: task_id() - first - 1, ..COUNTS.get() }
+    Counts { tasks: task_id() - first - 1, allocations: HEAP.stats().allocations - allocations, ..COUNTS.get() }
 }
 
 struct CountingView<'a>(&'a dyn View);

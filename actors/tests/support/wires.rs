@@ -14,6 +14,7 @@ use orbit_wire::peer::{AppendRequest, Frame, FrameBatch, FrameKind, SnapshotChun
 use prost::Message;
 use tokio::sync::{mpsc, watch};
 
+use super::counting;
 use super::environment::{in_memory_links, is_paused};
 
 /// The network faults of a cluster. Clones share the same state.
@@ -198,6 +199,10 @@ impl Transport for Wire {
         tokio::spawn(async move {
             while let Some(mut batch) = sent.recv().await {
                 state.traffic.lock().unwrap()[number].extend(batch.frames.iter().map(kind_of));
+                counting::add(|counts| &mut counts.messages);
+                for _ in batch.frames.iter().filter(|frame| kind_of(frame) == "entries") {
+                    counting::add(|counts| &mut counts.appends);
+                }
                 let reads = batch.frames.iter().filter(|frame| is_forwarded_read(frame)).count();
                 state.forwarded_reads.fetch_add(reads, Ordering::Relaxed);
                 let reads = batch.frames.iter().filter(|frame| is_metadata_read(frame)).count();
