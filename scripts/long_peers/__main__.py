@@ -3,25 +3,27 @@
 import argparse
 import subprocess
 import sys
+from itertools import product
 from pathlib import Path
 from statistics import median
 
 from long_measure import SMALL, bench, json_of, period, record, sandbox, set_up, version
 from orbit_nodes.measured import Failed, Figures
 
-from .servers import DURABILITY, SERVERS
+from .servers import CLUSTER_SIZES, DURABILITY, SERVERS
 
 WORKFLOWS = {"remote steps": "RemoteSteps", "local steps": "LocalSteps"}
-LAYOUT = "{:>7}  {:<24} {:>12} {:>10} {:>10} {:>14}"
+LAYOUT = "{:>5} {:>7}  {:<24} {:>12} {:>10} {:>10} {:>14}"
 
 
-def measure_round(options: argparse.Namespace, callers: int) -> dict[str, Figures]:
+def measure_round(options: argparse.Namespace, nodes: int, callers: int) -> dict[str, Figures]:
     load = f"--callers={callers}", *period(options.scale, 3, 10)
-    reports = {"orbit": bench(options.orbit, *SMALL, *load)}
-    for system in options.steps:
+    reports = {"orbit": bench(options.orbit, *SMALL, f"--nodes={nodes}", *load)}
+    for system in (name for name in options.steps if nodes in CLUSTER_SIZES[name]):
         for kind, workflow in WORKFLOWS.items():
             with sandbox(options.orbit, options.scale) as run:
-                target = f"--system={system}", f"--address={SERVERS[system](run, options)}", f"--workflow={workflow}"
+                addresses = SERVERS[system](run, options, nodes)
+                target = f"--system={system}", f"--address={addresses}", f"--workflow={workflow}"
                 reports[f"{system}, {kind}"] = json_of(options.driver, *target, *load)
     return reports
 
@@ -46,15 +48,16 @@ def main() -> None:
     for system in ("orbit", *options.steps):
         figures[system] = {"version": version(getattr(options, system)), "durability": DURABILITY[system]}
         print(*figures[system].values(), sep="; ")
-    print(LAYOUT.format("callers", "system", "executions/s", "p50, ms", "p99, ms", "Orbit's ratio"), flush=True)
-    for callers in options.callers:
+    print(LAYOUT.format("nodes", "callers", "system", "executions/s", "p50, ms", "p99, ms", "Orbit's ratio"))
+    sizes = sorted({nodes for system in options.steps for nodes in CLUSTER_SIZES[system]})
+    for nodes, callers in product(sizes, options.callers):
         try:
-            rounds = [measure_round(options, callers) for _ in range(options.rounds)]
+            rounds = [measure_round(options, nodes, callers) for _ in range(options.rounds)]
         except (Failed, OSError, subprocess.TimeoutExpired) as error:
-            sys.exit(f"{callers} callers: {error}")
-        figures[f"{callers}_callers"] = rows = {name: medians(rounds, name) for name in rounds[0]}
+            sys.exit(f"{nodes} nodes, {callers} callers: {error}")
+        figures[f"{nodes}_nodes_{callers}_callers"] = rows = {name: medians(rounds, name) for name in rounds[0]}
         for name, row in rows.items():
-            print(LAYOUT.format(callers, name, *row.values()), flush=True)
+            print(LAYOUT.format(nodes, callers, name, *row.values()), flush=True)
         record(options, figures)
 
 

@@ -51,28 +51,38 @@ def until_accepted(server: subprocess.Popen[bytes], port: int, path: str, body: 
     until(f"a response to {path}", accepted)
 
 
-def restate(run: Run, programs: Namespace) -> str:
-    """Starts the server and the services, and returns the address of the ingress."""
-    node, admin, ingress, services = free_ports(4)
+def restate(run: Run, programs: Namespace, nodes: int) -> str:
+    """Starts the servers and the services, and returns the addresses of the ingresses, separated by commas."""
+    services, *ports = free_ports(1 + 3 * nodes)
+    peers, admins, ingresses = ports[::3], ports[1::3], ports[2::3]
     start_server(run, programs.restate_workload, f"{HOST}:{services}")
-    listen = "--listen-mode=tcp", f"--bind-ip={HOST}", f"--advertised-host={HOST}", f"--bind-port={node}"
-    server = start_server(
-        run,
-        programs.restate,
-        *listen,
-        "--log-filter=warn",
-        RESTATE_DISABLE_TELEMETRY="true",
-        RESTATE_ADMIN__BIND_PORT=str(admin),
-        RESTATE_INGRESS__BIND_PORT=str(ingress),
-    )
-    until_accepted(server, admin, "/deployments", {"uri": f"http://{HOST}:{services}"})
+    listen = "--listen-mode=tcp", f"--bind-ip={HOST}", f"--advertised-host={HOST}"
+    servers = [
+        start_server(
+            run,
+            programs.restate,
+            *listen,
+            f"--bind-port={peers[index]}",
+            f"--node-name=node-{index}",
+            "--log-filter=warn",
+            RESTATE_DISABLE_TELEMETRY="true",
+            RESTATE_ADMIN__BIND_PORT=str(admins[index]),
+            RESTATE_INGRESS__BIND_PORT=str(ingresses[index]),
+            RESTATE_AUTO_PROVISION=json.dumps(index == 0),
+            # A write needs a majority, as in Orbit.
+            RESTATE_DEFAULT_REPLICATION=str(nodes // 2 + 1),
+            RESTATE_METADATA_CLIENT__ADDRESSES=json.dumps([f"http://{HOST}:{port}" for port in peers]),
+        )
+        for index in range(nodes)
+    ]
+    until_accepted(servers[0], admins[0], "/deployments", {"uri": f"http://{HOST}:{services}"})
     # Calls go to random partitions. This many make it likely that all 24 have a leader before the warm-up.
-    for _ in range(100):
-        until_accepted(server, ingress, "/Task/echo", {})
-    return f"{HOST}:{ingress}"
+    for call in range(100):
+        until_accepted(servers[call % nodes], ingresses[call % nodes], "/Task/echo", {})
+    return ",".join(f"{HOST}:{port}" for port in ingresses)
 
 
-def temporal(run: Run, programs: Namespace) -> str:
+def temporal(run: Run, programs: Namespace, _nodes: int) -> str:
     """Starts the development server, and returns its gRPC address."""
     grpc, api = free_ports(2)
     arguments = ["--headless", "--log-level=error", f"--ip={HOST}", f"--port={grpc}", f"--http-port={api}"]
@@ -87,3 +97,4 @@ def temporal(run: Run, programs: Namespace) -> str:
 
 
 SERVERS = {"restate": restate, "temporal": temporal}
+CLUSTER_SIZES = {"restate": (1, 3), "temporal": (1,)}

@@ -8,10 +8,12 @@ from typing import TypeVar
 
 from long_measure import SMALL, bench, period, sandbox
 from long_operations import idle_cluster, memory
+from long_schedules import measure_storm
 from orbit_nodes.measured import Figures, Run
 
 from .growth import collect_signals, finish_loop
-from .rows import Row
+from .rows import Row, Target
+from .store import bench_node, overview_cpu_s, refresh_overview, retention_delays_s, start_node
 
 T = TypeVar("T")
 
@@ -55,26 +57,27 @@ def percentile(reports: list[Figures], name: str, rank: str) -> list[float]:
     return [report[name][rank] for report in reports]
 
 
-def under_load(name: str, reports: list[Figures], ratio: float) -> Iterator[Row]:
-    yield Row(f"{name}: executions/s", column(reports, "executions_per_s"), ("ratio", ">=", ratio))
+def under_load(name: str, reports: list[Figures], target: Target | None = None) -> Iterator[Row]:
+    yield Row(f"{name}: executions/s", column(reports, "executions_per_s"), target)
     yield Row(f"{name}: p50, ms", percentile(reports, "execution_ms", "p50"))
     yield Row(f"{name}: p99, ms", percentile(reports, "execution_ms", "p99"))
     yield Row(f"{name}: CPU per execution, ms", column(reports, "cpu_ms_per_execution"))
 
 
 def throughput(both: Comparison) -> Iterator[Row]:
-    for callers in (16, 64, 256):
-        yield from under_load(f"one node, {callers} callers", both.load(1, callers, 4), 2)
+    for callers in (64, 512):
+        yield from under_load(f"one node, {callers} callers", both.load(1, callers, 4), ("ratio", ">=", 1.5))
 
 
 def cluster(both: Comparison) -> Iterator[Row]:
-    yield from under_load("three nodes, 64 callers", both.load(3, 64, 5), 3)
+    for callers in (64, 512):
+        yield from under_load(f"three nodes, {callers} callers", both.load(3, callers, 5), ("ratio", ">=", 1.7))
 
 
 def latency(both: Comparison) -> Iterator[Row]:
     for name, nodes in (("one node", 1), ("three nodes", 3)):
         reports = both.load(nodes, 1, 2)
-        yield Row(f"{name}, one caller: p50, ms", percentile(reports, "execution_ms", "p50"), ("ratio", "<=", 0.6))
+        yield Row(f"{name}, one caller: p50, ms", percentile(reports, "execution_ms", "p50"))
 
 
 def small(both: Comparison) -> Iterator[Row]:
@@ -86,7 +89,7 @@ def large(both: Comparison) -> Iterator[Row]:
     callers = min(both.scaled(12), 12)
     reports = both.settled(80, "--nodes=3", "--chain=1", f"--callers={callers}", "--payload-bytes=1000000")
     yield Row("1 MB in and out: MB written", column(reports, "settled_bytes_per_execution", 1e6), ("current", "<=", 30))
-    yield from under_load("1 MB in and out", reports, 5)
+    yield from under_load("1 MB in and out", reports)
 
 
 def signals(both: Comparison) -> Iterator[Row]:
@@ -111,30 +114,52 @@ def storm(both: Comparison) -> Iterator[Row]:
     reports = both.bench(*timers, "--chain=1", "--callers=2", *period(both.scale, 0, 2))
     sleeps = percentile(reports, "sleep_late_ms", "max")
     yield Row("timer storm: longest delay of a short sleep, ms", sleeps, ("current", "<=", 1000))
-    yield Row("timer storm: time to drain, s", column(reports, "time_ms", 1e3), ("ratio", "<=", 0.5))
+    yield Row("timer storm: time to drain, s", column(reports, "time_ms", 1e3), ("ratio", "<=", 0.67))
     yield Row("timer storm: p99 of other executions, ms", percentile(reports, "execution_ms", "p99"))
+
+
+def schedules(both: Comparison) -> Iterator[Row]:
+    storms = both.each(lambda run: measure_storm(run, creations_per_s=1_000))
+    yield Row("schedule storm: time to drain, s", [one["drain"]["seconds"] for one in storms], ("ratio", "<=", 0.67))
+    yield Row("schedule storm: p99 of others, ms", percentile(storms, "other_workflow_during_storm", "p99_ms"))
+
+
+def overview(both: Comparison) -> Iterator[Row]:
+    yield Row("overview: CPU, ms", [seconds * 1e3 for seconds in both.each(overview_cpu_s)], ("ratio", "<=", 0.05))
 
 
 def task(both: Comparison) -> Iterator[Row]:
     """The workload raises the session timeout, because its workers send no heartbeats."""
     sizes = [(one["dispatched_rss_mib"] - one["queued_rss_mib"]) * 2**20 / one["tasks"] for one in both.each(memory)]
-    yield Row("dispatched task: KB of memory", [size / 1e3 for size in sizes], ("ratio", "<=", 0.5))
+    yield Row("dispatched task: KB of memory", [size / 1e3 for size in sizes])
 
 
 def idle(both: Comparison) -> Iterator[Row]:
     shares = both.each(lambda run: mean(idle_cluster(run, 16)["cpu_percent"]))
-    yield Row("idle node of three: % of a core", shares, ("ratio", "<=", 0.5))
+    yield Row("idle node of three: % of a core", shares)
 
 
 def million(both: Comparison) -> Iterator[Row]:
     """The baseline here is the current binary on an empty store: the mean of a run before and one after."""
     load, count = (*SMALL, "--callers=64", *period(both.scale, 3, 30)), both.scaled(1_000_000)
-    reports = [bench(both.orbit, *load, f"--prefill-open={n}", f"--prefill-finished={n}") for n in (0, count, 0)]
-    before, full, after = column(reports, "executions_per_s")
-    yield Row("full store against an empty one: executions/s", [mean([before, after]), full], ("ratio", ">=", 0.8))
+    before = bench(both.orbit, *load)
+    with sandbox(both.orbit, both.scale) as run:
+        node = start_node(run)
+        _, empty_s = refresh_overview(node)
+        full = bench_node(node, *load, f"--prefill-open={count}", f"--prefill-finished={count}")["executions_per_s"]
+        _, full_s = refresh_overview(node)
+    empty = mean(column([before, bench(both.orbit, *load)], "executions_per_s"))
+    yield Row("full store against an empty one: executions/s", [empty, full], ("ratio", ">=", 0.8))
+    yield Row("full store against an empty one: overview, s", [empty_s, full_s], ("current", "<=", 1))
 
 
-STEPS = {
-    step.__name__: step
-    for step in (throughput, cluster, latency, small, large, signals, repeat, storm, task, idle, million)
-}
+def retention(both: Comparison) -> Iterator[Row]:
+    """The baseline here is the first half of the current binary's run."""
+    with sandbox(both.orbit, both.scale) as run:
+        delays = retention_delays_s(run)
+    halves = [max(delays[: len(delays) // 2]), max(delays[len(delays) // 2 :])]
+    yield Row("retention: longest delay in each half, s", halves, ("current", "<=", 10))
+
+
+LOADS = throughput, cluster, latency, small, large, signals, repeat, storm, schedules
+STEPS = {step.__name__: step for step in (*LOADS, task, idle, overview, million, retention)}

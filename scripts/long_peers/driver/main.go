@@ -33,7 +33,7 @@ type sample struct{ began, ended time.Time }
 func main() {
 	connectors := map[string]func(address, workflow string) (executor, error){"restate": restate, "temporal": temporal}
 	system := flag.String("system", "", "restate or temporal")
-	address := flag.String("address", "", "HOST:PORT of the server")
+	address := flag.String("address", "", "HOST:PORT of the server; for Restate, a list separated by commas")
 	workflow := flag.String("workflow", "RemoteSteps", "RemoteSteps or LocalSteps")
 	callers := flag.Int("callers", 1, "concurrent executions")
 	warmUp := flag.Duration("warm-up", 2*time.Second, "time before the measurement")

@@ -7,20 +7,24 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"strings"
+	"sync/atomic"
 )
 
 // Enough for every caller to keep its connection.
 const idleConnectionsMax = 10_000
 
-// restate calls a workflow through the ingress. One request starts it and returns its result.
+// restate calls a workflow through each ingress in turn. One request starts it and returns its result.
 func restate(address, workflow string) (executor, error) {
 	client := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: idleConnectionsMax}}
+	ingresses := strings.Split(address, ",")
+	var calls atomic.Int64
 	return func(ctx context.Context, id string, input payload) (result payload, err error) {
 		body, err := json.Marshal(input)
 		if err != nil {
 			return result, err
 		}
-		url := fmt.Sprintf("http://%s/%s/%s/run", address, workflow, id)
+		url := fmt.Sprintf("http://%s/%s/%s/run", ingresses[int(calls.Add(1))%len(ingresses)], workflow, id)
 		request, err := http.NewRequestWithContext(ctx, http.MethodPost, url, bytes.NewReader(body))
 		if err != nil {
 			return result, err
