@@ -70,7 +70,11 @@ impl Receipts {
         let arrived = std::mem::take(&mut *self.arrived.lock().unwrap_or_else(PoisonError::into_inner));
         let mut times = histogram();
         for (id, receipts) in arrived {
-            let scheduled = scheduled(&caller.history(&id).await?);
+            let scheduled = match caller.history(&id).await {
+                // A short retention has removed it.
+                Err(Error::Call { status, .. }) if status.code() == tonic::Code::NotFound => continue,
+                history => scheduled(&history?),
+            };
             for (step, attempt, arrived_us) in receipts {
                 if let Some(at_ms) = scheduled.get(&(step, attempt)) {
                     times.saturating_record(arrived_us.saturating_sub(at_ms * 1_000));
