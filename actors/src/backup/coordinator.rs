@@ -263,6 +263,8 @@ impl Coordinator<'_> {
 
     async fn extend(&self, state: &BackupState, archive: &mut LogArchive, point: &RestorePoint) -> Result<()> {
         self.backups.check_may_write(state, DEFAULT_TARGET)?;
+        // Without the key, the manifest would look damaged, which ends the archive.
+        self.backups.check_stays_encrypted(state, DEFAULT_TARGET).await?;
         let (folder, next_indexes) = (self.backups.folder(DEFAULT_TARGET, &archive.backup)?, &mut archive.next_indexes);
         // Check that the backup still has its manifest. Without the manifest, its restore points are unusable.
         let Some(manifest) = folder.manifest().await? else {

@@ -10,12 +10,13 @@ use orbit_wire::engine::{BackupPolicy, BackupState};
 use orbit_wire::node::Upload;
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::layout::is_backup_id;
+use super::layout::{Folder, is_backup_id};
 use super::service::Backups;
-use super::store::{BackupFault, DEFAULT_TARGET};
+use super::store::{BackupFault, BackupStore, DEFAULT_TARGET};
 use crate::error::{Error, Result};
 use crate::format;
 use crate::settings::millis;
+use crate::storage::backup;
 
 /// Time between a node's comparisons of its settings with the policy, for its log.
 const COMPARISON_INTERVAL: Duration = Duration::from_secs(10);
@@ -87,6 +88,10 @@ impl Backups {
 
     /// Records that the default target has a complete backup, which this node can read.
     pub(super) fn remember_target(&self, state: &mut BackupState) {
+        // The format was raised during this backup or restore point. A policy would hide that it must be replaced.
+        if self.must_replace_legacy_key(state) {
+            return;
+        }
         self.remember_policy(state);
         if let Some(policy) = &mut state.policy {
             // A node of an earlier revision may still have the previous target.
@@ -178,10 +183,13 @@ impl Backups {
         if state.policy.is_some() || self.settings.policy_revision > 0 || !store.key_ids()?.is_empty() {
             return Ok(());
         }
-        // The probe explains a target that cannot be listed.
-        let ids = store.list(&self.cluster).await.unwrap_or_default();
-        let Some(newest) = ids.iter().filter(|id| is_backup_id(id)).max() else { return Ok(()) };
-        match store.get(&self.folder(target, newest)?.path("started")).await {
+        let mut newest = newest_backup(store, vec![self.cluster.clone()]).await;
+        // A recovery or a restore has changed the id under which this cluster made its backups.
+        if newest.is_none() && self.meta().read(backup::state)?.value.epoch > 0 {
+            newest = newest_backup(store, store.list("").await.unwrap_or_default()).await;
+        }
+        let Some(folder) = newest else { return Ok(()) };
+        match store.get(&folder.path("started")).await {
             Err(error) if error.message.contains("backup.key_file") => Err(self.violation(&self.own_policy(), NO_KEY)),
             _ => Ok(()),
         }
@@ -217,6 +225,16 @@ impl Backups {
             tokio::time::sleep(COMPARISON_INTERVAL).await;
         }
     }
+}
+
+/// The newest backup of these clusters. A failed listing counts as empty, because the probe explains it.
+async fn newest_backup(store: &dyn BackupStore, clusters: Vec<String>) -> Option<Folder<'_>> {
+    let mut backups = Vec::new();
+    for cluster in clusters {
+        let ids = store.list(&cluster).await.unwrap_or_default();
+        backups.extend(ids.into_iter().filter(|id| is_backup_id(id)).max().map(|id| (id, cluster)));
+    }
+    backups.into_iter().max().map(|(id, cluster)| Folder { store, cluster, id })
 }
 
 /// The names and values of a policy's `backup.*` keys.

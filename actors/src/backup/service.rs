@@ -289,7 +289,10 @@ impl Backups {
         };
         let slow = |_| Err(BackupFault::Target.error(format!("an upload took over {UPLOAD_TIME_MAX:?}")));
         let result = tokio::time::timeout(UPLOAD_TIME_MAX, call).await.unwrap_or_else(slow);
-        result.map_err(|error| Error { message: format!("node {node}: {}", error.message), ..error })
+        result.map_err(|error| match error.message.starts_with(&format!("node {node} ")) {
+            true => error,
+            false => Error { message: format!("node {node}: {}", error.message), ..error },
+        })
     }
 
     /// Serves an upload request from this node's replica.

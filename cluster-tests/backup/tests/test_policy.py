@@ -22,7 +22,7 @@ from commands import (
     write,
 )
 from mock_s3 import Store
-from orbit_nodes.sandbox import until
+from orbit_nodes.sandbox import orbit, until
 
 
 def is_encrypted(folder):
@@ -206,13 +206,19 @@ def test_the_whole_of_a_private_key_file_encrypts(sandbox):
     assert restore(empty_node(sandbox, **settings)) == data
 
 
-def test_before_format_5_backups_stay_encrypted_and_readable_after_a_rollback(sandbox):
+def cluster_of_format_4(sandbox):
+    """A node with an SSH key, and its backup settings."""
     shutil.copytree(Path(__file__).parents[3] / "compat/backups/0.8.0/files", sandbox.directory / "golden")
     golden_key = sandbox.write("golden-key", "the-public-test-key-of-the-golden-backups")
     node = empty_node(sandbox, cluster_shards=4, backup_target="golden", backup_key_file=golden_key)
     run(node, "backup", "restore")
     settings = {"backup_target": "backups", "backup_key_file": sandbox.write("id", ssh_key(KEY))}
     run(launch(node.ready().kill(), **settings).ready(), "cluster", "resume", "--yes")
+    return node, settings
+
+
+def test_before_format_5_backups_stay_encrypted_and_readable_after_a_rollback(sandbox):
+    node, settings = cluster_of_format_4(sandbox)
     old = create(node)
     assert gauges(node)["policy_mismatch"] == 1 and "anyone can read" in invoke(node, "backup", "list").stderr
     # Another SSH key has the same first line, which is the key of 0.8.0.
@@ -226,6 +232,29 @@ def test_before_format_5_backups_stay_encrypted_and_readable_after_a_rollback(sa
     new = until("a backup", lambda: {name for name, status in statuses(node).items() if status == "COMPLETE"} - before)
     refused(None, "backup", "verify", new.pop(), **other, saying=["does not have"])
     assert gauges(node)["policy_mismatch"] == 0
+
+
+def test_a_backup_that_runs_during_the_upgrade_to_format_5_is_replaced(sandbox):
+    node, _ = cluster_of_format_4(sandbox)
+    running = run(launch(node.kill(), backup_rate_bytes=1_024).ready(), "backup", "create", "--no-wait")
+    until("the upgrade", lambda: invoke(node, "cluster", "raise").returncode == 0)
+    launch(node.kill(), backup_rate_bytes=1 << 30).ready()
+    until("a second backup", lambda: "COMPLETE" in (statuses(node) | {running["id"]: None}).values())
+
+
+def test_before_format_5_a_leader_without_the_key_keeps_the_archive(sandbox):
+    node, settings = cluster_of_format_4(sandbox)
+    backup = create(node)
+    await_failure(launch(node.kill(), backup_key_file="").ready(), "it has no backup.key_file")
+    next_restore_point(launch(node.kill(), **settings).ready(), backup)
+
+
+def test_before_format_5_backups_stay_encrypted_after_a_quorum_recovery(sandbox):
+    node, _ = cluster_of_format_4(sandbox)
+    create(node)
+    assert orbit("cluster", "recover", "--yes", data_dir=sandbox.directory / node.kill().name).returncode == 0
+    refused(launch(node, backup_key_file="").ready(), "backup", "create", saying=["it has no backup.key_file"])
+    assert is_encrypted(sandbox.directory / "backups")
 
 
 def test_a_public_key_fails_backups_until_a_secret_is_added(sandbox):
