@@ -65,12 +65,14 @@ for (const [name, setUp] of Object.entries(SETUPS)) {
     context.after(() => Promise.all([node.kill(), issuer.stop()]));
     await node.start();
     await Tab.use(browser, node.url, async (tab) => {
-      tab.expectedFailures = /status of 40[01]/;
+      tab.expectedFailures = /status of (40[01]|503)/;
       const expire = await expiry(tab, issuer);
       await tab.open("");
       await tab.button("Continue with single sign-on").click();
       await tab.sees("operators");
       const first = await storedToken(tab);
+      // One failure of the issuer does not end the session.
+      await tab.page.route("**/token", (route) => route.fulfill({ status: 503 }), { times: 1 });
       await expire();
       await eventually("a new token", async () => (await storedToken(tab)) !== first);
       await tab.lacks("Your token has expired");

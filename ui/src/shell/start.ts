@@ -5,17 +5,22 @@ import { toApiError } from "../lib/errors";
 import { getCaller, session, signIn, storeTokens, type Config } from "../lib/session.svelte";
 import { readStored } from "../lib/storage";
 
+/** The pause before each attempt to renew a token. */
+const RENEWAL_DELAYS_MS = [0, 1_000, 3_000, 6_000];
+
 /** Replaces the token by means of the refresh token, if there is one. */
 async function renew({ oidc }: Config): Promise<void> {
   const { token } = credential;
   const refreshToken = readStored("sessionStorage", "refresh-token");
   if (!oidc || !refreshToken || session.needsSignIn) return;
-  // If the issuer is unavailable, the dialog opens and takes another credential. A reload tries again.
-  const tokens = await import("./oidc")
-    .then(({ refresh }) => refresh(oidc, refreshToken))
-    .catch(() => ({ token, refreshToken }));
-  // The user may have signed out meanwhile.
-  if (token === credential.token) storeTokens(tokens ?? { token });
+  // If the issuer stays unavailable, the dialog opens and takes another credential. A reload tries again.
+  for (const delayMs of RENEWAL_DELAYS_MS) {
+    await new Promise((resolve) => setTimeout(resolve, delayMs));
+    const tokens = await import("./oidc").then(({ refresh }) => refresh(oidc, refreshToken)).catch(() => null);
+    // The user may have signed out meanwhile.
+    if (token !== credential.token) return;
+    if (tokens !== null) return storeTokens(tokens ?? { token });
+  }
 }
 
 /** Reads the settings, and signs in with the issuer's response, the stored token, or no credential. */
