@@ -11,6 +11,7 @@ use super::EngineCore;
 use super::definitions::check_writable;
 use super::update::{commit_record, update_with_retry};
 use crate::cluster::members;
+use crate::definitions::withdrawal::withdrawn_version;
 use crate::error::{Code, Error, Result};
 use crate::failure::of_storage;
 use crate::format;
@@ -27,7 +28,14 @@ impl EngineCore {
         let valid = self
             .compile_within_budget(prost::Message::encoded_len(&given), move || settings::normalize(given))
             .await??;
-        let definition = self.router()?.definitions.resolve(&valid.workflow, valid.version.as_deref()).await?;
+        let definitions = &self.router()?.definitions;
+        let definition = match definitions.resolve(&valid.workflow, valid.version.as_deref()).await {
+            // The executions of withdrawn versions still take signals.
+            Err(error) if valid.signal.is_some() && withdrawn_version(&error).is_some() => {
+                definitions.resolve(&valid.workflow, withdrawn_version(&error)).await?
+            }
+            resolved => resolved?,
+        };
         settings::check_signal(&valid, &definition).map(|()| valid)
     }
 

@@ -112,6 +112,14 @@ def test_first_signal_starts_the_execution(node):
     assert [event["payload"] for event in events if event["type"] == "SignalReceived"] == ["a", "b"]
 
 
+def test_a_withdrawn_workflow_can_get_a_webhook_for_its_open_executions(node):
+    assert node.call("/v1/executions", {"workflow": "chat", "execution_id": "C1"}).status == 201
+    assert node.call("/v1/workflows/chat/versions/1.0.0/withdraw", {}).status == 200
+    create(node, scheme="slack", signal="said", execution_id="body.event.channel", filter="body.event.channel != null")
+    for body, outcome in [('{"event": {"channel": "C1"}}', "signalled"), ("{}", "filtered")]:
+        assert slack(node, body).status == 200 and last(node)["outcome"] == outcome
+
+
 def test_signal_with_start_needs_a_signal_and_the_right_to_start(sandbox):
     digest = hashlib.sha256(WORKER.encode()).hexdigest()
     callers = f'client = [{{id = "a", token_sha256 = "{digest}", workflows = ["*"], actions = ["webhook", "signal"]}}]'
