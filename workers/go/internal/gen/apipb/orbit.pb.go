@@ -623,6 +623,7 @@ type StartExecutionRequest struct {
 	Priority      *uint32                `protobuf:"varint,6,opt,name=priority,proto3,oneof" json:"priority,omitempty"`
 	StartAtMs     *uint64                `protobuf:"varint,7,opt,name=start_at_ms,json=startAtMs,proto3,oneof" json:"start_at_ms,omitempty"`
 	StartAfterMs  *uint64                `protobuf:"varint,8,opt,name=start_after_ms,json=startAfterMs,proto3,oneof" json:"start_after_ms,omitempty"`
+	WaitMs        *uint64                `protobuf:"varint,9,opt,name=wait_ms,json=waitMs,proto3,oneof" json:"wait_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -713,11 +714,19 @@ func (x *StartExecutionRequest) GetStartAfterMs() uint64 {
 	return 0
 }
 
+func (x *StartExecutionRequest) GetWaitMs() uint64 {
+	if x != nil && x.WaitMs != nil {
+		return *x.WaitMs
+	}
+	return 0
+}
+
 type StartExecutionResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	ExecutionId   string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
 	Run           uint32                 `protobuf:"varint,2,opt,name=run,proto3" json:"run,omitempty"`
 	Created       bool                   `protobuf:"varint,3,opt,name=created,proto3" json:"created,omitempty"`
+	State         *ExecutionState        `protobuf:"bytes,4,opt,name=state,proto3,oneof" json:"state,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -771,6 +780,13 @@ func (x *StartExecutionResponse) GetCreated() bool {
 		return x.Created
 	}
 	return false
+}
+
+func (x *StartExecutionResponse) GetState() *ExecutionState {
+	if x != nil {
+		return x.State
+	}
+	return nil
 }
 
 type ListExecutionsRequest struct {
@@ -15229,7 +15245,7 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12'\n" +
 	"\x0fdefinition_hash\x18\x03 \x01(\tR\x0edefinitionHash\x12\x1a\n" +
-	"\bdocument\x18\x04 \x01(\tR\bdocument\"\x87\x03\n" +
+	"\bdocument\x18\x04 \x01(\tR\bdocument\"\xb1\x03\n" +
 	"\x15StartExecutionRequest\x12\x1a\n" +
 	"\bworkflow\x18\x01 \x01(\tR\bworkflow\x12\x1d\n" +
 	"\aversion\x18\x02 \x01(\tH\x00R\aversion\x88\x01\x01\x12\x14\n" +
@@ -15238,18 +15254,23 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\ffairness_key\x18\x05 \x01(\tH\x02R\vfairnessKey\x88\x01\x01\x12\x1f\n" +
 	"\bpriority\x18\x06 \x01(\rH\x03R\bpriority\x88\x01\x01\x12#\n" +
 	"\vstart_at_ms\x18\a \x01(\x04H\x04R\tstartAtMs\x88\x01\x01\x12)\n" +
-	"\x0estart_after_ms\x18\b \x01(\x04H\x05R\fstartAfterMs\x88\x01\x01B\n" +
+	"\x0estart_after_ms\x18\b \x01(\x04H\x05R\fstartAfterMs\x88\x01\x01\x12\x1c\n" +
+	"\await_ms\x18\t \x01(\x04H\x06R\x06waitMs\x88\x01\x01B\n" +
 	"\n" +
 	"\b_versionB\x0f\n" +
 	"\r_execution_idB\x0f\n" +
 	"\r_fairness_keyB\v\n" +
 	"\t_priorityB\x0e\n" +
 	"\f_start_at_msB\x11\n" +
-	"\x0f_start_after_ms\"g\n" +
+	"\x0f_start_after_msB\n" +
+	"\n" +
+	"\b_wait_ms\"\xaa\x01\n" +
 	"\x16StartExecutionResponse\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x10\n" +
 	"\x03run\x18\x02 \x01(\rR\x03run\x12\x18\n" +
-	"\acreated\x18\x03 \x01(\bR\acreated\"\xae\x06\n" +
+	"\acreated\x18\x03 \x01(\bR\acreated\x127\n" +
+	"\x05state\x18\x04 \x01(\v2\x1c.orbit.api.v1.ExecutionStateH\x00R\x05state\x88\x01\x01B\b\n" +
+	"\x06_state\"\xae\x06\n" +
 	"\x15ListExecutionsRequest\x12\x1b\n" +
 	"\x06status\x18\x01 \x01(\tH\x00R\x06status\x88\x01\x01\x12\x1f\n" +
 	"\bworkflow\x18\x02 \x01(\tH\x01R\bworkflow\x88\x01\x01\x12\x19\n" +
@@ -17143,282 +17164,283 @@ var file_orbit_api_v1_orbit_proto_goTypes = []any{
 var file_orbit_api_v1_orbit_proto_depIdxs = []int32{
 	4,   // 0: orbit.api.v1.RegisterWorkflowsResponse.workflows:type_name -> orbit.api.v1.RegisteredWorkflow
 	7,   // 1: orbit.api.v1.ListWorkflowsResponse.workflows:type_name -> orbit.api.v1.WorkflowSummary
-	217, // 2: orbit.api.v1.ListExecutionsRequest.attributes:type_name -> orbit.api.v1.ListExecutionsRequest.AttributesEntry
-	14,  // 3: orbit.api.v1.ListExecutionsResponse.executions:type_name -> orbit.api.v1.ExecutionSummary
-	16,  // 4: orbit.api.v1.ExecutionSummary.error:type_name -> orbit.api.v1.Error
-	127, // 5: orbit.api.v1.ExecutionSummary.problems:type_name -> orbit.api.v1.Problem
-	15,  // 6: orbit.api.v1.ExecutionSummary.parent:type_name -> orbit.api.v1.ExecutionParent
-	14,  // 7: orbit.api.v1.ExecutionState.summary:type_name -> orbit.api.v1.ExecutionSummary
-	152, // 8: orbit.api.v1.GetHistoryResponse.annotations:type_name -> orbit.api.v1.Annotation
-	24,  // 9: orbit.api.v1.SignalExecutionRequest.start:type_name -> orbit.api.v1.SignalStart
-	218, // 10: orbit.api.v1.ExecutionFilter.attributes:type_name -> orbit.api.v1.ExecutionFilter.AttributesEntry
-	33,  // 11: orbit.api.v1.StartBatchRequest.filter:type_name -> orbit.api.v1.ExecutionFilter
-	39,  // 12: orbit.api.v1.Batch.errors:type_name -> orbit.api.v1.BatchFault
-	42,  // 13: orbit.api.v1.Cluster.nodes:type_name -> orbit.api.v1.ClusterNode
-	43,  // 14: orbit.api.v1.ClusterNode.condition:type_name -> orbit.api.v1.NodeCondition
-	46,  // 15: orbit.api.v1.ClusterPlan.moves:type_name -> orbit.api.v1.PlannedMove
-	47,  // 16: orbit.api.v1.ClusterPlan.held:type_name -> orbit.api.v1.HeldLeadership
-	51,  // 17: orbit.api.v1.ClusterPlacement.nodes:type_name -> orbit.api.v1.NodePlacement
-	52,  // 18: orbit.api.v1.ClusterPlacement.shards:type_name -> orbit.api.v1.ShardReplicas
-	53,  // 19: orbit.api.v1.ShardReplicas.replicas:type_name -> orbit.api.v1.ShardReplica
-	63,  // 20: orbit.api.v1.CheckReport.shards:type_name -> orbit.api.v1.ShardCheck
-	64,  // 21: orbit.api.v1.ShardCheck.findings:type_name -> orbit.api.v1.Finding
-	65,  // 22: orbit.api.v1.ShardCheck.replicas:type_name -> orbit.api.v1.ReplicaCheck
-	33,  // 23: orbit.api.v1.CountExecutionsRequest.filter:type_name -> orbit.api.v1.ExecutionFilter
-	130, // 24: orbit.api.v1.CountExecutionsResponse.groups:type_name -> orbit.api.v1.ExecutionCount
-	72,  // 25: orbit.api.v1.ListRunsResponse.runs:type_name -> orbit.api.v1.RunSummary
-	75,  // 26: orbit.api.v1.ListWorkersResponse.workers:type_name -> orbit.api.v1.WorkerSummary
-	78,  // 27: orbit.api.v1.WorkerSummary.contracts:type_name -> orbit.api.v1.WorkerContract
-	81,  // 28: orbit.api.v1.ListQueuesResponse.queues:type_name -> orbit.api.v1.QueueSummary
-	91,  // 29: orbit.api.v1.ListBackupsResponse.backups:type_name -> orbit.api.v1.Backup
-	103, // 30: orbit.api.v1.Restore.resume:type_name -> orbit.api.v1.ResumeClusterResponse
-	104, // 31: orbit.api.v1.ResumeClusterResponse.overdue_timers:type_name -> orbit.api.v1.PendingWork
-	104, // 32: orbit.api.v1.ResumeClusterResponse.overdue_timeouts:type_name -> orbit.api.v1.PendingWork
-	104, // 33: orbit.api.v1.ResumeClusterResponse.tasks_in_flight:type_name -> orbit.api.v1.PendingWork
-	104, // 34: orbit.api.v1.ResumeClusterResponse.overdue_schedules:type_name -> orbit.api.v1.PendingWork
-	107, // 35: orbit.api.v1.Schedule.backlog:type_name -> orbit.api.v1.ScheduleBacklog
-	108, // 36: orbit.api.v1.Schedule.recent:type_name -> orbit.api.v1.ScheduleOccurrence
-	106, // 37: orbit.api.v1.ListSchedulesResponse.schedules:type_name -> orbit.api.v1.Schedule
-	128, // 38: orbit.api.v1.ListProblemsResponse.groups:type_name -> orbit.api.v1.ProblemGroup
-	126, // 39: orbit.api.v1.ListProblemsResponse.other_stalls:type_name -> orbit.api.v1.StalledWork
-	125, // 40: orbit.api.v1.ListProblemsResponse.limit_backlogs:type_name -> orbit.api.v1.LimitBacklog
-	129, // 41: orbit.api.v1.ProblemGroup.causes:type_name -> orbit.api.v1.ProblemCause
-	127, // 42: orbit.api.v1.ProblemCause.problem:type_name -> orbit.api.v1.Problem
-	38,  // 43: orbit.api.v1.ListBatchesResponse.batches:type_name -> orbit.api.v1.Batch
-	14,  // 44: orbit.api.v1.Explanation.summary:type_name -> orbit.api.v1.ExecutionSummary
-	138, // 45: orbit.api.v1.Explanation.units:type_name -> orbit.api.v1.UnitSummary
-	135, // 46: orbit.api.v1.Explanation.root_cause:type_name -> orbit.api.v1.RootCause
-	136, // 47: orbit.api.v1.Explanation.steps:type_name -> orbit.api.v1.StepSummary
-	16,  // 48: orbit.api.v1.Explanation.internal_error:type_name -> orbit.api.v1.Error
-	152, // 49: orbit.api.v1.Explanation.annotations:type_name -> orbit.api.v1.Annotation
-	191, // 50: orbit.api.v1.Explanation.limit:type_name -> orbit.api.v1.LimitWait
-	137, // 51: orbit.api.v1.StepSummary.counts:type_name -> orbit.api.v1.StatusCount
-	138, // 52: orbit.api.v1.StepSummary.unit:type_name -> orbit.api.v1.UnitSummary
-	16,  // 53: orbit.api.v1.UnitSummary.error:type_name -> orbit.api.v1.Error
-	139, // 54: orbit.api.v1.UnitSummary.wait:type_name -> orbit.api.v1.Wait
-	140, // 55: orbit.api.v1.Wait.unmatched:type_name -> orbit.api.v1.BufferedSignal
-	191, // 56: orbit.api.v1.Wait.limit:type_name -> orbit.api.v1.LimitWait
-	138, // 57: orbit.api.v1.SearchUnitsResponse.units:type_name -> orbit.api.v1.UnitSummary
-	138, // 58: orbit.api.v1.Unit.summary:type_name -> orbit.api.v1.UnitSummary
-	149, // 59: orbit.api.v1.CountStepsResponse.steps:type_name -> orbit.api.v1.StepCount
-	155, // 60: orbit.api.v1.MigrateExecutionResponse.obstacles:type_name -> orbit.api.v1.MigrationFinding
-	155, // 61: orbit.api.v1.MigrateExecutionResponse.warnings:type_name -> orbit.api.v1.MigrationFinding
-	164, // 62: orbit.api.v1.MigrateExecutionResponse.effects:type_name -> orbit.api.v1.Effect
-	33,  // 63: orbit.api.v1.CheckMigrationRequest.filter:type_name -> orbit.api.v1.ExecutionFilter
-	158, // 64: orbit.api.v1.CheckMigrationResponse.obstacles:type_name -> orbit.api.v1.FindingGroup
-	158, // 65: orbit.api.v1.CheckMigrationResponse.warnings:type_name -> orbit.api.v1.FindingGroup
-	161, // 66: orbit.api.v1.RerunExecutionResponse.repeats:type_name -> orbit.api.v1.RepeatedWork
-	164, // 67: orbit.api.v1.PreviewCommandResponse.effects:type_name -> orbit.api.v1.Effect
-	161, // 68: orbit.api.v1.PreviewCommandResponse.repeats:type_name -> orbit.api.v1.RepeatedWork
-	171, // 69: orbit.api.v1.DiffWorkflowResponse.from:type_name -> orbit.api.v1.ComparedVersion
-	171, // 70: orbit.api.v1.DiffWorkflowResponse.to:type_name -> orbit.api.v1.ComparedVersion
-	172, // 71: orbit.api.v1.DiffWorkflowResponse.changes:type_name -> orbit.api.v1.DefinitionChange
-	33,  // 72: orbit.api.v1.BacktestWorkflowRequest.filter:type_name -> orbit.api.v1.ExecutionFilter
-	175, // 73: orbit.api.v1.BacktestWorkflowResponse.groups:type_name -> orbit.api.v1.BacktestGroup
-	176, // 74: orbit.api.v1.BacktestGroup.examples:type_name -> orbit.api.v1.BacktestExample
-	219, // 75: orbit.api.v1.LimitSettings.overrides:type_name -> orbit.api.v1.LimitSettings.OverridesEntry
-	177, // 76: orbit.api.v1.Limit.settings:type_name -> orbit.api.v1.LimitSettings
-	180, // 77: orbit.api.v1.Limit.usage:type_name -> orbit.api.v1.LimitUsage
-	177, // 78: orbit.api.v1.SetLimitRequest.settings:type_name -> orbit.api.v1.LimitSettings
-	179, // 79: orbit.api.v1.SetLimitResponse.limit:type_name -> orbit.api.v1.Limit
-	179, // 80: orbit.api.v1.ListLimitsResponse.limits:type_name -> orbit.api.v1.Limit
-	179, // 81: orbit.api.v1.GetLimitResponse.limit:type_name -> orbit.api.v1.Limit
-	187, // 82: orbit.api.v1.GetLimitResponse.keys:type_name -> orbit.api.v1.LimitKey
-	188, // 83: orbit.api.v1.LimitKey.holders:type_name -> orbit.api.v1.Permit
-	188, // 84: orbit.api.v1.LimitKey.waiters:type_name -> orbit.api.v1.Permit
-	187, // 85: orbit.api.v1.LimitWait.usage:type_name -> orbit.api.v1.LimitKey
-	196, // 86: orbit.api.v1.ListKeyedSignalsResponse.signals:type_name -> orbit.api.v1.KeyedSignal
-	197, // 87: orbit.api.v1.ListKeyedSignalsResponse.waits:type_name -> orbit.api.v1.KeyedWait
-	204, // 88: orbit.api.v1.WebhookSettings.hmac:type_name -> orbit.api.v1.HmacSettings
-	203, // 89: orbit.api.v1.Webhook.settings:type_name -> orbit.api.v1.WebhookSettings
-	203, // 90: orbit.api.v1.CreateWebhookRequest.settings:type_name -> orbit.api.v1.WebhookSettings
-	205, // 91: orbit.api.v1.ListWebhooksResponse.webhooks:type_name -> orbit.api.v1.Webhook
-	203, // 92: orbit.api.v1.UpdateWebhookRequest.settings:type_name -> orbit.api.v1.WebhookSettings
-	216, // 93: orbit.api.v1.ListWebhookDeliveriesResponse.deliveries:type_name -> orbit.api.v1.WebhookDelivery
-	178, // 94: orbit.api.v1.LimitSettings.OverridesEntry.value:type_name -> orbit.api.v1.LimitOverride
-	2,   // 95: orbit.api.v1.OrbitService.RegisterWorkflows:input_type -> orbit.api.v1.RegisterWorkflowsRequest
-	5,   // 96: orbit.api.v1.OrbitService.ListWorkflows:input_type -> orbit.api.v1.ListWorkflowsRequest
-	8,   // 97: orbit.api.v1.OrbitService.GetWorkflow:input_type -> orbit.api.v1.GetWorkflowRequest
-	10,  // 98: orbit.api.v1.OrbitService.StartExecution:input_type -> orbit.api.v1.StartExecutionRequest
-	12,  // 99: orbit.api.v1.OrbitService.ListExecutions:input_type -> orbit.api.v1.ListExecutionsRequest
-	17,  // 100: orbit.api.v1.OrbitService.GetExecution:input_type -> orbit.api.v1.GetExecutionRequest
-	19,  // 101: orbit.api.v1.OrbitService.GetHistory:input_type -> orbit.api.v1.GetHistoryRequest
-	21,  // 102: orbit.api.v1.OrbitService.WaitExecution:input_type -> orbit.api.v1.WaitExecutionRequest
-	22,  // 103: orbit.api.v1.OrbitService.CancelExecution:input_type -> orbit.api.v1.CancelExecutionRequest
-	23,  // 104: orbit.api.v1.OrbitService.SignalExecution:input_type -> orbit.api.v1.SignalExecutionRequest
-	26,  // 105: orbit.api.v1.OrbitService.QueryExecution:input_type -> orbit.api.v1.QueryExecutionRequest
-	28,  // 106: orbit.api.v1.OrbitService.PauseExecution:input_type -> orbit.api.v1.PauseExecutionRequest
-	29,  // 107: orbit.api.v1.OrbitService.ResumeExecution:input_type -> orbit.api.v1.ResumeExecutionRequest
-	30,  // 108: orbit.api.v1.OrbitService.RedriveExecution:input_type -> orbit.api.v1.RedriveExecutionRequest
-	31,  // 109: orbit.api.v1.OrbitService.DeleteExecution:input_type -> orbit.api.v1.DeleteExecutionRequest
-	34,  // 110: orbit.api.v1.OrbitService.StartBatch:input_type -> orbit.api.v1.StartBatchRequest
-	36,  // 111: orbit.api.v1.OrbitService.GetBatch:input_type -> orbit.api.v1.GetBatchRequest
-	37,  // 112: orbit.api.v1.OrbitService.StopBatch:input_type -> orbit.api.v1.StopBatchRequest
-	40,  // 113: orbit.api.v1.OrbitService.GetCluster:input_type -> orbit.api.v1.GetClusterRequest
-	44,  // 114: orbit.api.v1.OrbitService.GetClusterPlan:input_type -> orbit.api.v1.GetClusterPlanRequest
-	48,  // 115: orbit.api.v1.OrbitService.GetClusterPlacement:input_type -> orbit.api.v1.GetClusterPlacementRequest
-	49,  // 116: orbit.api.v1.OrbitService.SetClusterReplicas:input_type -> orbit.api.v1.SetClusterReplicasRequest
-	54,  // 117: orbit.api.v1.OrbitService.TransferLeadership:input_type -> orbit.api.v1.TransferLeadershipRequest
-	58,  // 118: orbit.api.v1.OrbitService.LeaveCluster:input_type -> orbit.api.v1.LeaveClusterRequest
-	56,  // 119: orbit.api.v1.OrbitService.RaiseCluster:input_type -> orbit.api.v1.RaiseClusterRequest
-	59,  // 120: orbit.api.v1.OrbitService.DrainNode:input_type -> orbit.api.v1.DrainNodeRequest
-	61,  // 121: orbit.api.v1.OrbitService.CheckCluster:input_type -> orbit.api.v1.CheckClusterRequest
-	66,  // 122: orbit.api.v1.OrbitService.CountExecutions:input_type -> orbit.api.v1.CountExecutionsRequest
-	68,  // 123: orbit.api.v1.OrbitService.ListUnits:input_type -> orbit.api.v1.ListUnitsRequest
-	70,  // 124: orbit.api.v1.OrbitService.ListRuns:input_type -> orbit.api.v1.ListRunsRequest
-	73,  // 125: orbit.api.v1.OrbitService.ListWorkers:input_type -> orbit.api.v1.ListWorkersRequest
-	76,  // 126: orbit.api.v1.OrbitService.DrainWorker:input_type -> orbit.api.v1.DrainWorkerRequest
-	79,  // 127: orbit.api.v1.OrbitService.ListQueues:input_type -> orbit.api.v1.ListQueuesRequest
-	82,  // 128: orbit.api.v1.OrbitService.InitCluster:input_type -> orbit.api.v1.InitClusterRequest
-	84,  // 129: orbit.api.v1.OrbitService.JoinCluster:input_type -> orbit.api.v1.JoinClusterRequest
-	86,  // 130: orbit.api.v1.OrbitService.SetLogLevel:input_type -> orbit.api.v1.SetLogLevelRequest
-	88,  // 131: orbit.api.v1.OrbitService.GetMetrics:input_type -> orbit.api.v1.GetMetricsRequest
-	90,  // 132: orbit.api.v1.OrbitService.CreateBackup:input_type -> orbit.api.v1.CreateBackupRequest
-	92,  // 133: orbit.api.v1.OrbitService.ListBackups:input_type -> orbit.api.v1.ListBackupsRequest
-	94,  // 134: orbit.api.v1.OrbitService.GetBackup:input_type -> orbit.api.v1.GetBackupRequest
-	95,  // 135: orbit.api.v1.OrbitService.VerifyBackup:input_type -> orbit.api.v1.VerifyBackupRequest
-	97,  // 136: orbit.api.v1.OrbitService.PruneBackups:input_type -> orbit.api.v1.PruneBackupsRequest
-	99,  // 137: orbit.api.v1.OrbitService.RestoreCluster:input_type -> orbit.api.v1.RestoreClusterRequest
-	100, // 138: orbit.api.v1.OrbitService.GetRestore:input_type -> orbit.api.v1.GetRestoreRequest
-	102, // 139: orbit.api.v1.OrbitService.ResumeCluster:input_type -> orbit.api.v1.ResumeClusterRequest
-	105, // 140: orbit.api.v1.OrbitService.CreateSchedule:input_type -> orbit.api.v1.CreateScheduleRequest
-	109, // 141: orbit.api.v1.OrbitService.ListSchedules:input_type -> orbit.api.v1.ListSchedulesRequest
-	111, // 142: orbit.api.v1.OrbitService.GetSchedule:input_type -> orbit.api.v1.GetScheduleRequest
-	112, // 143: orbit.api.v1.OrbitService.UpdateSchedule:input_type -> orbit.api.v1.UpdateScheduleRequest
-	113, // 144: orbit.api.v1.OrbitService.DeleteSchedule:input_type -> orbit.api.v1.DeleteScheduleRequest
-	115, // 145: orbit.api.v1.OrbitService.PauseSchedule:input_type -> orbit.api.v1.PauseScheduleRequest
-	116, // 146: orbit.api.v1.OrbitService.ResumeSchedule:input_type -> orbit.api.v1.ResumeScheduleRequest
-	117, // 147: orbit.api.v1.OrbitService.TriggerSchedule:input_type -> orbit.api.v1.TriggerScheduleRequest
-	119, // 148: orbit.api.v1.OrbitService.BackfillSchedule:input_type -> orbit.api.v1.BackfillScheduleRequest
-	121, // 149: orbit.api.v1.OrbitService.PreviewSchedule:input_type -> orbit.api.v1.PreviewScheduleRequest
-	123, // 150: orbit.api.v1.OrbitService.ListProblems:input_type -> orbit.api.v1.ListProblemsRequest
-	131, // 151: orbit.api.v1.OrbitService.ListBatches:input_type -> orbit.api.v1.ListBatchesRequest
-	133, // 152: orbit.api.v1.OrbitService.ExplainExecution:input_type -> orbit.api.v1.ExplainExecutionRequest
-	141, // 153: orbit.api.v1.OrbitService.SearchUnits:input_type -> orbit.api.v1.SearchUnitsRequest
-	143, // 154: orbit.api.v1.OrbitService.GetUnit:input_type -> orbit.api.v1.GetUnitRequest
-	145, // 155: orbit.api.v1.OrbitService.EvaluateExpression:input_type -> orbit.api.v1.EvaluateExpressionRequest
-	147, // 156: orbit.api.v1.OrbitService.CountSteps:input_type -> orbit.api.v1.CountStepsRequest
-	150, // 157: orbit.api.v1.OrbitService.GetCaller:input_type -> orbit.api.v1.GetCallerRequest
-	153, // 158: orbit.api.v1.OrbitService.MigrateExecution:input_type -> orbit.api.v1.MigrateExecutionRequest
-	156, // 159: orbit.api.v1.OrbitService.CheckMigration:input_type -> orbit.api.v1.CheckMigrationRequest
-	159, // 160: orbit.api.v1.OrbitService.RerunExecution:input_type -> orbit.api.v1.RerunExecutionRequest
-	162, // 161: orbit.api.v1.OrbitService.PreviewCommand:input_type -> orbit.api.v1.PreviewCommandRequest
-	165, // 162: orbit.api.v1.OrbitService.WithdrawWorkflow:input_type -> orbit.api.v1.WithdrawWorkflowRequest
-	167, // 163: orbit.api.v1.OrbitService.ReinstateWorkflow:input_type -> orbit.api.v1.ReinstateWorkflowRequest
-	169, // 164: orbit.api.v1.OrbitService.DiffWorkflow:input_type -> orbit.api.v1.DiffWorkflowRequest
-	173, // 165: orbit.api.v1.OrbitService.BacktestWorkflow:input_type -> orbit.api.v1.BacktestWorkflowRequest
-	181, // 166: orbit.api.v1.OrbitService.SetLimit:input_type -> orbit.api.v1.SetLimitRequest
-	183, // 167: orbit.api.v1.OrbitService.ListLimits:input_type -> orbit.api.v1.ListLimitsRequest
-	185, // 168: orbit.api.v1.OrbitService.GetLimit:input_type -> orbit.api.v1.GetLimitRequest
-	189, // 169: orbit.api.v1.OrbitService.DeleteLimit:input_type -> orbit.api.v1.DeleteLimitRequest
-	192, // 170: orbit.api.v1.OrbitService.SignalByKey:input_type -> orbit.api.v1.SignalByKeyRequest
-	194, // 171: orbit.api.v1.OrbitService.ListKeyedSignals:input_type -> orbit.api.v1.ListKeyedSignalsRequest
-	198, // 172: orbit.api.v1.OrbitService.CompleteDeferred:input_type -> orbit.api.v1.CompleteDeferredRequest
-	199, // 173: orbit.api.v1.OrbitService.FailDeferred:input_type -> orbit.api.v1.FailDeferredRequest
-	201, // 174: orbit.api.v1.OrbitService.StreamExecution:input_type -> orbit.api.v1.StreamExecutionRequest
-	206, // 175: orbit.api.v1.OrbitService.CreateWebhook:input_type -> orbit.api.v1.CreateWebhookRequest
-	207, // 176: orbit.api.v1.OrbitService.ListWebhooks:input_type -> orbit.api.v1.ListWebhooksRequest
-	209, // 177: orbit.api.v1.OrbitService.GetWebhook:input_type -> orbit.api.v1.GetWebhookRequest
-	210, // 178: orbit.api.v1.OrbitService.UpdateWebhook:input_type -> orbit.api.v1.UpdateWebhookRequest
-	211, // 179: orbit.api.v1.OrbitService.RotateWebhookSecret:input_type -> orbit.api.v1.RotateWebhookSecretRequest
-	212, // 180: orbit.api.v1.OrbitService.DeleteWebhook:input_type -> orbit.api.v1.DeleteWebhookRequest
-	214, // 181: orbit.api.v1.OrbitService.ListWebhookDeliveries:input_type -> orbit.api.v1.ListWebhookDeliveriesRequest
-	0,   // 182: orbit.api.v1.PayloadService.GetInput:input_type -> orbit.api.v1.GetPayloadRequest
-	0,   // 183: orbit.api.v1.PayloadService.GetOutput:input_type -> orbit.api.v1.GetPayloadRequest
-	3,   // 184: orbit.api.v1.OrbitService.RegisterWorkflows:output_type -> orbit.api.v1.RegisterWorkflowsResponse
-	6,   // 185: orbit.api.v1.OrbitService.ListWorkflows:output_type -> orbit.api.v1.ListWorkflowsResponse
-	9,   // 186: orbit.api.v1.OrbitService.GetWorkflow:output_type -> orbit.api.v1.GetWorkflowResponse
-	11,  // 187: orbit.api.v1.OrbitService.StartExecution:output_type -> orbit.api.v1.StartExecutionResponse
-	13,  // 188: orbit.api.v1.OrbitService.ListExecutions:output_type -> orbit.api.v1.ListExecutionsResponse
-	18,  // 189: orbit.api.v1.OrbitService.GetExecution:output_type -> orbit.api.v1.ExecutionState
-	20,  // 190: orbit.api.v1.OrbitService.GetHistory:output_type -> orbit.api.v1.GetHistoryResponse
-	18,  // 191: orbit.api.v1.OrbitService.WaitExecution:output_type -> orbit.api.v1.ExecutionState
-	18,  // 192: orbit.api.v1.OrbitService.CancelExecution:output_type -> orbit.api.v1.ExecutionState
-	25,  // 193: orbit.api.v1.OrbitService.SignalExecution:output_type -> orbit.api.v1.SignalExecutionResponse
-	27,  // 194: orbit.api.v1.OrbitService.QueryExecution:output_type -> orbit.api.v1.QueryExecutionResponse
-	18,  // 195: orbit.api.v1.OrbitService.PauseExecution:output_type -> orbit.api.v1.ExecutionState
-	18,  // 196: orbit.api.v1.OrbitService.ResumeExecution:output_type -> orbit.api.v1.ExecutionState
-	18,  // 197: orbit.api.v1.OrbitService.RedriveExecution:output_type -> orbit.api.v1.ExecutionState
-	32,  // 198: orbit.api.v1.OrbitService.DeleteExecution:output_type -> orbit.api.v1.DeleteExecutionResponse
-	35,  // 199: orbit.api.v1.OrbitService.StartBatch:output_type -> orbit.api.v1.StartBatchResponse
-	38,  // 200: orbit.api.v1.OrbitService.GetBatch:output_type -> orbit.api.v1.Batch
-	38,  // 201: orbit.api.v1.OrbitService.StopBatch:output_type -> orbit.api.v1.Batch
-	41,  // 202: orbit.api.v1.OrbitService.GetCluster:output_type -> orbit.api.v1.Cluster
-	45,  // 203: orbit.api.v1.OrbitService.GetClusterPlan:output_type -> orbit.api.v1.ClusterPlan
-	50,  // 204: orbit.api.v1.OrbitService.GetClusterPlacement:output_type -> orbit.api.v1.ClusterPlacement
-	50,  // 205: orbit.api.v1.OrbitService.SetClusterReplicas:output_type -> orbit.api.v1.ClusterPlacement
-	55,  // 206: orbit.api.v1.OrbitService.TransferLeadership:output_type -> orbit.api.v1.TransferLeadershipResponse
-	41,  // 207: orbit.api.v1.OrbitService.LeaveCluster:output_type -> orbit.api.v1.Cluster
-	57,  // 208: orbit.api.v1.OrbitService.RaiseCluster:output_type -> orbit.api.v1.RaiseClusterResponse
-	60,  // 209: orbit.api.v1.OrbitService.DrainNode:output_type -> orbit.api.v1.DrainNodeResponse
-	62,  // 210: orbit.api.v1.OrbitService.CheckCluster:output_type -> orbit.api.v1.CheckReport
-	67,  // 211: orbit.api.v1.OrbitService.CountExecutions:output_type -> orbit.api.v1.CountExecutionsResponse
-	69,  // 212: orbit.api.v1.OrbitService.ListUnits:output_type -> orbit.api.v1.ListUnitsResponse
-	71,  // 213: orbit.api.v1.OrbitService.ListRuns:output_type -> orbit.api.v1.ListRunsResponse
-	74,  // 214: orbit.api.v1.OrbitService.ListWorkers:output_type -> orbit.api.v1.ListWorkersResponse
-	77,  // 215: orbit.api.v1.OrbitService.DrainWorker:output_type -> orbit.api.v1.DrainWorkerResponse
-	80,  // 216: orbit.api.v1.OrbitService.ListQueues:output_type -> orbit.api.v1.ListQueuesResponse
-	83,  // 217: orbit.api.v1.OrbitService.InitCluster:output_type -> orbit.api.v1.InitClusterResponse
-	85,  // 218: orbit.api.v1.OrbitService.JoinCluster:output_type -> orbit.api.v1.JoinClusterResponse
-	87,  // 219: orbit.api.v1.OrbitService.SetLogLevel:output_type -> orbit.api.v1.SetLogLevelResponse
-	89,  // 220: orbit.api.v1.OrbitService.GetMetrics:output_type -> orbit.api.v1.GetMetricsResponse
-	91,  // 221: orbit.api.v1.OrbitService.CreateBackup:output_type -> orbit.api.v1.Backup
-	93,  // 222: orbit.api.v1.OrbitService.ListBackups:output_type -> orbit.api.v1.ListBackupsResponse
-	91,  // 223: orbit.api.v1.OrbitService.GetBackup:output_type -> orbit.api.v1.Backup
-	96,  // 224: orbit.api.v1.OrbitService.VerifyBackup:output_type -> orbit.api.v1.VerifyBackupResponse
-	98,  // 225: orbit.api.v1.OrbitService.PruneBackups:output_type -> orbit.api.v1.PruneBackupsResponse
-	101, // 226: orbit.api.v1.OrbitService.RestoreCluster:output_type -> orbit.api.v1.Restore
-	101, // 227: orbit.api.v1.OrbitService.GetRestore:output_type -> orbit.api.v1.Restore
-	103, // 228: orbit.api.v1.OrbitService.ResumeCluster:output_type -> orbit.api.v1.ResumeClusterResponse
-	106, // 229: orbit.api.v1.OrbitService.CreateSchedule:output_type -> orbit.api.v1.Schedule
-	110, // 230: orbit.api.v1.OrbitService.ListSchedules:output_type -> orbit.api.v1.ListSchedulesResponse
-	106, // 231: orbit.api.v1.OrbitService.GetSchedule:output_type -> orbit.api.v1.Schedule
-	106, // 232: orbit.api.v1.OrbitService.UpdateSchedule:output_type -> orbit.api.v1.Schedule
-	114, // 233: orbit.api.v1.OrbitService.DeleteSchedule:output_type -> orbit.api.v1.DeleteScheduleResponse
-	106, // 234: orbit.api.v1.OrbitService.PauseSchedule:output_type -> orbit.api.v1.Schedule
-	106, // 235: orbit.api.v1.OrbitService.ResumeSchedule:output_type -> orbit.api.v1.Schedule
-	118, // 236: orbit.api.v1.OrbitService.TriggerSchedule:output_type -> orbit.api.v1.TriggerScheduleResponse
-	120, // 237: orbit.api.v1.OrbitService.BackfillSchedule:output_type -> orbit.api.v1.BackfillScheduleResponse
-	122, // 238: orbit.api.v1.OrbitService.PreviewSchedule:output_type -> orbit.api.v1.PreviewScheduleResponse
-	124, // 239: orbit.api.v1.OrbitService.ListProblems:output_type -> orbit.api.v1.ListProblemsResponse
-	132, // 240: orbit.api.v1.OrbitService.ListBatches:output_type -> orbit.api.v1.ListBatchesResponse
-	134, // 241: orbit.api.v1.OrbitService.ExplainExecution:output_type -> orbit.api.v1.Explanation
-	142, // 242: orbit.api.v1.OrbitService.SearchUnits:output_type -> orbit.api.v1.SearchUnitsResponse
-	144, // 243: orbit.api.v1.OrbitService.GetUnit:output_type -> orbit.api.v1.Unit
-	146, // 244: orbit.api.v1.OrbitService.EvaluateExpression:output_type -> orbit.api.v1.EvaluateExpressionResponse
-	148, // 245: orbit.api.v1.OrbitService.CountSteps:output_type -> orbit.api.v1.CountStepsResponse
-	151, // 246: orbit.api.v1.OrbitService.GetCaller:output_type -> orbit.api.v1.Caller
-	154, // 247: orbit.api.v1.OrbitService.MigrateExecution:output_type -> orbit.api.v1.MigrateExecutionResponse
-	157, // 248: orbit.api.v1.OrbitService.CheckMigration:output_type -> orbit.api.v1.CheckMigrationResponse
-	160, // 249: orbit.api.v1.OrbitService.RerunExecution:output_type -> orbit.api.v1.RerunExecutionResponse
-	163, // 250: orbit.api.v1.OrbitService.PreviewCommand:output_type -> orbit.api.v1.PreviewCommandResponse
-	166, // 251: orbit.api.v1.OrbitService.WithdrawWorkflow:output_type -> orbit.api.v1.WithdrawWorkflowResponse
-	168, // 252: orbit.api.v1.OrbitService.ReinstateWorkflow:output_type -> orbit.api.v1.ReinstateWorkflowResponse
-	170, // 253: orbit.api.v1.OrbitService.DiffWorkflow:output_type -> orbit.api.v1.DiffWorkflowResponse
-	174, // 254: orbit.api.v1.OrbitService.BacktestWorkflow:output_type -> orbit.api.v1.BacktestWorkflowResponse
-	182, // 255: orbit.api.v1.OrbitService.SetLimit:output_type -> orbit.api.v1.SetLimitResponse
-	184, // 256: orbit.api.v1.OrbitService.ListLimits:output_type -> orbit.api.v1.ListLimitsResponse
-	186, // 257: orbit.api.v1.OrbitService.GetLimit:output_type -> orbit.api.v1.GetLimitResponse
-	190, // 258: orbit.api.v1.OrbitService.DeleteLimit:output_type -> orbit.api.v1.DeleteLimitResponse
-	193, // 259: orbit.api.v1.OrbitService.SignalByKey:output_type -> orbit.api.v1.SignalByKeyResponse
-	195, // 260: orbit.api.v1.OrbitService.ListKeyedSignals:output_type -> orbit.api.v1.ListKeyedSignalsResponse
-	200, // 261: orbit.api.v1.OrbitService.CompleteDeferred:output_type -> orbit.api.v1.DeferredResultResponse
-	200, // 262: orbit.api.v1.OrbitService.FailDeferred:output_type -> orbit.api.v1.DeferredResultResponse
-	202, // 263: orbit.api.v1.OrbitService.StreamExecution:output_type -> orbit.api.v1.ExecutionUpdate
-	205, // 264: orbit.api.v1.OrbitService.CreateWebhook:output_type -> orbit.api.v1.Webhook
-	208, // 265: orbit.api.v1.OrbitService.ListWebhooks:output_type -> orbit.api.v1.ListWebhooksResponse
-	205, // 266: orbit.api.v1.OrbitService.GetWebhook:output_type -> orbit.api.v1.Webhook
-	205, // 267: orbit.api.v1.OrbitService.UpdateWebhook:output_type -> orbit.api.v1.Webhook
-	205, // 268: orbit.api.v1.OrbitService.RotateWebhookSecret:output_type -> orbit.api.v1.Webhook
-	213, // 269: orbit.api.v1.OrbitService.DeleteWebhook:output_type -> orbit.api.v1.DeleteWebhookResponse
-	215, // 270: orbit.api.v1.OrbitService.ListWebhookDeliveries:output_type -> orbit.api.v1.ListWebhookDeliveriesResponse
-	1,   // 271: orbit.api.v1.PayloadService.GetInput:output_type -> orbit.api.v1.GetPayloadResponse
-	1,   // 272: orbit.api.v1.PayloadService.GetOutput:output_type -> orbit.api.v1.GetPayloadResponse
-	184, // [184:273] is the sub-list for method output_type
-	95,  // [95:184] is the sub-list for method input_type
-	95,  // [95:95] is the sub-list for extension type_name
-	95,  // [95:95] is the sub-list for extension extendee
-	0,   // [0:95] is the sub-list for field type_name
+	18,  // 2: orbit.api.v1.StartExecutionResponse.state:type_name -> orbit.api.v1.ExecutionState
+	217, // 3: orbit.api.v1.ListExecutionsRequest.attributes:type_name -> orbit.api.v1.ListExecutionsRequest.AttributesEntry
+	14,  // 4: orbit.api.v1.ListExecutionsResponse.executions:type_name -> orbit.api.v1.ExecutionSummary
+	16,  // 5: orbit.api.v1.ExecutionSummary.error:type_name -> orbit.api.v1.Error
+	127, // 6: orbit.api.v1.ExecutionSummary.problems:type_name -> orbit.api.v1.Problem
+	15,  // 7: orbit.api.v1.ExecutionSummary.parent:type_name -> orbit.api.v1.ExecutionParent
+	14,  // 8: orbit.api.v1.ExecutionState.summary:type_name -> orbit.api.v1.ExecutionSummary
+	152, // 9: orbit.api.v1.GetHistoryResponse.annotations:type_name -> orbit.api.v1.Annotation
+	24,  // 10: orbit.api.v1.SignalExecutionRequest.start:type_name -> orbit.api.v1.SignalStart
+	218, // 11: orbit.api.v1.ExecutionFilter.attributes:type_name -> orbit.api.v1.ExecutionFilter.AttributesEntry
+	33,  // 12: orbit.api.v1.StartBatchRequest.filter:type_name -> orbit.api.v1.ExecutionFilter
+	39,  // 13: orbit.api.v1.Batch.errors:type_name -> orbit.api.v1.BatchFault
+	42,  // 14: orbit.api.v1.Cluster.nodes:type_name -> orbit.api.v1.ClusterNode
+	43,  // 15: orbit.api.v1.ClusterNode.condition:type_name -> orbit.api.v1.NodeCondition
+	46,  // 16: orbit.api.v1.ClusterPlan.moves:type_name -> orbit.api.v1.PlannedMove
+	47,  // 17: orbit.api.v1.ClusterPlan.held:type_name -> orbit.api.v1.HeldLeadership
+	51,  // 18: orbit.api.v1.ClusterPlacement.nodes:type_name -> orbit.api.v1.NodePlacement
+	52,  // 19: orbit.api.v1.ClusterPlacement.shards:type_name -> orbit.api.v1.ShardReplicas
+	53,  // 20: orbit.api.v1.ShardReplicas.replicas:type_name -> orbit.api.v1.ShardReplica
+	63,  // 21: orbit.api.v1.CheckReport.shards:type_name -> orbit.api.v1.ShardCheck
+	64,  // 22: orbit.api.v1.ShardCheck.findings:type_name -> orbit.api.v1.Finding
+	65,  // 23: orbit.api.v1.ShardCheck.replicas:type_name -> orbit.api.v1.ReplicaCheck
+	33,  // 24: orbit.api.v1.CountExecutionsRequest.filter:type_name -> orbit.api.v1.ExecutionFilter
+	130, // 25: orbit.api.v1.CountExecutionsResponse.groups:type_name -> orbit.api.v1.ExecutionCount
+	72,  // 26: orbit.api.v1.ListRunsResponse.runs:type_name -> orbit.api.v1.RunSummary
+	75,  // 27: orbit.api.v1.ListWorkersResponse.workers:type_name -> orbit.api.v1.WorkerSummary
+	78,  // 28: orbit.api.v1.WorkerSummary.contracts:type_name -> orbit.api.v1.WorkerContract
+	81,  // 29: orbit.api.v1.ListQueuesResponse.queues:type_name -> orbit.api.v1.QueueSummary
+	91,  // 30: orbit.api.v1.ListBackupsResponse.backups:type_name -> orbit.api.v1.Backup
+	103, // 31: orbit.api.v1.Restore.resume:type_name -> orbit.api.v1.ResumeClusterResponse
+	104, // 32: orbit.api.v1.ResumeClusterResponse.overdue_timers:type_name -> orbit.api.v1.PendingWork
+	104, // 33: orbit.api.v1.ResumeClusterResponse.overdue_timeouts:type_name -> orbit.api.v1.PendingWork
+	104, // 34: orbit.api.v1.ResumeClusterResponse.tasks_in_flight:type_name -> orbit.api.v1.PendingWork
+	104, // 35: orbit.api.v1.ResumeClusterResponse.overdue_schedules:type_name -> orbit.api.v1.PendingWork
+	107, // 36: orbit.api.v1.Schedule.backlog:type_name -> orbit.api.v1.ScheduleBacklog
+	108, // 37: orbit.api.v1.Schedule.recent:type_name -> orbit.api.v1.ScheduleOccurrence
+	106, // 38: orbit.api.v1.ListSchedulesResponse.schedules:type_name -> orbit.api.v1.Schedule
+	128, // 39: orbit.api.v1.ListProblemsResponse.groups:type_name -> orbit.api.v1.ProblemGroup
+	126, // 40: orbit.api.v1.ListProblemsResponse.other_stalls:type_name -> orbit.api.v1.StalledWork
+	125, // 41: orbit.api.v1.ListProblemsResponse.limit_backlogs:type_name -> orbit.api.v1.LimitBacklog
+	129, // 42: orbit.api.v1.ProblemGroup.causes:type_name -> orbit.api.v1.ProblemCause
+	127, // 43: orbit.api.v1.ProblemCause.problem:type_name -> orbit.api.v1.Problem
+	38,  // 44: orbit.api.v1.ListBatchesResponse.batches:type_name -> orbit.api.v1.Batch
+	14,  // 45: orbit.api.v1.Explanation.summary:type_name -> orbit.api.v1.ExecutionSummary
+	138, // 46: orbit.api.v1.Explanation.units:type_name -> orbit.api.v1.UnitSummary
+	135, // 47: orbit.api.v1.Explanation.root_cause:type_name -> orbit.api.v1.RootCause
+	136, // 48: orbit.api.v1.Explanation.steps:type_name -> orbit.api.v1.StepSummary
+	16,  // 49: orbit.api.v1.Explanation.internal_error:type_name -> orbit.api.v1.Error
+	152, // 50: orbit.api.v1.Explanation.annotations:type_name -> orbit.api.v1.Annotation
+	191, // 51: orbit.api.v1.Explanation.limit:type_name -> orbit.api.v1.LimitWait
+	137, // 52: orbit.api.v1.StepSummary.counts:type_name -> orbit.api.v1.StatusCount
+	138, // 53: orbit.api.v1.StepSummary.unit:type_name -> orbit.api.v1.UnitSummary
+	16,  // 54: orbit.api.v1.UnitSummary.error:type_name -> orbit.api.v1.Error
+	139, // 55: orbit.api.v1.UnitSummary.wait:type_name -> orbit.api.v1.Wait
+	140, // 56: orbit.api.v1.Wait.unmatched:type_name -> orbit.api.v1.BufferedSignal
+	191, // 57: orbit.api.v1.Wait.limit:type_name -> orbit.api.v1.LimitWait
+	138, // 58: orbit.api.v1.SearchUnitsResponse.units:type_name -> orbit.api.v1.UnitSummary
+	138, // 59: orbit.api.v1.Unit.summary:type_name -> orbit.api.v1.UnitSummary
+	149, // 60: orbit.api.v1.CountStepsResponse.steps:type_name -> orbit.api.v1.StepCount
+	155, // 61: orbit.api.v1.MigrateExecutionResponse.obstacles:type_name -> orbit.api.v1.MigrationFinding
+	155, // 62: orbit.api.v1.MigrateExecutionResponse.warnings:type_name -> orbit.api.v1.MigrationFinding
+	164, // 63: orbit.api.v1.MigrateExecutionResponse.effects:type_name -> orbit.api.v1.Effect
+	33,  // 64: orbit.api.v1.CheckMigrationRequest.filter:type_name -> orbit.api.v1.ExecutionFilter
+	158, // 65: orbit.api.v1.CheckMigrationResponse.obstacles:type_name -> orbit.api.v1.FindingGroup
+	158, // 66: orbit.api.v1.CheckMigrationResponse.warnings:type_name -> orbit.api.v1.FindingGroup
+	161, // 67: orbit.api.v1.RerunExecutionResponse.repeats:type_name -> orbit.api.v1.RepeatedWork
+	164, // 68: orbit.api.v1.PreviewCommandResponse.effects:type_name -> orbit.api.v1.Effect
+	161, // 69: orbit.api.v1.PreviewCommandResponse.repeats:type_name -> orbit.api.v1.RepeatedWork
+	171, // 70: orbit.api.v1.DiffWorkflowResponse.from:type_name -> orbit.api.v1.ComparedVersion
+	171, // 71: orbit.api.v1.DiffWorkflowResponse.to:type_name -> orbit.api.v1.ComparedVersion
+	172, // 72: orbit.api.v1.DiffWorkflowResponse.changes:type_name -> orbit.api.v1.DefinitionChange
+	33,  // 73: orbit.api.v1.BacktestWorkflowRequest.filter:type_name -> orbit.api.v1.ExecutionFilter
+	175, // 74: orbit.api.v1.BacktestWorkflowResponse.groups:type_name -> orbit.api.v1.BacktestGroup
+	176, // 75: orbit.api.v1.BacktestGroup.examples:type_name -> orbit.api.v1.BacktestExample
+	219, // 76: orbit.api.v1.LimitSettings.overrides:type_name -> orbit.api.v1.LimitSettings.OverridesEntry
+	177, // 77: orbit.api.v1.Limit.settings:type_name -> orbit.api.v1.LimitSettings
+	180, // 78: orbit.api.v1.Limit.usage:type_name -> orbit.api.v1.LimitUsage
+	177, // 79: orbit.api.v1.SetLimitRequest.settings:type_name -> orbit.api.v1.LimitSettings
+	179, // 80: orbit.api.v1.SetLimitResponse.limit:type_name -> orbit.api.v1.Limit
+	179, // 81: orbit.api.v1.ListLimitsResponse.limits:type_name -> orbit.api.v1.Limit
+	179, // 82: orbit.api.v1.GetLimitResponse.limit:type_name -> orbit.api.v1.Limit
+	187, // 83: orbit.api.v1.GetLimitResponse.keys:type_name -> orbit.api.v1.LimitKey
+	188, // 84: orbit.api.v1.LimitKey.holders:type_name -> orbit.api.v1.Permit
+	188, // 85: orbit.api.v1.LimitKey.waiters:type_name -> orbit.api.v1.Permit
+	187, // 86: orbit.api.v1.LimitWait.usage:type_name -> orbit.api.v1.LimitKey
+	196, // 87: orbit.api.v1.ListKeyedSignalsResponse.signals:type_name -> orbit.api.v1.KeyedSignal
+	197, // 88: orbit.api.v1.ListKeyedSignalsResponse.waits:type_name -> orbit.api.v1.KeyedWait
+	204, // 89: orbit.api.v1.WebhookSettings.hmac:type_name -> orbit.api.v1.HmacSettings
+	203, // 90: orbit.api.v1.Webhook.settings:type_name -> orbit.api.v1.WebhookSettings
+	203, // 91: orbit.api.v1.CreateWebhookRequest.settings:type_name -> orbit.api.v1.WebhookSettings
+	205, // 92: orbit.api.v1.ListWebhooksResponse.webhooks:type_name -> orbit.api.v1.Webhook
+	203, // 93: orbit.api.v1.UpdateWebhookRequest.settings:type_name -> orbit.api.v1.WebhookSettings
+	216, // 94: orbit.api.v1.ListWebhookDeliveriesResponse.deliveries:type_name -> orbit.api.v1.WebhookDelivery
+	178, // 95: orbit.api.v1.LimitSettings.OverridesEntry.value:type_name -> orbit.api.v1.LimitOverride
+	2,   // 96: orbit.api.v1.OrbitService.RegisterWorkflows:input_type -> orbit.api.v1.RegisterWorkflowsRequest
+	5,   // 97: orbit.api.v1.OrbitService.ListWorkflows:input_type -> orbit.api.v1.ListWorkflowsRequest
+	8,   // 98: orbit.api.v1.OrbitService.GetWorkflow:input_type -> orbit.api.v1.GetWorkflowRequest
+	10,  // 99: orbit.api.v1.OrbitService.StartExecution:input_type -> orbit.api.v1.StartExecutionRequest
+	12,  // 100: orbit.api.v1.OrbitService.ListExecutions:input_type -> orbit.api.v1.ListExecutionsRequest
+	17,  // 101: orbit.api.v1.OrbitService.GetExecution:input_type -> orbit.api.v1.GetExecutionRequest
+	19,  // 102: orbit.api.v1.OrbitService.GetHistory:input_type -> orbit.api.v1.GetHistoryRequest
+	21,  // 103: orbit.api.v1.OrbitService.WaitExecution:input_type -> orbit.api.v1.WaitExecutionRequest
+	22,  // 104: orbit.api.v1.OrbitService.CancelExecution:input_type -> orbit.api.v1.CancelExecutionRequest
+	23,  // 105: orbit.api.v1.OrbitService.SignalExecution:input_type -> orbit.api.v1.SignalExecutionRequest
+	26,  // 106: orbit.api.v1.OrbitService.QueryExecution:input_type -> orbit.api.v1.QueryExecutionRequest
+	28,  // 107: orbit.api.v1.OrbitService.PauseExecution:input_type -> orbit.api.v1.PauseExecutionRequest
+	29,  // 108: orbit.api.v1.OrbitService.ResumeExecution:input_type -> orbit.api.v1.ResumeExecutionRequest
+	30,  // 109: orbit.api.v1.OrbitService.RedriveExecution:input_type -> orbit.api.v1.RedriveExecutionRequest
+	31,  // 110: orbit.api.v1.OrbitService.DeleteExecution:input_type -> orbit.api.v1.DeleteExecutionRequest
+	34,  // 111: orbit.api.v1.OrbitService.StartBatch:input_type -> orbit.api.v1.StartBatchRequest
+	36,  // 112: orbit.api.v1.OrbitService.GetBatch:input_type -> orbit.api.v1.GetBatchRequest
+	37,  // 113: orbit.api.v1.OrbitService.StopBatch:input_type -> orbit.api.v1.StopBatchRequest
+	40,  // 114: orbit.api.v1.OrbitService.GetCluster:input_type -> orbit.api.v1.GetClusterRequest
+	44,  // 115: orbit.api.v1.OrbitService.GetClusterPlan:input_type -> orbit.api.v1.GetClusterPlanRequest
+	48,  // 116: orbit.api.v1.OrbitService.GetClusterPlacement:input_type -> orbit.api.v1.GetClusterPlacementRequest
+	49,  // 117: orbit.api.v1.OrbitService.SetClusterReplicas:input_type -> orbit.api.v1.SetClusterReplicasRequest
+	54,  // 118: orbit.api.v1.OrbitService.TransferLeadership:input_type -> orbit.api.v1.TransferLeadershipRequest
+	58,  // 119: orbit.api.v1.OrbitService.LeaveCluster:input_type -> orbit.api.v1.LeaveClusterRequest
+	56,  // 120: orbit.api.v1.OrbitService.RaiseCluster:input_type -> orbit.api.v1.RaiseClusterRequest
+	59,  // 121: orbit.api.v1.OrbitService.DrainNode:input_type -> orbit.api.v1.DrainNodeRequest
+	61,  // 122: orbit.api.v1.OrbitService.CheckCluster:input_type -> orbit.api.v1.CheckClusterRequest
+	66,  // 123: orbit.api.v1.OrbitService.CountExecutions:input_type -> orbit.api.v1.CountExecutionsRequest
+	68,  // 124: orbit.api.v1.OrbitService.ListUnits:input_type -> orbit.api.v1.ListUnitsRequest
+	70,  // 125: orbit.api.v1.OrbitService.ListRuns:input_type -> orbit.api.v1.ListRunsRequest
+	73,  // 126: orbit.api.v1.OrbitService.ListWorkers:input_type -> orbit.api.v1.ListWorkersRequest
+	76,  // 127: orbit.api.v1.OrbitService.DrainWorker:input_type -> orbit.api.v1.DrainWorkerRequest
+	79,  // 128: orbit.api.v1.OrbitService.ListQueues:input_type -> orbit.api.v1.ListQueuesRequest
+	82,  // 129: orbit.api.v1.OrbitService.InitCluster:input_type -> orbit.api.v1.InitClusterRequest
+	84,  // 130: orbit.api.v1.OrbitService.JoinCluster:input_type -> orbit.api.v1.JoinClusterRequest
+	86,  // 131: orbit.api.v1.OrbitService.SetLogLevel:input_type -> orbit.api.v1.SetLogLevelRequest
+	88,  // 132: orbit.api.v1.OrbitService.GetMetrics:input_type -> orbit.api.v1.GetMetricsRequest
+	90,  // 133: orbit.api.v1.OrbitService.CreateBackup:input_type -> orbit.api.v1.CreateBackupRequest
+	92,  // 134: orbit.api.v1.OrbitService.ListBackups:input_type -> orbit.api.v1.ListBackupsRequest
+	94,  // 135: orbit.api.v1.OrbitService.GetBackup:input_type -> orbit.api.v1.GetBackupRequest
+	95,  // 136: orbit.api.v1.OrbitService.VerifyBackup:input_type -> orbit.api.v1.VerifyBackupRequest
+	97,  // 137: orbit.api.v1.OrbitService.PruneBackups:input_type -> orbit.api.v1.PruneBackupsRequest
+	99,  // 138: orbit.api.v1.OrbitService.RestoreCluster:input_type -> orbit.api.v1.RestoreClusterRequest
+	100, // 139: orbit.api.v1.OrbitService.GetRestore:input_type -> orbit.api.v1.GetRestoreRequest
+	102, // 140: orbit.api.v1.OrbitService.ResumeCluster:input_type -> orbit.api.v1.ResumeClusterRequest
+	105, // 141: orbit.api.v1.OrbitService.CreateSchedule:input_type -> orbit.api.v1.CreateScheduleRequest
+	109, // 142: orbit.api.v1.OrbitService.ListSchedules:input_type -> orbit.api.v1.ListSchedulesRequest
+	111, // 143: orbit.api.v1.OrbitService.GetSchedule:input_type -> orbit.api.v1.GetScheduleRequest
+	112, // 144: orbit.api.v1.OrbitService.UpdateSchedule:input_type -> orbit.api.v1.UpdateScheduleRequest
+	113, // 145: orbit.api.v1.OrbitService.DeleteSchedule:input_type -> orbit.api.v1.DeleteScheduleRequest
+	115, // 146: orbit.api.v1.OrbitService.PauseSchedule:input_type -> orbit.api.v1.PauseScheduleRequest
+	116, // 147: orbit.api.v1.OrbitService.ResumeSchedule:input_type -> orbit.api.v1.ResumeScheduleRequest
+	117, // 148: orbit.api.v1.OrbitService.TriggerSchedule:input_type -> orbit.api.v1.TriggerScheduleRequest
+	119, // 149: orbit.api.v1.OrbitService.BackfillSchedule:input_type -> orbit.api.v1.BackfillScheduleRequest
+	121, // 150: orbit.api.v1.OrbitService.PreviewSchedule:input_type -> orbit.api.v1.PreviewScheduleRequest
+	123, // 151: orbit.api.v1.OrbitService.ListProblems:input_type -> orbit.api.v1.ListProblemsRequest
+	131, // 152: orbit.api.v1.OrbitService.ListBatches:input_type -> orbit.api.v1.ListBatchesRequest
+	133, // 153: orbit.api.v1.OrbitService.ExplainExecution:input_type -> orbit.api.v1.ExplainExecutionRequest
+	141, // 154: orbit.api.v1.OrbitService.SearchUnits:input_type -> orbit.api.v1.SearchUnitsRequest
+	143, // 155: orbit.api.v1.OrbitService.GetUnit:input_type -> orbit.api.v1.GetUnitRequest
+	145, // 156: orbit.api.v1.OrbitService.EvaluateExpression:input_type -> orbit.api.v1.EvaluateExpressionRequest
+	147, // 157: orbit.api.v1.OrbitService.CountSteps:input_type -> orbit.api.v1.CountStepsRequest
+	150, // 158: orbit.api.v1.OrbitService.GetCaller:input_type -> orbit.api.v1.GetCallerRequest
+	153, // 159: orbit.api.v1.OrbitService.MigrateExecution:input_type -> orbit.api.v1.MigrateExecutionRequest
+	156, // 160: orbit.api.v1.OrbitService.CheckMigration:input_type -> orbit.api.v1.CheckMigrationRequest
+	159, // 161: orbit.api.v1.OrbitService.RerunExecution:input_type -> orbit.api.v1.RerunExecutionRequest
+	162, // 162: orbit.api.v1.OrbitService.PreviewCommand:input_type -> orbit.api.v1.PreviewCommandRequest
+	165, // 163: orbit.api.v1.OrbitService.WithdrawWorkflow:input_type -> orbit.api.v1.WithdrawWorkflowRequest
+	167, // 164: orbit.api.v1.OrbitService.ReinstateWorkflow:input_type -> orbit.api.v1.ReinstateWorkflowRequest
+	169, // 165: orbit.api.v1.OrbitService.DiffWorkflow:input_type -> orbit.api.v1.DiffWorkflowRequest
+	173, // 166: orbit.api.v1.OrbitService.BacktestWorkflow:input_type -> orbit.api.v1.BacktestWorkflowRequest
+	181, // 167: orbit.api.v1.OrbitService.SetLimit:input_type -> orbit.api.v1.SetLimitRequest
+	183, // 168: orbit.api.v1.OrbitService.ListLimits:input_type -> orbit.api.v1.ListLimitsRequest
+	185, // 169: orbit.api.v1.OrbitService.GetLimit:input_type -> orbit.api.v1.GetLimitRequest
+	189, // 170: orbit.api.v1.OrbitService.DeleteLimit:input_type -> orbit.api.v1.DeleteLimitRequest
+	192, // 171: orbit.api.v1.OrbitService.SignalByKey:input_type -> orbit.api.v1.SignalByKeyRequest
+	194, // 172: orbit.api.v1.OrbitService.ListKeyedSignals:input_type -> orbit.api.v1.ListKeyedSignalsRequest
+	198, // 173: orbit.api.v1.OrbitService.CompleteDeferred:input_type -> orbit.api.v1.CompleteDeferredRequest
+	199, // 174: orbit.api.v1.OrbitService.FailDeferred:input_type -> orbit.api.v1.FailDeferredRequest
+	201, // 175: orbit.api.v1.OrbitService.StreamExecution:input_type -> orbit.api.v1.StreamExecutionRequest
+	206, // 176: orbit.api.v1.OrbitService.CreateWebhook:input_type -> orbit.api.v1.CreateWebhookRequest
+	207, // 177: orbit.api.v1.OrbitService.ListWebhooks:input_type -> orbit.api.v1.ListWebhooksRequest
+	209, // 178: orbit.api.v1.OrbitService.GetWebhook:input_type -> orbit.api.v1.GetWebhookRequest
+	210, // 179: orbit.api.v1.OrbitService.UpdateWebhook:input_type -> orbit.api.v1.UpdateWebhookRequest
+	211, // 180: orbit.api.v1.OrbitService.RotateWebhookSecret:input_type -> orbit.api.v1.RotateWebhookSecretRequest
+	212, // 181: orbit.api.v1.OrbitService.DeleteWebhook:input_type -> orbit.api.v1.DeleteWebhookRequest
+	214, // 182: orbit.api.v1.OrbitService.ListWebhookDeliveries:input_type -> orbit.api.v1.ListWebhookDeliveriesRequest
+	0,   // 183: orbit.api.v1.PayloadService.GetInput:input_type -> orbit.api.v1.GetPayloadRequest
+	0,   // 184: orbit.api.v1.PayloadService.GetOutput:input_type -> orbit.api.v1.GetPayloadRequest
+	3,   // 185: orbit.api.v1.OrbitService.RegisterWorkflows:output_type -> orbit.api.v1.RegisterWorkflowsResponse
+	6,   // 186: orbit.api.v1.OrbitService.ListWorkflows:output_type -> orbit.api.v1.ListWorkflowsResponse
+	9,   // 187: orbit.api.v1.OrbitService.GetWorkflow:output_type -> orbit.api.v1.GetWorkflowResponse
+	11,  // 188: orbit.api.v1.OrbitService.StartExecution:output_type -> orbit.api.v1.StartExecutionResponse
+	13,  // 189: orbit.api.v1.OrbitService.ListExecutions:output_type -> orbit.api.v1.ListExecutionsResponse
+	18,  // 190: orbit.api.v1.OrbitService.GetExecution:output_type -> orbit.api.v1.ExecutionState
+	20,  // 191: orbit.api.v1.OrbitService.GetHistory:output_type -> orbit.api.v1.GetHistoryResponse
+	18,  // 192: orbit.api.v1.OrbitService.WaitExecution:output_type -> orbit.api.v1.ExecutionState
+	18,  // 193: orbit.api.v1.OrbitService.CancelExecution:output_type -> orbit.api.v1.ExecutionState
+	25,  // 194: orbit.api.v1.OrbitService.SignalExecution:output_type -> orbit.api.v1.SignalExecutionResponse
+	27,  // 195: orbit.api.v1.OrbitService.QueryExecution:output_type -> orbit.api.v1.QueryExecutionResponse
+	18,  // 196: orbit.api.v1.OrbitService.PauseExecution:output_type -> orbit.api.v1.ExecutionState
+	18,  // 197: orbit.api.v1.OrbitService.ResumeExecution:output_type -> orbit.api.v1.ExecutionState
+	18,  // 198: orbit.api.v1.OrbitService.RedriveExecution:output_type -> orbit.api.v1.ExecutionState
+	32,  // 199: orbit.api.v1.OrbitService.DeleteExecution:output_type -> orbit.api.v1.DeleteExecutionResponse
+	35,  // 200: orbit.api.v1.OrbitService.StartBatch:output_type -> orbit.api.v1.StartBatchResponse
+	38,  // 201: orbit.api.v1.OrbitService.GetBatch:output_type -> orbit.api.v1.Batch
+	38,  // 202: orbit.api.v1.OrbitService.StopBatch:output_type -> orbit.api.v1.Batch
+	41,  // 203: orbit.api.v1.OrbitService.GetCluster:output_type -> orbit.api.v1.Cluster
+	45,  // 204: orbit.api.v1.OrbitService.GetClusterPlan:output_type -> orbit.api.v1.ClusterPlan
+	50,  // 205: orbit.api.v1.OrbitService.GetClusterPlacement:output_type -> orbit.api.v1.ClusterPlacement
+	50,  // 206: orbit.api.v1.OrbitService.SetClusterReplicas:output_type -> orbit.api.v1.ClusterPlacement
+	55,  // 207: orbit.api.v1.OrbitService.TransferLeadership:output_type -> orbit.api.v1.TransferLeadershipResponse
+	41,  // 208: orbit.api.v1.OrbitService.LeaveCluster:output_type -> orbit.api.v1.Cluster
+	57,  // 209: orbit.api.v1.OrbitService.RaiseCluster:output_type -> orbit.api.v1.RaiseClusterResponse
+	60,  // 210: orbit.api.v1.OrbitService.DrainNode:output_type -> orbit.api.v1.DrainNodeResponse
+	62,  // 211: orbit.api.v1.OrbitService.CheckCluster:output_type -> orbit.api.v1.CheckReport
+	67,  // 212: orbit.api.v1.OrbitService.CountExecutions:output_type -> orbit.api.v1.CountExecutionsResponse
+	69,  // 213: orbit.api.v1.OrbitService.ListUnits:output_type -> orbit.api.v1.ListUnitsResponse
+	71,  // 214: orbit.api.v1.OrbitService.ListRuns:output_type -> orbit.api.v1.ListRunsResponse
+	74,  // 215: orbit.api.v1.OrbitService.ListWorkers:output_type -> orbit.api.v1.ListWorkersResponse
+	77,  // 216: orbit.api.v1.OrbitService.DrainWorker:output_type -> orbit.api.v1.DrainWorkerResponse
+	80,  // 217: orbit.api.v1.OrbitService.ListQueues:output_type -> orbit.api.v1.ListQueuesResponse
+	83,  // 218: orbit.api.v1.OrbitService.InitCluster:output_type -> orbit.api.v1.InitClusterResponse
+	85,  // 219: orbit.api.v1.OrbitService.JoinCluster:output_type -> orbit.api.v1.JoinClusterResponse
+	87,  // 220: orbit.api.v1.OrbitService.SetLogLevel:output_type -> orbit.api.v1.SetLogLevelResponse
+	89,  // 221: orbit.api.v1.OrbitService.GetMetrics:output_type -> orbit.api.v1.GetMetricsResponse
+	91,  // 222: orbit.api.v1.OrbitService.CreateBackup:output_type -> orbit.api.v1.Backup
+	93,  // 223: orbit.api.v1.OrbitService.ListBackups:output_type -> orbit.api.v1.ListBackupsResponse
+	91,  // 224: orbit.api.v1.OrbitService.GetBackup:output_type -> orbit.api.v1.Backup
+	96,  // 225: orbit.api.v1.OrbitService.VerifyBackup:output_type -> orbit.api.v1.VerifyBackupResponse
+	98,  // 226: orbit.api.v1.OrbitService.PruneBackups:output_type -> orbit.api.v1.PruneBackupsResponse
+	101, // 227: orbit.api.v1.OrbitService.RestoreCluster:output_type -> orbit.api.v1.Restore
+	101, // 228: orbit.api.v1.OrbitService.GetRestore:output_type -> orbit.api.v1.Restore
+	103, // 229: orbit.api.v1.OrbitService.ResumeCluster:output_type -> orbit.api.v1.ResumeClusterResponse
+	106, // 230: orbit.api.v1.OrbitService.CreateSchedule:output_type -> orbit.api.v1.Schedule
+	110, // 231: orbit.api.v1.OrbitService.ListSchedules:output_type -> orbit.api.v1.ListSchedulesResponse
+	106, // 232: orbit.api.v1.OrbitService.GetSchedule:output_type -> orbit.api.v1.Schedule
+	106, // 233: orbit.api.v1.OrbitService.UpdateSchedule:output_type -> orbit.api.v1.Schedule
+	114, // 234: orbit.api.v1.OrbitService.DeleteSchedule:output_type -> orbit.api.v1.DeleteScheduleResponse
+	106, // 235: orbit.api.v1.OrbitService.PauseSchedule:output_type -> orbit.api.v1.Schedule
+	106, // 236: orbit.api.v1.OrbitService.ResumeSchedule:output_type -> orbit.api.v1.Schedule
+	118, // 237: orbit.api.v1.OrbitService.TriggerSchedule:output_type -> orbit.api.v1.TriggerScheduleResponse
+	120, // 238: orbit.api.v1.OrbitService.BackfillSchedule:output_type -> orbit.api.v1.BackfillScheduleResponse
+	122, // 239: orbit.api.v1.OrbitService.PreviewSchedule:output_type -> orbit.api.v1.PreviewScheduleResponse
+	124, // 240: orbit.api.v1.OrbitService.ListProblems:output_type -> orbit.api.v1.ListProblemsResponse
+	132, // 241: orbit.api.v1.OrbitService.ListBatches:output_type -> orbit.api.v1.ListBatchesResponse
+	134, // 242: orbit.api.v1.OrbitService.ExplainExecution:output_type -> orbit.api.v1.Explanation
+	142, // 243: orbit.api.v1.OrbitService.SearchUnits:output_type -> orbit.api.v1.SearchUnitsResponse
+	144, // 244: orbit.api.v1.OrbitService.GetUnit:output_type -> orbit.api.v1.Unit
+	146, // 245: orbit.api.v1.OrbitService.EvaluateExpression:output_type -> orbit.api.v1.EvaluateExpressionResponse
+	148, // 246: orbit.api.v1.OrbitService.CountSteps:output_type -> orbit.api.v1.CountStepsResponse
+	151, // 247: orbit.api.v1.OrbitService.GetCaller:output_type -> orbit.api.v1.Caller
+	154, // 248: orbit.api.v1.OrbitService.MigrateExecution:output_type -> orbit.api.v1.MigrateExecutionResponse
+	157, // 249: orbit.api.v1.OrbitService.CheckMigration:output_type -> orbit.api.v1.CheckMigrationResponse
+	160, // 250: orbit.api.v1.OrbitService.RerunExecution:output_type -> orbit.api.v1.RerunExecutionResponse
+	163, // 251: orbit.api.v1.OrbitService.PreviewCommand:output_type -> orbit.api.v1.PreviewCommandResponse
+	166, // 252: orbit.api.v1.OrbitService.WithdrawWorkflow:output_type -> orbit.api.v1.WithdrawWorkflowResponse
+	168, // 253: orbit.api.v1.OrbitService.ReinstateWorkflow:output_type -> orbit.api.v1.ReinstateWorkflowResponse
+	170, // 254: orbit.api.v1.OrbitService.DiffWorkflow:output_type -> orbit.api.v1.DiffWorkflowResponse
+	174, // 255: orbit.api.v1.OrbitService.BacktestWorkflow:output_type -> orbit.api.v1.BacktestWorkflowResponse
+	182, // 256: orbit.api.v1.OrbitService.SetLimit:output_type -> orbit.api.v1.SetLimitResponse
+	184, // 257: orbit.api.v1.OrbitService.ListLimits:output_type -> orbit.api.v1.ListLimitsResponse
+	186, // 258: orbit.api.v1.OrbitService.GetLimit:output_type -> orbit.api.v1.GetLimitResponse
+	190, // 259: orbit.api.v1.OrbitService.DeleteLimit:output_type -> orbit.api.v1.DeleteLimitResponse
+	193, // 260: orbit.api.v1.OrbitService.SignalByKey:output_type -> orbit.api.v1.SignalByKeyResponse
+	195, // 261: orbit.api.v1.OrbitService.ListKeyedSignals:output_type -> orbit.api.v1.ListKeyedSignalsResponse
+	200, // 262: orbit.api.v1.OrbitService.CompleteDeferred:output_type -> orbit.api.v1.DeferredResultResponse
+	200, // 263: orbit.api.v1.OrbitService.FailDeferred:output_type -> orbit.api.v1.DeferredResultResponse
+	202, // 264: orbit.api.v1.OrbitService.StreamExecution:output_type -> orbit.api.v1.ExecutionUpdate
+	205, // 265: orbit.api.v1.OrbitService.CreateWebhook:output_type -> orbit.api.v1.Webhook
+	208, // 266: orbit.api.v1.OrbitService.ListWebhooks:output_type -> orbit.api.v1.ListWebhooksResponse
+	205, // 267: orbit.api.v1.OrbitService.GetWebhook:output_type -> orbit.api.v1.Webhook
+	205, // 268: orbit.api.v1.OrbitService.UpdateWebhook:output_type -> orbit.api.v1.Webhook
+	205, // 269: orbit.api.v1.OrbitService.RotateWebhookSecret:output_type -> orbit.api.v1.Webhook
+	213, // 270: orbit.api.v1.OrbitService.DeleteWebhook:output_type -> orbit.api.v1.DeleteWebhookResponse
+	215, // 271: orbit.api.v1.OrbitService.ListWebhookDeliveries:output_type -> orbit.api.v1.ListWebhookDeliveriesResponse
+	1,   // 272: orbit.api.v1.PayloadService.GetInput:output_type -> orbit.api.v1.GetPayloadResponse
+	1,   // 273: orbit.api.v1.PayloadService.GetOutput:output_type -> orbit.api.v1.GetPayloadResponse
+	185, // [185:274] is the sub-list for method output_type
+	96,  // [96:185] is the sub-list for method input_type
+	96,  // [96:96] is the sub-list for extension type_name
+	96,  // [96:96] is the sub-list for extension extendee
+	0,   // [0:96] is the sub-list for field type_name
 }
 
 func init() { file_orbit_api_v1_orbit_proto_init() }
@@ -17432,6 +17454,7 @@ func file_orbit_api_v1_orbit_proto_init() {
 	file_orbit_api_v1_orbit_proto_msgTypes[7].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[8].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[10].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[11].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[12].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[13].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[14].OneofWrappers = []any{}

@@ -104,7 +104,7 @@ class GetWorkflowResponse(_message.Message):
     def __init__(self, name: _Optional[str] = ..., version: _Optional[str] = ..., definition_hash: _Optional[str] = ..., document: _Optional[str] = ...) -> None: ...
 
 class StartExecutionRequest(_message.Message):
-    __slots__ = ("workflow", "version", "input", "execution_id", "fairness_key", "priority", "start_at_ms", "start_after_ms")
+    __slots__ = ("workflow", "version", "input", "execution_id", "fairness_key", "priority", "start_at_ms", "start_after_ms", "wait_ms")
     WORKFLOW_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
     INPUT_FIELD_NUMBER: _ClassVar[int]
@@ -113,6 +113,7 @@ class StartExecutionRequest(_message.Message):
     PRIORITY_FIELD_NUMBER: _ClassVar[int]
     START_AT_MS_FIELD_NUMBER: _ClassVar[int]
     START_AFTER_MS_FIELD_NUMBER: _ClassVar[int]
+    WAIT_MS_FIELD_NUMBER: _ClassVar[int]
     workflow: str
     version: str
     input: bytes
@@ -121,17 +122,20 @@ class StartExecutionRequest(_message.Message):
     priority: int
     start_at_ms: int
     start_after_ms: int
-    def __init__(self, workflow: _Optional[str] = ..., version: _Optional[str] = ..., input: _Optional[bytes] = ..., execution_id: _Optional[str] = ..., fairness_key: _Optional[str] = ..., priority: _Optional[int] = ..., start_at_ms: _Optional[int] = ..., start_after_ms: _Optional[int] = ...) -> None: ...
+    wait_ms: int
+    def __init__(self, workflow: _Optional[str] = ..., version: _Optional[str] = ..., input: _Optional[bytes] = ..., execution_id: _Optional[str] = ..., fairness_key: _Optional[str] = ..., priority: _Optional[int] = ..., start_at_ms: _Optional[int] = ..., start_after_ms: _Optional[int] = ..., wait_ms: _Optional[int] = ...) -> None: ...
 
 class StartExecutionResponse(_message.Message):
-    __slots__ = ("execution_id", "run", "created")
+    __slots__ = ("execution_id", "run", "created", "state")
     EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
     RUN_FIELD_NUMBER: _ClassVar[int]
     CREATED_FIELD_NUMBER: _ClassVar[int]
+    STATE_FIELD_NUMBER: _ClassVar[int]
     execution_id: str
     run: int
     created: bool
-    def __init__(self, execution_id: _Optional[str] = ..., run: _Optional[int] = ..., created: bool = ...) -> None: ...
+    state: ExecutionState
+    def __init__(self, execution_id: _Optional[str] = ..., run: _Optional[int] = ..., created: bool = ..., state: _Optional[_Union[ExecutionState, _Mapping]] = ...) -> None: ...
 
 class ListExecutionsRequest(_message.Message):
     __slots__ = ("status", "workflow", "limit", "cursor", "version", "since_ms", "until_ms", "attention", "attributes", "statuses", "schedule", "problem", "error_code", "parent", "id_prefix", "oldest_first", "explain")
