@@ -1086,12 +1086,14 @@ export interface components {
             start_after_ms?: number | null;
             start_at_ms?: number | null;
             version?: string | null;
+            wait_ms?: number | null;
             workflow: string;
         };
         Started: {
             created: boolean;
             execution_id: components["schemas"]["ExecutionId"];
             run: components["schemas"]["Count"];
+            state?: components["schemas"]["State"];
         };
         State: {
             also_redriven?: string[];
