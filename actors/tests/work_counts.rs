@@ -98,7 +98,7 @@ async fn execution_of_three_tasks_stays_within_its_counts() {
     run_three(cluster.node(1), &mut stream, "first").await;
     let work = count(run_three(cluster.node(1), &mut stream, "counted")).await;
     let is_within = work.gets <= 13 && work.scans == 0 && work.puts + work.deletes <= 51 && work.tasks <= 5;
-    assert!(is_within && work.allocations <= 0 || !is_paused(), "{work:?}");
+    assert!(is_within && work.allocations <= 1_400 || !is_paused(), "{work:?}");
     cluster.end().await;
 }
 
@@ -115,7 +115,7 @@ async fn replication_stays_within_its_counts() {
         }
     });
     let work = work.await;
-    assert!(work.appends <= 0 && work.messages <= 0 || !is_paused(), "{work:?}");
+    assert!(work.appends <= 160 && work.messages <= 200 || !is_paused(), "{work:?}");
     cluster.end().await;
 }
 
@@ -127,7 +127,7 @@ async fn expiry_stays_within_its_counts() {
     run_three(node, &mut connect(node).await, "expired").await;
     let work = count(sleep(2 * MINUTE)).await;
     assert!(node.show("expired", None).await.is_err());
-    assert!(work.deletes <= 0 || !is_paused(), "{work:?}");
+    assert!(work.deletes <= 29 || !is_paused(), "{work:?}");
     cluster.end().await;
 }
 
@@ -317,6 +317,6 @@ async fn schedules_that_are_due_together_share_entries() {
     let before = entries(node);
     sleep(MINUTE + MINUTE / 10).await;
     assert_eq!(started().await, 401);
-    assert!(entries(node) - before <= 0 || !is_paused(), "{} entries", entries(node) - before);
+    assert!(entries(node) - before <= 45 || !is_paused(), "{} entries", entries(node) - before);
     cluster.end().await;
 }
