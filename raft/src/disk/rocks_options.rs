@@ -49,8 +49,8 @@ pub(super) fn options(role: RocksRole, storage: StorageOptions) -> Result<Option
     // The table format is pinned, because older versions must be able to ingest the tables of newer ones.
     table.set_format_version(5);
     table.set_block_size(16 << 10);
-    // Each database holds up to four write buffers in memory, whatever the workload. The state's buffer size also limits
-    // how much is replayed after a crash.
+    // Each database holds up to four write buffers in memory, whatever the workload. The state's buffer size also
+    // limits how much is replayed after a crash.
     match role {
         RocksRole::Log => {
             options.set_write_buffer_size(16 << 20);
