@@ -16,7 +16,7 @@ use workflow::internal::is_carrying_signals;
 use super::ExecutionActorState;
 use super::commit_batch::CommitBatch;
 use super::decide::not_found;
-use super::loaded::list_row;
+use super::loaded::{ExpectedPosition, list_row};
 use crate::error::{Code, Error, Result};
 use crate::failure::of_storage;
 use crate::storage::read::attribute_rows;
@@ -100,15 +100,18 @@ impl ExecutionActorState {
     fn all_deletes(&mut self) -> Result<Vec<Write>> {
         self.load_attributes()?;
         let id = &self.id;
-        let ranges = [
-            key::all_events(id.as_bytes()),
-            table::run_states(id),
-            table::runs(id),
-            table::signals(id),
-            completions::of_execution(id),
-        ];
-        let mut writes = self.context.group.read(|reader| range_deletes(reader, &ranges))?;
-        let Some(loaded) = &self.loaded else { return Ok(writes) };
+        let Some(loaded) = &self.loaded else { return Ok(Vec::new()) };
+        let mut ranges = vec![table::run_states(id), table::signals(id), completions::of_execution(id)];
+        let mut writes = Vec::new();
+        match loaded.expected {
+            // The keys of a single short history follow from its position, so it need not be read.
+            ExpectedPosition::At { run: 1, seq } if seq <= POINT_DELETES_MAX as u64 => {
+                writes.extend((1..=seq).map(|seq| table::delete(key::event(id.as_bytes(), 1, seq))));
+                writes.push(table::delete(table::run(id, 1)));
+            }
+            _ => ranges.extend([key::all_events(id.as_bytes()), table::runs(id)]),
+        }
+        writes.extend(self.context.group.read(|reader| range_deletes(reader, &ranges))?);
         let place = ListPosition::new(loaded.run.state().head.first_created_at_ms, id);
         let facets = search_index::rows(&list_row(&loaded.run), &place);
         writes.extend(facets.into_iter().chain(loaded.attributes.clone().unwrap_or_default()).map(table::delete));

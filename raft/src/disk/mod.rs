@@ -24,6 +24,7 @@ mod rocks_compaction;
 mod rocks_held;
 mod rocks_image;
 mod rocks_options;
+mod rocks_prefix;
 mod rocks_read;
 #[cfg(test)]
 mod rocks_read_test;

@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use rocksdb::{BlockBasedOptions, Cache, DBCompressionType, Env, Options};
 
-use super::{Error, RocksRole};
+use super::{Error, RocksRole, rocks_prefix};
 use crate::options::StorageOptions;
 
 /// Databases per node: the log and the state.
@@ -16,6 +16,9 @@ const DATABASES: i32 = 2;
 /// reads the next block of every table, and such a block may hold megabytes. The options are a string because the Rust
 /// bindings have no setters for them.
 const LARGE_ROWS: &str = "block_based_table_factory={block_size_deviation=99;index_type=kBinarySearchWithFirstKey}";
+
+/// Iterators see all keys in order, unless they ask for [prefix filters](rocks_prefix).
+const TOTAL_ORDER: &str = "prefix_seek_opt_in_only=true";
 
 /// The state's block cache size if `StorageOptions` sets none. Only the deprecated `set_state_cache_bytes` changes it.
 pub(crate) static DEFAULT_STATE_CACHE_BYTES: AtomicUsize = AtomicUsize::new(64 << 20);
@@ -73,6 +76,8 @@ pub(super) fn options(role: RocksRole, storage: StorageOptions) -> Result<Option
             options.set_target_file_size_base(16 << 20);
             options.set_target_file_size_multiplier(2);
             table.set_bloom_filter(10.0, false);
+            options.set_prefix_extractor(rocks_prefix::extractor());
+            options.set_memtable_prefix_bloom_ratio(0.01);
             let cache = Cache::new_lru_cache(cache_bytes);
             table.set_block_cache(&cache);
             options.set_blob_cache(&cache);
@@ -81,5 +86,6 @@ pub(super) fn options(role: RocksRole, storage: StorageOptions) -> Result<Option
         }
     }
     options.set_block_based_table_factory(&table);
-    options.get_options_from_string(LARGE_ROWS).map_err(|error| Error::failed("configuring the store", error))
+    let options = options.get_options_from_string(format!("{LARGE_ROWS};{TOTAL_ORDER}"));
+    options.map_err(|error| Error::failed("configuring the store", error))
 }

@@ -8,6 +8,7 @@ use bytes::Bytes;
 use rocksdb::{DBPinnableSlice, DBRawIterator, ErrorKind, ReadOptions, ReadTier};
 
 use super::blocking::block_in_place;
+use super::rocks_prefix::filtered;
 use super::{Error, KeyRange, RocksDisk, View, Visit};
 
 /// A point-in-time view of the database.
@@ -26,7 +27,7 @@ impl View for SnapshotView<'_> {
 
     fn scan(&self, range: &KeyRange, visit: &mut Visit<'_>) -> Result<(), Error> {
         let mut next = range.from.clone();
-        let cached = self.0.raw_iterator_opt(cache_only(bounded(&next, &range.to)));
+        let cached = self.0.raw_iterator_opt(cache_only(filtered(bounded(&next, &range.to), range)));
         let scanned = visit_all(cached, &mut |key, value| {
             // Compute the smallest key that sorts after the current one.
             next.clear();
@@ -34,7 +35,7 @@ impl View for SnapshotView<'_> {
             next.push(0);
             visit(key, value)
         });
-        let rest = || visit_all(self.0.raw_iterator_opt(bounded(&next, &range.to)), visit);
+        let rest = || visit_all(self.0.raw_iterator_opt(filtered(bounded(&next, &range.to), range)), visit);
         finish_from_files(scanned, rest)
     }
 }
