@@ -110,12 +110,26 @@ async fn replication_stays_within_its_counts() {
     let mut stream = connect(leader).await;
     run_three(leader, &mut stream, "first").await;
     let work = count(async {
-        for number in 0..20 {
+        for number in 0..100 {
+            stream.offer_slots(3);
             run_three(leader, &mut stream, &format!("e{number}")).await;
         }
     });
     let work = work.await;
-    assert!(work.appends <= 160 && work.messages <= 200 || !is_paused(), "{work:?}");
+    assert!(work.appends <= 500 && work.messages <= 600 || !is_paused(), "{work:?}");
+    cluster.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn due_timers_stay_within_their_counts() {
+    let cluster = Cluster::start(1, settings(1)).await;
+    let node = cluster.node(1);
+    deploy(node, "{name: nap, version: 1.0.0, steps: [{id: nap, sleep: 2m}]}").await;
+    futures::future::join_all((0..200).map(|number| begin(node, start("nap", &format!("e{number}"), "{}")))).await;
+    sleep(2 * MINUTE - Duration::from_secs(2)).await;
+    let work = count(sleep(Duration::from_secs(3))).await;
+    assert_eq!(node.wait("e199", MINUTE).await.unwrap().summary.status, "COMPLETED");
+    assert!((200..=1_100).contains(&work.gets) && work.scans <= 250 || !is_paused(), "{work:?}");
     cluster.end().await;
 }
 

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use orbit_wire::engine;
+use workflow::internal::RowDetail;
 use workflow::internal::working::{LoadedDefinition, Run};
 
 use super::ExecutionActorState;
@@ -28,12 +29,14 @@ impl ExecutionActorState {
         let Some(position) = position else { return Ok(None) };
         let unfinished = table::unfinished(&self.id, position.run);
         let unfinished = self.context.group.read(|reader| reader.get(&unfinished)).map_err(of_storage)?.is_some();
-        let rows = RunRows::shared(self.context.group.clone(), Arc::clone(&self.id), position.run);
+        let (group, id, prefetch) = (self.context.group.clone(), Arc::clone(&self.id), Arc::default());
+        let rows = RunRows::with_prefetch(group, id, position.run, RowDetail::Complete, Arc::downgrade(&prefetch));
         let (definition, record) = self.definition_and_record(position.run)?;
         let run = Run::asleep(definition, &*self.id, &rows, unfinished).map_err(of_storage)?;
         let run = run.ok_or_else(|| of_storage("the head of the run is missing"))?;
         let run = annotations::restore(run, &record);
         let mut loaded = LoadedRun::stored(self.with_limits(run), record, rows, unfinished);
+        loaded.prefetch = prefetch.keep_if_small(&loaded.run.state().head);
         if unfinished && self.context.group.read(|reader| table::has_pending_rows(reader, &self.id, position.run))? {
             loaded.pending_rows = PendingRows::Unknown;
         }

@@ -20,6 +20,7 @@ use crate::storage::Order;
 use crate::storage::index::{self, Index};
 use crate::storage::lanes::Lanes;
 use crate::storage::read::status;
+use crate::storage::rows::Prefetch;
 
 /// The history position that must be stored for the next commit to apply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -71,6 +72,8 @@ pub(crate) struct LoadedRun {
     pub(crate) pending_rows: PendingRows,
     /// The reader of the run's stored rows. `None` until the run is first stored.
     pub(crate) rows: Option<Arc<dyn ReadRows>>,
+    /// Serves `rows` until the first commit.
+    pub(crate) prefetch: Option<Arc<Prefetch>>,
     pub(crate) index: Index,
     /// The large payloads that the commits of this copy of the run have referred to.
     pub(crate) stored_payloads: BTreeSet<PayloadRef>,
@@ -107,6 +110,7 @@ impl LoadedRun {
             pending_stops: Some(VecDeque::new()),
             pending_rows: PendingRows::None,
             rows: None,
+            prefetch: None,
             index: Index::of_new_run(),
             stored_payloads: BTreeSet::new(),
             stored_flags: (false, false),
@@ -155,6 +159,7 @@ impl LoadedRun {
             pending_stops: (!unfinished).then(VecDeque::new),
             pending_rows: PendingRows::None,
             rows: Some(rows),
+            prefetch: None,
             index: Index::of_stored_run(state),
             stored_payloads: BTreeSet::new(),
             stored_flags: (state.head.paused, state.is_over()),

@@ -219,6 +219,9 @@ impl ExecutionActorState {
                 commit.send_responses(Some(&Reason::Abandoned.error()));
                 return myself.stop(None);
             }
+            if let Some(loaded) = &mut self.loaded {
+                loaded.prefetch = None;
+            }
             if commit.flush {
                 self.flush = Flush::No;
             }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ractor::ActorRef;
+use workflow::internal::RowDetail;
 use workflow::internal::working::RunState;
 use workflow::key::Key;
 
@@ -82,8 +83,10 @@ fn take_chunk(context: &Context, now_ms: u64, limit: usize) -> Option<Vec<Timer>
 /// All timers of a unit's run. `None` if the run is too large or unreadable; its timers then fire in the order of the
 /// timer table.
 fn timers_of_run(context: &Context, unit: &UnitRef) -> Option<BTreeSet<Timer>> {
-    let rows = RunRows::outline(context.group.clone(), Arc::clone(&unit.execution_id), unit.run);
+    let (group, id, prefetch) = (context.group.clone(), Arc::clone(&unit.execution_id), Arc::default());
+    let rows = RunRows::with_prefetch(group, id, unit.run, RowDetail::Outline, Arc::downgrade(&prefetch));
     let state = RunState::asleep(&rows).ok()??;
+    let _prefetch = prefetch.keep_if_small(&state.head);
     if state.head.seq > OVERTAKING_EVENTS_MAX || state.head.history_bytes > OVERTAKING_BYTES_MAX {
         return None;
     }

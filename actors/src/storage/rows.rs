@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::fmt;
-use std::ops::ControlFlow;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::ops::{Bound, ControlFlow};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
 
 use orbit_raft::disk::KeyRange;
 use orbit_raft::internal::GroupHandle;
@@ -35,6 +35,22 @@ impl Failure {
     }
 }
 
+/// A run with more bytes of history or of state than this is not prefetched.
+const PREFETCH_BYTES_MAX: usize = 8 << 10;
+
+type RowsByKey = BTreeMap<Vec<u8>, Vec<u8>>;
+
+/// The state rows of a small run, read in one scan when a row other than the head is first needed. It does not follow
+/// writes, so its owner must drop it before the run changes.
+#[derive(Debug, Default)]
+pub(crate) struct Prefetch(OnceLock<Option<RowsByKey>>);
+
+impl Prefetch {
+    pub(crate) fn keep_if_small(self: Arc<Self>, head: &Head) -> Option<Arc<Self>> {
+        (head.history_bytes <= PREFETCH_BYTES_MAX as u64).then_some(self)
+    }
+}
+
 /// Reads the rows of a run on demand, from the latest applied state.
 pub(crate) struct RunRows {
     group: GroupHandle,
@@ -42,22 +58,56 @@ pub(crate) struct RunRows {
     run: u32,
     detail: RowDetail,
     payloads: Mutex<PayloadCache>,
+    prefetch: Weak<Prefetch>,
     failure: Failure,
 }
 
 impl RunRows {
     /// Creates a reader that all tables of the run share.
     pub(crate) fn shared(group: GroupHandle, id: Arc<str>, run: u32) -> Arc<dyn ReadRows> {
-        Self::with_detail(group, id, run, RowDetail::Complete)
+        Self::with_prefetch(group, id, run, RowDetail::Complete, Weak::new())
     }
 
     /// Like [`shared`](Self::shared), for a caller that uses no payloads.
     pub(crate) fn outline(group: GroupHandle, id: Arc<str>, run: u32) -> Arc<dyn ReadRows> {
-        Self::with_detail(group, id, run, RowDetail::Outline)
+        Self::with_prefetch(group, id, run, RowDetail::Outline, Weak::new())
     }
 
-    fn with_detail(group: GroupHandle, id: Arc<str>, run: u32, detail: RowDetail) -> Arc<dyn ReadRows> {
-        Arc::new(Self { group, id, run, detail, payloads: Mutex::default(), failure: Failure::default() })
+    /// Creates a reader that uses `prefetch` for as long as that exists.
+    pub(crate) fn with_prefetch(
+        group: GroupHandle,
+        id: Arc<str>,
+        run: u32,
+        detail: RowDetail,
+        prefetch: Weak<Prefetch>,
+    ) -> Arc<dyn ReadRows> {
+        Arc::new(Self { group, id, run, detail, payloads: Mutex::default(), prefetch, failure: Failure::default() })
+    }
+
+    /// Calls `read` with the prefetched rows, if there are any.
+    fn prefetched<T>(&self, kind: RowKind, read: impl FnOnce(&RowsByKey) -> T) -> Option<T> {
+        let prefetch = self.prefetch.upgrade()?;
+        let rows = match kind {
+            RowKind::Head => prefetch.0.get()?,
+            _ => prefetch.0.get_or_init(|| self.read_if_small()),
+        };
+        rows.as_ref().map(read)
+    }
+
+    /// A read error is left for the read of the affected row to report.
+    fn read_if_small(&self) -> Option<RowsByKey> {
+        let range = table::run_states_of(&self.id, self.run);
+        let (mut rows, mut bytes) = (BTreeMap::new(), 0);
+        let visit = |key: &[u8], value: &[u8]| {
+            bytes += key.len() + value.len();
+            if bytes > PREFETCH_BYTES_MAX {
+                return ControlFlow::Break(());
+            }
+            rows.insert(key.to_vec(), value.to_vec());
+            ControlFlow::Continue(())
+        };
+        self.group.read(|reader| reader.scan(&range, visit)).ok()?;
+        (bytes <= PREFETCH_BYTES_MAX).then_some(rows)
     }
 }
 
@@ -74,8 +124,11 @@ fn unreadable(error: impl fmt::Display) -> RowError {
 impl ReadRows for RunRows {
     fn get(&self, kind: RowKind, key: &[u8]) -> Result<Option<Vec<u8>>, RowError> {
         let key = table::run_state(&self.id, self.run, kind, key);
-        let row = self.group.read(|reader| reader.get(&key)).map_err(unreadable)?;
-        Ok(row.map(Vec::from).inspect(|row| note_cached(row.len())))
+        let row = match self.prefetched(kind, |rows| rows.get(&key).cloned()) {
+            Some(row) => row,
+            None => self.group.read(|reader| reader.get(&key)).map_err(unreadable)?.map(Vec::from),
+        };
+        Ok(row.inspect(|row| note_cached(row.len())))
     }
 
     fn scan(&self, kind: RowKind, prefix: &[u8]) -> Result<Vec<StoredRow>, RowError> {
@@ -87,12 +140,16 @@ impl ReadRows for RunRows {
     fn visit(&self, kind: RowKind, prefix: &[u8], visitor: &mut dyn FnMut(&[u8], &[u8])) -> Result<(), RowError> {
         let range = KeyRange::prefix(&table::run_state(&self.id, self.run, kind, prefix));
         let skip = table::run_state_prefix_len(&self.id);
-        let visit = |key: &[u8], value: &[u8]| {
+        let mut visit = |key: &[u8], value: &[u8]| {
             note_cached(value.len());
             visitor(&key[skip..], value);
             ControlFlow::Continue(())
         };
-        self.group.read(|reader| reader.scan(&range, visit)).map_err(unreadable)
+        let bounds = (Bound::Included(&range.from[..]), Bound::Excluded(&range.to[..]));
+        match self.prefetched(kind, |rows| rows.range::<[u8], _>(bounds).try_for_each(|(key, row)| visit(key, row))) {
+            Some(_) => Ok(()),
+            None => self.group.read(|reader| reader.scan(&range, visit)).map_err(unreadable),
+        }
     }
 
     fn detail(&self) -> RowDetail {
