@@ -31,7 +31,7 @@ advisories: ## check the Rust dependencies against the RustSec database, which i
 fix: ## format the code and apply Clippy's fixes
 	@scripts/fix
 
-generate: ## rewrite the permission and error tables of the manual, the protobuf code of the SDKs, and the UI's types
+generate: ## rewrite the reference pages and tables of the manual, the protobuf code of the SDKs, and the UI's types
 	@scripts/generate
 
 docs: ## build the manual as a searchable site, and check its links
