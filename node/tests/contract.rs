@@ -154,7 +154,11 @@ async fn unknown_paths_are_rejected_and_responses_have_the_standard_headers() {
     node.server.stop().await.unwrap();
 }
 
-const REFERENCE: &str = concat!(include_str!("../../docs/api.md"), include_str!("../../docs/permissions.md"));
+const REFERENCE: &str = concat!(
+    include_str!("../../docs/api.md"),
+    include_str!("../../docs/reference/routes.md"),
+    include_str!("../../docs/reference/objects.md"),
+);
 
 /// HTTP bodies use the gRPC field names, so checking the descriptors covers both APIs.
 #[test]
@@ -170,7 +174,7 @@ fn api_reference_names_every_method_and_field() {
     }
     let told = |name: &str| [format!("`{name}`"), format!("`{name}?`")].iter().any(|name| REFERENCE.contains(name));
     let missing: Vec<_> = names.iter().filter(|name| !told(name)).collect();
-    assert!(missing.is_empty() && names.len() > 50, "docs/api.md does not name {missing:?}");
+    assert!(missing.is_empty() && names.len() > 50, "docs/api.md and docs/reference/ do not name {missing:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

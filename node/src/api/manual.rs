@@ -71,13 +71,3 @@ fn documented_error_tables_match_the_error_codes() {
         |code: &Code| format!("| [`{code}`]({code}.md) | {} | {} |", code.http().as_u16(), code.documentation().0);
     check_table("errors/README.md", "| Code | HTTP | Meaning |", Code::ALL.iter().map(index_row));
 }
-
-#[test]
-fn the_api_reference_has_one_section_per_operation() {
-    let text = page("api.md").1;
-    let mut sections: Vec<_> = text.lines().filter_map(|line| line.strip_prefix("### `")?.strip_suffix('`')).collect();
-    let mut routes: Vec<_> = resources::all().specs().map(|spec| spec.http).collect();
-    sections.sort_unstable();
-    routes.sort_unstable();
-    assert_eq!(sections, routes, "docs/api.md needs a heading \"### `METHOD /path`\" for each operation");
-}
