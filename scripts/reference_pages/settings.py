@@ -6,8 +6,8 @@ from collections.abc import Iterable
 from .clap_help import Option
 from .markdown import code, escape, page, sentences, table
 
-INTRODUCTION = """These settings configure `orbit server` and `orbit dev`. Each is listed with its TOML key, its flag and
-its environment variable. [Node configuration](../configuration.md) describes their precedence and further rules."""
+INTRODUCTION = """These settings configure `orbit server` and `orbit dev`. Each is listed with its TOML key, its flag
+and its environment variable. [Node configuration](../configuration.md) describes their precedence and further rules."""
 
 
 def by_key(options: Iterable[Option], source: str) -> dict[str, Option]:
