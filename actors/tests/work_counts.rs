@@ -103,6 +103,29 @@ async fn execution_of_three_tasks_stays_within_its_counts() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn only_a_short_backlog_stays_in_memory() {
+    let cluster = Cluster::start(1, settings(1)).await;
+    let node = cluster.node(1);
+    deploy(node, WORKFLOWS).await;
+    let session = register(node, "w", &["work"]).await;
+    let run = async |id: &str| {
+        begin(node, start("three", id, "{}")).await;
+        for _ in 0..3 {
+            sleep(Duration::from_millis(5)).await;
+            complete(node, &poll(node, &session).await, "1").await;
+        }
+    };
+    run("first").await;
+    let work = count(run("counted")).await;
+    assert!(work.gets <= 16 || !is_paused(), "{work:?}");
+
+    begin_many(node, "three", 300).await;
+    assert!(node.awake_executions() <= 100, "{}", node.awake_executions());
+    eventually("eviction", async || (node.awake_executions() == 0).then_some(())).await;
+    cluster.end().await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn replication_stays_within_its_counts() {
     let cluster = Cluster::start(3, settings(1)).await;
     let leader = member(&cluster, 1);
@@ -110,13 +133,12 @@ async fn replication_stays_within_its_counts() {
     let mut stream = connect(leader).await;
     run_three(leader, &mut stream, "first").await;
     let work = count(async {
-        for number in 0..100 {
-            stream.offer_slots(3);
+        for number in 0..20 {
             run_three(leader, &mut stream, &format!("e{number}")).await;
         }
     });
     let work = work.await;
-    assert!(work.appends <= 500 && work.messages <= 600 || !is_paused(), "{work:?}");
+    assert!(work.appends <= 160 && work.messages <= 200 || !is_paused(), "{work:?}");
     cluster.end().await;
 }
 

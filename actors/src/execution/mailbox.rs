@@ -160,6 +160,8 @@ impl ShardMsg {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Eviction {
     Now,
+    /// A small execution waits for a free slot. It stays for a while, unless the backlog is long.
+    IfCrowded,
     /// The execution should stay in memory for a while: a worker holds one of its tasks, so a result is expected soon.
     Later,
     /// The execution must stay in memory until its heartbeat details are written. It then reports itself idle again.

@@ -76,6 +76,8 @@ const BUSY_COMMITS_MAX: u32 = 200;
 const BUDGET_TIMEOUT: Duration = Duration::from_secs(10);
 /// Delay before internal inputs are retried after a failed commit.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
+/// A larger execution does not stay in memory while its tasks are queued.
+const QUEUED_BYTES_MAX: usize = 32 << 10;
 
 /// A message to an execution actor.
 #[derive(Debug)]
@@ -429,13 +431,15 @@ impl ExecutionActorState {
         let (bytes, evictable) = self.loaded.as_mut().map_or((0, true), |loaded| {
             (loaded.bytes, loaded.is_evictable() || !loaded.reserve_cache(&self.context.budgets.decisions))
         });
+        let cached_bytes = self.loaded.as_ref().map_or(0, |loaded| loaded.cached_bytes);
+        let is_queued = self.loaded.as_ref().is_some_and(|loaded| loaded.index.has_ready());
         let eviction = match self.flush {
             Flush::Armed | Flush::Due => Eviction::Never,
+            Flush::No if evictable && is_queued && bytes + cached_bytes <= QUEUED_BYTES_MAX => Eviction::IfCrowded,
             Flush::No if evictable => Eviction::Now,
             Flush::No => Eviction::Later,
         };
         self.queue.shrink();
-        let cached_bytes = self.loaded.as_ref().map_or(0, |loaded| loaded.cached_bytes);
         let rest = ShardMsg::Idle { actor: myself.get_id(), handled: self.handled, bytes, cached_bytes, eviction };
         // Ignore a failed send: if the shard actor has stopped, its execution actors stop too.
         let _ = self.shard.cast(rest);

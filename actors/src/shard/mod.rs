@@ -34,6 +34,8 @@ pub(crate) use replica::Shard;
 
 /// Interval between checks for idle executions.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
+/// Executions with only queued tasks stay in memory while the shard holds at most its limit divided by this.
+const CROWDED_DIVISOR: usize = 16;
 /// Time that a new leader waits for missing definitions.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_millis(300);
 /// A new leader records decisions in the crash journal for this long after its election. In that period it retries the
@@ -286,6 +288,8 @@ impl ShardState {
 
     fn mark_idle(&mut self, actor: ractor::ActorId, handled: u64, bytes: usize, eviction: Eviction) {
         if let Some(leading) = self.leading.as_mut() {
+            let is_crowded = leading.residents.len() > self.resident_max / CROWDED_DIVISOR;
+            let eviction = if eviction == Eviction::IfCrowded && is_crowded { Eviction::Now } else { eviction };
             leading.residents.mark_idle(actor, handled, bytes, eviction);
             leading.residents.shrink(self.resident_max, self.resident_bytes_max.load(Ordering::Relaxed));
         }

@@ -40,6 +40,8 @@ pub(crate) struct Index {
     units: HashMap<Key, UnitEntries>,
     /// Number of `units` that are in flight.
     in_flight: usize,
+    /// Number of `units` that are queued.
+    ready: usize,
     timers: HashMap<Key, u64>,
     timers_known: BTreeSet<Key>,
     run_timeout: Option<u64>,
@@ -95,6 +97,11 @@ impl Index {
     /// True if any cached unit is in flight.
     pub(crate) fn has_in_flight(&self) -> bool {
         self.in_flight > 0
+    }
+
+    /// True if any cached unit is queued.
+    pub(crate) fn has_ready(&self) -> bool {
+        self.ready > 0
     }
 
     /// Computes the index changes of a commit from its row `changes` and the resulting state, `after`.
@@ -169,12 +176,14 @@ impl Index {
 
     fn remember(&mut self, key: Key, now: UnitEntries) {
         self.in_flight += usize::from(now.in_flight.is_some());
+        self.ready += usize::from(now.ready.is_some());
         // If the cache is complete, a miss already means that a unit has no entries, so such a unit need not be cached.
         let was = if self.complete && now == UnitEntries::default() {
             self.units.remove(&key)
         } else {
             self.units.insert(key, now)
         };
+        self.ready -= usize::from(was.as_ref().is_some_and(|was| was.ready.is_some()));
         self.in_flight -= usize::from(was.is_some_and(|was| was.in_flight.is_some()));
     }
 
