@@ -264,6 +264,8 @@ impl Machine {
             address: Some(address.clone()),
             knows,
             batch_rate: orbit_harness::load::migrations::BATCH_RATE,
+            // With a small cache, an execution is loaded from its rows for each queued task.
+            alive_max: if self.plan.seed % 2 == 1 { 15 } else { Settings::default().alive_max },
             ..Settings::default()
         };
         let engine = Engine::open_with(raft, settings, bootstraps.then_some(address), self.engine_options()).await?;
