@@ -84,7 +84,7 @@ mod tests {
     fn scans_match_a_model_in_tables_with_and_without_the_filter() {
         let (mut random, dir) = (SmallRng::seed_from_u64(1), tempfile::tempdir().unwrap());
         drop(RocksDisk::create(dir.path(), RocksRole::State).unwrap());
-        let mut model = BTreeSet::new();
+        let mut model = BTreeSet::<Vec<u8>>::new();
         for round in 0..12 {
             let disk = RocksDisk::open(dir.path(), RocksRole::State).unwrap();
             if round % 3 == 1 {
