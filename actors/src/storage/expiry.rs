@@ -103,6 +103,11 @@ pub(crate) fn subject(key: &[u8]) -> Option<Subject> {
     Subject::from_bytes(key.get(ordered(EXPIRY, &[]).len() + 8..)?)
 }
 
+/// The due time in the key of a hint.
+pub(crate) fn due_ms(key: &[u8]) -> Option<u64> {
+    key.get(ordered(EXPIRY, &[]).len()..)?.first_chunk().copied().map(u64::from_be_bytes)
+}
+
 /// All hints due at or before `now_ms`.
 pub(crate) fn due(now_ms: u64) -> KeyRange {
     KeyRange { from: ordered(EXPIRY, &[]), to: ordered(EXPIRY, &now_ms.saturating_add(1).to_be_bytes()) }

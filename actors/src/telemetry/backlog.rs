@@ -21,7 +21,7 @@ use crate::id::ShardId;
 use crate::limit::Limit;
 use crate::storage::read::TaskCount;
 use crate::storage::read::limits::add_usage;
-use crate::storage::{search_index, table};
+use crate::storage::{expiry, search_index, table};
 
 /// A reading of the gauges is reused for at least this long, so that all gauges of one collection share it.
 const REUSE_MIN: Duration = Duration::from_millis(100);
@@ -42,6 +42,7 @@ pub(crate) struct Backlog {
     pub(crate) stalled: usize,
     messages: u64,
     oldest_message_ms: u64,
+    retention_lag_ms: u64,
     follower_lag: Vec<(ShardId, NodeId, u64)>,
 }
 
@@ -68,6 +69,10 @@ impl Backlog {
             self.follower_lag.push((shard, *node, last.saturating_sub(status.matched.get(node).copied().unwrap_or(0))));
         }
         self.suspended += count(group, &KeyRange::prefix(&search_index::attention()), |_| {})?;
+        let now_ms = group.now_ms();
+        let expired = group.read(|reader| reader.range(&expiry::due(now_ms), 1)).map_err(of_storage)?;
+        let oldest_ms = expired.first().and_then(|(key, _)| expiry::due_ms(key)).unwrap_or(now_ms);
+        self.retention_lag_ms = self.retention_lag_ms.max(now_ms.saturating_sub(oldest_ms));
         self.add_queues(group)?;
         self.add_outbox(group, last)
     }
@@ -146,7 +151,7 @@ fn count(group: &GroupHandle, range: &KeyRange, mut visit: impl FnMut(&[u8])) ->
 type Observe = fn(&Backlog, &dyn AsyncInstrument<f64>);
 
 /// Name, unit, description and value of each gauge.
-const GAUGES: [(&str, &str, &str, Observe); 14] = [
+const GAUGES: [(&str, &str, &str, Observe); 15] = [
     ("orbit.tasks", "", "Tasks that wait for a worker, run, or wait for a limit.", |backlog, gauge| {
         backlog.by_contract(gauge, |count| count.tasks as f64);
     }),
@@ -185,6 +190,9 @@ const GAUGES: [(&str, &str, &str, Observe); 14] = [
     }),
     ("orbit.outbox.oldest_age", "s", "Age of the oldest undelivered message.", |backlog, gauge| {
         gauge.observe(to_seconds(backlog.oldest_message_ms), &[]);
+    }),
+    ("orbit.retention.lag", "s", "Time since the oldest data that awaits removal has expired.", |backlog, gauge| {
+        gauge.observe(to_seconds(backlog.retention_lag_ms), &[]);
     }),
     ("orbit.follower.lag_entries", "", "Log entries that a follower has not acknowledged.", |backlog, gauge| {
         for (shard, follower, lag) in &backlog.follower_lag {
