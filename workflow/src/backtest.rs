@@ -49,6 +49,9 @@ pub fn backtest(
     execution_id: &str,
     history: &[Recorded],
 ) -> Result<Vec<BacktestDifference>, String> {
+    if history.iter().any(|recorded| recorded.event.step().is_some_and(|key| crate::function::is_activation(key))) {
+        return Err("the execution runs a durable function; check its code with `orbit-functions check`".to_owned());
+    }
     let recording = recording::Recording::of(history)?;
     if recording.created.workflow != candidate.name {
         return Err("the history belongs to another workflow".to_owned());

@@ -43,6 +43,7 @@ pub use data::yaml_payload;
 pub use fault::{FAULTS_MAX, Fault, Faults, Warning};
 pub(crate) use fault::{FaultCollector, nearest};
 pub use grammar::BUILT_IN_TASKS;
+pub(crate) use grammar::{DURATION_MS_MAX, is_step_id};
 pub(crate) use large_numbers::has_large_number;
 pub(crate) use marked::join;
 pub use registered::{Registry, registry_warnings};
@@ -83,7 +84,11 @@ pub struct Compiled {
 /// # Errors
 /// Every fault of every document.
 pub fn compile(source: &str, format: Format) -> Result<Vec<Compiled>, Faults> {
-    Ok(compiler::compile_documents(source, format)?.into_iter().map(|document| document.compiled).collect())
+    let documents = compiler::compile_documents(source, format)?;
+    if documents.iter().any(|document| !document.extras.functions.is_empty()) {
+        return Err(Fault::new(marked::SourcePosition { line: 1, column: 1 }, "/functions", build::NO_FUNCTIONS).into());
+    }
+    Ok(documents.into_iter().map(|document| document.compiled).collect())
 }
 
 /// Parses a source into trees whose nodes carry their source positions, without validating the documents.

@@ -383,6 +383,16 @@ list::events! {
 
     // Events that the released `Event` lacks.
     @newer
+    /// The code of a durable function added a step.
+    StepAdded {
+        /// The step.
+        step: Key,
+        /// The step's kind and settings. It is always stored inline.
+        spec: Payload,
+        /// The input. An inline step has one only for its compensation.
+        #![serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "json::present")]
+        input: Option<Payload>,
+    }
 }
 
 #[allow(clippy::trivially_copy_pass_by_ref)] // the form serde asks for

@@ -18,6 +18,7 @@
 //! - `envelope`: stored events and rows that refer to their large payloads
 //! - [`decide`]: the language rules, which derive the next events from a state
 //! - [`command`]: external commands and their results
+//! - `function`: blocks whose steps a worker adds at run time
 //! - [`replay`]: checks a recorded history by deciding it again
 //! - `migration`, `rerun`: continue a run under another definition, or in a new execution
 //! - `diff`, `preview`, `backtest`: show what a definition or a command would change; `stop` ends them early
@@ -42,6 +43,7 @@ pub mod event;
 pub mod expression;
 pub mod failpoint;
 mod footprint;
+mod function;
 #[doc(hidden)]
 pub mod internal;
 pub mod key;

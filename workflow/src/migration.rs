@@ -4,7 +4,7 @@
 //! definition gives a meaning to everything that the state already contains.
 //!
 //! - `units`: the steps that have started; `data`: recorded payloads and their contracts
-//! - `settings`: comparable forms of a step's settings
+//! - `settings`: comparable forms of a step's settings; `functions`: the steps that code has added
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -17,6 +17,7 @@ use crate::state::RunStatus;
 use crate::working::{Facts, LoadedDefinition, Recovery, Run, StartRun};
 
 mod data;
+mod functions;
 mod settings;
 mod units;
 
@@ -107,6 +108,7 @@ impl<'a> Checker<'a> {
             return self.found;
         }
         self.check_units(drop_compensations);
+        self.check_added_steps();
         self.check_new_steps();
         self.check_handlers();
         self.check_input();
@@ -145,7 +147,9 @@ pub fn check_next_version(run: &Run, definition: &LoadedDefinition) -> Migration
     if !checker.found.obstacles.is_empty() {
         return checker.found;
     }
-    if !run.definition().steps.iter().any(|step| matches!(step.kind, Kind::ContinueAsNew { .. })) {
+    if !run.definition().steps.iter().any(|step| matches!(step.kind, Kind::ContinueAsNew { .. }))
+        && checker.old.main_function().is_none()
+    {
         checker.found.refuse("there will be no next run, because the current version has no `continue_as_new`");
     }
     checker.check_output_contract();

@@ -14,7 +14,7 @@ use crate::document::nearest;
 use crate::key::{self, COMPENSATE, Key, ROOT};
 use crate::state::{Execution, Status, UndoOutcome, Unit};
 use crate::value::Payload;
-use crate::working::Event;
+use crate::working::{Event, function_of};
 
 mod compatibility;
 mod events;
@@ -159,7 +159,12 @@ fn check_unknown_outcomes(
     }
     let outcome = |at: &str| origin.undos.get(at).and_then(|undo| undo.outcome);
     let is_undoing = |at: &str| outcome(at).is_some() || origin.unit(&format!("{COMPENSATE}{at}")).is_some();
-    for key in repeated {
+    // The steps of a function cannot be kept, and its code would repeat them all.
+    let functions = origin.units.under(ROOT).filter_map(|(key, _)| function_of(key));
+    if let Some(id) = functions.map(|path| key::last_segment(path).id).find(|id| !requested.contains(id)) {
+        return Err(format!("a rerun cannot keep the function `{id}`; redrive the execution, or rerun from `{id}`"));
+    }
+    for key in repeated.iter().filter(|key| function_of(key).is_none()) {
         let id = key::last_segment(key).id;
         let Some(unit) = origin.unit(key).filter(|unit| unit.idempotency_key.is_some()) else { continue };
         if !requested.contains(id)

@@ -43,6 +43,7 @@ impl<'d> Names<'d> {
         };
         for definition in definitions {
             names.tasks.extend(definition.tasks.keys().map(String::as_str));
+            names.tasks.extend(definition.extras.functions.values().map(|function| function.task.as_str()));
             names.steps.extend(definition.by_id.keys().map(String::as_str));
             names.signals.extend(definition.signals.keys().map(String::as_str));
             names.queries.extend(definition.queries.keys().map(String::as_str));
@@ -177,7 +178,7 @@ impl<'d> Names<'d> {
         {
             return None;
         }
-        let id = key::last_segment(bare).id;
+        let id = key::last_segment(crate::function::function_of(bare).unwrap_or(bare)).id;
         let (message, meant) = self.unknown(id, &self.steps, |id| format!("the workflow has no step {id}"))?;
         // Suggest the whole key with the step id corrected, rather than the id alone.
         let meant =

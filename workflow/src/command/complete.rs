@@ -10,7 +10,7 @@ use crate::key::Key;
 use crate::size_limit::SizeLimit;
 use crate::state::{Unit, Work};
 use crate::value::Payload;
-use crate::working::StepSucceeded;
+use crate::working::{StepSucceeded, is_activation, is_inline};
 
 /// A task's success.
 #[derive(Debug)]
@@ -34,10 +34,11 @@ impl Command for Complete<'_> {
 impl CommandContext<'_> {
     fn completed(&mut self, key: &Key, token: &Token, attempt: u32, output: Payload) -> ResultAnswer {
         let Some(unit) = self.unit(key) else { return ResultAnswer::refused("unknown token") };
-        if unit.is_resolved() || self.state().closing(key).is_some() {
+        let in_flight = unit.token == Some(token.seq);
+        // A function's code may have gone further in a later dispatch.
+        if unit.is_resolved() || self.state().closing(key).is_some() || !in_flight && is_activation(key) {
             return self.stale(key, token, ResultKind::Success);
         }
-        let in_flight = unit.token == Some(token.seq);
         match self.accept_output(key, unit, output) {
             Ok(output) => {
                 self.emit(StepSucceeded { step: key.clone(), attempt, output: Some(output) });
@@ -61,7 +62,11 @@ impl CommandContext<'_> {
             let message = format!("the output has {} bytes, at most {most} are taken", output.len());
             return Err(TaskError::permanent("PAYLOAD_TOO_LARGE", message));
         }
-        let Some(contract) = self.definition().tasks.get(&queue.task).and_then(|task| task.output.as_ref()) else {
+        let signature = match is_activation(key) {
+            true => self.run.facts(self.now_ms).function(key).map(|(_, contract)| &contract.signature),
+            false => self.definition().tasks.get(&queue.task).filter(|_| !is_inline(unit)),
+        };
+        let Some(contract) = signature.and_then(|task| task.output.as_ref()) else {
             return Ok(output);
         };
         contract.with_rules(self.run.rules()).accept(output).map_err(|faults| {

@@ -14,6 +14,10 @@ impl CommandContext<'_> {
         &self.run.definition
     }
 
+    pub(crate) fn run_and_facts(&self) -> (&Run, Facts<'_>) {
+        (self.run, self.run.facts(self.now_ms))
+    }
+
     pub(crate) fn limits(&self) -> Limits {
         self.run.limits
     }

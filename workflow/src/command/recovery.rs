@@ -10,7 +10,7 @@ use crate::definition::Definition;
 use crate::event::{Parent, RedriveAction};
 use crate::key::{self, COMPENSATE, Key, ROOT};
 use crate::state::{Execution, RunStatus, Status, UndoOutcome, Unit, Work};
-use crate::working::{Event, Facts, WorkflowRedriven};
+use crate::working::{Event, Facts, WorkflowRedriven, is_activation};
 
 /// The work that is tried again, with the definition that the run has by then.
 #[derive(Debug)]
@@ -105,7 +105,7 @@ pub struct AffectedChild {
 }
 
 impl AffectedWork {
-    /// False if no redrive can affect earlier work, because there is no handler, child or block with `retry`.
+    /// False if no redrive can affect earlier work: there is no handler, child, function or block with `retry`.
     #[must_use]
     pub fn is_possible(definition: &Definition) -> bool {
         let has_handlers =
@@ -115,7 +115,7 @@ impl AffectedWork {
                 let mut actions =
                     Action::of_step(step).into_iter().chain(step.compensate.as_ref().map(Action::of_undo));
                 actions.any(|action| matches!(action, Action::Workflow { .. }))
-                    || step.block().is_some() && step.retry.is_some()
+                    || step.block().is_some_and(|block| step.retry.is_some() || block.steps.is_empty())
             })
     }
 
@@ -161,7 +161,9 @@ impl AffectedWork {
     }
 
     fn restart(&mut self, facts: &Facts<'_>, key: &Key) {
-        let Some(unit) = facts.unit(key).filter(|unit| unit.idempotency_key.is_some()) else { return };
+        let Some(unit) = facts.unit(key).filter(|unit| unit.idempotency_key.is_some() && !is_activation(key)) else {
+            return;
+        };
         if key::chain(key)
             .any(|at| facts.state.undos.get(at).is_some_and(|undo| undo.outcome == Some(UndoOutcome::Done)))
         {

@@ -1,17 +1,17 @@
 //! Redrives a failed run or suspended units (L10). The event lists the affected units, so that it can be applied to the
 //! state without the definition.
 
-use std::collections::{BTreeSet, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 
 use super::recovery::Recovery;
 use super::{Command, CommandContext, Refusal};
 use crate::decide::step_name;
-use crate::event::RedriveAction;
+use crate::event::{RedriveAction, Seq};
 use crate::failpoint::{self, Failpoint};
 use crate::key::{self, COMPENSATE, Key, ROOT};
-use crate::state::{Execution, RunStatus, Status};
+use crate::state::{Execution, RunStatus, Status, Unit};
 use crate::value::Payload;
-use crate::working::{Event, Facts, TimerFired, WorkflowRedriven};
+use crate::working::{Event, Facts, TimerFired, WorkflowRedriven, function_of, is_activation};
 
 /// Retries, resolves or fails units that failed, were cancelled or are suspended. A named unit that waits for a
 /// retry is retried now.
@@ -180,7 +180,7 @@ fn outermost(mut steps: Vec<Key>) -> Vec<Key> {
     steps
 }
 
-pub(super) fn by_first_event<'a>(units: impl Iterator<Item = (&'a Key, &'a crate::state::Unit)>) -> Vec<Key> {
+pub(super) fn by_first_event<'a>(units: impl Iterator<Item = (&'a Key, &'a Unit)>) -> Vec<Key> {
     let mut units: Vec<_> = units.map(|(key, unit)| (unit.since, key.clone())).collect();
     units.sort();
     units.into_iter().map(|(_, key)| key).collect()
@@ -206,6 +206,7 @@ fn was_compensated(state: &Execution, key: &str) -> bool {
 /// or open a new attempt.
 pub(super) fn reopened(state: &Execution, top: &str) -> Vec<Key> {
     let (mut out, mut closed): (Vec<Key>, HashSet<Key>) = (Vec::new(), Default::default());
+    let functions = FunctionProgress::of(state, top);
     for key in by_first_event(state.units.under(top)) {
         let Some(unit) = state.unit(&key) else { continue };
         if key::chain(&key).skip(1).any(|around| closed.contains(around)) {
@@ -214,7 +215,8 @@ pub(super) fn reopened(state: &Execution, top: &str) -> Vec<Key> {
         let stays = match unit.status {
             Status::Succeeded => !failpoint::is_active(Failpoint::RedriveSucceeded),
             Status::Skipped => true,
-            Status::Failed => unit.handled,
+            Status::Failed => unit.handled && !functions.is_last_failure(&key, unit),
+            Status::Cancelled => functions.is_replaced(&key, unit),
             Status::Suspended => &*key != top,
             _ => false,
         };
@@ -226,4 +228,33 @@ pub(super) fn reopened(state: &Execution, top: &str) -> Vec<Key> {
         }
     }
     out
+}
+
+/// The first events of the newest step and the newest activation of each function.
+#[derive(Default)]
+struct FunctionProgress<'a> {
+    steps: HashMap<&'a str, Seq>,
+    activations: HashMap<&'a str, Seq>,
+}
+
+impl<'a> FunctionProgress<'a> {
+    fn of(state: &'a Execution, top: &'a str) -> Self {
+        let mut progress = Self::default();
+        for (key, unit) in state.units.under(top) {
+            let Some(function) = function_of(key) else { continue };
+            let newest = if is_activation(key) { &mut progress.activations } else { &mut progress.steps };
+            newest.entry(function).and_modify(|seq| *seq = unit.since.max(*seq)).or_insert(unit.since);
+        }
+        progress
+    }
+
+    /// True if the code has added no step since this failure. No effect depends on it, so it can be taken back.
+    fn is_last_failure(&self, key: &str, unit: &Unit) -> bool {
+        function_of(key).and_then(|function| self.steps.get(function)).is_some_and(|seq| Some(*seq) <= unit.done)
+    }
+
+    /// True for an activation that a migration has ended.
+    fn is_replaced(&self, key: &str, unit: &Unit) -> bool {
+        is_activation(key) && self.activations.get(key::parent(key)) != Some(&unit.since)
+    }
 }

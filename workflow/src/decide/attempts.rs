@@ -129,7 +129,28 @@ impl Walk<'_> {
         action: Action<'_>,
         scope: &StepScope<'_>,
     ) -> Result<StepScheduled, TaskError> {
-        let mut event = StepScheduled {
+        let mut event = self.first_attempt(key);
+        let input = match action {
+            Action::Task(task) => self.schedule_task(&mut event, task, scope)?,
+            Action::Workflow { name, version, input } => {
+                let input = self.call_input(key, input, scope)?;
+                event.child = Some(self.child(key, name, version, scope)?);
+                input
+            }
+            Action::Signal(signal) => {
+                let target = |template| self.value(template, scope).and_then(|value| text_of(&value));
+                let (execution, name) = (target(&signal.execution)?, target(&signal.name)?);
+                event.signal = Some(SignalTarget { execution, name });
+                self.call_input(key, &signal.payload, scope)?
+            }
+        };
+        event.input = Some(input);
+        Ok(event)
+    }
+
+    /// The first `StepScheduled` of a unit, without its input and receiver.
+    pub(super) fn first_attempt(&self, key: &Key) -> StepScheduled {
+        StepScheduled {
             step: key.clone(),
             attempt: 1,
             input: None,
@@ -146,23 +167,11 @@ impl Walk<'_> {
             timeout_ms: None,
             queue_timeout_ms: None,
             heartbeat_timeout_ms: None,
-        };
-        let input = match action {
-            Action::Task(task) => self.schedule_task(&mut event, task, scope)?,
-            Action::Workflow { name, version, input } => {
-                let input = self.payload(input, scope)?;
-                event.child = Some(self.child(key, name, version, scope)?);
-                input
-            }
-            Action::Signal(signal) => {
-                let target = |template| self.value(template, scope).and_then(|value| text_of(&value));
-                let (execution, name) = (target(&signal.execution)?, target(&signal.name)?);
-                event.signal = Some(SignalTarget { execution, name });
-                self.payload(&signal.payload, scope)?
-            }
-        };
-        event.input = Some(input);
-        Ok(event)
+        }
+    }
+
+    fn call_input(&self, key: &str, template: &Template, scope: &StepScope<'_>) -> Result<Payload, TaskError> {
+        self.added_input(key).unwrap_or_else(|| self.payload(template, scope))
     }
 
     fn schedule_task(
@@ -171,7 +180,12 @@ impl Walk<'_> {
         task: &Task,
         scope: &StepScope<'_>,
     ) -> Result<Payload, TaskError> {
-        let mut input = self.payload(&task.input, scope)?;
+        event.queue = self.inline_queue(&event.step);
+        if event.queue.is_some() {
+            // The input stays in the worker.
+            return self.set_timeouts(event, task, scope).map(|()| Payload::null());
+        }
+        let mut input = self.call_input(&event.step, &task.input, scope)?;
         let name = text_of(&self.value(&task.name, scope)?)?;
         let contract = self.definition.tasks.get(&name);
         // A task name that an expression computes must be declared in `tasks` (L16). Only a literal name can select a
@@ -186,16 +200,21 @@ impl Walk<'_> {
                 .accept(contract, input)
                 .map_err(|faults| violation("INPUT_CONTRACT_VIOLATION", &what(), &faults))?;
         }
-        let ms = |spec: &Option<DurationSpec>| spec.as_ref().map(|spec| self.duration(spec, scope)).transpose();
-        event.timeout_ms = ms(&task.timeout)?;
-        event.queue_timeout_ms = ms(&task.queue_timeout)?;
-        event.heartbeat_timeout_ms = ms(&task.heartbeat_timeout)?;
+        self.set_timeouts(event, task, scope)?;
         event.queue = Some(Queue {
             task: name,
             version: contract.map(|contract| contract.version.to_string()),
             language: task.language.clone(),
         });
         Ok(input)
+    }
+
+    fn set_timeouts(&self, event: &mut StepScheduled, task: &Task, scope: &StepScope<'_>) -> Result<(), TaskError> {
+        let ms = |spec: &Option<DurationSpec>| spec.as_ref().map(|spec| self.duration(spec, scope)).transpose();
+        event.timeout_ms = ms(&task.timeout)?;
+        event.queue_timeout_ms = ms(&task.queue_timeout)?;
+        event.heartbeat_timeout_ms = ms(&task.heartbeat_timeout)?;
+        Ok(())
     }
 
     fn child(

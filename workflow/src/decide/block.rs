@@ -19,11 +19,18 @@ impl Walk<'_> {
         }
         let Some(block) = self.block_at(path) else { return Ok(None) };
         self.early_end(path, block)?;
+        let has_functions = !self.extras.functions.is_empty();
+        if has_functions && self.function(path).is_some() {
+            return self.function_block(path).map(|()| None);
+        }
         let all_resolved = self.state.progress(path).is_some_and(|progress| {
             progress.started as usize == block.steps.len() && progress.resolved == progress.started
         });
         if !all_resolved || path == ROOT && self.state.head.handlers_running > 0 {
             return Ok(None);
+        }
+        if has_functions && path == ROOT {
+            self.continue_function()?;
         }
         let output = match self.result(path, block) {
             Ok(output) => output,

@@ -1,7 +1,7 @@
 //! Evaluates the key of a wait (L7). No event records a key, so it must stay the same while its wait is open.
 
 use super::work_queue::Memo;
-use super::{Corrections, Walk};
+use super::{Corrections, Role, Walk};
 use crate::definition::correlation::correlation_key;
 use crate::event::TaskError;
 use crate::expression::{Scope, Template};
@@ -24,7 +24,7 @@ pub struct KeyedWait<'a> {
 pub fn keyed_wait<'a>(facts: &Facts<'a>, unit: &str) -> Option<KeyedWait<'a>> {
     let found = facts.lookup(unit)?;
     let (wait, template) = found.keyed_await().zip(found.extras.correlation_key.as_ref())?;
-    if !facts.definition.awaits(unit) || facts.state.is_over() {
+    if facts.role(unit) != Role::Await || facts.state.is_over() {
         return None;
     }
     let row = facts.unit(unit).filter(|row| row.status == Status::Open && !facts.is_stopped(unit))?;

@@ -4,6 +4,8 @@ use crate::definition::extras::{DefinitionExtras, StepRef};
 use crate::definition::{Block, Compensate, Definition, DurationSpec, Kind, Step};
 use crate::event::TaskError;
 use crate::expression::{Expression, Template};
+use crate::function::is_activation;
+use crate::function::spec::ACTIVATION;
 use crate::key;
 use crate::size_limit::SizeLimit;
 use crate::state::{Execution, Unit};
@@ -76,7 +78,10 @@ impl<'a> Facts<'a> {
 
     /// The step of the unit at `key`, with its extras. Every rule finds the step of a unit through this method.
     pub(crate) fn lookup(&self, key: &str) -> Option<StepRef<'a>> {
-        self.extras.step_of(self.definition, key)
+        self.extras.step_of(self.definition, key).or_else(|| {
+            let compiled = if is_activation(key) { &*ACTIVATION } else { self.tables.compiled_step(key)? };
+            Some(compiled.step_ref())
+        })
     }
 
     /// Like [`lookup`](Self::lookup), without the extras.
@@ -129,6 +134,7 @@ impl<'a> Facts<'a> {
         match step.kind {
             Kind::Steps(_) => Role::Steps,
             Kind::Await(_) => Role::Await,
+            Kind::Task(_) if is_activation(key) => Role::Other,
             Kind::Task(_) | Kind::Workflow { .. } | Kind::Signal(_) => Role::Acts,
             _ => Role::Other,
         }

@@ -6,7 +6,8 @@ use super::events::closing_failed;
 use super::{Role, Walk, WalkResult, next};
 use crate::definition::OnFailure;
 use crate::definition::extras::StepRef;
-use crate::event::TaskError;
+use crate::event::{CloseReason, TaskError};
+use crate::function::is_added;
 use crate::key::{self, Key};
 use crate::working::{Facts, StepFailed, StepSuspended};
 
@@ -19,7 +20,8 @@ impl Walk<'_> {
 
     /// Fails the unit at an operator's request, without applying `on_failure` again (L16).
     pub(super) fn unit_fails_by_redrive<T>(&mut self, key: &str, error: &TaskError) -> WalkResult<T> {
-        self.unit_ends_badly(key, error, OnFailure::Fail)
+        // The code of a function sees every failure of its steps.
+        self.unit_ends_badly(key, error, if is_added(key) { OnFailure::Continue } else { OnFailure::Fail })
     }
 
     fn unit_ends_badly<T>(&mut self, key: &str, error: &TaskError, then: OnFailure) -> WalkResult<T> {
@@ -41,6 +43,9 @@ impl Walk<'_> {
     /// The action of the first matching `on_failure` rule. All rule conditions are evaluated in one scope, so they
     /// share one evaluation budget.
     fn rule(&self, key: &str, found: StepRef<'_>, error: &TaskError) -> OnFailure {
+        if self.is_cancelled_by_code(key) {
+            return OnFailure::Continue;
+        }
         if found.extras.has_default_on_failure {
             // A closing unit has reached a limit, or passes on a failure that was not suspended.
             let suspends = !found.step.fails_deliberately(error) && self.state.closing(key).is_none();
@@ -53,6 +58,10 @@ impl Walk<'_> {
 }
 
 impl Facts<'_> {
+    pub(super) fn is_cancelled_by_code(&self, key: &str) -> bool {
+        is_added(key) && self.state.closing(key).is_some_and(|closing| closing.reason == CloseReason::Cancelled)
+    }
+
     fn is_element(&self, key: &str) -> bool {
         let segment = key::last_segment(key);
         segment.element.is_some() && segment.iteration.is_none()

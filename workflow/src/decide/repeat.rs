@@ -80,6 +80,6 @@ impl Walk<'_> {
 }
 
 /// The key of iteration `number` of the repeat at `around`.
-pub(super) fn iteration_key(around: &str, number: u32) -> Key {
+pub(crate) fn iteration_key(around: &str, number: u32) -> Key {
     Key::from(format!("{around}#{number}"))
 }

@@ -111,7 +111,7 @@ impl Walk<'_> {
             }
             return Ok(false);
         }
-        if unit.is_some_and(|unit| unit.status == Status::Suspended) {
+        if unit.is_some_and(|unit| unit.status == Status::Suspended) && !self.is_cancelled_by_code(key) {
             return Ok(true);
         }
         match self.settle(key)? {
@@ -191,6 +191,9 @@ impl Walk<'_> {
         if unit.is_some_and(|unit| unit.status == Status::Suspended) {
             return Ok(());
         }
+        if let Some(value) = self.added_value(key) {
+            return next(succeeded(key, 1, Some(value)));
+        }
         match &step.kind {
             Kind::Task(_) | Kind::Workflow { .. } | Kind::Signal(_) => self.acting(key, step),
             Kind::Compute(expression) => {
@@ -250,9 +253,9 @@ impl Walk<'_> {
 
     /// Opens a block step, ends it, or retries it with fresh units.
     fn block_step(&mut self, key: &Key, step: &Step) -> WalkResult {
-        let unit = match self.unit(key) {
-            None => return next(opened(key, 1)),
-            Some(unit) => unit,
+        let Some(unit) = self.unit(key) else {
+            or_fail!(self, key, self.function_input(key));
+            return next(opened(key, 1));
         };
         if unit.status == Status::Redriven {
             return next(opened(key, unit.attempt + 1));
@@ -277,18 +280,22 @@ impl Walk<'_> {
 
     fn continue_as_new(&mut self, key: &Key, input: &Template) -> WalkResult {
         let input = or_fail!(self, key, self.payload(input, &self.scope(key)));
-        let input = match &self.definition.input {
-            Some(contract) => self
+        let input = or_fail!(self, key, self.next_input(input));
+        next(closing_with_output(ROOT, CloseReason::Continued, Some(input)))
+    }
+
+    /// Checks that the next run can begin with this input, and fills in its defaults.
+    pub(super) fn next_input(&self, mut input: Payload) -> Result<Payload, TaskError> {
+        if let Some(contract) = &self.definition.input {
+            input = self
                 .limited(contract)
                 .accept_input(input)
-                .map_err(|faults| super::block::violation("INPUT_CONTRACT_VIOLATION", "the next input", &faults)),
-            None => Ok(input),
-        };
-        let input = or_fail!(self, key, input);
-        if self.corrections == Corrections::Applied {
-            or_fail!(self, key, next_run::check(&self.facts, self.next_definition, &input));
+                .map_err(|faults| super::block::violation("INPUT_CONTRACT_VIOLATION", "the next input", &faults))?;
         }
-        next(closing_with_output(ROOT, CloseReason::Continued, Some(input)))
+        if self.corrections == Corrections::Applied {
+            next_run::check(&self.facts, self.next_definition, &input)?;
+        }
+        Ok(input)
     }
 
     /// The partial output of a step that continues after its deadline (L6).

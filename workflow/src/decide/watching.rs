@@ -115,6 +115,10 @@ impl<'a> Facts<'a> {
         if !in_handlers.is_empty() {
             self.running_handlers().for_each(|path| look(path, &in_handlers));
         }
+        if !self.extras.functions.is_empty() {
+            let added = self.tables.open_waits.iter().map(|(_, key)| key);
+            found.extend(added.filter(|key| self.lookup(key).is_some_and(&is_one)).cloned());
+        }
         found
     }
 

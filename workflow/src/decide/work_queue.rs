@@ -195,6 +195,10 @@ impl WorkQueue {
         self.add(facts, Node::of(path));
         let is_instance = path.is_empty() || key::is_handler_path(path) || facts.role(path) == Role::Steps;
         let Some(block) = facts.block_at(path).filter(|_| is_instance) else { return };
+        if block.steps.is_empty() && facts.function(path).is_some() {
+            let unstarted = facts.tables.added_to(path).filter(|key| facts.unit(key).is_none());
+            unstarted.for_each(|key| self.add(facts, Node::Unit(key)));
+        }
         for step in &block.steps {
             self.add(facts, Node::Unit(key::join(path, &facts.definition.step(*step).id)));
         }

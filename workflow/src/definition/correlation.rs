@@ -27,11 +27,13 @@ impl DefinitionExtras {
     #[must_use]
     pub fn has_keyed_waits(&self) -> bool {
         self.steps.iter().any(|step| step.correlation_key.is_some())
+            || self.functions.values().any(|function| !function.uses.keyed_signals.is_empty())
     }
 
     pub(crate) fn is_keyed_signal(&self, definition: &Definition, name: &str) -> bool {
         let waits = self.steps_of(definition).filter_map(StepRef::keyed_await);
         waits.flat_map(|wait| &wait.signals).any(|signal| signal == name)
+            || self.functions.values().any(|function| function.uses.keyed_signals.contains(name))
     }
 
     pub(crate) fn is_keyed_step(&self, definition: &Definition, unit: &str) -> bool {

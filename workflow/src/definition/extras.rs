@@ -1,6 +1,7 @@
 //! Document fields that were added after [`Definition`] was released. A released struct cannot gain fields, so they are
 //! kept in a companion struct.
 
+use std::collections::BTreeMap;
 use std::ops::Deref;
 use std::sync::Arc;
 
@@ -8,6 +9,7 @@ use super::{Definition, Step};
 use crate::contract::Contract;
 use crate::expression::{Expression, Template};
 use crate::footprint::Footprint;
+use crate::function::contract::{FunctionCall, FunctionContract};
 use crate::key;
 use crate::value::estimated_bytes;
 
@@ -28,6 +30,8 @@ pub struct DefinitionExtras {
     pub has_default_on_failure: bool,
     /// A feature of a schema that releases before 0.9.0 refuse.
     pub newer_schema_feature: Option<&'static str>,
+    /// The declared durable functions, by name.
+    pub functions: BTreeMap<String, FunctionContract>,
     /// The template of the top-level `priority`.
     pub(crate) priority: Option<Template>,
     /// The template of the top-level `fairness_key`.
@@ -41,6 +45,8 @@ pub struct DefinitionExtras {
 pub(crate) struct StepExtras {
     /// The template of `await.key`.
     pub correlation_key: Option<Template>,
+    /// The function that adds the steps of this block.
+    pub function: Option<FunctionCall>,
     /// True if the step has an `on_failure` of its own.
     pub has_failure_rules: bool,
     /// True if the document's `on_failure: suspend` applies to the step.
@@ -101,13 +107,15 @@ impl LoadedDefinition {
         // Templates and contracts keep their parsed source beside the compiled form.
         let text_bytes = normal_form.len() + 2 * estimated_bytes(normal_form);
         let mut footprint = Footprint::new(DEFINITION_BYTES + text_bytes + size_of_val(steps.as_slice()));
-        for contract in self.contracts() {
+        let of_functions = self.extras.functions.values().flat_map(|it| [&it.signature.input, &it.signature.output]);
+        for contract in self.contracts().chain(of_functions.flatten()) {
             footprint.include(contract.footprint());
         }
         let mut add = |expression: &Expression| footprint.include(&Footprint::of_expression(expression));
         self.definition.each_expression(&mut add);
         let keys = self.extras.steps.iter().flat_map(|step| &step.correlation_key);
-        let templates = keys.chain(&self.extras.priority).chain(&self.extras.fairness_key);
+        let inputs = self.extras.steps.iter().flat_map(|step| &step.function).map(|call| &call.input);
+        let templates = keys.chain(inputs).chain(&self.extras.priority).chain(&self.extras.fairness_key);
         templates.flat_map(Template::expressions).for_each(|(_, expression)| add(expression));
         footprint.own_bytes += size_of_val(self.extras.steps.as_slice());
         footprint

@@ -16,6 +16,8 @@ use crate::contract::{Contract, Formats};
 use crate::definition::extras::{DefinitionExtras, LoadedDefinition};
 use crate::definition::{Attribute, AttributeKind, Block, Definition, Handlers, Kind, Step, StepIndex, TaskContract};
 use crate::expression::Expression;
+use crate::function::ACTIVATION_SUFFIX;
+use crate::function::contract::FunctionContract;
 use parts::{expression, failure_rules, for_each, repeat, retry, template, text, version};
 
 /// The text is not a normal form that this release can read.
@@ -27,6 +29,9 @@ pub struct NormalFormError {
     /// A description of the error.
     pub message: String,
 }
+
+/// The released types lack the event of a function (decision 0213).
+pub(super) const NO_FUNCTIONS: &str = "this library interface cannot run durable functions; use a node";
 
 type Result<T> = std::result::Result<T, NormalFormError>;
 
@@ -46,7 +51,8 @@ impl Definition {
     /// # Errors
     /// The text is not a normal form.
     pub fn from_normal_form(normal_form: &str) -> Result<Definition> {
-        build(normal_form).map(|(definition, _)| definition)
+        let (definition, extras) = build(normal_form)?;
+        if extras.functions.is_empty() { Ok(definition) } else { within("functions", wrong(NO_FUNCTIONS)) }
     }
 }
 
@@ -95,7 +101,8 @@ pub(super) fn build(normal_form: &str) -> Result<(Definition, DefinitionExtras)>
         waits_watch_elsewhere: false,
         watchers: Vec::new(),
     };
-    let extras = extras::read(document, &definition);
+    let functions = within("functions", functions(document.get("functions"), formats))?;
+    let extras = DefinitionExtras { functions, ..extras::read(document, &definition) };
     super::watches::find(&mut definition, &extras);
     if extras.has_default_on_failure {
         definition.add_default_failure_markers(&extras).or_else(|error| wrong(error.message))?;
@@ -165,6 +172,13 @@ impl Builder {
     ) -> Result<Step> {
         let kind = match node.get("steps") {
             Some(_) => Kind::Steps(self.block(node, Some(index))?),
+            None if node.contains_key("function") => {
+                parts::input(node)?;
+                Kind::Steps(Block {
+                    cancel_grace_ms: node.get("cancel_grace").and_then(Json::as_u64),
+                    ..Block::default()
+                })
+            }
             None => parts::kind(node)?,
         };
         let mut depends_on = Vec::new();
@@ -260,6 +274,16 @@ fn task_contract(node: &Map<String, Json>, formats: Formats) -> Result<TaskContr
         input: within("input", contract(node.get("input"), formats, Contract::compile_with))?,
         output: within("output", contract(node.get("output"), formats, Contract::compile_with))?,
     })
+}
+
+fn functions(node: Option<&Json>, formats: Formats) -> Result<BTreeMap<String, FunctionContract>> {
+    let read = named(node, |node| {
+        let uses = node.get("uses").cloned().map(serde_json::from_value).transpose();
+        Ok((task_contract(node, formats)?, uses.or_else(|error| wrong(error.to_string()))?.unwrap_or_default()))
+    })?;
+    let contract =
+        |name: &str, (signature, uses)| FunctionContract { task: [name, ACTIVATION_SUFFIX].concat(), signature, uses };
+    Ok(read.into_iter().map(|(name, parts)| (name.clone(), contract(&name, parts))).collect())
 }
 
 fn signals(node: Option<&Json>, formats: Formats) -> Result<BTreeMap<String, Contract>> {

@@ -7,6 +7,7 @@ pub(super) mod compensations;
 pub(super) mod contracts;
 pub(super) mod correlation;
 pub(super) mod failures;
+mod functions;
 pub(super) mod graph;
 pub(super) mod hyphens;
 pub(super) mod ids;
@@ -120,6 +121,7 @@ pub(super) fn check<'a>(document: &'a Marked, report: &mut Report) -> Option<Che
     tasks::check(&outline, report);
     signals::check(&outline, report);
     correlation::check(&outline, report);
+    functions::check(&outline, report);
     let ir_version = ir_version::check(&outline, report);
     let json = document.to_json();
     let shapes = types::Shapes::default();

@@ -127,6 +127,10 @@ impl Form {
     }
 }
 
+pub(crate) fn is_step_id(text: &str) -> bool {
+    Form::Id.fits(text)
+}
+
 /// A predicate for one byte of a name.
 type BytePredicate = fn(u8) -> bool;
 
@@ -162,6 +166,7 @@ pub(super) const DOCUMENT: Shape = Shape::Object(&[
     may("cancel_grace", FIXED),
     may("on_failure", Shape::Choice(&["fail", "suspend"])),
     may("tasks", Shape::Named(Form::Task, &Shape::Object(TASK_CONTRACT))),
+    may("functions", Shape::Named(Form::Task, &Shape::Object(FUNCTION_CONTRACT))),
     may("workflows", Shape::Named(Form::Workflow, &Shape::Object(&[must("version", Shape::Version)]))),
     may("signals", Shape::Named(Form::Id, &Shape::Schema)),
     may("queries", Shape::Named(Form::Id, &Shape::Expression)),
@@ -182,6 +187,21 @@ const ATTRIBUTE: &[Field] = &[
 
 const TASK_CONTRACT: &[Field] =
     &[must("version", Shape::Version), may("input", Shape::Schema), may("output", Shape::Schema)];
+
+const FUNCTION_CONTRACT: &[Field] = &[
+    must("version", Shape::Version),
+    may("input", Shape::Schema),
+    may("output", Shape::Schema),
+    may("uses", Shape::Object(FUNCTION_USES)),
+];
+
+const FUNCTION_USES: &[Field] = &[
+    may("tasks", Shape::List(&Shape::Name(Form::Task))),
+    may("workflows", Shape::List(&Shape::Name(Form::Workflow))),
+    may("signals", Shape::List(&Shape::Name(Form::Id))),
+    may("keyed_signals", Shape::List(&Shape::Name(Form::Id))),
+    may("sends", Shape::List(&Shape::Name(Form::Signal))),
+];
 
 const HANDLERS: &[Field] = &[
     may("failure", Shape::Steps),
@@ -204,6 +224,7 @@ pub(super) const STEP: &[Field] = &[
     may("steps", Shape::Steps),
     may("fail", Shape::Object(FAIL)),
     may("continue_as_new", Shape::Object(&[must("input", Shape::Template), may("version", Shape::VersionOrLatest)])),
+    may("function", Shape::Name(Form::Task)),
     may("when", Shape::Expression),
     may("after", Shape::List(&Shape::Name(Form::Id))),
     may("depends_on", Shape::List(&Shape::Name(Form::Id))),
@@ -297,7 +318,7 @@ pub(super) const DEPTH_MAX: usize = 8;
 pub(super) const STEPS_MAX: usize = 1_000;
 
 /// Maximum duration: a hundred years of 366 days.
-pub(super) const DURATION_MS_MAX: u64 = 100 * 366 * 86_400_000;
+pub(crate) const DURATION_MS_MAX: u64 = 100 * 366 * 86_400_000;
 
 /// Tasks that Orbit executes itself.
 pub const BUILT_IN_TASKS: [&str; 1] = ["orbit.http.request"];

@@ -59,10 +59,11 @@ pub(super) enum Kind {
     Steps,
     Fail,
     ContinueAsNew,
+    Function,
 }
 
 impl Kind {
-    pub(super) const ALL: [Kind; 10] = [
+    pub(super) const ALL: [Kind; 11] = [
         Kind::Task,
         Kind::Workflow,
         Kind::Await,
@@ -73,6 +74,7 @@ impl Kind {
         Kind::Steps,
         Kind::Fail,
         Kind::ContinueAsNew,
+        Kind::Function,
     ];
 
     /// The name of the field whose presence gives a step this kind.
@@ -88,6 +90,7 @@ impl Kind {
             Kind::Steps => "steps",
             Kind::Fail => "fail",
             Kind::ContinueAsNew => "continue_as_new",
+            Kind::Function => "function",
         }
     }
 

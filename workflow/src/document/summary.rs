@@ -8,6 +8,7 @@ use serde_json::value::RawValue;
 use sha2::{Digest, Sha256};
 
 use super::BUILT_IN_TASKS;
+use crate::working::{ACTIVATION_SUFFIX, FunctionUses};
 
 /// The facts about a definition that lists and warnings need.
 ///
@@ -35,11 +36,18 @@ impl DefinitionSummary {
         for block in [&document.steps, failure, cancel, timeout, exit].into_iter().chain(event.values()) {
             flatten(block, &mut steps);
         }
-        let is_called = |task: &&str| steps.iter().any(|step| step.task == *task || step.compensate.task == *task);
-        let keyed: BTreeSet<_> = steps.iter().flat_map(|step| step.keyed_signals()).collect();
+        let uses = || document.functions.values().map(|function| &function.uses);
+        let is_called = |task: &&str| {
+            steps.iter().any(|step| step.task == *task || step.compensate.task == *task)
+                || uses().any(|uses| uses.tasks.contains(*task))
+        };
+        let mut keyed: BTreeSet<_> = steps.iter().flat_map(|step| step.keyed_signals()).collect();
+        keyed.extend(uses().flat_map(|uses| &uses.keyed_signals).map(String::as_str));
         let keyed = document.signals.iter().filter(|(name, _)| keyed.contains(name.as_str()));
         let digest = |schema: &RawValue| Sha256::digest(format!("{} {schema}", document.check_formats)).into();
         let tasks = document.tasks.iter().map(|(name, task)| format!("{name}@{}", task.version));
+        let functions = document.functions.iter();
+        let tasks = tasks.chain(functions.map(|(name, task)| format!("{name}{ACTIVATION_SUFFIX}@{}", task.version)));
         Ok(Self {
             description: document.description,
             steps: steps.iter().map(|step| step.id.as_str()).collect::<Vec<_>>().join(" "),
@@ -54,7 +62,7 @@ impl DefinitionSummary {
         self.steps.split_ascii_whitespace()
     }
 
-    /// The declared tasks with their versions, by name.
+    /// The declared tasks with their versions, and then the activations of the declared functions.
     pub fn tasks(&self) -> impl Iterator<Item = (&str, &str)> {
         self.tasks.split_ascii_whitespace().filter_map(|task| task.split_once('@'))
     }
@@ -93,6 +101,7 @@ struct Document {
     description: Option<String>,
     check_formats: bool,
     tasks: BTreeMap<String, Task>,
+    functions: BTreeMap<String, Task>,
     signals: BTreeMap<String, Box<RawValue>>,
     steps: Vec<Step>,
     handlers: Handlers,
@@ -101,6 +110,8 @@ struct Document {
 #[derive(Deserialize)]
 struct Task {
     version: String,
+    #[serde(default)]
+    uses: FunctionUses,
 }
 
 #[derive(Default, Deserialize)]

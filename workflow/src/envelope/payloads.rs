@@ -93,6 +93,7 @@ macro_rules! events {
 events! {
     WorkflowCreated { input }
     StepFanOut { items }
+    StepAdded { input }
     StepScheduled { input }
     StepSucceeded { output }
     StepAttemptFailed { error }

@@ -44,6 +44,7 @@ events_with_step! {
     SignalConsumed StaleResultIgnored CompensationStarted CompensationFailed CompensationCompleted HandlerStarted
     HandlerFinished
     @newer
+    StepAdded
 }
 
 impl Event {

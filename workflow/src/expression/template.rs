@@ -96,6 +96,13 @@ impl Template {
         Ok(Template(Arc::new(Compiled { source: value.clone(), part, expressions, constant })))
     }
 
+    /// A template whose value is `value`, even if that contains `${…}`.
+    pub(crate) fn literal(value: Value) -> Self {
+        let source = serde_json::from_str(&value.to_json()).unwrap_or_default();
+        let part = Part::Constant(value.clone());
+        Template(Arc::new(Compiled { source, part, expressions: Vec::new(), constant: Some(value) }))
+    }
+
     /// Compiles a single text.
     ///
     /// # Errors

@@ -9,7 +9,7 @@ use crate::decide::{Action, step_name};
 use crate::definition::{Definition, DurationSpec, Kind, Step};
 use crate::key::{self, COMPENSATE, Key};
 use crate::state::{Status, Unit, Work};
-use crate::working::Facts;
+use crate::working::{Facts, function_of};
 
 /// The units of one step or compensation. Their keys lack the prefix of a compensation.
 type Units<'a> = Vec<(&'a str, &'a Unit)>;
@@ -18,7 +18,7 @@ impl Checker<'_> {
     pub(super) fn check_units(&mut self, drop_compensations: bool) {
         let state = self.old.state;
         let mut by_step: BTreeMap<String, Units<'_>> = BTreeMap::new();
-        for (key, unit) in state.units.iter() {
+        for (key, unit) in state.units.iter().filter(|(key, _)| function_of(key).is_none()) {
             let path = key.strip_prefix(COMPENSATE).unwrap_or(key);
             let handler = key::segments(path).next().filter(|top| key::is_handler(top));
             // Skip the steps of a finished handler, because nothing reads or compensates them.
@@ -220,6 +220,7 @@ impl<'a> Checker<'a> {
             None => "is removed or renamed",
             Some(_) if !has_stayed => "moves to another block",
             Some(new) if discriminant(&old.kind) != discriminant(&new.kind) => "changes its kind",
+            Some(_) if self.old.function(key).is_some() != self.new.function(key).is_some() => "changes its kind",
             Some(new) if old.for_each.is_some() != new.for_each.is_some() => "gains or loses `for`",
             Some(new) if old.repeat.is_some() != new.repeat.is_some() => "gains or loses `repeat`",
             Some(new) if old.block().is_some() && old.retry.is_some() != new.retry.is_some() => {

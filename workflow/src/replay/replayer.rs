@@ -7,6 +7,7 @@ use crate::definition::Definition;
 use crate::definition::extras::{DefinitionExtras, StepRef};
 use crate::delay::START_TIMER;
 use crate::event::Seq;
+use crate::function::{is_activation, is_added};
 use crate::migration::Migration;
 use crate::state::Status;
 use crate::working::{Event, Facts, LoadedDefinition, NEWEST_RULES, Recorded, RunState, WorkQueue};
@@ -145,7 +146,7 @@ impl<'a> Replayer<'a> {
         let (facts, unit) = (self.facts(state, recorded.timestamp_ms), &consumed.step);
         let Some(wait) = facts.lookup(unit).and_then(StepRef::keyed_await) else { return false };
         consumed.signal_seq == state.head.seq
-            && self.definition.awaits(unit)
+            && facts.role(unit) == decide::Role::Await
             && facts.unit(unit).is_some_and(|row| row.status == Status::Open)
             && state.signals.get(&consumed.signal_seq).is_some_and(|signal| wait.signals.contains(&signal.signal))
     }
@@ -266,10 +267,16 @@ fn is_command(event: &Event) -> bool {
             | Event::WorkflowTimeoutReached(_)
             | Event::TimerFired(_)
             | Event::SignalReceived(_)
+            | Event::StepAdded(_)
     )
 }
 
 /// True for events that either a command or a rule can write.
 fn may_be_command(event: &Event) -> bool {
-    matches!(event, Event::StepSucceeded(_) | Event::StepAttemptFailed(_) | Event::StepAttemptUncertain(_))
+    match event {
+        Event::StepSucceeded(_) | Event::StepAttemptFailed(_) | Event::StepAttemptUncertain(_) => true,
+        Event::StepClosing(closing) => is_added(&closing.step),
+        Event::StepFailed(failed) => is_activation(&failed.step),
+        _ => false,
+    }
 }

@@ -66,4 +66,16 @@ row_kinds! {
     Payload = 13,
     /// The identity of the signal of a running event handler.
     HandlerIdentity = 14,
+    /// A durable function.
+    Function = 15,
+    /// A step that a function has added.
+    AddedStep = 16,
+    /// A link in the list of a function's results.
+    ResultLink = 17,
+    /// A scheduled inline step.
+    ReadyInline = 18,
+    /// An added wait that is open.
+    OpenWait = 19,
+    /// The step that has published a value.
+    Published = 20,
 }

@@ -4,7 +4,9 @@ use std::ops::Deref;
 use std::sync::Arc;
 
 use super::references::Writer;
-use super::{Execution, InputRow, RowError};
+use super::{Execution, InputRow, RowError, Table};
+use crate::function::rows::{AddedStep, FunctionRow, ResultLink};
+use crate::key::Key;
 use crate::working::{Event, ReadRows, Recorded, RowChange, RowDifference, RowKind};
 
 /// Generates [`NewerTables`] from documented lines `Kind => name: Table<Row>,`.
@@ -16,7 +18,6 @@ macro_rules! newer_tables {
             $($(#[$doc])* pub $name: $type,)*
         }
 
-        #[allow(unused_variables, clippy::ptr_arg, reason = "the list may be empty")]
         impl NewerTables {
             /// The row kinds of these tables.
             pub const KINDS: &[RowKind] = &[$(RowKind::$kind),*];
@@ -44,7 +45,20 @@ macro_rules! newer_tables {
     };
 }
 
-newer_tables! {}
+newer_tables! {
+    /// Durable functions by their path.
+    Function => functions: Table<FunctionRow>,
+    /// Added steps by `SCOPE/SEGMENT`.
+    AddedStep => added: Table<AddedStep>,
+    /// Their results by `FUNCTION/CURSOR`.
+    ResultLink => results: Table<ResultLink>,
+    /// Scheduled inline steps by `FUNCTION/SEQ`, with the sequence number of their `StepAdded`.
+    ReadyInline => ready_inline: Table<Key>,
+    /// Added waits that are open, by the same key.
+    OpenWait => open_waits: Table<Key>,
+    /// The newest `publish` step of each name.
+    Published => published: Table<Key>,
+}
 
 /// The state of one run.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -74,6 +88,7 @@ impl RunState {
     /// Applies one event of the history.
     pub fn evolve(&mut self, recorded: &Recorded) {
         self.base.apply(recorded);
+        self.evolve_functions(recorded);
     }
 
     /// Computes the state from a history.

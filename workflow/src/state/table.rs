@@ -71,9 +71,9 @@ pub struct Table<V, K = Key> {
     /// True if all stored rows are cached.
     all_cached: Cell<bool>,
     /// Key prefixes whose stored rows are all cached.
-    read: RefCell<Vec<Box<str>>>,
+    read: RefCell<BTreeSet<Box<str>>>,
     /// Key prefixes whose unresolved units are all cached.
-    read_unresolved: RefCell<Vec<Box<str>>>,
+    read_unresolved: RefCell<BTreeSet<Box<str>>>,
 }
 
 #[derive(Clone)]
@@ -254,7 +254,7 @@ impl<V, K: Ord + Hash + Clone> Table<V, K> {
         let Some(source) = self.unread_source(prefix) else { return };
         self.cache_stored_rows(source.load_all(prefix));
         self.all_cached.set(prefix.is_empty());
-        self.read.borrow_mut().push(Box::from(prefix));
+        self.read.borrow_mut().insert(Box::from(prefix));
     }
 
     /// Returns the row source if rows with this prefix may still have to be read from it, and `None` if they are all
@@ -271,8 +271,9 @@ impl<V, K: Ord + Hash + Clone> Table<V, K> {
     }
 }
 
-fn covers(prefixes: &RefCell<Vec<Box<str>>>, prefix: &str) -> bool {
-    prefixes.borrow().iter().any(|read| prefix.starts_with(&**read))
+fn covers(prefixes: &RefCell<BTreeSet<Box<str>>>, prefix: &str) -> bool {
+    let prefixes = prefixes.borrow();
+    !prefixes.is_empty() && (0..=prefix.len()).filter_map(|end| prefix.get(..end)).any(|part| prefixes.contains(part))
 }
 
 impl<V> Table<V> {
@@ -281,6 +282,17 @@ impl<V> Table<V> {
     pub fn under(&self, top: &str) -> impl Iterator<Item = (&Key, &V)> {
         self.load_prefix(top);
         self.cached_under(top)
+    }
+
+    /// The rows whose key begins with `prefix`, in key order. Once they are cached, taking the first few is cheap.
+    pub(crate) fn with_prefix(&self, prefix: String) -> impl Iterator<Item = (&Key, &V)> {
+        self.load_prefix(&prefix);
+        let first_from = |start: Bound<&str>| {
+            let cached = self.rows.get(self.cached_keys.borrow().range::<str, _>((start, Bound::Unbounded)).next()?)?;
+            Some((&cached.key, cached.row.as_ref()?))
+        };
+        std::iter::successors(first_from(Bound::Included(&prefix)), move |(key, _)| first_from(Bound::Excluded(key)))
+            .take_while(move |(key, _)| key.starts_with(&prefix))
     }
 
     // Collects the keys up front, so that the caller can load further rows while it iterates.
@@ -314,7 +326,7 @@ impl Table<Unit> {
             return;
         };
         self.cache_stored_rows(source.load_matching(prefix, &|unit| !unit.is_resolved()));
-        self.read_unresolved.borrow_mut().push(Box::from(prefix));
+        self.read_unresolved.borrow_mut().insert(Box::from(prefix));
     }
 }
 

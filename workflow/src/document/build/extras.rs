@@ -2,10 +2,11 @@
 
 use serde_json::{Map, Value as Json};
 
-use super::parts::template;
+use super::parts::{input, template};
 use crate::contract::Contract;
 use crate::definition::Definition;
 use crate::definition::extras::{DefinitionExtras, StepExtras};
+use crate::function::contract::FunctionCall;
 
 impl DefinitionExtras {
     /// Rebuilds the extras for a released function, which receives only the definition. This parses the normal form.
@@ -26,6 +27,7 @@ pub(super) fn read(document: &Map<String, Json>, definition: &Definition) -> Def
         next_version: steps.find_map(|step| step["continue_as_new"]["version"].as_str()).map(str::to_owned),
         has_default_on_failure: document.get("on_failure").and_then(Json::as_str) == Some("suspend"),
         newer_schema_feature: definition.contracts().find_map(Contract::newer_feature),
+        functions: Default::default(),
         priority: template(document, "priority").ok().flatten(),
         fairness_key: template(document, "fairness_key").ok().flatten(),
         steps: vec![StepExtras::default(); definition.steps.len()],
@@ -38,6 +40,9 @@ pub(super) fn read(document: &Map<String, Json>, definition: &Definition) -> Def
             pending.extend(node.get("steps"));
             let index = node["id"].as_str().and_then(|id| definition.by_id.get(id));
             if let Some(step) = index.and_then(|index| extras.steps.get_mut(index.0 as usize)) {
+                step.function = node["function"].as_str().and_then(|name| {
+                    Some(FunctionCall { name: name.to_owned(), input: input(node.as_object()?).ok()? })
+                });
                 step.has_failure_rules = node["on_failure"].as_array().is_some_and(|rules| !rules.is_empty());
                 step.correlation_key = node["await"].as_object().and_then(|wait| template(wait, "key").ok()?);
             }

@@ -179,7 +179,7 @@ fn on_expiry(node: &Node, field: &str) -> OnExpiry {
 }
 
 /// Builds the step's `input`, which defaults to `{}`.
-fn input(node: &Node) -> Result<Template> {
+pub(super) fn input(node: &Node) -> Result<Template> {
     match template(node, "input")? {
         Some(input) => Ok(input),
         None => empty(),

@@ -27,10 +27,12 @@ pub(super) fn check(document: &Marked, report: &mut Report) {
     for entry in document.get("signals").into_iter().flat_map(Marked::entries) {
         schema(Some(&entry.value), &join("/signals", &entry.key), report);
     }
-    for entry in document.get("tasks").into_iter().flat_map(Marked::entries) {
-        let path = join("/tasks", &entry.key);
-        for field in ["input", "output"] {
-            schema(entry.value.get(field), &join(&path, field), report);
+    for section in ["tasks", "functions"] {
+        for entry in document.get(section).into_iter().flat_map(Marked::entries) {
+            let path = join(&join("", section), &entry.key);
+            for field in ["input", "output"] {
+                schema(entry.value.get(field), &join(&path, field), report);
+            }
         }
     }
 }

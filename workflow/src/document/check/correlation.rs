@@ -55,7 +55,7 @@ fn path(step: &StepNode<'_>, field: &str) -> String {
     join(&join(&step.path, "await"), field)
 }
 
-fn signals(wait: &Marked) -> impl Iterator<Item = (&str, &Marked)> {
+pub(super) fn signals(wait: &Marked) -> impl Iterator<Item = (&str, &Marked)> {
     let nodes = wait.get("signal").into_iter().flat_map(|node| node.items().iter().chain([node]));
     nodes.filter_map(|node| Some((node.text()?, node)))
 }

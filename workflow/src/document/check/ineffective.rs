@@ -85,7 +85,7 @@ pub(super) fn failure_rule(step: &Marked, rule: &Marked, names: &References, pat
 
 /// Checks a compensation whose input reads `names`.
 pub(super) fn compensation(step: &StepNode<'_>, undo: &Marked, names: &References, path: &str, report: &mut Report) {
-    if step.kind == Some(Kind::Steps) && names.variables.contains_key("idempotency_key") {
+    if matches!(step.kind, Some(Kind::Steps | Kind::Function)) && names.variables.contains_key("idempotency_key") {
         let message = "`idempotency_key` is null for a block; pass another id, such as `execution.id`";
         report.note(undo.place, path, message);
     }

@@ -43,7 +43,7 @@ pub(super) fn check(outline: &Outline<'_>, report: &mut Report) -> IrVersion {
 
 fn needed(outline: &Outline<'_>) -> IrVersion {
     let document = outline.document;
-    let third = ["workflows", "done_when", "handlers"].iter().any(|field| document.get(field).is_some());
+    let third = ["workflows", "functions", "done_when", "handlers"].iter().any(|field| document.get(field).is_some());
     if third || !is_default_failure(document.get("on_failure")) || outline.steps.iter().any(needs_ir_3) {
         return IrVersion::Three;
     }

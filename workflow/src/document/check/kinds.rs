@@ -64,6 +64,7 @@ fn allowed(kind: Kind, field: &str) -> bool {
         Kind::Task => &[&AROUND_ALL, &OF_TASK],
         Kind::Workflow => &[&AROUND_ALL, &["input"]],
         Kind::Steps => &[&AROUND_ALL, &["result", "done_when", "cancel_grace"]],
+        Kind::Function => &[&AROUND_ALL, &["input", "cancel_grace"]],
         Kind::Await => &[&AROUND_AWAIT],
         Kind::Signal => &[&AROUND_ALL],
         Kind::Sleep | Kind::SleepUntil | Kind::Compute => &[&["on_failure"]],

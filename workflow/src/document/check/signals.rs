@@ -36,7 +36,13 @@ fn names(object: Option<&Marked>) -> impl Iterator<Item = &str> {
     object.into_iter().flat_map(Marked::entries).map(|entry| entry.key.as_str())
 }
 
-fn awaited(node: &Marked, path: &str, declared: Option<&Marked>, handled: Option<&Marked>, report: &mut Report) {
+pub(super) fn awaited(
+    node: &Marked,
+    path: &str,
+    declared: Option<&Marked>,
+    handled: Option<&Marked>,
+    report: &mut Report,
+) {
     let Some(name) = node.text() else { return };
     if !has(declared, name) {
         let message = format!("the signal `{name}` is not declared in `signals`");

@@ -72,6 +72,10 @@ impl<'c, 'a> Types<'c, 'a> {
             }
             Some(Kind::Await) if wait.is_some_and(|wait| wait.get("until").is_some()) => Type::list(self.payload(wait)),
             Some(Kind::Await) => self.payload(wait),
+            Some(Kind::Function) => {
+                let name = step.node.get("function").and_then(Marked::text).unwrap_or_default();
+                self.of_schema(self.json["functions"][name].get("output"))
+            }
             Some(Kind::Workflow) => Type::Data,
             _ => Type::Unknown,
         }

@@ -1,0 +1,122 @@
+//! The blocks of a durable function (L17). Unlike those of a document, they do not end when all steps are resolved.
+
+use super::block::violation;
+use super::events::{closing_failed, closing_unsuccessfully, closing_with_output};
+use super::facts::bounded;
+use super::{Walk, WalkResult, next};
+use crate::event::{CloseReason, Queue, TaskError};
+use crate::function::rows::name_of;
+use crate::function::spec::AddedKind;
+use crate::function::{INLINE, activation_key, function_of};
+use crate::key::{self, COMPENSATE, ROOT};
+use crate::state::{Status, Work};
+use crate::value::{Payload, Value};
+use crate::working::{Facts, StepCancelled, StepScheduled};
+
+impl Walk<'_> {
+    /// Decides a function or one of its scopes, which is not closing.
+    pub(super) fn function_block(&self, path: &str) -> WalkResult {
+        if function_of(path).is_some() {
+            return if self.tables.added_kind(path) == Some(AddedKind::Race) { self.race(path) } else { Ok(()) };
+        }
+        let Some(row) = self.tables.functions.get(path) else { return self.activate(path, 1) };
+        let key = activation_key(path, row.activation);
+        let Some(unit) = self.unit(&key) else { return Ok(()) };
+        // The output is what the code has returned, or what an operator has resolved the activation with.
+        if unit.output.is_some() || row.continuation.is_some() {
+            return next(closing_with_output(path, CloseReason::Done, Some(unit.output.clone().unwrap_or_default())));
+        }
+        let has_news = || unit.done < Some(row.last_result) || self.tables.ready_inline_steps(path).next().is_some();
+        match unit.status {
+            Status::Succeeded if !has_news() => Ok(()),
+            Status::Succeeded | Status::Cancelled => self.activate(path, row.activation + 1),
+            Status::Failing => Ok(()),
+            // A migration has changed the function's version.
+            _ if unit.work != self.activation_queue(path).map(Work::Task) => next(StepCancelled { step: key }),
+            _ => Ok(()),
+        }
+    }
+
+    fn activate(&self, path: &str, number: u32) -> WalkResult {
+        let input = match (number == 1).then(|| self.function_input(key::unit_of(path))).transpose() {
+            Ok(input) => input,
+            Err(fault) => return next(closing_failed(path, fault)),
+        };
+        let first = self.first_attempt(&activation_key(path, number));
+        next(StepScheduled { input, queue: self.activation_queue(path), ..first })
+    }
+
+    /// The input of the `function` step at `key`. It is null for any other step.
+    pub(super) fn function_input(&self, key: &str) -> Result<Payload, TaskError> {
+        let function = self.function(key).filter(|_| function_of(key).is_none());
+        let Some((call, contract)) = function else { return Ok(Payload::null()) };
+        let input = self.payload(&call.input, &self.scope(key))?;
+        let Some(contract) = &contract.signature.input else { return Ok(input) };
+        let what = || format!("the input of {} for {key}", call.name);
+        self.accept(contract, input).map_err(|faults| violation("INPUT_CONTRACT_VIOLATION", &what(), &faults))
+    }
+
+    /// Closes a race as soon as one of its steps has a result, so that no second one can keep its effects.
+    fn race(&self, path: &str) -> WalkResult {
+        if self.state.progress(path).is_none_or(|progress| progress.resolved == 0) {
+            return Ok(());
+        }
+        let steps = self.tables.added_to(path).filter_map(|key| Some((self.unit(&key)?, key)));
+        let first = steps.filter(|(unit, _)| unit.is_resolved()).min_by_key(|(unit, _)| unit.done);
+        let Some((unit, key)) = first else { return Ok(()) };
+        let Some(value) = unit.output.as_ref().filter(|_| unit.status == Status::Succeeded) else {
+            return next(closing_unsuccessfully(path, CloseReason::Failed, unit.error.clone()));
+        };
+        next(match assembled(&format!(r#"{{"value":{value},"winner":"{}"}}"#, name_of(&key))) {
+            Ok(output) => closing_with_output(path, CloseReason::Done, Some(output)),
+            Err(fault) => closing_failed(path, fault),
+        })
+    }
+
+    /// Continues the execution, if the function that is the whole workflow has ended by asking for that.
+    pub(super) fn continue_function(&self) -> WalkResult {
+        let function = self.main_function().and_then(|path| self.tables.functions.get(&path));
+        let Some(step) = function.and_then(|row| self.tables.added_step(row.continuation.as_ref()?)) else {
+            return Ok(());
+        };
+        next(match self.next_input(step.input.clone().unwrap_or_default()) {
+            Ok(input) => closing_with_output(ROOT, CloseReason::Continued, Some(input)),
+            Err(fault) => closing_failed(ROOT, fault),
+        })
+    }
+}
+
+impl Facts<'_> {
+    /// The output of an added step that only records a value.
+    pub(super) fn added_value(&self, key: &str) -> Option<Payload> {
+        self.tables.added_kind(key).filter(|kind| kind.is_value())?;
+        Some(self.tables.added_step(key)?.input.clone().unwrap_or_default())
+    }
+
+    /// The input of an added step or of its compensation.
+    pub(super) fn added_input(&self, key: &str) -> Option<Result<Payload, TaskError>> {
+        let input = self.tables.added_step(key)?.input.clone().unwrap_or_default();
+        let Some(undone) = key.strip_prefix(COMPENSATE) else { return Some(Ok(input)) };
+        let unit = self.unit(undone)?;
+        let unknown = unit.status != Status::Succeeded;
+        let output = unit.output.clone().filter(|_| !unknown).unwrap_or_default();
+        let key = Value::from(unit.idempotency_key.as_deref().map(Value::from)).to_json();
+        Some(assembled(&format!(
+            r#"{{"idempotency_key":{key},"input":{input},"output":{output},"unknown":{unknown}}}"#
+        )))
+    }
+
+    pub(super) fn inline_queue(&self, key: &str) -> Option<Queue> {
+        self.tables.added_kind(key).filter(|kind| *kind == AddedKind::Inline && !key::is_undo(key))?;
+        let task = format!("{}.{}", self.function(key)?.0.name, name_of(key));
+        Some(Queue { task, version: Some(INLINE.to_owned()), language: None })
+    }
+}
+
+/// Checks the size and the depth of an object that wraps other payloads.
+fn assembled(json: &str) -> Result<Payload, TaskError> {
+    bounded(
+        Payload::parse(json)
+            .map_err(|_| TaskError::permanent("PAYLOAD_TOO_LARGE", "the value is nested too deeply"))?,
+    )
+}

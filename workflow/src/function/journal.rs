@@ -1,0 +1,76 @@
+//! The steps and results that a function's code reads.
+//!
+//! A *cursor* is the sequence number of the last result that the worker has received, or 0.
+
+use super::spec::AddedKind;
+use crate::decide::iteration_key;
+use crate::event::Seq;
+use crate::key::Key;
+use crate::state::{Status, Unit};
+use crate::working::RunState;
+
+/// A recorded step or iteration.
+#[derive(Debug)]
+pub struct JournalStep<'a> {
+    /// The unit's key.
+    pub key: Key,
+    /// The JSON that the worker has sent.
+    pub spec: &'a str,
+    /// The unit, if it had a result at the cursor.
+    pub result: Option<&'a Unit>,
+}
+
+impl RunState {
+    /// The cursor after all results so far.
+    #[must_use]
+    pub fn newest_cursor(&self, function: &str) -> Seq {
+        self.tables.functions.get(function).map_or(0, |row| row.last_result)
+    }
+
+    /// False for a worker that has seen another history, as after a restore.
+    #[must_use]
+    pub fn is_cursor(&self, function: &str, cursor: Seq) -> bool {
+        cursor == self.newest_cursor(function) || self.tables.result_after(function, cursor).is_some()
+    }
+
+    /// The results after a cursor, in history order.
+    pub fn results_after<'a>(&'a self, function: &'a str, cursor: Seq) -> impl Iterator<Item = (&'a Key, &'a Unit)> {
+        let newest = self.newest_cursor(function);
+        let after = move |seq| if seq < newest { self.tables.result_after(function, seq) } else { None };
+        // A redrive may have taken a result back.
+        std::iter::successors(after(cursor), move |link| after(link.seq))
+            .filter_map(|link| Some((&link.step, self.unit(&link.step).filter(|unit| unit.done == Some(link.seq))?)))
+    }
+
+    /// The direct steps of the scopes that were open at `cursor`, and the last finished iteration of each open
+    /// `repeat`. It continues behind the key `after`, unless that is empty.
+    pub fn journal(&self, function: &str, cursor: Seq, after: &str) -> impl Iterator<Item = JournalStep<'_>> {
+        let (mut keys, mut scopes) = (Vec::new(), vec![Key::from(function)]);
+        while let Some(scope) = scopes.pop() {
+            for key in self.tables.added_to(&scope) {
+                let block = self.tables.added_kind(&key).filter(|kind| kind.is_block());
+                match block.filter(|_| self.result_at(&key, cursor).is_none()) {
+                    Some(AddedKind::Repeat) => {
+                        let newest = self.unit(&key).and_then(|unit| unit.iteration).unwrap_or(0);
+                        let has_result = |number: &u32| self.result_at(&iteration_key(&key, *number), cursor).is_some();
+                        let finished = (1..=newest).rfind(has_result);
+                        keys.extend(finished.map(|number| iteration_key(&key, number)));
+                        scopes.push(iteration_key(&key, finished.unwrap_or(0) + 1));
+                    }
+                    Some(_) => scopes.push(key.clone()),
+                    None => {}
+                }
+                keys.push(key);
+            }
+        }
+        keys.retain(|key| &**key > after);
+        keys.sort_unstable();
+        keys.into_iter().filter_map(move |key| {
+            Some(JournalStep { spec: &self.tables.added_step(&key)?.spec, result: self.result_at(&key, cursor), key })
+        })
+    }
+
+    fn result_at(&self, key: &str, cursor: Seq) -> Option<&Unit> {
+        self.unit(key).filter(|unit| unit.status != Status::Cancelled && unit.done.is_some_and(|done| done <= cursor))
+    }
+}

@@ -1,0 +1,235 @@
+//! The command with which a function's code changes its run. Repeating an entry has no further effect.
+
+use super::spec::{AddedKind, StepSpec, require};
+use super::{function_of, is_activation, is_added};
+use crate::command::{Command, CommandContext, Complete, Refusal, Token};
+use crate::decide::{Role, iteration_key, violation};
+use crate::document::is_step_id;
+use crate::event::{CloseReason, Seq, TaskError, UncertainReason};
+use crate::key::{self, Key};
+use crate::state::{Status, Unit};
+use crate::value::Payload;
+use crate::working::{
+    Event, Facts, Run, StepAdded, StepAttemptFailed, StepAttemptUncertain, StepClosing, StepFailed, StepSucceeded,
+};
+
+/// Maximum unresolved steps of one scope.
+const OPEN_STEPS_MAX: u32 = 10_000;
+/// Maximum scopes around a step.
+const DEPTH_MAX: usize = 8;
+
+/// One change that the code asks for.
+#[derive(Clone, Debug)]
+pub enum FunctionEntry {
+    /// Adds a step.
+    Add(StepAdded),
+    /// Stops a step, which then fails with `STEP_CANCELLED`.
+    Cancel(Key),
+    /// Ends a scope, an iteration or the function with an output.
+    Return(Key, Payload),
+    /// Ends one with an error.
+    Fail(Key, TaskError),
+    /// Ends one with the error of the second step.
+    Rethrow(Key, Key),
+    /// Ends the activation until there is a result after this cursor.
+    Park(Seq),
+    /// Has the activation dispatched again.
+    Restart,
+}
+
+/// Applies one entry. An invalid one suspends the activation with `FUNCTION_INVALID`.
+///
+/// The refusal is [`Refusal::NotInFlight`] for any token but the current one, and [`Refusal::NotReady`] during a pause.
+#[derive(Debug)]
+pub struct UpdateFunction<'a> {
+    /// The token of the activation.
+    pub token: &'a Token,
+    /// The change.
+    pub entry: FunctionEntry,
+}
+
+impl Run {
+    /// The activation that this token may act for.
+    #[must_use]
+    pub fn activation_of(&self, token: &Token) -> Option<(&Key, &Unit)> {
+        let key = &self.dispatch_of(token)?.unit;
+        let unit = self.state().unit(key).filter(|unit| unit.token == Some(token.seq))?;
+        (is_activation(key) && !self.state().is_over()).then_some((key, unit))
+    }
+}
+
+impl Command for UpdateFunction<'_> {
+    type Answer = ();
+
+    fn decide(self, context: &mut CommandContext<'_>) -> Result<(), Refusal> {
+        let Self { token, entry } = self;
+        let (run, facts) = context.run_and_facts();
+        let (activation, unit) = run.activation_of(token).ok_or(Refusal::NotInFlight)?;
+        if facts.state.head.paused && !matches!(entry, FunctionEntry::Park(_) | FunctionEntry::Restart) {
+            return Err(Refusal::NotReady);
+        }
+        let update = Update { facts, activation, function: key::parent(activation), attempt: unit.attempt };
+        let (subject, event) = match &entry {
+            FunctionEntry::Return(scope, output) if &**scope == update.function => {
+                return Complete { token, output: output.clone() }.decide(context).map(drop);
+            }
+            FunctionEntry::Add(added) => (&*added.step, update.add(added)),
+            FunctionEntry::Cancel(step) => (&**step, update.cancel(step)),
+            FunctionEntry::Return(scope, output) => (&**scope, update.end(scope, Ok(output))),
+            FunctionEntry::Fail(scope, error) => (&**scope, update.end(scope, Err(error))),
+            FunctionEntry::Rethrow(scope, cause) => (&**scope, update.rethrow(scope, cause)),
+            FunctionEntry::Park(cursor) => (update.function, update.park(*cursor)),
+            FunctionEntry::Restart => (update.function, Ok(Some(update.restart()))),
+        };
+        let invalid = |reason| Some(update.suspend("FUNCTION_INVALID", format!("{subject:.1000}: {reason}")));
+        if let Some(event) = event.unwrap_or_else(invalid) {
+            context.emit(event);
+        }
+        Ok(())
+    }
+}
+
+/// The event of an entry if it has an effect, or the reason why it is invalid.
+type Decision = Result<Option<Event>, String>;
+
+struct Update<'a> {
+    facts: Facts<'a>,
+    activation: &'a Key,
+    function: &'a str,
+    attempt: u32,
+}
+
+impl<'a> Update<'a> {
+    fn add(&self, added: &StepAdded) -> Decision {
+        let (step, scope) = (&added.step, key::parent(&added.step));
+        let (_, contract) = self.facts.function(self.function).ok_or("the definition lacks the function")?;
+        check_segment(step.rsplit('.').next().unwrap_or_default())?;
+        require(function_of(step) == Some(self.function), || "it is outside the function".into())?;
+        let spec = StepSpec::parse(added.spec.as_str(), &contract.uses)?;
+        if let Some(recorded) = self.facts.tables.compiled_step(step).map(|compiled| &compiled.spec) {
+            let is_same =
+                (recorded.kind, &recorded.target, &recorded.digest) == (spec.kind, &spec.target, &spec.digest);
+            let message = || format!("{step} was recorded at {}, and differs at {}", recorded.source, spec.source);
+            return Ok((!is_same).then(|| self.suspend("FUNCTION_DIVERGED", message())));
+        }
+        let Some(unit) = self.open_scope(scope)? else { return Ok(None) };
+        let depth = key::segments(&scope[self.function.len()..]).count();
+        require(depth <= DEPTH_MAX, || format!("scopes nest at most {DEPTH_MAX} levels deep"))?;
+        require(self.open_steps(scope, unit) < OPEN_STEPS_MAX, || {
+            format!("a scope has at most {OPEN_STEPS_MAX} open steps; await some before you add more")
+        })?;
+        added.input.iter().try_for_each(|input| self.check_size("input", input))?;
+        if spec.kind == AddedKind::ContinueAsNew {
+            self.check_continuation(scope, added.input.clone().unwrap_or_default())?;
+        }
+        Ok(Some(added.clone().into()))
+    }
+
+    fn check_continuation(&self, scope: &str, input: Payload) -> Result<(), String> {
+        require(self.facts.main_function().as_deref() == Some(scope), || {
+            "only a function that is the workflow's single step can continue as new".into()
+        })?;
+        let Some(contract) = &self.facts.definition.input else { return Ok(()) };
+        let accepted = contract.with_rules(self.facts.rules).accept_input(input);
+        accepted.map(drop).map_err(|faults| violation("", "the next input", &faults).message)
+    }
+
+    fn check_size(&self, what: &str, payload: &Payload) -> Result<(), String> {
+        let most = self.facts.limits.output_bytes_max;
+        require(payload.len() <= most, || format!("its {what} has {} bytes, and the limit is {most}", payload.len()))
+    }
+
+    /// The activation is a unit of the function's block, but not a step.
+    fn open_steps(&self, scope: &str, unit: &Unit) -> u32 {
+        (unit.progress.started - unit.progress.resolved).saturating_sub(u32::from(scope == self.function))
+    }
+
+    /// The unit of an added step, unless it is closing or resolved. The worker may not know that yet.
+    fn open_step(&self, step: &str) -> Result<Option<&'a Unit>, String> {
+        require(is_added(step) && function_of(step) == Some(self.function), || "it is outside the function".into())?;
+        if self.facts.is_stopped(step) {
+            return Ok(None);
+        }
+        let unit = self.facts.unit(step).ok_or_else(|| format!("there is no step {step:.1000}"))?;
+        Ok(Some(unit).filter(|unit| !unit.is_resolved()))
+    }
+
+    fn open_scope(&self, scope: &str) -> Result<Option<&'a Unit>, String> {
+        if scope == self.function {
+            return Ok(self.facts.unit(key::unit_of(scope)));
+        }
+        let unit = self.open_step(scope)?;
+        let is_scope = unit.is_none() || self.facts.role(scope) == Role::Steps;
+        require(is_scope, || format!("{scope} is not a scope")).map(|()| unit)
+    }
+
+    fn cancel(&self, step: &Key) -> Decision {
+        let error = Some(TaskError::permanent("STEP_CANCELLED", "the function has cancelled the step"));
+        let closing = StepClosing { step: step.clone(), reason: CloseReason::Cancelled, output: None, error };
+        Ok(self.open_step(step)?.map(|_| closing.into()))
+    }
+
+    fn rethrow(&self, scope: &Key, cause: &str) -> Decision {
+        let unit = self.facts.unit(cause).filter(|_| function_of(cause) == Some(self.function));
+        let error = unit.filter(|unit| unit.status == Status::Failed).and_then(|unit| unit.error.as_ref());
+        self.end(scope, Err(error.ok_or("its cause is not a failed step of the function")?))
+    }
+
+    fn end(&self, scope: &Key, outcome: Result<&Payload, &TaskError>) -> Decision {
+        let payload = outcome.map_or_else(|error| error.details.as_ref(), Some);
+        payload.iter().try_for_each(|payload| self.check_size("result", payload))?;
+        let (output, error) = (outcome.ok().cloned(), outcome.err().cloned());
+        if let Some(error) = error.clone().filter(|_| &**scope == self.function) {
+            return Ok(Some(StepFailed { step: self.activation.clone(), error, handled: false }.into()));
+        }
+        let reason = if outcome.is_ok() { CloseReason::Done } else { CloseReason::Failed };
+        Ok(self.open_scope(scope)?.map(|_| StepClosing { step: scope.clone(), reason, output, error }.into()))
+    }
+
+    fn park(&self, cursor: Seq) -> Decision {
+        if self.facts.tables.functions.get(self.function).is_some_and(|row| row.last_result != cursor) {
+            return Ok(Some(self.restart()));
+        }
+        require(self.has_pending_step(), || "the code waits, but no step is open".into())?;
+        Ok(Some(StepSucceeded { step: self.activation.clone(), attempt: self.attempt, output: None }.into()))
+    }
+
+    /// True if some step will get a result without the code.
+    fn has_pending_step(&self) -> bool {
+        let (facts, mut scopes) = (&self.facts, vec![Key::from(self.function)]);
+        while let Some(scope) = scopes.pop() {
+            if facts.state.closing(&scope).is_some() {
+                return true;
+            }
+            for step in facts.tables.added_to(&scope) {
+                match (facts.role(&step), facts.unit(&step)) {
+                    (_, Some(unit)) if unit.is_resolved() => {}
+                    (Role::Repeat, Some(unit)) => {
+                        scopes.extend([iteration_key(&step, unit.iteration.unwrap_or(0) + 1), step]);
+                    }
+                    (Role::Steps, _) => scopes.push(step),
+                    _ => return true,
+                }
+            }
+        }
+        false
+    }
+
+    fn restart(&self) -> Event {
+        let reason = UncertainReason::Unregistered;
+        StepAttemptUncertain { step: self.activation.clone(), attempt: self.attempt, reason }.into()
+    }
+
+    fn suspend(&self, code: &str, message: String) -> Event {
+        let error = TaskError::permanent(code, message);
+        StepAttemptFailed { step: self.activation.clone(), attempt: self.attempt, error, unknown: false }.into()
+    }
+}
+
+fn check_segment(segment: &str) -> Result<(), String> {
+    let is_valid = segment.split_once('@').is_some_and(|(name, instance)| {
+        let is_plain = instance.bytes().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit());
+        is_step_id(name) && is_plain && (1..=40).contains(&instance.len())
+    });
+    require(is_valid, || "a step's key must end with [a-z_][a-z0-9_]{0,63}@[a-z0-9]{1,40}".into())
+}
