@@ -18,7 +18,7 @@
 //!                   placement: table 40, generations in member ids, and reads of shards on other nodes
 //!   5       0.9.0   rules 2, and the lanes of ready rows; fair limits; drained workers; children that continue;
 //!                   successors; marks of uncertain runs; the problem index; the sender's context in messages;
-//!                   definitions with a `priority` or a `fairness_key`;
+//!                   definitions with a `priority` or a `fairness_key`; durable functions, their event and rows;
 //!                   schemas with an older draft, look-around or numbers beyond 2^53;
 //!                   runs that receive their carried signals, or stop their children, in several commits;
 //!                   in table 37, the backup policy, the record of a resume, and the last time that the cluster ran;
@@ -89,6 +89,8 @@ pub(crate) const MESSAGE_CONTEXT: u32 = 5;
 pub(crate) const SAFE_RECOVERY: u32 = 5;
 /// The first format whose definitions may have a `priority` or a `fairness_key`.
 const DOCUMENT_DISPATCH_ORDER: u32 = 5;
+/// The first format with durable functions.
+pub(crate) const FUNCTIONS: u32 = 5;
 /// The first format whose schemas may have an older draft, look-around or numbers beyond 2^53.
 const SCHEMA_FEATURES: u32 = 5;
 /// The first format in which a run may receive the signals of the run before it in several commits.
@@ -224,7 +226,8 @@ pub(crate) fn check_definition(document: &CompiledDocument, cluster: Option<&[u8
     let callbacks = key.or(definition.progress_member()).map(|used| (used, CALLBACKS));
     let dispatch_order = extras.dispatch_order_field().map(|field| (field, DOCUMENT_DISPATCH_ORDER));
     let schema = extras.newer_schema_feature.map(|feature| (feature, SCHEMA_FEATURES));
-    let newest = schema.or(dispatch_order).or(callbacks).or(next_version).or(on_failure).or(calendar);
+    let functions = (!extras.functions.is_empty()).then_some(("`functions`", FUNCTIONS));
+    let newest = functions.or(schema).or(dispatch_order).or(callbacks).or(next_version).or(on_failure).or(calendar);
     let newest = newest.or(used.map(|extension| (extension, EXPRESSION_EXTENSIONS)));
     let Some((extension, needed)) = newest.filter(|(_, needed)| format < *needed) else {
         return Ok(());

@@ -17,6 +17,7 @@ pub use crate::engine::query_change::QueryChange;
 pub use crate::engine::released_events::{Update, UpdateKind};
 pub use crate::engine::schedules::ScheduleScope;
 pub use crate::engine::stream::ExecutionStream;
+pub use crate::execution::function_update::FunctionUpdate;
 pub use crate::execution::request::StartTime;
 pub use crate::explain::parent_message;
 pub use crate::failure::describe_refused_migration;

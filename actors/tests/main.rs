@@ -17,6 +17,7 @@ mod disconnects;
 mod fairness;
 mod faults;
 mod format;
+mod functions;
 mod history;
 mod join;
 mod large_cluster_dispatch;

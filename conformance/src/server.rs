@@ -169,6 +169,10 @@ impl WorkerService for Service {
         self.unsupported("CreateCompletionToken")
     }
 
+    async fn update_function(&self, _: Request<pb::UpdateFunctionRequest>) -> Reply<pb::UpdateFunctionResponse> {
+        self.unsupported("UpdateFunction")
+    }
+
     async fn defer(&self, _: Request<pb::DeferRequest>) -> Reply<pb::ResultResponse> {
         self.unsupported("Defer")
     }

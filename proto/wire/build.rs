@@ -32,8 +32,10 @@ fn main() -> Result<(), Box<dyn Error>> {
     // Use ordered maps, so that equal messages encode to equal bytes.
     let builder = tonic_prost_build::configure().bytes(".").btree_map(".");
     builder.extern_path(".orbit.store.v1", "::orbit_proto::store").compile_fds_with_config(generated, config)?;
-    // Strip all comments except those of the client API, which reflection and the OpenAPI document show.
-    for file in descriptors.file.iter_mut().filter(|file| file.package() != "orbit.api.v1") {
+    // Strip all comments except those of the public APIs, which reflection and the OpenAPI document show.
+    for file in
+        descriptors.file.iter_mut().filter(|file| !["orbit.api.v1", "orbit.worker.v1"].contains(&file.package()))
+    {
         file.source_code_info = None;
     }
     let out = PathBuf::from(env::var("OUT_DIR")?);

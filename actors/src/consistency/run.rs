@@ -8,8 +8,8 @@ use orbit_raft::state_store::key;
 use orbit_raft::state_store::read::Reader;
 use orbit_wire::engine::RunRecord;
 use workflow::internal::Envelope;
-use workflow::internal::working::{Event, Facts, LoadedDefinition, NEWEST_RULES, RowKind, RunState};
-use workflow::state::Status;
+use workflow::internal::working::{Event, Facts, LoadedDefinition, NEWEST_RULES, RowKind, RunState, awaits};
+use workflow::state::{Status, Unit};
 
 use super::payloads::HistoryPayloads;
 use super::{Findings, Rule, Scope};
@@ -246,12 +246,12 @@ fn check_pending_cause(
         return;
     }
     let timer = state.timers.iter().any(|(_, timer)| timer.fire_at_ms.is_some());
-    let unit = |key: &str, status| match status {
+    let unit = |key: &str, unit: &Unit| match unit.status {
         Status::Scheduled | Status::Dispatched | Status::Suspended => true,
-        Status::Open => definition.awaits(key),
+        Status::Open => awaits(definition, key, unit),
         _ => false,
     };
-    if !timer && !state.units.iter().any(|(key, one)| unit(key, one.status)) {
+    if !timer && !state.units.iter().any(|(key, one)| unit(key, one)) {
         let expected = "a pending task, timer, child, signal or operator action";
         findings.add(Rule::Cause, at, "units", "running, but with nothing to wait for", expected);
     }

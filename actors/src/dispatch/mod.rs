@@ -46,6 +46,7 @@ pub(crate) mod flow_control;
 mod gateway;
 mod hosts;
 mod in_flight;
+mod inline;
 pub(crate) mod matcher;
 mod peers;
 mod poll;

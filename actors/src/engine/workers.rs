@@ -13,6 +13,7 @@ use super::{Connection, EngineCore, warnings};
 use crate::api::{Alive, Complete, Fail, Queues, Register, Registered, ResultAnswer, Task, TaskAlive, WorkerSummary};
 use crate::detach::detached;
 use crate::error::{Code, Error, Result};
+use crate::execution::function_update::FunctionUpdate;
 use crate::execution::{Request, Response};
 use crate::failure::unexpected_response;
 use crate::format;
@@ -120,6 +121,11 @@ impl EngineCore {
         let router = self.router()?;
         let request = |token, free| Request::Fail { token, error, unknown, free };
         router.send_result(parse(token)?, None, 0, request).await
+    }
+
+    /// Applies the entries of a durable function, and returns its new results and inline steps.
+    pub async fn update_function(&self, update: FunctionUpdate) -> Result<orbit_wire::worker::UpdateFunctionResponse> {
+        self.router()?.update_function(update).await
     }
 
     /// Records a task heartbeat.

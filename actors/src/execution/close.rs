@@ -20,7 +20,7 @@ use workflow::value::{Payload, Value};
 use super::commit_batch::{CommitBatch, PendingDispatch};
 use super::loaded::{ExpectedPosition, LoadedRun, StoredState, list_row};
 use super::remove::{POINT_DELETES_MAX, delete_range};
-use super::{ExecutionActorState, outbox};
+use super::{ExecutionActorState, function, outbox};
 use crate::api::Task;
 use crate::context::Context;
 use crate::dispatch::flow_control::{TASK_BYTES_MAX, task_bytes};
@@ -69,6 +69,7 @@ impl ExecutionActorState {
             return self.close_unchanged(commit, writes);
         }
         commit.effects.measurements.push(Measurements::of(&loaded.run, &commit.events));
+        self.close_inline_dispatches(commit);
         self.drop_superseded(commit);
         let events = std::mem::take(&mut commit.events);
         self.mark_uncertain_run(&events)?;
@@ -154,6 +155,7 @@ impl ExecutionActorState {
         let everything = needs_full_diff(loaded.stored_flags, state);
         let mut before = StoredState::new(loaded.rows.clone());
         let mut differences = loaded.index.differences(&id, &mut before, state, &changes, everything);
+        function::note_changes(commit, &loaded.run, events, &differences);
         if everything {
             loaded.postpone_rows(&self.context, &mut changes, &mut differences, writes)?;
         }
@@ -372,13 +374,13 @@ fn watch_heartbeats(commit: &mut CommitBatch, run: &Run) {
 }
 
 /// Builds the task that the worker receives.
-fn task(run: &Run, key: &Key, token: &Token, tracing: Option<&Tracing>) -> Option<Task> {
+pub(super) fn task(run: &Run, key: &Key, token: &Token, tracing: Option<&Tracing>) -> Option<Task> {
     let (state, definition) = (run.state(), run.definition());
-    let unit = state.unit(key)?;
+    let (unit, call) = (state.unit(key)?, state.input_unit(key)?);
     let Some(Work::Task(queue)) = &unit.work else { return None };
     let deadline_ms = unit.timeout_ms.map(|ms| unit.at_ms.saturating_add(ms));
     let mut details = run.last_heartbeat(key);
-    if details.is_some() && task_bytes(run.execution_id(), key, [unit.input.as_ref(), details]) > TASK_BYTES_MAX {
+    if details.is_some() && task_bytes(run.execution_id(), key, [call.input.as_ref(), details]) > TASK_BYTES_MAX {
         let execution = run.execution_id();
         tracing::warn!(execution, unit = %key, "omitting heartbeat details: with the input they exceed a message");
         details = None;
@@ -392,8 +394,8 @@ fn task(run: &Run, key: &Key, token: &Token, tracing: Option<&Tracing>) -> Optio
         step_id: key.to_string(),
         task_name: queue.task.clone(),
         contract_version: queue.version.clone().unwrap_or_default(),
-        input: unit.input.clone().unwrap_or_default(),
-        idempotency_key: unit.idempotency_key.clone().unwrap_or_default(),
+        input: call.input.clone().unwrap_or_default(),
+        idempotency_key: call.idempotency_key.clone().unwrap_or_default(),
         attempt: unit.attempt,
         redelivery: unit.redelivery,
         deadline_ms,

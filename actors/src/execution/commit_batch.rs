@@ -1,6 +1,6 @@
 //! One commit of an execution: its log entry parts, and the responses and effects that follow once it is applied.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 
 use orbit_raft::Part;
 use orbit_wire::engine::{CompletionRecord, SignalReceipt, SignalRecord};
@@ -15,7 +15,7 @@ use super::mailbox::{Input, Permit, Reply};
 use super::{Request, Response};
 use crate::budget::Share;
 use crate::context::Context;
-use crate::dispatch::Slot;
+use crate::dispatch::{InFlightTask, Slot};
 use crate::error::Error;
 use crate::storage::index::Change;
 use crate::storage::table::MessageNumber;
@@ -69,6 +69,10 @@ pub(crate) struct CommitBatch {
     pub(crate) responses: Vec<(Reply, Result<Response, Error>)>,
     /// Tasks to deliver.
     pub(crate) dispatches: Vec<PendingDispatch>,
+    /// Inline steps that a response delivers.
+    pub(crate) inline_dispatches: Vec<(Key, InFlightTask)>,
+    /// Inline steps whose claims must be updated.
+    pub(crate) inline_claims: Vec<Key>,
     /// Inputs to retry if the commit fails.
     pub(crate) retries: Vec<Input>,
     /// Dispatches whose task result is in this batch. Their workers need not be sent a cancel.
@@ -108,6 +112,9 @@ pub(crate) struct CommitBatch {
 #[derive(Debug, Default)]
 pub(crate) struct Effects {
     pub(crate) tasks: Vec<(Slot, Box<crate::api::Task>)>,
+    pub(crate) inline_tasks: Vec<InFlightTask>,
+    /// Tokens of the activations that may have news.
+    pub(crate) woken_activations: BTreeSet<String>,
     pub(crate) changes: Vec<Change>,
     /// Worker slots whose task has ended or must wait for a permit. They are freed after the changes.
     pub(crate) unused_slots: Vec<Slot>,

@@ -6,7 +6,7 @@ use orbit_raft::Write;
 use orbit_wire::engine::message::Body;
 use orbit_wire::engine::{KeyedSignalState, SignalOffer, SignalReceipt, Subscription};
 use prost::Message as _;
-use workflow::internal::working::{RowChange, RowKind, is_keyed_step, keyed_waits};
+use workflow::internal::working::{RowChange, RowKind, awaited_signal, function_of, is_keyed_step, keyed_waits};
 use workflow::internal::{DeliverByKey, has_keyed_waits};
 use workflow::key::Key;
 use workflow::state::RunStatus;
@@ -90,8 +90,11 @@ fn units_to_compare(loaded: &LoadedRun, changes: &[RowChange], receipts: &[Signa
     let (definition, head) = (loaded.run.definition(), &loaded.run.state().head);
     let changed = changes.iter().filter(|change| change.kind == RowKind::Unit);
     let changed = changed.filter_map(|change| std::str::from_utf8(&change.key).ok());
+    let is_added_wait =
+        |unit: &str| function_of(unit).is_some() && loaded.run.state().unit(unit).and_then(awaited_signal).is_some();
     // After a migration, the changes may include steps of the previous definition.
-    let keyed = changed.filter(|unit| loaded.notes.is_changed || is_keyed_step(definition, unit));
+    let keyed =
+        changed.filter(|unit| loaded.notes.is_changed || is_keyed_step(definition, unit) || is_added_wait(unit));
     let offered = receipts.iter().filter_map(|receipt| Some(&*receipt.subscription.as_ref()?.unit));
     let mut units: BTreeSet<_> = keyed.chain(offered).map(Key::from).collect();
     // Compare the waits again after a resume. An `until` condition that was true during the pause may be false now,

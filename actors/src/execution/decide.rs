@@ -23,7 +23,7 @@ use super::{ExecutionActorState, Request, Response, close, migrate};
 use crate::dispatch::flow_control::task_bytes;
 use crate::dispatch::{BURST_MIN, Slot, TaskResult};
 use crate::error::{Code, Error, Result};
-use crate::failure::{of_command, of_storage};
+use crate::failure::of_command;
 use crate::format;
 use crate::storage::table::{Timer, TimerKind};
 use crate::storage::{Ready, index};
@@ -91,6 +91,7 @@ impl ExecutionActorState {
             Request::CreateCompletionToken(token) => {
                 self.create_completion_token(commit, &token).map(Response::CompletionToken)
             }
+            Request::UpdateFunction(it) => self.update_function(commit, &it).map(Box::new).map(Response::Function),
             Request::Defer(token) => self.defer(commit, &token).map(Response::from),
             Request::Callback(callback) => self.receive_callback(commit, *callback).map(Response::from),
             Request::SignalByKey(_) => Err(Error::new(Code::Internal, "a keyed signal was sent to an execution")),
@@ -333,7 +334,7 @@ impl ExecutionActorState {
     }
 
     fn input_of(&self, unit: &Key) -> Option<&Payload> {
-        self.loaded.as_ref()?.run.state().unit(unit)?.input.as_ref()
+        self.loaded.as_ref()?.run.state().input_unit(unit)?.input.as_ref()
     }
 
     fn dispatch(&mut self, commit: &mut CommitBatch, unit: &Key, slot: Slot) {
@@ -458,19 +459,6 @@ impl ExecutionActorState {
     /// True if heartbeat details await a commit.
     pub(super) fn has_unwritten_details(&self) -> bool {
         self.loaded.as_ref().is_some_and(|loaded| loaded.run.has_unwritten_details())
-    }
-}
-
-impl LoadedRun {
-    /// True if the run may leave memory: it expects no task result, permit or further signal soon.
-    pub(super) fn is_evictable(&self) -> bool {
-        self.run.state().is_over()
-            || !(self.index.has_in_flight() || self.waiting_claims > 0 || self.run.collects_signals())
-    }
-
-    /// The error of a failed row read, if any. A decision that was made despite such an error must be discarded.
-    pub(super) fn row_failure(&self) -> Option<Error> {
-        self.rows.as_ref().and_then(|rows| rows.failure()).map(of_storage)
     }
 }
 

@@ -30,6 +30,8 @@ impl ExecutionActorState {
         for (slot, task) in effects.tasks {
             dispatcher.dispatched(shard, slot, *task);
         }
+        effects.inline_tasks.into_iter().for_each(|task| dispatcher.dispatched_inline(shard, task));
+        effects.woken_activations.iter().for_each(|token| self.context.changes.wake(token));
         for token in &effects.stop {
             dispatcher.cancel(shard, token);
         }

@@ -51,7 +51,7 @@ impl Obligation {
             Request::Remove | Request::TaskHeartbeat { .. } | Request::SignalByKey(_) => Self::None,
             Request::Signal(_) | Request::Resume | Request::Redrive { .. } | Request::Migrate(_) => Self::Expected,
             Request::Complete { .. } | Request::Fail { .. } | Request::Callback(_) => Self::Required,
-            Request::CreateCompletionToken(_) | Request::Defer(_) => Self::Required,
+            Request::CreateCompletionToken(_) | Request::Defer(_) | Request::UpdateFunction(_) => Self::Required,
             Request::Messages(_) | Request::Requeue { .. } => Self::Required,
         }
     }

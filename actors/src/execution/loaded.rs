@@ -16,6 +16,8 @@ use workflow::value::Payload;
 
 use super::pending_rows::PendingRows;
 use crate::budget::{DecisionBudget, LARGE_CACHE_BYTES};
+use crate::error::Error;
+use crate::failure::of_storage;
 use crate::storage::Order;
 use crate::storage::index::{self, Index};
 use crate::storage::lanes::Lanes;
@@ -123,6 +125,17 @@ impl LoadedRun {
             cache_permit: None,
             cached_bytes: 0,
         }
+    }
+
+    /// True if the run may leave memory: it expects no task result, permit or further signal soon.
+    pub(super) fn is_evictable(&self) -> bool {
+        self.run.state().is_over()
+            || !(self.index.has_in_flight() || self.waiting_claims > 0 || self.run.collects_signals())
+    }
+
+    /// The error of a failed row read, if any. A decision that was made despite such an error must be discarded.
+    pub(super) fn row_failure(&self) -> Option<Error> {
+        self.rows.as_ref().and_then(|rows| rows.failure()).map(of_storage)
     }
 
     pub(crate) fn lanes(&self) -> Lanes {

@@ -68,6 +68,7 @@ impl Input {
         1 << match self {
             Self::Request(Request::Start(_)) => 0,
             Self::Request(Request::Complete { .. } | Request::Fail { .. } | Request::Callback(_)) => 1,
+            Self::Request(Request::UpdateFunction(_)) => 1,
             Self::Request(Request::Signal(_)) => 2,
             Self::Request(Request::Messages(_)) => 3,
             Self::Timer(_) | Self::HeartbeatTimeout(_) => 4,

@@ -41,6 +41,8 @@ mod effects;
 mod encode;
 mod failed_commit;
 mod flush;
+mod function;
+pub(crate) mod function_update;
 mod inbox;
 mod isolation;
 mod load;

@@ -1,6 +1,6 @@
 //! Extends timeouts by the outage of a restore. They only fire late, so histories and their replay do not change.
 
-use workflow::internal::working::Run;
+use workflow::internal::working::{Run, awaits};
 use workflow::key::DEADLINE;
 use workflow::state::Status;
 
@@ -27,7 +27,8 @@ fn timeout_started_ms(run: &Run, timer: &Timer) -> Option<u64> {
         (TimerKind::Attempt | TimerKind::Queue, _) => Some(state.unit(name)?.at_ms),
         (TimerKind::Timer, Some(step)) => Some(state.unit(step)?.started_at_ms),
         (TimerKind::Timer, None) => {
-            let wait = state.unit(name).filter(|unit| unit.status == Status::Open && run.definition().awaits(name))?;
+            let wait =
+                state.unit(name).filter(|unit| unit.status == Status::Open && awaits(run.definition(), name, unit))?;
             Some(wait.started_at_ms)
         }
     }

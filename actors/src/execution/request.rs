@@ -9,6 +9,7 @@ use workflow::internal::working::{Event, LoadedDefinition};
 use workflow::key::Key;
 use workflow::value::Payload;
 
+use super::function_update::{FunctionProgress, FunctionUpdate};
 use super::outbox::MessageBatch;
 use crate::api;
 use crate::correlation::KeyedSignal;
@@ -120,6 +121,8 @@ pub(crate) enum Request {
     Fail { token: Token, error: TaskError, unknown: bool, free: Option<FreeSlots> },
     /// A task is still running.
     TaskHeartbeat { token: Token, details: Option<Payload> },
+    /// The code of a durable function has made progress, or waits for results.
+    UpdateFunction(Arc<FunctionUpdate>),
     /// Returns the completion token of a task.
     CreateCompletionToken(Token),
     /// A task was handed to an outside system.
@@ -169,6 +172,7 @@ impl Request {
             }
             Self::Migrate(migrate) => migrate.redrive.as_ref().map_or(0, |redrive| optional(&redrive.output)),
             Self::Rerun(rerun) => rerun.start.request.input.len() + rerun.kept.iter().map(Event::weight).sum::<usize>(),
+            Self::UpdateFunction(update) => update.request.encoded_len(),
             Self::SignalByKey(signal) => signal.payload.len(),
             Self::Callback(callback) => match &callback.outcome {
                 TaskOutcome::Success(output) => output.len(),
@@ -190,7 +194,7 @@ impl Request {
     /// True if the request can be retried after a lost response.
     pub(crate) fn is_idempotent(&self) -> bool {
         match self {
-            Self::Complete { .. } | Self::Fail { .. } | Self::TaskHeartbeat { .. } => true,
+            Self::Complete { .. } | Self::Fail { .. } | Self::TaskHeartbeat { .. } | Self::UpdateFunction(_) => true,
             Self::Cancel { .. } | Self::Pause | Self::Resume | Self::Messages(_) | Self::Requeue { .. } => true,
             Self::CreateCompletionToken(_) | Self::Defer(_) | Self::Callback(_) | Self::SetSuccessor(_) => true,
             Self::SignalByKey(signal) => signal.dedup_id.is_some(),
@@ -212,6 +216,7 @@ pub(crate) enum Response {
     Signalled(api::Signalled),
     SignalledByKey(orbit_wire::api::SignalByKeyResponse),
     CompletionToken(String),
+    Function(Box<FunctionProgress>),
     Migrated(Box<orbit_wire::api::MigrateExecutionResponse>),
     /// The response to a removal: true if anything was removed.
     Removed(bool),

@@ -5,8 +5,9 @@ use std::collections::BTreeMap;
 use orbit_wire::api as pb;
 use prost::Message;
 use workflow::event::Seq;
+use workflow::internal::working::is_activation;
 use workflow::key::{self, Key};
-use workflow::state::Unit;
+use workflow::state::{Status, Unit};
 
 use super::Inspector;
 use super::units::{SUMMARY_BYTES_MAX, finished_at_ms, urgency};
@@ -32,6 +33,10 @@ struct Total {
 
 impl StepTotals {
     pub(super) fn add(&mut self, inspector: &Inspector<'_>, key: &Key, unit: &Unit) {
+        // An activation matters to an operator only if it fails or waits for a worker.
+        if is_activation(key) && matches!(unit.status, Status::Dispatched | Status::Succeeded | Status::Cancelled) {
+            return;
+        }
         let first = (unit.since, unit.started_at_ms);
         let new = || Total { first, finished_at_ms: Some(0), ..Total::default() };
         let total = self.0.entry(step_of(key)).or_insert_with(new);

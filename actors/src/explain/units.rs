@@ -4,6 +4,7 @@ use bytes::Bytes;
 use orbit_wire::api as pb;
 use prost::Message;
 use workflow::event::TaskError;
+use workflow::internal::working::awaits;
 use workflow::state::{Status, Unit, Work};
 use workflow::value::Payload;
 
@@ -71,7 +72,11 @@ impl Inspector<'_> {
     }
 
     pub(super) fn status(&self, key: &str, unit: &Unit) -> StatusWord {
-        if unit.status == Status::Open && self.definition.awaits(key) { "WAITING" } else { unit_status_name(unit) }
+        if unit.status == Status::Open && awaits(&self.definition, key, unit) {
+            "WAITING"
+        } else {
+            unit_status_name(unit)
+        }
     }
 
     pub(super) fn summary_at(&self, key: &str) -> Result<pb::UnitSummary> {

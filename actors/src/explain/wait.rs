@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use orbit_wire::api as pb;
 use workflow::definition::Kind;
 use workflow::event::{Queue, Seq};
-use workflow::internal::working::is_keyed_step;
+use workflow::internal::working::{awaited_signal, awaits, is_activation, is_inline, is_keyed_step};
 use workflow::key;
 use workflow::state::{Status, Unit, Work};
 
@@ -29,6 +29,8 @@ pub(super) enum Reason {
     Deferred,
     Signal,
     Timer,
+    /// A worker holds the code of a function, which usually waits for one of its steps.
+    Activation,
     Paused,
 }
 
@@ -40,7 +42,7 @@ impl Reason {
             Self::Retry => "retry",
             Self::Child => "child",
             Self::Limit => "limit",
-            Self::Running => "running",
+            Self::Running | Self::Activation => "running",
             Self::Queued => "queued",
             Self::Delivery => "delivery",
             Self::Deferred => "deferred",
@@ -68,11 +70,12 @@ impl Inspector<'_> {
         }
         Some(match (unit.status, &unit.work) {
             (Status::Suspended, _) => Reason::Suspended,
+            (Status::Dispatched, _) if is_activation(key) => Reason::Activation,
             (Status::Dispatched, _) if matches!(self.run.is_deferred(unit), Ok(true)) => Reason::Deferred,
             (Status::Dispatched, _) => Reason::Running,
             (Status::RetryWait, _) => Reason::Retry,
             (Status::Waiting, _) => Reason::Timer,
-            (Status::Open, _) => return self.definition.awaits(key).then_some(Reason::Signal),
+            (Status::Open, _) => return awaits(&self.definition, key, unit).then_some(Reason::Signal),
             (Status::Scheduled, Some(Work::Child(_))) => Reason::Child,
             (Status::Scheduled, Some(Work::Signal(_))) if !self.cluster.is_paused => Reason::Delivery,
             _ if self.is_paused() => Reason::Paused,
@@ -80,6 +83,7 @@ impl Inspector<'_> {
             (Status::Scheduled, Some(Work::Task(_))) if !matches!(self.run.waiting_claim(key), Ok(None)) => {
                 Reason::Limit
             }
+            (Status::Scheduled | Status::Uncertain, _) if is_inline(unit) => Reason::Queued,
             (Status::Scheduled | Status::Uncertain, Some(Work::Task(queue))) => self.queue_reason(queue),
             _ => return None,
         })
@@ -116,8 +120,8 @@ impl Inspector<'_> {
                 format!("retrying {when}, because attempt {} failed{error}", unit.attempt)
             }),
             (Reason::Timer, _) => self.timed(reason, self.run.timer(key)?, |when| format!("sleeping and wakes {when}")),
-            (Reason::Signal, _) => self.signal_wait(key, earliest(self.run.timer(key)?, deadline))?,
-            (Reason::Running, _) => {
+            (Reason::Signal, _) => self.signal_wait(key, unit, earliest(self.run.timer(key)?, deadline))?,
+            (Reason::Running | Reason::Activation, _) => {
                 let (worker, age) = (self.worker(unit)?.unwrap_or_default(), self.since(unit.at_ms));
                 let what = if unit.attempt > 1 { format!("attempt {}", unit.attempt) } else { "it".to_owned() };
                 let description = format!("running on the worker {worker}, which took {what} {age} ago");
@@ -162,6 +166,9 @@ impl Inspector<'_> {
     }
 
     fn queued(&self, reason: Reason, queue: &Queue, unit: &Unit) -> String {
+        if is_inline(unit) {
+            return "waiting for the worker that runs its function".to_owned();
+        }
         let version = queue.version.as_ref().map(|version| format!(" {version}")).unwrap_or_default();
         let runtime = queue.language.as_ref().map(|name| format!(" with the runtime {name}")).unwrap_or_default();
         let task = format!("the task {}{version}", queue.task);
@@ -174,10 +181,10 @@ impl Inspector<'_> {
         format!("waiting for a worker{runtime}, but none is connected for {task}{caveat}")
     }
 
-    fn signal_wait(&self, key: &str, until_ms: Option<u64>) -> Result<pb::Wait> {
+    fn signal_wait(&self, key: &str, unit: &Unit, until_ms: Option<u64>) -> Result<pb::Wait> {
         let signals = match self.definition.step_named(key::last_segment(key).id).map(|step| &step.kind) {
             Some(Kind::Await(wait)) => wait.signals.clone(),
-            _ => Vec::new(),
+            _ => Vec::from_iter(awaited_signal(unit).map(str::to_owned)),
         };
         let (buffered, mut unmatched, mut unmatched_count) = (self.buffered_signals()?, Vec::new(), 0);
         for (name, seqs) in signals.iter().filter_map(|name| buffered.get_key_value(name)) {

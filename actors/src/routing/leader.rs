@@ -103,6 +103,7 @@ impl LocalReplica {
     async fn submit(&self, id: &str, request: Request) -> Result<Response> {
         let attempt = match &request {
             Request::Complete { .. } | Request::Fail { .. } | Request::Callback(_) => Some(Attempt::TaskResult),
+            Request::UpdateFunction(update) if !update.request.entries.is_empty() => Some(Attempt::TaskResult),
             Request::Messages(batch) => Some(Attempt::Messages(batch.source)),
             _ => None,
         };
@@ -124,6 +125,9 @@ impl LocalReplica {
             return Box::pin(self.receive(id, batch)).await;
         }
         match &request {
+            Request::UpdateFunction(update) if update.request.wait_ms > 0 => {
+                return Box::pin(self.wait_for_progress(Arc::clone(update))).await;
+            }
             Request::Requeue { .. } => {
                 return self
                     .local
@@ -173,6 +177,7 @@ fn may_be_from_memory(answer: &Result<Response>) -> bool {
         Ok(Response::Started(started)) => !started.created,
         Ok(Response::Result(answer)) => !answer.accepted,
         Ok(Response::Migrated(response)) => matches!(response.outcome.as_str(), "unchanged" | "refused"),
+        Ok(Response::Function(progress)) => progress.response.ended && progress.response.applied == 0,
         Ok(Response::Removed(removed)) => !removed,
         // Even the response to a duplicate signal cannot be stale: the signal is in every future leader's history.
         Ok(Response::Signalled(_) | Response::Heartbeat(_) | Response::Delivered { .. } | Response::Done) => false,

@@ -32,6 +32,7 @@ mod correlation;
 mod demand_schedule;
 mod epoch;
 mod forward;
+mod function;
 mod inspection;
 mod leader;
 mod leaders;
@@ -100,6 +101,7 @@ pub(crate) struct Router {
     pub(crate) formats: Formats,
     pub(crate) leaders: leaders::LeaderTable,
     pub(crate) read_cancellations: read_cancellation::ReadCancellations,
+    forwarded_waits: tokio::sync::Semaphore,
     replicas: replicas::OpenReplicas,
     reads: ReadRegistry,
     shard_count: u16,
@@ -131,6 +133,7 @@ impl Router {
             counters: Arc::clone(&services.counters),
             formats: services.formats.clone(),
             leaders: leaders::LeaderTable::new(shard_count),
+            forwarded_waits: tokio::sync::Semaphore::new(function::FORWARDED_WAITS_MAX),
             read_cancellations: read_cancellation::ReadCancellations::default(),
             replicas: replicas::OpenReplicas::default(),
             reads,

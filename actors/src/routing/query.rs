@@ -52,7 +52,7 @@ impl ShardRead for Query {
     type Output = QueryResult;
 
     async fn run(&self, replica: &LocalReplica) -> Result<QueryResult> {
-        let select = |definition: &Definition| declared_query(definition, &self.name);
+        let select = |run: &Run, now_ms| named_query(run, now_ms, &self.name);
         let Evaluation { value, position, finished } = replica.evaluate_selected(&self.id, select).await?;
         let json = value.to_json();
         let digest = if self.with_digest { hex::encode(&Sha256::digest(&json)[..16]) } else { String::new() };
@@ -76,7 +76,9 @@ impl ShardRead for Evaluate {
         let expression = replica.router.budgets.reads.for_evaluation(compile).await.map_err(|error| {
             Error::new(Code::ExpressionError, format!("{} (at character {})", error.message, error.offset + 1))
         })?;
-        let select = |definition: &Definition| check_steps(definition, &expression).map(|()| expression.clone());
+        let select = |run: &Run, now_ms| {
+            check_steps(run.definition(), &expression).and_then(|()| query(run, now_ms, &expression))
+        };
         let json = replica.evaluate_selected(&self.id, select).await?.value.to_json();
         if json.len() > read::ANSWER_BYTES_MAX {
             let message = "the value is too large for a response; select a part of it";
@@ -99,7 +101,7 @@ impl LocalReplica {
     async fn evaluate_selected(
         &self,
         id: &Arc<str>,
-        select: impl Fn(&Definition) -> Result<Expression>,
+        select: impl Fn(&Run, u64) -> Result<Value>,
     ) -> Result<Evaluation> {
         let group = self.up_to_date().await?;
         let attempt = || {
@@ -117,11 +119,22 @@ impl LocalReplica {
     }
 }
 
-fn declared_query(definition: &Definition, query: &str) -> Result<Expression> {
-    definition.queries.get(query).cloned().ok_or_else(|| {
-        let declared = declared(definition.queries.keys());
-        Error::new(Code::UnknownQuery, format!("the workflow declares no query {query:?}; it has: {declared}"))
-    })
+fn query(run: &Run, now_ms: u64, expression: &Expression) -> Result<Value> {
+    let value = block_in_place(|| run.facts(now_ms).query(expression));
+    value.map_err(|error| Error::new(Code::ExpressionError, error.message))
+}
+
+/// A declared query, or else a value that a function may publish. That is null at first, so a client can wait for it.
+fn named_query(run: &Run, now_ms: u64, name: &str) -> Result<Value> {
+    let definition = run.definition();
+    if let Some(expression) = definition.queries.get(name) {
+        return query(run, now_ms, expression);
+    }
+    if !definition.extras.functions.is_empty() {
+        return Ok(block_in_place(|| run.state().published(name).map_or(Value::Null, |value| value.value())));
+    }
+    let declared = declared(definition.queries.keys());
+    Err(Error::new(Code::UnknownQuery, format!("the workflow declares no query {name:?}; it has: {declared}")))
 }
 
 /// Refuses a step that is not in scope, which would otherwise look like one that has not started.
@@ -145,18 +158,15 @@ fn evaluate(
     shard: &Shard,
     id: &Arc<str>,
     position: Position,
-    select: &impl Fn(&Definition) -> Result<Expression>,
+    select: &impl Fn(&Run, u64) -> Result<Value>,
 ) -> Result<Evaluation> {
     let (run, rows) = load_run(&shard.context.group, &shard.context.definitions, id)?;
-    let expression = select(run.definition())?;
-    let facts = run.facts(shard.context.group.now_ms());
-    let value = block_in_place(|| facts.query(&expression));
+    let value = select(&run, shard.context.group.now_ms());
     // Check for read errors, because the expression treats an unreadable row as a missing one.
     if let Some(failure) = rows.failure() {
         return Err(of_storage(failure));
     }
-    let value = value.map_err(|error| Error::new(Code::ExpressionError, error.message))?;
-    Ok(Evaluation { value, position, finished: facts.state.is_over() })
+    Ok(Evaluation { value: value?, position, finished: run.state().is_over() })
 }
 
 /// The newest run and its row source, which records read failures.

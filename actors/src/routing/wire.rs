@@ -13,6 +13,7 @@ use workflow::value::Payload;
 
 use crate::correlation::KeyedSignal;
 use crate::error::{Code, Error, Result};
+use crate::execution::function_update::{FunctionProgress, FunctionUpdate};
 use crate::execution::outbox::MessageBatch;
 use crate::execution::request::{Callback, Migrate, Rerun, Signal, Start, StartTime, TaskOutcome};
 use crate::execution::{FreeSlots, Request, Response};
@@ -50,6 +51,7 @@ pub(crate) fn encode_request(id: &str, request: &Request) -> wire::Ask {
             What::Fail(wire::Fail { free: encode_slots(free), ..encode_failure(token.to_string(), error, *unknown) })
         }
         Request::CreateCompletionToken(token) => What::CreateCompletionToken(token.to_string()),
+        Request::UpdateFunction(update) => What::UpdateFunction(update.request.clone()),
         Request::Defer(token) => What::Defer(token.to_string()),
         Request::Callback(callback) => encode_callback(callback),
         Request::SignalByKey(signal) if signal.is_resendable => What::ResendableSignal(encode_keyed_signal(signal)),
@@ -108,6 +110,7 @@ pub(crate) fn decode_request(what: wire::ask::What, id: &str, definitions: &impl
             free: decode_slots(fail.free),
         },
         What::CreateCompletionToken(text) => Request::CreateCompletionToken(token(&text)?),
+        What::UpdateFunction(request) => Request::UpdateFunction(Arc::new(FunctionUpdate::decode(request)?)),
         What::Defer(text) => Request::Defer(token(&text)?),
         What::CompleteDeferred(complete) => {
             callback(&complete.token, TaskOutcome::Success(payload(&complete.output)?))?
@@ -332,6 +335,7 @@ pub(crate) fn encode_response(response: Response) -> wire::AskAnswer {
         Response::SignalledByKey(response) => What::SignalledByKey(response),
         Response::CompletionToken(token) => What::CompletionToken(token),
         Response::Migrated(response) => What::Migrated(*response),
+        Response::Function(progress) => What::Function(encode_progress(*progress)),
         Response::Removed(removed) => What::Removed(removed),
         Response::Delivered { epoch } => What::DeliveredInEpoch(epoch),
         Response::Done => What::Done(wire::Done {}),
@@ -366,6 +370,7 @@ pub(crate) fn decode_response(answer: wire::AskAnswer) -> Result<Response> {
         What::SignalledByKey(response) => Response::SignalledByKey(response),
         What::CompletionToken(token) => Response::CompletionToken(token),
         What::Migrated(response) => Response::Migrated(Box::new(response)),
+        What::Function(response) => Response::Function(Box::new(FunctionProgress { response, tasks: Vec::new() })),
         What::Removed(removed) => Response::Removed(removed),
         What::DeliveredInEpoch(epoch) => Response::Delivered { epoch },
         What::Done(_) => Response::Done,
@@ -396,6 +401,13 @@ pub fn encode_task(task: &api::Task) -> worker::Task {
         last_heartbeat_details: task.last_heartbeat_details.as_ref().map(json),
         traceparent: task.traceparent.clone(),
     }
+}
+
+pub(super) fn encode_progress(
+    FunctionProgress { mut response, tasks }: FunctionProgress,
+) -> worker::UpdateFunctionResponse {
+    response.tasks.extend(tasks.iter().map(encode_task));
+    response
 }
 
 pub(crate) fn decode_task(task: worker::Task) -> Result<api::Task> {

@@ -47,7 +47,7 @@ pub(crate) fn policy_for(input: &Input) -> ReadOnlyPolicy {
                 ReadOnlyPolicy::Reject
             }
             Request::Migrate(_) | Request::Rerun(_) | Request::SignalByKey(_) => ReadOnlyPolicy::Reject,
-            Request::Complete { .. } | Request::Fail { .. } => ReadOnlyPolicy::Hold,
+            Request::Complete { .. } | Request::Fail { .. } | Request::UpdateFunction(_) => ReadOnlyPolicy::Hold,
             Request::CreateCompletionToken(_) | Request::Defer(_) | Request::Callback(_) => ReadOnlyPolicy::Hold,
             Request::Messages(_) | Request::Requeue { .. } => ReadOnlyPolicy::Defer,
         },

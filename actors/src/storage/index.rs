@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use workflow::event::{Queue, Seq};
 use workflow::internal::waits_to_start;
-use workflow::internal::working::{RowChange, RowKind, RunState};
+use workflow::internal::working::{RowChange, RowKind, RunState, is_activation, is_inline};
 use workflow::key::{Key, ROOT};
 use workflow::state::{RunStatus, Status, Unit, Work};
 
@@ -235,7 +235,7 @@ pub(crate) fn unit_entries(state: &RunState, key: &Key) -> UnitEntries {
         Status::Scheduled if !state.head.paused && state.closing(key).is_none() => {
             let due = unit.queue_timeout_ms.map(|ms| unit.at_ms.saturating_add(ms));
             UnitEntries {
-                ready: queue_entry(state, unit),
+                ready: queue_entry(state, unit).filter(|_| !is_inline(unit)),
                 timer: due.map(|due| (due, TimerKind::Queue)),
                 in_flight: None,
             }
@@ -246,6 +246,11 @@ pub(crate) fn unit_entries(state: &RunState, key: &Key) -> UnitEntries {
         }
         _ => UnitEntries::default(),
     }
+}
+
+/// True for a task that is ready or running. An activation is exempt, because it would hold its permits while it waits.
+pub(crate) fn needs_permits(state: &RunState, key: &str, entries: &UnitEntries) -> bool {
+    (entries.ready.is_some() || entries.in_flight.is_some() || state.is_ready_inline(key)) && !is_activation(key)
 }
 
 /// The queue, order and attempt of a ready task.

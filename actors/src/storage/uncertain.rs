@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use workflow::internal::working::has_left_work;
+use workflow::internal::working::{has_left_work, is_activation};
 use workflow::key::{self, COMPENSATE};
 use workflow::state::{Status, Unit, Work};
 
@@ -24,7 +24,7 @@ impl UncertainEffects {
     pub(crate) fn add(&mut self, key: &str, unit: &Unit) {
         match key.strip_prefix(COMPENSATE) {
             Some(undone) if unit.status == Status::Succeeded => _ = self.undone.insert(undone.to_owned()),
-            None if may_have_taken_effect(unit) => self.unknown.push(key.to_owned()),
+            None if may_have_taken_effect(unit) && !is_activation(key) => self.unknown.push(key.to_owned()),
             _ => {}
         }
     }

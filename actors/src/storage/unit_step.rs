@@ -5,6 +5,7 @@ pub(crate) fn step_of(key: &str) -> String {
     let mut step = String::with_capacity(key.len());
     for segment in key.split('.') {
         step.extend(segment.split(['[', '#', '~', '@']).next());
+        step.extend(segment.starts_with('@').then_some('@'));
         step.push('.');
     }
     step.pop();

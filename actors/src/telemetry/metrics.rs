@@ -22,6 +22,8 @@ pub(super) const DURATION_BUCKETS: &[f64] =
     &[0.005, 0.025, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 15.0, 60.0, 300.0, 900.0, 3_600.0, 21_600.0, 86_400.0, 604_800.0];
 /// Maximum distinct error codes used as labels. Workers choose codes freely, so further codes share the label `OTHER`.
 const CODES_MAX: usize = 100;
+/// The same for the step and task names of workflows with durable functions, whose code chooses them.
+const NAMES_MAX: usize = 1_000;
 
 #[derive(Debug)]
 pub(crate) struct Metrics {
@@ -37,12 +39,14 @@ pub(crate) struct Metrics {
     pub(crate) limits: LimitMetrics,
     pub(crate) signals: SignalMetrics,
     codes: Mutex<HashSet<String>>,
+    names: Mutex<HashSet<String>>,
 }
 
 /// Measurements of one run in one commit.
 #[derive(Debug)]
 pub(crate) struct Measurements {
     workflow: Arc<str>,
+    has_functions: bool,
     values: Vec<Measurement>,
 }
 
@@ -59,7 +63,9 @@ enum Measurement {
 impl Measurements {
     /// Measures events that `run` has already applied.
     pub(crate) fn of(run: &Run, events: &[Recorded]) -> Self {
-        let mut measurements = Self { workflow: run.definition().name.as_str().into(), values: Vec::new() };
+        let has_functions = !run.definition().extras.functions.is_empty();
+        let mut measurements =
+            Self { workflow: run.definition().name.as_str().into(), has_functions, values: Vec::new() };
         // Skip the step events before the start event. They are results that a rerun has kept, and were already counted
         // for the original execution.
         let start = events.iter().find(|recorded| matches!(recorded.event, Event::WorkflowStarted(_))).map(|at| at.seq);
@@ -151,11 +157,13 @@ impl Metrics {
             limits: LimitMetrics::new(meter),
             signals: SignalMetrics::new(meter),
             codes: Mutex::default(),
+            names: Mutex::default(),
         }
     }
 
     pub(crate) fn record(&self, measurements: Measurements) {
         let workflow = || KeyValue::new("workflow", Arc::clone(&measurements.workflow));
+        let named = |label, name| KeyValue::new(label, if measurements.has_functions { self.name(name) } else { name });
         for value in measurements.values {
             match value {
                 Measurement::Started => self.started.add(1, &[workflow()]),
@@ -163,17 +171,26 @@ impl Metrics {
                     self.run_duration.record(to_seconds(ms), &[KeyValue::new("status", status), workflow()]);
                 }
                 Measurement::StepEnded { step, status, ms } => {
-                    let labels = [KeyValue::new("status", status), KeyValue::new("step", step), workflow()];
+                    let labels = [KeyValue::new("status", status), named("step", step), workflow()];
                     self.step_duration.record(to_seconds(ms), &labels);
                 }
                 Measurement::Result { step, error_code } => {
-                    self.results.add(1, &[self.code(error_code), KeyValue::new("step", step), workflow()]);
+                    self.results.add(1, &[self.code(error_code), named("step", step), workflow()]);
                 }
-                Measurement::Retry { step } => self.retries.add(1, &[KeyValue::new("step", step), workflow()]),
+                Measurement::Retry { step } => self.retries.add(1, &[named("step", step), workflow()]),
                 Measurement::Dispatched { task, ms } => {
-                    self.schedule_to_start.record(to_seconds(ms), &[KeyValue::new("task", task)]);
+                    self.schedule_to_start.record(to_seconds(ms), &[named("task", task)]);
                 }
             }
+        }
+    }
+
+    fn name(&self, name: String) -> String {
+        let mut known = self.names.lock().unwrap_or_else(PoisonError::into_inner);
+        if known.contains(&name) || known.len() < NAMES_MAX && known.insert(name.clone()) {
+            name
+        } else {
+            "OTHER".into()
         }
     }
 

@@ -41,6 +41,7 @@ fn step_name(unit: &str) -> String {
         let segment = Segment::parse(text);
         name.extend((!name.is_empty()).then_some('.'));
         name.extend(segment.id.split(['@', '~']).next());
+        name.extend(text.starts_with('@').then_some('@'));
         name.extend(segment.element.map(|_| "[]"));
         name.extend(segment.iteration.map(|_| '#'));
     }

@@ -5,6 +5,7 @@ use orbit_actors::internal::ExecutionQuery;
 use orbit_wire::api as pb;
 use workflow::document::Format;
 use workflow::internal::compile_documents;
+use workflow::internal::working::ACTIVATION_SUFFIX;
 
 use super::Service;
 use crate::auth::{self, Right, WorkerScope, token_digest};
@@ -123,8 +124,7 @@ impl Service {
         let compiled =
             self.engine().compile_within_budget(source.len(), move || compile_documents(&source, format)).await?;
         // Skip the check if the source does not compile: the engine will refuse it and list its errors.
-        let checked =
-            compiled.iter().flatten().try_for_each(|one| auth::deploy::check(client, &one.compiled.definition));
+        let checked = compiled.iter().flatten().try_for_each(|one| auth::deploy::check(client, one));
         checked.map_err(|what| self.access().forbidden(what))
     }
 
@@ -182,6 +182,7 @@ fn check_work(worker: &WorkerScope, runtime: &str, contracts: &[TaskVersion]) ->
     if let Some(granted) = worker.runtime.as_ref().filter(|granted| *granted != runtime) {
         return Err(format!("use a runtime other than {granted}"));
     }
-    let foreign = contracts.iter().find(|contract| !worker.tasks.matches(&contract.task_name));
+    let may_serve = |name: &str| worker.tasks.matches(name.strip_suffix(ACTIVATION_SUFFIX).unwrap_or(name));
+    let foreign = contracts.iter().find(|contract| !may_serve(&contract.task_name));
     foreign.map_or(Ok(()), |contract| Err(format!("serve the task {}", contract.task_name)))
 }

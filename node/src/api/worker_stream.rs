@@ -25,16 +25,18 @@ use orbit_actors::api::Delivery;
 use orbit_actors::engine::Connection;
 use orbit_actors::internal::{decode_register, encode_task};
 use orbit_wire::worker::{
-    Ack, NodeMessage, Result as WorkerResult, TaskHeartbeatRequest, WorkerMessage, result::Result as Outcome,
+    Ack, NodeMessage, Result as WorkerResult, TaskHeartbeatRequest, UpdateFunctionResponse, WorkerMessage,
+    result::Result as Outcome,
 };
 use prost::Message;
 use tokio::sync::mpsc;
+use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Status, Streaming};
 
 use super::Service;
-use super::resources::{deferrals, tasks, workers};
+use super::resources::{deferrals, functions, tasks, workers};
 use crate::error::{Code, Error};
 use crate::grpc::{self, Replies, from_transport, payload, status};
 use outgoing::{BATCH_MAX, Outgoing};
@@ -45,6 +47,10 @@ const HELLO_TIME_MAX: Duration = Duration::from_secs(10);
 const UNREAD_MAX: Duration = Duration::from_secs(30);
 /// Maximum number of results and heartbeats that are processed concurrently.
 const IN_FLIGHT_MAX: usize = 1_024;
+/// Maximum number of unanswered updates of durable functions.
+const UPDATES_MAX: usize = 40_000;
+/// Maximum size of those updates. At this size no message is read.
+const UPDATE_BYTES_MAX: usize = 64 << 20;
 /// Maximum number of messages that are queued for sending.
 const MESSAGES_WAITING_MAX: usize = 4;
 
@@ -84,8 +90,19 @@ pub(super) async fn open(
     response.metadata_mut().insert("orbit-max-payload-bytes", welcome.max_payload_bytes.into());
     // This cannot fail, because the channel is still empty.
     let _ = replies.try_send(Ok(NodeMessage { welcome: Some(welcome), ..NodeMessage::default() }));
-    let (queued, details, in_flight, outgoing) = Default::default();
-    let stream = WorkerStream { service, connection, replies, queued, details, in_flight, outgoing, last_warning };
+    let (queued, details, in_flight, updates, update_bytes, outgoing) = Default::default();
+    let stream = WorkerStream {
+        service,
+        connection,
+        replies,
+        queued,
+        details,
+        in_flight,
+        updates,
+        update_bytes,
+        outgoing,
+        last_warning,
+    };
     tokio::spawn(stream.serve(first, incoming));
     Ok(response)
 }
@@ -108,6 +125,9 @@ struct WorkerStream {
     /// By task token, the newest heartbeat that carries details and is still being processed.
     details: HashMap<String, Weak<TaskHeartbeatRequest>>,
     in_flight: FuturesUnordered<BoxFuture<'static, Reply>>,
+    /// Updates of durable functions, each with its size. Many of them wait, so they do not count as in flight.
+    updates: JoinSet<(usize, UpdateFunctionResponse)>,
+    update_bytes: usize,
     outgoing: Outgoing,
     /// The node's warning for workers at the time of the last reply, kept so that it is not sent twice.
     last_warning: Option<&'static str>,
@@ -136,10 +156,10 @@ impl WorkerStream {
                 }
             }
         };
-        let Self { connection, replies, mut queued, mut in_flight, mut outgoing, service, .. } = self;
+        let Self { connection, replies, mut queued, mut in_flight, mut outgoing, service, updates, .. } = self;
         // Dropping the connection requeues the tasks whose receipt the worker has not confirmed.
         drop(connection);
-        drop(incoming);
+        drop((incoming, updates));
         outgoing.drop_tasks();
         // Do not wait for room, which would delay the results below. The worker resends what is not acknowledged.
         std::iter::from_fn(|| outgoing.take_due(0)).for_each(|message| drop(replies.try_send(Ok(message))));
@@ -171,7 +191,8 @@ impl WorkerStream {
             if let Err(end) = self.send_due().await {
                 return end;
             }
-            let reads = self.queued.is_empty() && self.in_flight.len() < IN_FLIGHT_MAX;
+            let reads =
+                self.queued.is_empty() && self.in_flight.len() < IN_FLIGHT_MAX && self.update_bytes < UPDATE_BYTES_MAX;
             let deadline = self.outgoing.deadline();
             tokio::select! {
                 () = self.replies.closed() => return CloseReason::Gone,
@@ -179,6 +200,13 @@ impl WorkerStream {
                 Some(reply) = self.in_flight.next() => {
                     if let Err(error) = collect(&mut self.in_flight, reply, &mut self.outgoing) {
                         return CloseReason::Refused(status(&error));
+                    }
+                }
+                Some(first) = self.updates.join_next() => {
+                    for answered in std::iter::once(first).chain(std::iter::from_fn(|| self.updates.try_join_next())) {
+                        let Ok((bytes, response)) = answered else { return CloseReason::Gone };
+                        self.update_bytes -= bytes;
+                        self.outgoing.add_function_response(response);
                     }
                 }
                 count = self.connection.deliveries.recv_many(&mut deliveries, BATCH_MAX) => {
@@ -216,6 +244,18 @@ impl WorkerStream {
         if !message.receipts.is_empty() {
             self.connection.received(&message.receipts);
             self.outgoing.note_receipt();
+        }
+        if self.updates.len() + message.function_updates.len() > UPDATES_MAX {
+            let error = Error::new(Code::Overloaded, format!("a stream has at most {UPDATES_MAX} unanswered updates"));
+            return Err(CloseReason::Refused(status(&error)));
+        }
+        for mut update in message.function_updates {
+            let bytes = update.encoded_len();
+            self.update_bytes += bytes;
+            // Updates that wait for a resume must not keep the session's heartbeats from being read.
+            update.wait_ms =
+                if self.update_bytes > UPDATE_BYTES_MAX / 2 { update.wait_ms.min(100) } else { update.wait_ms };
+            self.updates.spawn(functions::update_on_stream(self.service.clone(), update).map(move |it| (bytes, it)));
         }
         self.details.retain(|_, heartbeat| heartbeat.strong_count() > 0);
         for heartbeat in message.task_heartbeats.into_iter().map(Arc::new) {

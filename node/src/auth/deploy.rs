@@ -3,21 +3,35 @@
 //! Executions run without a caller's identity, so everything that a workflow may do is checked when it is deployed.
 
 use serde_json::Value;
-use workflow::definition::{Definition, Kind, Step, Task, UndoAction};
+use workflow::definition::{Kind, Step, Task, UndoAction};
 use workflow::expression::Template;
+use workflow::internal::CompiledDocument;
+use workflow::internal::working::FunctionUses;
 
 use super::ClientScope;
 
 const HTTP_TASK: &str = "orbit.http.request";
 
 /// Checks a definition against the client's scope. The error completes the sentence "CALLER may not …".
-pub(crate) fn check(client: &ClientScope, definition: &Definition) -> Result<(), String> {
+pub(crate) fn check(client: &ClientScope, document: &CompiledDocument) -> Result<(), String> {
+    let definition = &document.compiled.definition;
     if !client.workflows.matches(&definition.name) {
         return Err(format!("deploy the workflow {}", definition.name));
     }
     definition.workflows.keys().try_for_each(|name| child_name(client, name))?;
     definition.tasks.keys().try_for_each(|name| task_name(client, name))?;
+    document.extras.functions.iter().try_for_each(|(name, contract)| function(client, name, &contract.uses))?;
     definition.steps.iter().try_for_each(|one| step(client, one).map_err(|what| format!("{what} (step {})", one.id)))
+}
+
+/// Checks a durable function. Its other tasks and its children are among the declared ones.
+fn function(client: &ClientScope, name: &str, uses: &FunctionUses) -> Result<(), String> {
+    task_name(client, name)?;
+    if uses.tasks.contains(HTTP_TASK) {
+        task_name(client, HTTP_TASK)?;
+        require(client.secrets.is_all(), || format!("let {name} use the HTTP task, because it could name any secret"))?;
+    }
+    if uses.sends.is_empty() { Ok(()) } else { signal(client) }
 }
 
 fn step(client: &ClientScope, step: &Step) -> Result<(), String> {
@@ -105,7 +119,8 @@ fn may_be_an_object(text: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use workflow::document::{self, Format};
+    use workflow::document::Format;
+    use workflow::internal::compile_documents;
 
     use super::*;
     use crate::auth::principal::Patterns;
@@ -115,8 +130,8 @@ mod tests {
         let (workflows, tasks, secrets) = (patterns("shop-*"), patterns("shop.* orbit.*"), patterns("shop_*"));
         let client = ClientScope { workflows, tasks, secrets, actions: Vec::new(), signal_steps: false };
         let source = format!("{{name: shop-a, version: 1.0.0, {body}}}");
-        let compiled = document::compile(&source, Format::Yaml).unwrap_or_else(|faults| panic!("{source}: {faults}"));
-        check(&client, &compiled[0].definition).err().unwrap_or_else(|| "allowed".to_owned())
+        let compiled = compile_documents(&source, Format::Yaml).unwrap_or_else(|faults| panic!("{source}: {faults}"));
+        check(&client, &compiled[0]).err().unwrap_or_else(|| "allowed".to_owned())
     }
 
     #[test]
@@ -142,6 +157,20 @@ mod tests {
                 let body = format!("tasks: {{shop.t: {{version: 1.0.0}}}}, {}", place.replace("WORK", &work));
                 assert!(verdict(&body).starts_with(expected), "{body}: {}", verdict(&body));
             }
+        }
+    }
+
+    #[test]
+    fn function_reaches_no_more_than_its_deployer() {
+        for (name, uses, expected) in [
+            ("shop.f", "{}", "allowed"),
+            ("bank.f", "{}", "use the task bank.f"),
+            ("shop.f", "{sends: [go]}", "send signals"),
+            ("shop.f", "{tasks: [orbit.http.request]}", "let shop.f use the HTTP task"),
+        ] {
+            let step = format!("steps: [{{id: a, function: {name}}}]");
+            let verdict = verdict(&format!("functions: {{{name}: {{version: 1.0.0, uses: {uses}}}}}, {step}"));
+            assert!(verdict.starts_with(expected), "{verdict}");
         }
     }
 

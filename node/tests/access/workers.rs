@@ -38,6 +38,7 @@ fn worker_identity_cannot_act_for_another() {
         ("tasks/heartbeat", &task),
         ("tasks/completion-token", &task),
         ("tasks/defer", &task),
+        ("tasks/update-function", &json!({"token": task["token"]})),
         ("tasks/complete", &with_slots),
     ] {
         assert_eq!(call(&node, "packer", &format!("POST /v1/{route}"), body.clone()).status, 403, "{route}");

@@ -19,6 +19,7 @@ pub(super) async fn call_all(fixture: &mut Fixture) {
     let session = fixture.post("/v1/workers/register", register).await["worker_session_id"].take();
     let polled = fixture.post("/v1/workers/poll", json!({"worker_session_id": session, "max_tasks": 1})).await;
     let task = json!({"token": polled["tasks"][0]["token"]});
+    fixture.post("/v1/tasks/update-function", task.clone()).await;
     let token = text(&fixture.post("/v1/tasks/completion-token", task.clone()).await["completion_token"]);
     fixture.post("/v1/tasks/defer", task).await;
     for path in ["/v1/callbacks/{token}/complete", "/v1/callbacks/{token}/fail"] {

@@ -31,7 +31,7 @@ fn store_and_peer_packages_gain_no_new_items() {
 }
 
 #[test]
-fn the_descriptors_hold_every_file_and_the_comments_of_the_client_api() {
+fn the_descriptors_hold_every_file_and_the_comments_of_the_public_apis() {
     let set = prost_types::FileDescriptorSet::decode(DESCRIPTORS).unwrap();
     let mut packages: Vec<_> = set.file.iter().map(|file| file.package()).collect();
     packages.sort_unstable();
@@ -39,7 +39,11 @@ fn the_descriptors_hold_every_file_and_the_comments_of_the_client_api() {
         packages,
         ["api", "engine", "history", "node", "peer", "store", "worker"].map(|name| format!("orbit.{name}.v1"))
     );
-    assert!(set.file.iter().all(|file| file.source_code_info.is_some() == (file.package() == "orbit.api.v1")));
+    assert!(
+        set.file.iter().all(
+            |file| file.source_code_info.is_some() == ["orbit.api.v1", "orbit.worker.v1"].contains(&file.package())
+        )
+    );
 }
 
 /// The descriptors of one file.

@@ -468,6 +468,26 @@ export interface components {
             node_id: number;
             silent_seeds?: string[];
         };
+        FunctionEntryInput: {
+            action: string;
+            cause?: string | null;
+            error_code?: string | null;
+            error_message?: string | null;
+            payload?: components["schemas"]["Json"];
+            spec?: components["schemas"]["Json"];
+            step?: string | null;
+            token?: string | null;
+        };
+        FunctionStep: {
+            error_code?: string;
+            error_message: string;
+            finished_at_ms: number;
+            payload?: components["schemas"]["Json"];
+            seq: number;
+            spec?: components["schemas"]["Json"];
+            step: string;
+            unknown: boolean;
+        };
         GetLimitResponse: {
             keys: components["schemas"]["LimitKey"][];
             limit: components["schemas"]["Limit"];
@@ -1204,6 +1224,25 @@ export interface components {
             accepted: boolean;
             cancel: boolean;
         };
+        TaskMessage: {
+            attempt: number;
+            contract_version: string;
+            deadline_ms?: number;
+            execution_id: string;
+            heartbeat_timeout_ms?: number;
+            idempotency_key: string;
+            input?: components["schemas"]["Json"];
+            last_heartbeat_details?: components["schemas"]["Json"];
+            redelivery: boolean;
+            run: number;
+            step_id: string;
+            task_name: string;
+            timeout_ms?: number;
+            token: string;
+            traceparent?: string;
+            workflow: string;
+            workflow_version: string;
+        };
         Tasks: {
             tasks: components["schemas"]["Task"][];
         };
@@ -1275,6 +1314,28 @@ export interface components {
         };
         UnregisterResponse: {
             accepted: boolean;
+        };
+        UpdateFunctionRequest: {
+            cursor?: number | null;
+            entries?: components["schemas"]["FunctionEntryInput"][] | null;
+            free_slots?: number | null;
+            journal_after?: string | null;
+            only?: string[] | null;
+            request_id?: number | null;
+            token: string;
+            wait_ms?: number | null;
+        };
+        UpdateFunctionResponse: {
+            applied: number;
+            cursor: number;
+            ended: boolean;
+            error_code?: string;
+            error_message?: string;
+            has_ready_steps: boolean;
+            journal_after?: string;
+            request_id: number;
+            steps: components["schemas"]["FunctionStep"][];
+            tasks: components["schemas"]["TaskMessage"][];
         };
         UpdateScheduleRequest: {
             catch_up_window?: string | null;
@@ -1478,6 +1539,8 @@ export type FailRequest = components['schemas']['FailRequest'];
 export type Finding = components['schemas']['Finding'];
 export type FindingGroup = components['schemas']['FindingGroup'];
 export type Founded = components['schemas']['Founded'];
+export type FunctionEntryInput = components['schemas']['FunctionEntryInput'];
+export type FunctionStep = components['schemas']['FunctionStep'];
 export type GetLimitResponse = components['schemas']['GetLimitResponse'];
 export type Health = components['schemas']['Health'];
 export type HeartbeatRequest = components['schemas']['HeartbeatRequest'];
@@ -1586,6 +1649,7 @@ export type TaskContract = components['schemas']['TaskContract'];
 export type TaskError = components['schemas']['TaskError'];
 export type TaskHeartbeatRequest = components['schemas']['TaskHeartbeatRequest'];
 export type TaskHeartbeatResponse = components['schemas']['TaskHeartbeatResponse'];
+export type TaskMessage = components['schemas']['TaskMessage'];
 export type Tasks = components['schemas']['Tasks'];
 export type Texts = components['schemas']['Texts'];
 export type Time = components['schemas']['Time'];
@@ -1599,6 +1663,8 @@ export type UnitSummary = components['schemas']['UnitSummary'];
 export type Units = components['schemas']['Units'];
 export type UnregisterRequest = components['schemas']['UnregisterRequest'];
 export type UnregisterResponse = components['schemas']['UnregisterResponse'];
+export type UpdateFunctionRequest = components['schemas']['UpdateFunctionRequest'];
+export type UpdateFunctionResponse = components['schemas']['UpdateFunctionResponse'];
 export type UpdateScheduleRequest = components['schemas']['UpdateScheduleRequest'];
 export type UpdateWebhookRequest = components['schemas']['UpdateWebhookRequest'];
 export type VerifyBackupRequest = components['schemas']['VerifyBackupRequest'];

@@ -23,6 +23,7 @@ export type Step = {
   description?: string;
   depends_on?: string[];
   task?: string;
+  function?: string;
   workflow?: { name: string; version?: string };
   await?: { signal: string | string[]; key?: Json };
   sleep?: number | string;

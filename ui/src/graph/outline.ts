@@ -58,6 +58,7 @@ function describe(step: Step): string {
 
 function kind(step: Step): string {
   if (step.task) return step.task;
+  if (step.function) return `function ${step.function}`;
   if (step.workflow) return `child ${step.workflow.name}`;
   if (step.await) return `await ${[step.await.signal].flat().join(", ")}`;
   if (step.signal) return `send ${step.signal.name}`;

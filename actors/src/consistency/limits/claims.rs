@@ -54,7 +54,7 @@ fn mismatch(unit: &UnitRef, claim: &Claim, state: &RunState) -> Option<&'static 
     }
     let entries = index::unit_entries(state, &unit.unit);
     let is_current = unit.run == state.head.run
-        && (entries.ready.is_some() || entries.in_flight.is_some())
+        && index::needs_permits(state, &unit.unit, &entries)
         && state.unit(&unit.unit).is_some_and(|unit| unit.attempt == claim.attempt)
         && claim.dispatch_seq == entries.in_flight;
     if !is_current {

@@ -106,7 +106,8 @@ impl ExecutionActorState {
         }
         let is_ended = |change: &Change| matches!(change, Change::NotInFlight(..));
         let units = changes.iter().filter_map(|change| Some((Reverse(is_ended(change)), self.claimant_of(change)?)));
-        for (Reverse(is_ended), unit) in units.collect::<BTreeSet<_>>() {
+        let inline = commit.inline_claims.drain(..).filter_map(|unit| Some((Reverse(false), self.unit_ref(&unit)?)));
+        for (Reverse(is_ended), unit) in units.chain(inline).collect::<BTreeSet<_>>() {
             if commit.claims.is_full() && (!is_ended || commit.claims.is_full_for_ended_dispatches()) {
                 // Leave the remaining claims to the claim reviewer, because the changes for a pause or cancel of a
                 // large fan-out would not fit in one log entry.
@@ -180,6 +181,9 @@ impl ExecutionActorState {
         // Update the index entries of claims that began or stopped waiting while their task or execution did not
         // change.
         for (unit, waits) in toggled {
+            if let Some(loaded) = self.loaded.as_ref().filter(|_| !waits) {
+                super::function::wake_function(commit, loaded.run.state(), &unit.unit);
+            }
             changes.extend(self.index_entry(unit).map(|(add, remove)| if waits { remove } else { add }));
         }
         changes

@@ -3,7 +3,7 @@
 use orbit_raft::failpoint::named as failpoints;
 use orbit_wire::engine::{Claim, Claimant};
 use workflow::command::Token;
-use workflow::internal::working::Run;
+use workflow::internal::working::{Run, is_inline};
 use workflow::key::{self, Key};
 use workflow::state;
 
@@ -59,7 +59,7 @@ impl ExecutionActorState {
     ) -> Claim {
         let run = self.loaded.as_ref().filter(|loaded| loaded.number == at.run).map(|loaded| &loaded.run);
         let entries = run.map(|run| index::unit_entries(run.state(), &at.unit)).unwrap_or_default();
-        let is_active = entries.ready.is_some() || entries.in_flight.is_some();
+        let is_active = run.is_some_and(|run| index::needs_permits(run.state(), &at.unit, &entries));
         let unit = run.filter(|_| is_active).and_then(|run| run.state().unit(&at.unit));
         let run_of = |claim: &Claim| run.filter(|run| run.state().head.first_created_at_ms == claim.created_at_ms);
         let is_current = |claim: &Claim| {
@@ -83,6 +83,7 @@ impl ExecutionActorState {
         let is_granted = claim.permits.iter().any(|permit| permit.granted_revision.is_some());
         claim.is_unserved = claim.dispatch_seq.is_none()
             && (claim.is_unserved || is_granted && work.format >= format::FAIR_DISPATCH)
+            && !is_inline(unit)
             && !self.context.dispatcher.has_worker(queue);
         match claim.dispatch_seq {
             // The task asks again when a worker offers it a slot, under whatever limits this node knows by then.

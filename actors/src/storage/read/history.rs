@@ -182,6 +182,7 @@ pub(super) fn clear_payloads(event: &mut Event) {
         Event::WorkflowCompleted(event) => event.output = Payload::null(),
         Event::SignalReceived(event) => event.payload = Payload::null(),
         Event::StepFanOut(event) => event.items = Vec::new(),
+        Event::StepAdded(event) => event.input = None,
         Event::StepScheduled(event) => event.input = None,
         Event::StepSucceeded(event) => event.output = None,
         Event::WorkflowRedriven(event) => event.output = None,

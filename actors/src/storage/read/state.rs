@@ -10,7 +10,7 @@ use orbit_raft::internal::GroupHandle;
 use orbit_raft::state_store::read::Reader;
 use orbit_wire::engine::{self, RunRecord, Status as StoredStatus};
 use workflow::internal::RowDetail;
-use workflow::internal::working::{LoadedDefinition, ReadRows, RowKind, RunState};
+use workflow::internal::working::{LoadedDefinition, ReadRows, RowKind, RunState, awaits};
 use workflow::key;
 use workflow::state::{Head, RunStatus, Status, Timer, Unit};
 use workflow::value::{Payload, Value};
@@ -101,7 +101,7 @@ fn add_urgent_units(run: &RunSnapshot<'_>, state: &mut RunState) -> Result<()> {
                         .timers
                         .insert(name.as_str().into(), Timer { fire_at_ms: run.timer(&name)?, fired: None });
                 }
-                state.base.units.insert(key, Unit { input: None, ..unit });
+                state.base.units.insert(key, Unit { input: unit.input.filter(|_| unit.opened), ..unit });
             }
         }
         Ok(looked_at < SCANNED_MAX && urgent < URGENT_MAX)
@@ -294,7 +294,7 @@ fn unit_states(seen: &RunView<impl Borrow<RunState>>) -> BTreeMap<String, UnitSt
 
 fn unit_state(seen: &RunView<impl Borrow<RunState>>, key: &str, unit: &Unit) -> UnitState {
     let state = seen.state.borrow();
-    let awaits = unit.status == Status::Open && seen.definition.as_ref().is_some_and(|of| of.awaits(key));
+    let awaits = unit.status == Status::Open && seen.definition.as_ref().is_some_and(|of| awaits(of, key, unit));
     let dispatched = unit.status == Status::Dispatched;
     let dispatch = unit.token.and_then(|seq| state.hand_overs.get(&seq)).filter(|_| dispatched);
     UnitState {

@@ -18,6 +18,7 @@ pub(crate) mod commands;
 mod correlation;
 pub(crate) mod deferrals;
 pub(crate) mod executions;
+pub(crate) mod functions;
 mod inspection;
 mod limits;
 mod migrations;
@@ -69,6 +70,7 @@ pub(crate) fn all() -> Registry<Service> {
     streams::register(&mut registry);
     correlation::register(&mut registry);
     deferrals::register(&mut registry);
+    functions::register(&mut registry);
     callbacks::register(&mut registry);
     webhooks::register(&mut registry);
     placement::register(&mut registry);

@@ -6,7 +6,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use orbit_wire::worker::{Ack, NodeMessage, Task};
+use orbit_wire::worker::{Ack, NodeMessage, Task, UpdateFunctionResponse};
 use prost::Message;
 use tokio::time::Instant;
 
@@ -39,6 +39,12 @@ impl Outgoing {
     /// Makes a message due at once, even if there are no tokens.
     pub(super) fn add_cancels(&mut self, tokens: Vec<String>) {
         self.with_room(tokens.iter().map(String::len).sum()).cancel.extend(tokens);
+        self.deadline = Some(Instant::now());
+    }
+
+    /// Makes a message due at once, because the function's next step waits for it.
+    pub(super) fn add_function_response(&mut self, response: UpdateFunctionResponse) {
+        self.with_room(response.encoded_len()).function_responses.push(response);
         self.deadline = Some(Instant::now());
     }
 

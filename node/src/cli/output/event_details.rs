@@ -14,6 +14,11 @@ pub(crate) fn details(recorded: &Recorded) -> String {
     let until = |at_ms: u64| format!("in {}", case::duration(at_ms.saturating_sub(recorded.timestamp_ms)));
     match &recorded.event {
         Event::WorkflowCreated(e) => format!("{} {}", e.workflow, e.version),
+        Event::StepAdded(e) => {
+            let spec: serde_json::Value = serde_json::from_str(e.spec.as_str()).unwrap_or_default();
+            let words = ["kind", "target", "source"].into_iter().filter_map(|field| spec[field].as_str());
+            words.collect::<Vec<_>>().join(" ")
+        }
         Event::StepDispatched(e) => match e.deadline_ms {
             Some(deadline_ms) => format!("{}, times out {}", wording::dispatched_to(&e.worker_id), until(deadline_ms)),
             None => wording::dispatched_to(&e.worker_id),

@@ -8,6 +8,7 @@ use orbit_wire::api::Problem;
 use orbit_wire::engine::RunRecord;
 use workflow::event::{Compensation, TaskError};
 use workflow::internal::working::Event;
+use workflow::internal::working::is_inline;
 use workflow::key::{COMPENSATE, ROOT};
 use workflow::state::{RunStatus, Status, Unit, Work};
 
@@ -185,7 +186,7 @@ impl<'a> Inspector<'a> {
             let is_unserved = matches!(&unit.work, Some(Work::Task(queue)) if !context.has_worker(queue));
             // A task that waits for a limit needs no worker yet.
             let is_limited = || matches!(waiting_claim(reader, run.id, run.number, key), Ok(Some(_)));
-            let lacks_worker = unit.status == Status::Scheduled && is_unserved && !is_limited();
+            let lacks_worker = unit.status == Status::Scheduled && is_unserved && !is_inline(unit) && !is_limited();
             let kinds = [
                 (unit.status == Status::Suspended).then_some(ProblemKind::Suspended),
                 (!head.paused && lacks_worker).then_some(ProblemKind::NoWorker),

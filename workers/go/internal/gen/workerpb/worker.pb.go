@@ -1126,15 +1126,16 @@ func (x *UnregisterResponse) GetAccepted() bool {
 }
 
 type WorkerMessage struct {
-	state          protoimpl.MessageState  `protogen:"open.v1"`
-	Hello          *RegisterRequest        `protobuf:"bytes,1,opt,name=hello,proto3" json:"hello,omitempty"`
-	Slots          uint32                  `protobuf:"varint,2,opt,name=slots,proto3" json:"slots,omitempty"`
-	Receipts       []string                `protobuf:"bytes,3,rep,name=receipts,proto3" json:"receipts,omitempty"`
-	Results        []*Result               `protobuf:"bytes,4,rep,name=results,proto3" json:"results,omitempty"`
-	Heartbeat      *Tokens                 `protobuf:"bytes,5,opt,name=heartbeat,proto3" json:"heartbeat,omitempty"`
-	TaskHeartbeats []*TaskHeartbeatRequest `protobuf:"bytes,6,rep,name=task_heartbeats,json=taskHeartbeats,proto3" json:"task_heartbeats,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	state           protoimpl.MessageState   `protogen:"open.v1"`
+	Hello           *RegisterRequest         `protobuf:"bytes,1,opt,name=hello,proto3" json:"hello,omitempty"`
+	Slots           uint32                   `protobuf:"varint,2,opt,name=slots,proto3" json:"slots,omitempty"`
+	Receipts        []string                 `protobuf:"bytes,3,rep,name=receipts,proto3" json:"receipts,omitempty"`
+	Results         []*Result                `protobuf:"bytes,4,rep,name=results,proto3" json:"results,omitempty"`
+	Heartbeat       *Tokens                  `protobuf:"bytes,5,opt,name=heartbeat,proto3" json:"heartbeat,omitempty"`
+	TaskHeartbeats  []*TaskHeartbeatRequest  `protobuf:"bytes,6,rep,name=task_heartbeats,json=taskHeartbeats,proto3" json:"task_heartbeats,omitempty"`
+	FunctionUpdates []*UpdateFunctionRequest `protobuf:"bytes,7,rep,name=function_updates,json=functionUpdates,proto3" json:"function_updates,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *WorkerMessage) Reset() {
@@ -1205,6 +1206,13 @@ func (x *WorkerMessage) GetHeartbeat() *Tokens {
 func (x *WorkerMessage) GetTaskHeartbeats() []*TaskHeartbeatRequest {
 	if x != nil {
 		return x.TaskHeartbeats
+	}
+	return nil
+}
+
+func (x *WorkerMessage) GetFunctionUpdates() []*UpdateFunctionRequest {
+	if x != nil {
+		return x.FunctionUpdates
 	}
 	return nil
 }
@@ -1308,15 +1316,16 @@ func (*Result_Fail) isResult_Result() {}
 func (*Result_Defer) isResult_Result() {}
 
 type NodeMessage struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Welcome       *RegisterResponse      `protobuf:"bytes,1,opt,name=welcome,proto3" json:"welcome,omitempty"`
-	Tasks         []*Task                `protobuf:"bytes,2,rep,name=tasks,proto3" json:"tasks,omitempty"`
-	Cancel        []string               `protobuf:"bytes,3,rep,name=cancel,proto3" json:"cancel,omitempty"`
-	Acks          []*Ack                 `protobuf:"bytes,4,rep,name=acks,proto3" json:"acks,omitempty"`
-	Drain         bool                   `protobuf:"varint,5,opt,name=drain,proto3" json:"drain,omitempty"`
-	Warning       *string                `protobuf:"bytes,6,opt,name=warning,proto3,oneof" json:"warning,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state             protoimpl.MessageState    `protogen:"open.v1"`
+	Welcome           *RegisterResponse         `protobuf:"bytes,1,opt,name=welcome,proto3" json:"welcome,omitempty"`
+	Tasks             []*Task                   `protobuf:"bytes,2,rep,name=tasks,proto3" json:"tasks,omitempty"`
+	Cancel            []string                  `protobuf:"bytes,3,rep,name=cancel,proto3" json:"cancel,omitempty"`
+	Acks              []*Ack                    `protobuf:"bytes,4,rep,name=acks,proto3" json:"acks,omitempty"`
+	Drain             bool                      `protobuf:"varint,5,opt,name=drain,proto3" json:"drain,omitempty"`
+	Warning           *string                   `protobuf:"bytes,6,opt,name=warning,proto3,oneof" json:"warning,omitempty"`
+	FunctionResponses []*UpdateFunctionResponse `protobuf:"bytes,7,rep,name=function_responses,json=functionResponses,proto3" json:"function_responses,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *NodeMessage) Reset() {
@@ -1389,6 +1398,13 @@ func (x *NodeMessage) GetWarning() string {
 		return *x.Warning
 	}
 	return ""
+}
+
+func (x *NodeMessage) GetFunctionResponses() []*UpdateFunctionResponse {
+	if x != nil {
+		return x.FunctionResponses
+	}
+	return nil
 }
 
 type Ack struct {
@@ -1591,6 +1607,422 @@ func (x *DeferRequest) GetToken() string {
 	return ""
 }
 
+type UpdateFunctionRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Token         string                 `protobuf:"bytes,1,opt,name=token,proto3" json:"token,omitempty"`
+	RequestId     uint64                 `protobuf:"varint,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	Entries       []*FunctionEntry       `protobuf:"bytes,3,rep,name=entries,proto3" json:"entries,omitempty"`
+	Cursor        uint64                 `protobuf:"varint,4,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	FreeSlots     uint32                 `protobuf:"varint,5,opt,name=free_slots,json=freeSlots,proto3" json:"free_slots,omitempty"`
+	Only          []string               `protobuf:"bytes,6,rep,name=only,proto3" json:"only,omitempty"`
+	WaitMs        uint64                 `protobuf:"varint,7,opt,name=wait_ms,json=waitMs,proto3" json:"wait_ms,omitempty"`
+	JournalAfter  *string                `protobuf:"bytes,8,opt,name=journal_after,json=journalAfter,proto3,oneof" json:"journal_after,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UpdateFunctionRequest) Reset() {
+	*x = UpdateFunctionRequest{}
+	mi := &file_orbit_worker_v1_worker_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UpdateFunctionRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UpdateFunctionRequest) ProtoMessage() {}
+
+func (x *UpdateFunctionRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_worker_v1_worker_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UpdateFunctionRequest.ProtoReflect.Descriptor instead.
+func (*UpdateFunctionRequest) Descriptor() ([]byte, []int) {
+	return file_orbit_worker_v1_worker_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *UpdateFunctionRequest) GetToken() string {
+	if x != nil {
+		return x.Token
+	}
+	return ""
+}
+
+func (x *UpdateFunctionRequest) GetRequestId() uint64 {
+	if x != nil {
+		return x.RequestId
+	}
+	return 0
+}
+
+func (x *UpdateFunctionRequest) GetEntries() []*FunctionEntry {
+	if x != nil {
+		return x.Entries
+	}
+	return nil
+}
+
+func (x *UpdateFunctionRequest) GetCursor() uint64 {
+	if x != nil {
+		return x.Cursor
+	}
+	return 0
+}
+
+func (x *UpdateFunctionRequest) GetFreeSlots() uint32 {
+	if x != nil {
+		return x.FreeSlots
+	}
+	return 0
+}
+
+func (x *UpdateFunctionRequest) GetOnly() []string {
+	if x != nil {
+		return x.Only
+	}
+	return nil
+}
+
+func (x *UpdateFunctionRequest) GetWaitMs() uint64 {
+	if x != nil {
+		return x.WaitMs
+	}
+	return 0
+}
+
+func (x *UpdateFunctionRequest) GetJournalAfter() string {
+	if x != nil && x.JournalAfter != nil {
+		return *x.JournalAfter
+	}
+	return ""
+}
+
+type FunctionEntry struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Action        string                 `protobuf:"bytes,1,opt,name=action,proto3" json:"action,omitempty"`
+	Step          string                 `protobuf:"bytes,2,opt,name=step,proto3" json:"step,omitempty"`
+	Spec          []byte                 `protobuf:"bytes,3,opt,name=spec,proto3,oneof" json:"spec,omitempty"`
+	Payload       []byte                 `protobuf:"bytes,4,opt,name=payload,proto3,oneof" json:"payload,omitempty"`
+	Token         string                 `protobuf:"bytes,5,opt,name=token,proto3" json:"token,omitempty"`
+	ErrorCode     string                 `protobuf:"bytes,6,opt,name=error_code,json=errorCode,proto3" json:"error_code,omitempty"`
+	ErrorMessage  string                 `protobuf:"bytes,7,opt,name=error_message,json=errorMessage,proto3" json:"error_message,omitempty"`
+	Cause         string                 `protobuf:"bytes,8,opt,name=cause,proto3" json:"cause,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FunctionEntry) Reset() {
+	*x = FunctionEntry{}
+	mi := &file_orbit_worker_v1_worker_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FunctionEntry) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FunctionEntry) ProtoMessage() {}
+
+func (x *FunctionEntry) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_worker_v1_worker_proto_msgTypes[24]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FunctionEntry.ProtoReflect.Descriptor instead.
+func (*FunctionEntry) Descriptor() ([]byte, []int) {
+	return file_orbit_worker_v1_worker_proto_rawDescGZIP(), []int{24}
+}
+
+func (x *FunctionEntry) GetAction() string {
+	if x != nil {
+		return x.Action
+	}
+	return ""
+}
+
+func (x *FunctionEntry) GetStep() string {
+	if x != nil {
+		return x.Step
+	}
+	return ""
+}
+
+func (x *FunctionEntry) GetSpec() []byte {
+	if x != nil {
+		return x.Spec
+	}
+	return nil
+}
+
+func (x *FunctionEntry) GetPayload() []byte {
+	if x != nil {
+		return x.Payload
+	}
+	return nil
+}
+
+func (x *FunctionEntry) GetToken() string {
+	if x != nil {
+		return x.Token
+	}
+	return ""
+}
+
+func (x *FunctionEntry) GetErrorCode() string {
+	if x != nil {
+		return x.ErrorCode
+	}
+	return ""
+}
+
+func (x *FunctionEntry) GetErrorMessage() string {
+	if x != nil {
+		return x.ErrorMessage
+	}
+	return ""
+}
+
+func (x *FunctionEntry) GetCause() string {
+	if x != nil {
+		return x.Cause
+	}
+	return ""
+}
+
+type UpdateFunctionResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	RequestId     uint64                 `protobuf:"varint,1,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	Applied       uint32                 `protobuf:"varint,2,opt,name=applied,proto3" json:"applied,omitempty"`
+	Ended         bool                   `protobuf:"varint,3,opt,name=ended,proto3" json:"ended,omitempty"`
+	Steps         []*FunctionStep        `protobuf:"bytes,4,rep,name=steps,proto3" json:"steps,omitempty"`
+	Cursor        uint64                 `protobuf:"varint,5,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	Tasks         []*Task                `protobuf:"bytes,6,rep,name=tasks,proto3" json:"tasks,omitempty"`
+	HasReadySteps bool                   `protobuf:"varint,7,opt,name=has_ready_steps,json=hasReadySteps,proto3" json:"has_ready_steps,omitempty"`
+	JournalAfter  *string                `protobuf:"bytes,8,opt,name=journal_after,json=journalAfter,proto3,oneof" json:"journal_after,omitempty"`
+	ErrorCode     *string                `protobuf:"bytes,9,opt,name=error_code,json=errorCode,proto3,oneof" json:"error_code,omitempty"`
+	ErrorMessage  *string                `protobuf:"bytes,10,opt,name=error_message,json=errorMessage,proto3,oneof" json:"error_message,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UpdateFunctionResponse) Reset() {
+	*x = UpdateFunctionResponse{}
+	mi := &file_orbit_worker_v1_worker_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UpdateFunctionResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UpdateFunctionResponse) ProtoMessage() {}
+
+func (x *UpdateFunctionResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_worker_v1_worker_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UpdateFunctionResponse.ProtoReflect.Descriptor instead.
+func (*UpdateFunctionResponse) Descriptor() ([]byte, []int) {
+	return file_orbit_worker_v1_worker_proto_rawDescGZIP(), []int{25}
+}
+
+func (x *UpdateFunctionResponse) GetRequestId() uint64 {
+	if x != nil {
+		return x.RequestId
+	}
+	return 0
+}
+
+func (x *UpdateFunctionResponse) GetApplied() uint32 {
+	if x != nil {
+		return x.Applied
+	}
+	return 0
+}
+
+func (x *UpdateFunctionResponse) GetEnded() bool {
+	if x != nil {
+		return x.Ended
+	}
+	return false
+}
+
+func (x *UpdateFunctionResponse) GetSteps() []*FunctionStep {
+	if x != nil {
+		return x.Steps
+	}
+	return nil
+}
+
+func (x *UpdateFunctionResponse) GetCursor() uint64 {
+	if x != nil {
+		return x.Cursor
+	}
+	return 0
+}
+
+func (x *UpdateFunctionResponse) GetTasks() []*Task {
+	if x != nil {
+		return x.Tasks
+	}
+	return nil
+}
+
+func (x *UpdateFunctionResponse) GetHasReadySteps() bool {
+	if x != nil {
+		return x.HasReadySteps
+	}
+	return false
+}
+
+func (x *UpdateFunctionResponse) GetJournalAfter() string {
+	if x != nil && x.JournalAfter != nil {
+		return *x.JournalAfter
+	}
+	return ""
+}
+
+func (x *UpdateFunctionResponse) GetErrorCode() string {
+	if x != nil && x.ErrorCode != nil {
+		return *x.ErrorCode
+	}
+	return ""
+}
+
+func (x *UpdateFunctionResponse) GetErrorMessage() string {
+	if x != nil && x.ErrorMessage != nil {
+		return *x.ErrorMessage
+	}
+	return ""
+}
+
+type FunctionStep struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Step          string                 `protobuf:"bytes,1,opt,name=step,proto3" json:"step,omitempty"`
+	Spec          []byte                 `protobuf:"bytes,2,opt,name=spec,proto3,oneof" json:"spec,omitempty"`
+	Seq           uint64                 `protobuf:"varint,3,opt,name=seq,proto3" json:"seq,omitempty"`
+	FinishedAtMs  uint64                 `protobuf:"varint,4,opt,name=finished_at_ms,json=finishedAtMs,proto3" json:"finished_at_ms,omitempty"`
+	Payload       []byte                 `protobuf:"bytes,5,opt,name=payload,proto3,oneof" json:"payload,omitempty"`
+	ErrorCode     *string                `protobuf:"bytes,6,opt,name=error_code,json=errorCode,proto3,oneof" json:"error_code,omitempty"`
+	ErrorMessage  string                 `protobuf:"bytes,7,opt,name=error_message,json=errorMessage,proto3" json:"error_message,omitempty"`
+	Unknown       bool                   `protobuf:"varint,8,opt,name=unknown,proto3" json:"unknown,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FunctionStep) Reset() {
+	*x = FunctionStep{}
+	mi := &file_orbit_worker_v1_worker_proto_msgTypes[26]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FunctionStep) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FunctionStep) ProtoMessage() {}
+
+func (x *FunctionStep) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_worker_v1_worker_proto_msgTypes[26]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FunctionStep.ProtoReflect.Descriptor instead.
+func (*FunctionStep) Descriptor() ([]byte, []int) {
+	return file_orbit_worker_v1_worker_proto_rawDescGZIP(), []int{26}
+}
+
+func (x *FunctionStep) GetStep() string {
+	if x != nil {
+		return x.Step
+	}
+	return ""
+}
+
+func (x *FunctionStep) GetSpec() []byte {
+	if x != nil {
+		return x.Spec
+	}
+	return nil
+}
+
+func (x *FunctionStep) GetSeq() uint64 {
+	if x != nil {
+		return x.Seq
+	}
+	return 0
+}
+
+func (x *FunctionStep) GetFinishedAtMs() uint64 {
+	if x != nil {
+		return x.FinishedAtMs
+	}
+	return 0
+}
+
+func (x *FunctionStep) GetPayload() []byte {
+	if x != nil {
+		return x.Payload
+	}
+	return nil
+}
+
+func (x *FunctionStep) GetErrorCode() string {
+	if x != nil && x.ErrorCode != nil {
+		return *x.ErrorCode
+	}
+	return ""
+}
+
+func (x *FunctionStep) GetErrorMessage() string {
+	if x != nil {
+		return x.ErrorMessage
+	}
+	return ""
+}
+
+func (x *FunctionStep) GetUnknown() bool {
+	if x != nil {
+		return x.Unknown
+	}
+	return false
+}
+
 var File_orbit_worker_v1_worker_proto protoreflect.FileDescriptor
 
 const file_orbit_worker_v1_worker_proto_rawDesc = "" +
@@ -1715,26 +2147,28 @@ const file_orbit_worker_v1_worker_proto_rawDesc = "" +
 	"\x11UnregisterRequest\x12*\n" +
 	"\x11worker_session_id\x18\x01 \x01(\tR\x0fworkerSessionId\"0\n" +
 	"\x12UnregisterResponse\x12\x1a\n" +
-	"\baccepted\x18\x01 \x01(\bR\baccepted\"\xb3\x02\n" +
+	"\baccepted\x18\x01 \x01(\bR\baccepted\"\x86\x03\n" +
 	"\rWorkerMessage\x126\n" +
 	"\x05hello\x18\x01 \x01(\v2 .orbit.worker.v1.RegisterRequestR\x05hello\x12\x14\n" +
 	"\x05slots\x18\x02 \x01(\rR\x05slots\x12\x1a\n" +
 	"\breceipts\x18\x03 \x03(\tR\breceipts\x121\n" +
 	"\aresults\x18\x04 \x03(\v2\x17.orbit.worker.v1.ResultR\aresults\x125\n" +
 	"\theartbeat\x18\x05 \x01(\v2\x17.orbit.worker.v1.TokensR\theartbeat\x12N\n" +
-	"\x0ftask_heartbeats\x18\x06 \x03(\v2%.orbit.worker.v1.TaskHeartbeatRequestR\x0etaskHeartbeats\"\xbd\x01\n" +
+	"\x0ftask_heartbeats\x18\x06 \x03(\v2%.orbit.worker.v1.TaskHeartbeatRequestR\x0etaskHeartbeats\x12Q\n" +
+	"\x10function_updates\x18\a \x03(\v2&.orbit.worker.v1.UpdateFunctionRequestR\x0ffunctionUpdates\"\xbd\x01\n" +
 	"\x06Result\x12>\n" +
 	"\bcomplete\x18\x01 \x01(\v2 .orbit.worker.v1.CompleteRequestH\x00R\bcomplete\x122\n" +
 	"\x04fail\x18\x02 \x01(\v2\x1c.orbit.worker.v1.FailRequestH\x00R\x04fail\x125\n" +
 	"\x05defer\x18\x03 \x01(\v2\x1d.orbit.worker.v1.DeferRequestH\x00R\x05deferB\b\n" +
-	"\x06result\"\xfa\x01\n" +
+	"\x06result\"\xd2\x02\n" +
 	"\vNodeMessage\x12;\n" +
 	"\awelcome\x18\x01 \x01(\v2!.orbit.worker.v1.RegisterResponseR\awelcome\x12+\n" +
 	"\x05tasks\x18\x02 \x03(\v2\x15.orbit.worker.v1.TaskR\x05tasks\x12\x16\n" +
 	"\x06cancel\x18\x03 \x03(\tR\x06cancel\x12(\n" +
 	"\x04acks\x18\x04 \x03(\v2\x14.orbit.worker.v1.AckR\x04acks\x12\x14\n" +
 	"\x05drain\x18\x05 \x01(\bR\x05drain\x12\x1d\n" +
-	"\awarning\x18\x06 \x01(\tH\x00R\awarning\x88\x01\x01B\n" +
+	"\awarning\x18\x06 \x01(\tH\x00R\awarning\x88\x01\x01\x12V\n" +
+	"\x12function_responses\x18\a \x03(\v2'.orbit.worker.v1.UpdateFunctionResponseR\x11functionResponsesB\n" +
 	"\n" +
 	"\b_warning\"\x92\x01\n" +
 	"\x03Ack\x12\x14\n" +
@@ -1750,7 +2184,63 @@ const file_orbit_worker_v1_worker_proto_rawDesc = "" +
 	"\x1dCreateCompletionTokenResponse\x12)\n" +
 	"\x10completion_token\x18\x01 \x01(\tR\x0fcompletionToken\"$\n" +
 	"\fDeferRequest\x12\x14\n" +
-	"\x05token\x18\x01 \x01(\tR\x05token2\xd1\x06\n" +
+	"\x05token\x18\x01 \x01(\tR\x05token\"\xa6\x02\n" +
+	"\x15UpdateFunctionRequest\x12\x14\n" +
+	"\x05token\x18\x01 \x01(\tR\x05token\x12\x1d\n" +
+	"\n" +
+	"request_id\x18\x02 \x01(\x04R\trequestId\x128\n" +
+	"\aentries\x18\x03 \x03(\v2\x1e.orbit.worker.v1.FunctionEntryR\aentries\x12\x16\n" +
+	"\x06cursor\x18\x04 \x01(\x04R\x06cursor\x12\x1d\n" +
+	"\n" +
+	"free_slots\x18\x05 \x01(\rR\tfreeSlots\x12\x12\n" +
+	"\x04only\x18\x06 \x03(\tR\x04only\x12\x17\n" +
+	"\await_ms\x18\a \x01(\x04R\x06waitMs\x12(\n" +
+	"\rjournal_after\x18\b \x01(\tH\x00R\fjournalAfter\x88\x01\x01B\x10\n" +
+	"\x0e_journal_after\"\xf8\x01\n" +
+	"\rFunctionEntry\x12\x16\n" +
+	"\x06action\x18\x01 \x01(\tR\x06action\x12\x12\n" +
+	"\x04step\x18\x02 \x01(\tR\x04step\x12\x17\n" +
+	"\x04spec\x18\x03 \x01(\fH\x00R\x04spec\x88\x01\x01\x12\x1d\n" +
+	"\apayload\x18\x04 \x01(\fH\x01R\apayload\x88\x01\x01\x12\x14\n" +
+	"\x05token\x18\x05 \x01(\tR\x05token\x12\x1d\n" +
+	"\n" +
+	"error_code\x18\x06 \x01(\tR\terrorCode\x12#\n" +
+	"\rerror_message\x18\a \x01(\tR\ferrorMessage\x12\x14\n" +
+	"\x05cause\x18\b \x01(\tR\x05causeB\a\n" +
+	"\x05_specB\n" +
+	"\n" +
+	"\b_payload\"\xb4\x03\n" +
+	"\x16UpdateFunctionResponse\x12\x1d\n" +
+	"\n" +
+	"request_id\x18\x01 \x01(\x04R\trequestId\x12\x18\n" +
+	"\aapplied\x18\x02 \x01(\rR\aapplied\x12\x14\n" +
+	"\x05ended\x18\x03 \x01(\bR\x05ended\x123\n" +
+	"\x05steps\x18\x04 \x03(\v2\x1d.orbit.worker.v1.FunctionStepR\x05steps\x12\x16\n" +
+	"\x06cursor\x18\x05 \x01(\x04R\x06cursor\x12+\n" +
+	"\x05tasks\x18\x06 \x03(\v2\x15.orbit.worker.v1.TaskR\x05tasks\x12&\n" +
+	"\x0fhas_ready_steps\x18\a \x01(\bR\rhasReadySteps\x12(\n" +
+	"\rjournal_after\x18\b \x01(\tH\x00R\fjournalAfter\x88\x01\x01\x12\"\n" +
+	"\n" +
+	"error_code\x18\t \x01(\tH\x01R\terrorCode\x88\x01\x01\x12(\n" +
+	"\rerror_message\x18\n" +
+	" \x01(\tH\x02R\ferrorMessage\x88\x01\x01B\x10\n" +
+	"\x0e_journal_afterB\r\n" +
+	"\v_error_codeB\x10\n" +
+	"\x0e_error_message\"\x99\x02\n" +
+	"\fFunctionStep\x12\x12\n" +
+	"\x04step\x18\x01 \x01(\tR\x04step\x12\x17\n" +
+	"\x04spec\x18\x02 \x01(\fH\x00R\x04spec\x88\x01\x01\x12\x10\n" +
+	"\x03seq\x18\x03 \x01(\x04R\x03seq\x12$\n" +
+	"\x0efinished_at_ms\x18\x04 \x01(\x04R\ffinishedAtMs\x12\x1d\n" +
+	"\apayload\x18\x05 \x01(\fH\x01R\apayload\x88\x01\x01\x12\"\n" +
+	"\n" +
+	"error_code\x18\x06 \x01(\tH\x02R\terrorCode\x88\x01\x01\x12#\n" +
+	"\rerror_message\x18\a \x01(\tR\ferrorMessage\x12\x18\n" +
+	"\aunknown\x18\b \x01(\bR\aunknownB\a\n" +
+	"\x05_specB\n" +
+	"\n" +
+	"\b_payloadB\r\n" +
+	"\v_error_code2\xb4\a\n" +
 	"\rWorkerService\x12O\n" +
 	"\bRegister\x12 .orbit.worker.v1.RegisterRequest\x1a!.orbit.worker.v1.RegisterResponse\x12R\n" +
 	"\tHeartbeat\x12!.orbit.worker.v1.HeartbeatRequest\x1a\".orbit.worker.v1.HeartbeatResponse\x12C\n" +
@@ -1762,7 +2252,8 @@ const file_orbit_worker_v1_worker_proto_rawDesc = "" +
 	"Unregister\x12\".orbit.worker.v1.UnregisterRequest\x1a#.orbit.worker.v1.UnregisterResponse\x12H\n" +
 	"\x04Work\x12\x1e.orbit.worker.v1.WorkerMessage\x1a\x1c.orbit.worker.v1.NodeMessage(\x010\x01\x12v\n" +
 	"\x15CreateCompletionToken\x12-.orbit.worker.v1.CreateCompletionTokenRequest\x1a..orbit.worker.v1.CreateCompletionTokenResponse\x12G\n" +
-	"\x05Defer\x12\x1d.orbit.worker.v1.DeferRequest\x1a\x1f.orbit.worker.v1.ResultResponseb\x06proto3"
+	"\x05Defer\x12\x1d.orbit.worker.v1.DeferRequest\x1a\x1f.orbit.worker.v1.ResultResponse\x12a\n" +
+	"\x0eUpdateFunction\x12&.orbit.worker.v1.UpdateFunctionRequest\x1a'.orbit.worker.v1.UpdateFunctionResponseb\x06proto3"
 
 var (
 	file_orbit_worker_v1_worker_proto_rawDescOnce sync.Once
@@ -1776,7 +2267,7 @@ func file_orbit_worker_v1_worker_proto_rawDescGZIP() []byte {
 	return file_orbit_worker_v1_worker_proto_rawDescData
 }
 
-var file_orbit_worker_v1_worker_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
+var file_orbit_worker_v1_worker_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
 var file_orbit_worker_v1_worker_proto_goTypes = []any{
 	(*TaskContract)(nil),                  // 0: orbit.worker.v1.TaskContract
 	(*RegisterRequest)(nil),               // 1: orbit.worker.v1.RegisterRequest
@@ -1801,6 +2292,10 @@ var file_orbit_worker_v1_worker_proto_goTypes = []any{
 	(*CreateCompletionTokenRequest)(nil),  // 20: orbit.worker.v1.CreateCompletionTokenRequest
 	(*CreateCompletionTokenResponse)(nil), // 21: orbit.worker.v1.CreateCompletionTokenResponse
 	(*DeferRequest)(nil),                  // 22: orbit.worker.v1.DeferRequest
+	(*UpdateFunctionRequest)(nil),         // 23: orbit.worker.v1.UpdateFunctionRequest
+	(*FunctionEntry)(nil),                 // 24: orbit.worker.v1.FunctionEntry
+	(*UpdateFunctionResponse)(nil),        // 25: orbit.worker.v1.UpdateFunctionResponse
+	(*FunctionStep)(nil),                  // 26: orbit.worker.v1.FunctionStep
 }
 var file_orbit_worker_v1_worker_proto_depIdxs = []int32{
 	0,  // 0: orbit.worker.v1.RegisterRequest.contracts:type_name -> orbit.worker.v1.TaskContract
@@ -1811,37 +2306,44 @@ var file_orbit_worker_v1_worker_proto_depIdxs = []int32{
 	17, // 5: orbit.worker.v1.WorkerMessage.results:type_name -> orbit.worker.v1.Result
 	3,  // 6: orbit.worker.v1.WorkerMessage.heartbeat:type_name -> orbit.worker.v1.Tokens
 	12, // 7: orbit.worker.v1.WorkerMessage.task_heartbeats:type_name -> orbit.worker.v1.TaskHeartbeatRequest
-	9,  // 8: orbit.worker.v1.Result.complete:type_name -> orbit.worker.v1.CompleteRequest
-	10, // 9: orbit.worker.v1.Result.fail:type_name -> orbit.worker.v1.FailRequest
-	22, // 10: orbit.worker.v1.Result.defer:type_name -> orbit.worker.v1.DeferRequest
-	2,  // 11: orbit.worker.v1.NodeMessage.welcome:type_name -> orbit.worker.v1.RegisterResponse
-	8,  // 12: orbit.worker.v1.NodeMessage.tasks:type_name -> orbit.worker.v1.Task
-	19, // 13: orbit.worker.v1.NodeMessage.acks:type_name -> orbit.worker.v1.Ack
-	1,  // 14: orbit.worker.v1.WorkerService.Register:input_type -> orbit.worker.v1.RegisterRequest
-	4,  // 15: orbit.worker.v1.WorkerService.Heartbeat:input_type -> orbit.worker.v1.HeartbeatRequest
-	6,  // 16: orbit.worker.v1.WorkerService.Poll:input_type -> orbit.worker.v1.PollRequest
-	9,  // 17: orbit.worker.v1.WorkerService.Complete:input_type -> orbit.worker.v1.CompleteRequest
-	10, // 18: orbit.worker.v1.WorkerService.Fail:input_type -> orbit.worker.v1.FailRequest
-	12, // 19: orbit.worker.v1.WorkerService.TaskHeartbeat:input_type -> orbit.worker.v1.TaskHeartbeatRequest
-	14, // 20: orbit.worker.v1.WorkerService.Unregister:input_type -> orbit.worker.v1.UnregisterRequest
-	16, // 21: orbit.worker.v1.WorkerService.Work:input_type -> orbit.worker.v1.WorkerMessage
-	20, // 22: orbit.worker.v1.WorkerService.CreateCompletionToken:input_type -> orbit.worker.v1.CreateCompletionTokenRequest
-	22, // 23: orbit.worker.v1.WorkerService.Defer:input_type -> orbit.worker.v1.DeferRequest
-	2,  // 24: orbit.worker.v1.WorkerService.Register:output_type -> orbit.worker.v1.RegisterResponse
-	5,  // 25: orbit.worker.v1.WorkerService.Heartbeat:output_type -> orbit.worker.v1.HeartbeatResponse
-	7,  // 26: orbit.worker.v1.WorkerService.Poll:output_type -> orbit.worker.v1.PollResponse
-	11, // 27: orbit.worker.v1.WorkerService.Complete:output_type -> orbit.worker.v1.ResultResponse
-	11, // 28: orbit.worker.v1.WorkerService.Fail:output_type -> orbit.worker.v1.ResultResponse
-	13, // 29: orbit.worker.v1.WorkerService.TaskHeartbeat:output_type -> orbit.worker.v1.TaskHeartbeatResponse
-	15, // 30: orbit.worker.v1.WorkerService.Unregister:output_type -> orbit.worker.v1.UnregisterResponse
-	18, // 31: orbit.worker.v1.WorkerService.Work:output_type -> orbit.worker.v1.NodeMessage
-	21, // 32: orbit.worker.v1.WorkerService.CreateCompletionToken:output_type -> orbit.worker.v1.CreateCompletionTokenResponse
-	11, // 33: orbit.worker.v1.WorkerService.Defer:output_type -> orbit.worker.v1.ResultResponse
-	24, // [24:34] is the sub-list for method output_type
-	14, // [14:24] is the sub-list for method input_type
-	14, // [14:14] is the sub-list for extension type_name
-	14, // [14:14] is the sub-list for extension extendee
-	0,  // [0:14] is the sub-list for field type_name
+	23, // 8: orbit.worker.v1.WorkerMessage.function_updates:type_name -> orbit.worker.v1.UpdateFunctionRequest
+	9,  // 9: orbit.worker.v1.Result.complete:type_name -> orbit.worker.v1.CompleteRequest
+	10, // 10: orbit.worker.v1.Result.fail:type_name -> orbit.worker.v1.FailRequest
+	22, // 11: orbit.worker.v1.Result.defer:type_name -> orbit.worker.v1.DeferRequest
+	2,  // 12: orbit.worker.v1.NodeMessage.welcome:type_name -> orbit.worker.v1.RegisterResponse
+	8,  // 13: orbit.worker.v1.NodeMessage.tasks:type_name -> orbit.worker.v1.Task
+	19, // 14: orbit.worker.v1.NodeMessage.acks:type_name -> orbit.worker.v1.Ack
+	25, // 15: orbit.worker.v1.NodeMessage.function_responses:type_name -> orbit.worker.v1.UpdateFunctionResponse
+	24, // 16: orbit.worker.v1.UpdateFunctionRequest.entries:type_name -> orbit.worker.v1.FunctionEntry
+	26, // 17: orbit.worker.v1.UpdateFunctionResponse.steps:type_name -> orbit.worker.v1.FunctionStep
+	8,  // 18: orbit.worker.v1.UpdateFunctionResponse.tasks:type_name -> orbit.worker.v1.Task
+	1,  // 19: orbit.worker.v1.WorkerService.Register:input_type -> orbit.worker.v1.RegisterRequest
+	4,  // 20: orbit.worker.v1.WorkerService.Heartbeat:input_type -> orbit.worker.v1.HeartbeatRequest
+	6,  // 21: orbit.worker.v1.WorkerService.Poll:input_type -> orbit.worker.v1.PollRequest
+	9,  // 22: orbit.worker.v1.WorkerService.Complete:input_type -> orbit.worker.v1.CompleteRequest
+	10, // 23: orbit.worker.v1.WorkerService.Fail:input_type -> orbit.worker.v1.FailRequest
+	12, // 24: orbit.worker.v1.WorkerService.TaskHeartbeat:input_type -> orbit.worker.v1.TaskHeartbeatRequest
+	14, // 25: orbit.worker.v1.WorkerService.Unregister:input_type -> orbit.worker.v1.UnregisterRequest
+	16, // 26: orbit.worker.v1.WorkerService.Work:input_type -> orbit.worker.v1.WorkerMessage
+	20, // 27: orbit.worker.v1.WorkerService.CreateCompletionToken:input_type -> orbit.worker.v1.CreateCompletionTokenRequest
+	22, // 28: orbit.worker.v1.WorkerService.Defer:input_type -> orbit.worker.v1.DeferRequest
+	23, // 29: orbit.worker.v1.WorkerService.UpdateFunction:input_type -> orbit.worker.v1.UpdateFunctionRequest
+	2,  // 30: orbit.worker.v1.WorkerService.Register:output_type -> orbit.worker.v1.RegisterResponse
+	5,  // 31: orbit.worker.v1.WorkerService.Heartbeat:output_type -> orbit.worker.v1.HeartbeatResponse
+	7,  // 32: orbit.worker.v1.WorkerService.Poll:output_type -> orbit.worker.v1.PollResponse
+	11, // 33: orbit.worker.v1.WorkerService.Complete:output_type -> orbit.worker.v1.ResultResponse
+	11, // 34: orbit.worker.v1.WorkerService.Fail:output_type -> orbit.worker.v1.ResultResponse
+	13, // 35: orbit.worker.v1.WorkerService.TaskHeartbeat:output_type -> orbit.worker.v1.TaskHeartbeatResponse
+	15, // 36: orbit.worker.v1.WorkerService.Unregister:output_type -> orbit.worker.v1.UnregisterResponse
+	18, // 37: orbit.worker.v1.WorkerService.Work:output_type -> orbit.worker.v1.NodeMessage
+	21, // 38: orbit.worker.v1.WorkerService.CreateCompletionToken:output_type -> orbit.worker.v1.CreateCompletionTokenResponse
+	11, // 39: orbit.worker.v1.WorkerService.Defer:output_type -> orbit.worker.v1.ResultResponse
+	25, // 40: orbit.worker.v1.WorkerService.UpdateFunction:output_type -> orbit.worker.v1.UpdateFunctionResponse
+	30, // [30:41] is the sub-list for method output_type
+	19, // [19:30] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_orbit_worker_v1_worker_proto_init() }
@@ -1865,13 +2367,17 @@ func file_orbit_worker_v1_worker_proto_init() {
 	}
 	file_orbit_worker_v1_worker_proto_msgTypes[18].OneofWrappers = []any{}
 	file_orbit_worker_v1_worker_proto_msgTypes[19].OneofWrappers = []any{}
+	file_orbit_worker_v1_worker_proto_msgTypes[23].OneofWrappers = []any{}
+	file_orbit_worker_v1_worker_proto_msgTypes[24].OneofWrappers = []any{}
+	file_orbit_worker_v1_worker_proto_msgTypes[25].OneofWrappers = []any{}
+	file_orbit_worker_v1_worker_proto_msgTypes[26].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_orbit_worker_v1_worker_proto_rawDesc), len(file_orbit_worker_v1_worker_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   23,
+			NumMessages:   27,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -29,6 +29,7 @@ const (
 	WorkerService_Work_FullMethodName                  = "/orbit.worker.v1.WorkerService/Work"
 	WorkerService_CreateCompletionToken_FullMethodName = "/orbit.worker.v1.WorkerService/CreateCompletionToken"
 	WorkerService_Defer_FullMethodName                 = "/orbit.worker.v1.WorkerService/Defer"
+	WorkerService_UpdateFunction_FullMethodName        = "/orbit.worker.v1.WorkerService/UpdateFunction"
 )
 
 // WorkerServiceClient is the client API for WorkerService service.
@@ -45,6 +46,7 @@ type WorkerServiceClient interface {
 	Work(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[WorkerMessage, NodeMessage], error)
 	CreateCompletionToken(ctx context.Context, in *CreateCompletionTokenRequest, opts ...grpc.CallOption) (*CreateCompletionTokenResponse, error)
 	Defer(ctx context.Context, in *DeferRequest, opts ...grpc.CallOption) (*ResultResponse, error)
+	UpdateFunction(ctx context.Context, in *UpdateFunctionRequest, opts ...grpc.CallOption) (*UpdateFunctionResponse, error)
 }
 
 type workerServiceClient struct {
@@ -158,6 +160,16 @@ func (c *workerServiceClient) Defer(ctx context.Context, in *DeferRequest, opts 
 	return out, nil
 }
 
+func (c *workerServiceClient) UpdateFunction(ctx context.Context, in *UpdateFunctionRequest, opts ...grpc.CallOption) (*UpdateFunctionResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(UpdateFunctionResponse)
+	err := c.cc.Invoke(ctx, WorkerService_UpdateFunction_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // WorkerServiceServer is the server API for WorkerService service.
 // All implementations must embed UnimplementedWorkerServiceServer
 // for forward compatibility.
@@ -172,6 +184,7 @@ type WorkerServiceServer interface {
 	Work(grpc.BidiStreamingServer[WorkerMessage, NodeMessage]) error
 	CreateCompletionToken(context.Context, *CreateCompletionTokenRequest) (*CreateCompletionTokenResponse, error)
 	Defer(context.Context, *DeferRequest) (*ResultResponse, error)
+	UpdateFunction(context.Context, *UpdateFunctionRequest) (*UpdateFunctionResponse, error)
 	mustEmbedUnimplementedWorkerServiceServer()
 }
 
@@ -211,6 +224,9 @@ func (UnimplementedWorkerServiceServer) CreateCompletionToken(context.Context, *
 }
 func (UnimplementedWorkerServiceServer) Defer(context.Context, *DeferRequest) (*ResultResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Defer not implemented")
+}
+func (UnimplementedWorkerServiceServer) UpdateFunction(context.Context, *UpdateFunctionRequest) (*UpdateFunctionResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method UpdateFunction not implemented")
 }
 func (UnimplementedWorkerServiceServer) mustEmbedUnimplementedWorkerServiceServer() {}
 func (UnimplementedWorkerServiceServer) testEmbeddedByValue()                       {}
@@ -402,6 +418,24 @@ func _WorkerService_Defer_Handler(srv interface{}, ctx context.Context, dec func
 	return interceptor(ctx, in, info, handler)
 }
 
+func _WorkerService_UpdateFunction_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(UpdateFunctionRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(WorkerServiceServer).UpdateFunction(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: WorkerService_UpdateFunction_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(WorkerServiceServer).UpdateFunction(ctx, req.(*UpdateFunctionRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // WorkerService_ServiceDesc is the grpc.ServiceDesc for WorkerService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -444,6 +478,10 @@ var WorkerService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Defer",
 			Handler:    _WorkerService_Defer_Handler,
+		},
+		{
+			MethodName: "UpdateFunction",
+			Handler:    _WorkerService_UpdateFunction_Handler,
 		},
 	},
 	Streams: []grpc.StreamDesc{

@@ -202,20 +202,22 @@ class UnregisterResponse(_message.Message):
     def __init__(self, accepted: bool = ...) -> None: ...
 
 class WorkerMessage(_message.Message):
-    __slots__ = ("hello", "slots", "receipts", "results", "heartbeat", "task_heartbeats")
+    __slots__ = ("hello", "slots", "receipts", "results", "heartbeat", "task_heartbeats", "function_updates")
     HELLO_FIELD_NUMBER: _ClassVar[int]
     SLOTS_FIELD_NUMBER: _ClassVar[int]
     RECEIPTS_FIELD_NUMBER: _ClassVar[int]
     RESULTS_FIELD_NUMBER: _ClassVar[int]
     HEARTBEAT_FIELD_NUMBER: _ClassVar[int]
     TASK_HEARTBEATS_FIELD_NUMBER: _ClassVar[int]
+    FUNCTION_UPDATES_FIELD_NUMBER: _ClassVar[int]
     hello: RegisterRequest
     slots: int
     receipts: _containers.RepeatedScalarFieldContainer[str]
     results: _containers.RepeatedCompositeFieldContainer[Result]
     heartbeat: Tokens
     task_heartbeats: _containers.RepeatedCompositeFieldContainer[TaskHeartbeatRequest]
-    def __init__(self, hello: _Optional[_Union[RegisterRequest, _Mapping]] = ..., slots: _Optional[int] = ..., receipts: _Optional[_Iterable[str]] = ..., results: _Optional[_Iterable[_Union[Result, _Mapping]]] = ..., heartbeat: _Optional[_Union[Tokens, _Mapping]] = ..., task_heartbeats: _Optional[_Iterable[_Union[TaskHeartbeatRequest, _Mapping]]] = ...) -> None: ...
+    function_updates: _containers.RepeatedCompositeFieldContainer[UpdateFunctionRequest]
+    def __init__(self, hello: _Optional[_Union[RegisterRequest, _Mapping]] = ..., slots: _Optional[int] = ..., receipts: _Optional[_Iterable[str]] = ..., results: _Optional[_Iterable[_Union[Result, _Mapping]]] = ..., heartbeat: _Optional[_Union[Tokens, _Mapping]] = ..., task_heartbeats: _Optional[_Iterable[_Union[TaskHeartbeatRequest, _Mapping]]] = ..., function_updates: _Optional[_Iterable[_Union[UpdateFunctionRequest, _Mapping]]] = ...) -> None: ...
 
 class Result(_message.Message):
     __slots__ = ("complete", "fail", "defer")
@@ -228,20 +230,22 @@ class Result(_message.Message):
     def __init__(self, complete: _Optional[_Union[CompleteRequest, _Mapping]] = ..., fail: _Optional[_Union[FailRequest, _Mapping]] = ..., defer: _Optional[_Union[DeferRequest, _Mapping]] = ...) -> None: ...
 
 class NodeMessage(_message.Message):
-    __slots__ = ("welcome", "tasks", "cancel", "acks", "drain", "warning")
+    __slots__ = ("welcome", "tasks", "cancel", "acks", "drain", "warning", "function_responses")
     WELCOME_FIELD_NUMBER: _ClassVar[int]
     TASKS_FIELD_NUMBER: _ClassVar[int]
     CANCEL_FIELD_NUMBER: _ClassVar[int]
     ACKS_FIELD_NUMBER: _ClassVar[int]
     DRAIN_FIELD_NUMBER: _ClassVar[int]
     WARNING_FIELD_NUMBER: _ClassVar[int]
+    FUNCTION_RESPONSES_FIELD_NUMBER: _ClassVar[int]
     welcome: RegisterResponse
     tasks: _containers.RepeatedCompositeFieldContainer[Task]
     cancel: _containers.RepeatedScalarFieldContainer[str]
     acks: _containers.RepeatedCompositeFieldContainer[Ack]
     drain: bool
     warning: str
-    def __init__(self, welcome: _Optional[_Union[RegisterResponse, _Mapping]] = ..., tasks: _Optional[_Iterable[_Union[Task, _Mapping]]] = ..., cancel: _Optional[_Iterable[str]] = ..., acks: _Optional[_Iterable[_Union[Ack, _Mapping]]] = ..., drain: bool = ..., warning: _Optional[str] = ...) -> None: ...
+    function_responses: _containers.RepeatedCompositeFieldContainer[UpdateFunctionResponse]
+    def __init__(self, welcome: _Optional[_Union[RegisterResponse, _Mapping]] = ..., tasks: _Optional[_Iterable[_Union[Task, _Mapping]]] = ..., cancel: _Optional[_Iterable[str]] = ..., acks: _Optional[_Iterable[_Union[Ack, _Mapping]]] = ..., drain: bool = ..., warning: _Optional[str] = ..., function_responses: _Optional[_Iterable[_Union[UpdateFunctionResponse, _Mapping]]] = ...) -> None: ...
 
 class Ack(_message.Message):
     __slots__ = ("token", "accepted", "reason", "error_code")
@@ -272,3 +276,87 @@ class DeferRequest(_message.Message):
     TOKEN_FIELD_NUMBER: _ClassVar[int]
     token: str
     def __init__(self, token: _Optional[str] = ...) -> None: ...
+
+class UpdateFunctionRequest(_message.Message):
+    __slots__ = ("token", "request_id", "entries", "cursor", "free_slots", "only", "wait_ms", "journal_after")
+    TOKEN_FIELD_NUMBER: _ClassVar[int]
+    REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
+    ENTRIES_FIELD_NUMBER: _ClassVar[int]
+    CURSOR_FIELD_NUMBER: _ClassVar[int]
+    FREE_SLOTS_FIELD_NUMBER: _ClassVar[int]
+    ONLY_FIELD_NUMBER: _ClassVar[int]
+    WAIT_MS_FIELD_NUMBER: _ClassVar[int]
+    JOURNAL_AFTER_FIELD_NUMBER: _ClassVar[int]
+    token: str
+    request_id: int
+    entries: _containers.RepeatedCompositeFieldContainer[FunctionEntry]
+    cursor: int
+    free_slots: int
+    only: _containers.RepeatedScalarFieldContainer[str]
+    wait_ms: int
+    journal_after: str
+    def __init__(self, token: _Optional[str] = ..., request_id: _Optional[int] = ..., entries: _Optional[_Iterable[_Union[FunctionEntry, _Mapping]]] = ..., cursor: _Optional[int] = ..., free_slots: _Optional[int] = ..., only: _Optional[_Iterable[str]] = ..., wait_ms: _Optional[int] = ..., journal_after: _Optional[str] = ...) -> None: ...
+
+class FunctionEntry(_message.Message):
+    __slots__ = ("action", "step", "spec", "payload", "token", "error_code", "error_message", "cause")
+    ACTION_FIELD_NUMBER: _ClassVar[int]
+    STEP_FIELD_NUMBER: _ClassVar[int]
+    SPEC_FIELD_NUMBER: _ClassVar[int]
+    PAYLOAD_FIELD_NUMBER: _ClassVar[int]
+    TOKEN_FIELD_NUMBER: _ClassVar[int]
+    ERROR_CODE_FIELD_NUMBER: _ClassVar[int]
+    ERROR_MESSAGE_FIELD_NUMBER: _ClassVar[int]
+    CAUSE_FIELD_NUMBER: _ClassVar[int]
+    action: str
+    step: str
+    spec: bytes
+    payload: bytes
+    token: str
+    error_code: str
+    error_message: str
+    cause: str
+    def __init__(self, action: _Optional[str] = ..., step: _Optional[str] = ..., spec: _Optional[bytes] = ..., payload: _Optional[bytes] = ..., token: _Optional[str] = ..., error_code: _Optional[str] = ..., error_message: _Optional[str] = ..., cause: _Optional[str] = ...) -> None: ...
+
+class UpdateFunctionResponse(_message.Message):
+    __slots__ = ("request_id", "applied", "ended", "steps", "cursor", "tasks", "has_ready_steps", "journal_after", "error_code", "error_message")
+    REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
+    APPLIED_FIELD_NUMBER: _ClassVar[int]
+    ENDED_FIELD_NUMBER: _ClassVar[int]
+    STEPS_FIELD_NUMBER: _ClassVar[int]
+    CURSOR_FIELD_NUMBER: _ClassVar[int]
+    TASKS_FIELD_NUMBER: _ClassVar[int]
+    HAS_READY_STEPS_FIELD_NUMBER: _ClassVar[int]
+    JOURNAL_AFTER_FIELD_NUMBER: _ClassVar[int]
+    ERROR_CODE_FIELD_NUMBER: _ClassVar[int]
+    ERROR_MESSAGE_FIELD_NUMBER: _ClassVar[int]
+    request_id: int
+    applied: int
+    ended: bool
+    steps: _containers.RepeatedCompositeFieldContainer[FunctionStep]
+    cursor: int
+    tasks: _containers.RepeatedCompositeFieldContainer[Task]
+    has_ready_steps: bool
+    journal_after: str
+    error_code: str
+    error_message: str
+    def __init__(self, request_id: _Optional[int] = ..., applied: _Optional[int] = ..., ended: bool = ..., steps: _Optional[_Iterable[_Union[FunctionStep, _Mapping]]] = ..., cursor: _Optional[int] = ..., tasks: _Optional[_Iterable[_Union[Task, _Mapping]]] = ..., has_ready_steps: bool = ..., journal_after: _Optional[str] = ..., error_code: _Optional[str] = ..., error_message: _Optional[str] = ...) -> None: ...
+
+class FunctionStep(_message.Message):
+    __slots__ = ("step", "spec", "seq", "finished_at_ms", "payload", "error_code", "error_message", "unknown")
+    STEP_FIELD_NUMBER: _ClassVar[int]
+    SPEC_FIELD_NUMBER: _ClassVar[int]
+    SEQ_FIELD_NUMBER: _ClassVar[int]
+    FINISHED_AT_MS_FIELD_NUMBER: _ClassVar[int]
+    PAYLOAD_FIELD_NUMBER: _ClassVar[int]
+    ERROR_CODE_FIELD_NUMBER: _ClassVar[int]
+    ERROR_MESSAGE_FIELD_NUMBER: _ClassVar[int]
+    UNKNOWN_FIELD_NUMBER: _ClassVar[int]
+    step: str
+    spec: bytes
+    seq: int
+    finished_at_ms: int
+    payload: bytes
+    error_code: str
+    error_message: str
+    unknown: bool
+    def __init__(self, step: _Optional[str] = ..., spec: _Optional[bytes] = ..., seq: _Optional[int] = ..., finished_at_ms: _Optional[int] = ..., payload: _Optional[bytes] = ..., error_code: _Optional[str] = ..., error_message: _Optional[str] = ..., unknown: bool = ...) -> None: ...

@@ -10,7 +10,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file orbit/worker/v1/worker.proto.
  */
 export const file_orbit_worker_v1_worker: GenFile = /*@__PURE__*/
-  fileDesc("ChxvcmJpdC93b3JrZXIvdjEvd29ya2VyLnByb3RvEg9vcmJpdC53b3JrZXIudjEiOwoMVGFza0NvbnRyYWN0EhEKCXRhc2tfbmFtZRgBIAEoCRIYChBjb250cmFjdF92ZXJzaW9uGAIgASgJIuUBCg9SZWdpc3RlclJlcXVlc3QSEQoJd29ya2VyX2lkGAEgASgJEg8KB3J1bnRpbWUYAiABKAkSEAoDc2RrGAMgASgJSACIAQESMAoJY29udHJhY3RzGAQgAygLMh0ub3JiaXQud29ya2VyLnYxLlRhc2tDb250cmFjdBISCgVzbG90cxgFIAEoDUgBiAEBEg4KBnRva2VucxgGIAMoCRIeChF3b3JrZXJfc2Vzc2lvbl9pZBgHIAEoCUgCiAEBQgYKBF9zZGtCCAoGX3Nsb3RzQhQKEl93b3JrZXJfc2Vzc2lvbl9pZCLCAQoQUmVnaXN0ZXJSZXNwb25zZRIQCghhY2NlcHRlZBgBIAEoCBIZChF3b3JrZXJfc2Vzc2lvbl9pZBgCIAEoCRIdChVoZWFydGJlYXRfaW50ZXJ2YWxfbXMYAyABKAQSGgoSc2Vzc2lvbl90aW1lb3V0X21zGAQgASgEEhAKCHdhcm5pbmdzGAUgAygJEhkKEW1heF9tZXNzYWdlX2J5dGVzGAYgASgEEhkKEW1heF9wYXlsb2FkX2J5dGVzGAcgASgEIhgKBlRva2VucxIOCgZ0b2tlbnMYASADKAki5wMKBFRhc2sSDQoFdG9rZW4YASABKAkSFAoMZXhlY3V0aW9uX2lkGAIgASgJEgsKA3J1bhgDIAEoDRIQCgh3b3JrZmxvdxgEIAEoCRIYChB3b3JrZmxvd192ZXJzaW9uGAUgASgJEg8KB3N0ZXBfaWQYBiABKAkSEQoJdGFza19uYW1lGAcgASgJEhgKEGNvbnRyYWN0X3ZlcnNpb24YCCABKAkSDQoFaW5wdXQYCSABKAwSFwoPaWRlbXBvdGVuY3lfa2V5GAogASgJEg8KB2F0dGVtcHQYCyABKA0SEgoKcmVkZWxpdmVyeRgMIAEoCBIYCgtkZWFkbGluZV9tcxgNIAEoBEgAiAEBEhcKCnRpbWVvdXRfbXMYDiABKARIAYgBARIhChRoZWFydGJlYXRfdGltZW91dF9tcxgPIAEoBEgCiAEBEiMKFmxhc3RfaGVhcnRiZWF0X2RldGFpbHMYECABKAxIA4gBARIYCgt0cmFjZXBhcmVudBgRIAEoCUgEiAEBQg4KDF9kZWFkbGluZV9tc0INCgtfdGltZW91dF9tc0IXChVfaGVhcnRiZWF0X3RpbWVvdXRfbXNCGQoXX2xhc3RfaGVhcnRiZWF0X2RldGFpbHNCDgoMX3RyYWNlcGFyZW50Io4BCg9Db21wbGV0ZVJlcXVlc3QSDQoFdG9rZW4YASABKAkSDgoGb3V0cHV0GAIgASgMEh4KEXdvcmtlcl9zZXNzaW9uX2lkGAMgASgJSACIAQESFwoKZnJlZV9zbG90cxgEIAEoDUgBiAEBQhQKEl93b3JrZXJfc2Vzc2lvbl9pZEINCgtfZnJlZV9zbG90cyK/AgoLRmFpbFJlcXVlc3QSDQoFdG9rZW4YASABKAkSEgoKZXJyb3JfY29kZRgCIAEoCRIVCg1lcnJvcl9tZXNzYWdlGAMgASgJEhYKCXJldHJ5YWJsZRgEIAEoCEgAiAEBEhQKB3Vua25vd24YBSABKAhIAYgBARIUCgdkZXRhaWxzGAYgASgMSAKIAQESHgoRd29ya2VyX3Nlc3Npb25faWQYByABKAlIA4gBARIXCgpmcmVlX3Nsb3RzGAggASgNSASIAQESGwoOcmV0cnlfYWZ0ZXJfbXMYCSABKARIBYgBAUIMCgpfcmV0cnlhYmxlQgoKCF91bmtub3duQgoKCF9kZXRhaWxzQhQKEl93b3JrZXJfc2Vzc2lvbl9pZEINCgtfZnJlZV9zbG90c0IRCg9fcmV0cnlfYWZ0ZXJfbXMiRwoUVGFza0hlYXJ0YmVhdFJlcXVlc3QSDQoFdG9rZW4YASABKAkSFAoHZGV0YWlscxgCIAEoDEgAiAEBQgoKCF9kZXRhaWxzIjkKFVRhc2tIZWFydGJlYXRSZXNwb25zZRIQCghhY2NlcHRlZBgBIAEoCBIOCgZjYW5jZWwYAiABKAgiLgoRVW5yZWdpc3RlclJlcXVlc3QSGQoRd29ya2VyX3Nlc3Npb25faWQYASABKAkiJgoSVW5yZWdpc3RlclJlc3BvbnNlEhAKCGFjY2VwdGVkGAEgASgIIvcBCg1Xb3JrZXJNZXNzYWdlEi8KBWhlbGxvGAEgASgLMiAub3JiaXQud29ya2VyLnYxLlJlZ2lzdGVyUmVxdWVzdBINCgVzbG90cxgCIAEoDRIQCghyZWNlaXB0cxgDIAMoCRIoCgdyZXN1bHRzGAQgAygLMhcub3JiaXQud29ya2VyLnYxLlJlc3VsdBIqCgloZWFydGJlYXQYBSABKAsyFy5vcmJpdC53b3JrZXIudjEuVG9rZW5zEj4KD3Rhc2tfaGVhcnRiZWF0cxgGIAMoCzIlLm9yYml0Lndvcmtlci52MS5UYXNrSGVhcnRiZWF0UmVxdWVzdCKmAQoGUmVzdWx0EjQKCGNvbXBsZXRlGAEgASgLMiAub3JiaXQud29ya2VyLnYxLkNvbXBsZXRlUmVxdWVzdEgAEiwKBGZhaWwYAiABKAsyHC5vcmJpdC53b3JrZXIudjEuRmFpbFJlcXVlc3RIABIuCgVkZWZlchgDIAEoCzIdLm9yYml0Lndvcmtlci52MS5EZWZlclJlcXVlc3RIAEIICgZyZXN1bHQizAEKC05vZGVNZXNzYWdlEjIKB3dlbGNvbWUYASABKAsyIS5vcmJpdC53b3JrZXIudjEuUmVnaXN0ZXJSZXNwb25zZRIkCgV0YXNrcxgCIAMoCzIVLm9yYml0Lndvcmtlci52MS5UYXNrEg4KBmNhbmNlbBgDIAMoCRIiCgRhY2tzGAQgAygLMhQub3JiaXQud29ya2VyLnYxLkFjaxINCgVkcmFpbhgFIAEoCBIUCgd3YXJuaW5nGAYgASgJSACIAQFCCgoIX3dhcm5pbmcibgoDQWNrEg0KBXRva2VuGAEgASgJEhAKCGFjY2VwdGVkGAIgASgIEhMKBnJlYXNvbhgDIAEoCUgAiAEBEhcKCmVycm9yX2NvZGUYBCABKAlIAYgBAUIJCgdfcmVhc29uQg0KC19lcnJvcl9jb2RlIi0KHENyZWF0ZUNvbXBsZXRpb25Ub2tlblJlcXVlc3QSDQoFdG9rZW4YASABKAkiOQodQ3JlYXRlQ29tcGxldGlvblRva2VuUmVzcG9uc2USGAoQY29tcGxldGlvbl90b2tlbhgBIAEoCSIdCgxEZWZlclJlcXVlc3QSDQoFdG9rZW4YASABKAkyiAMKDVdvcmtlclNlcnZpY2USXgoNVGFza0hlYXJ0YmVhdBIlLm9yYml0Lndvcmtlci52MS5UYXNrSGVhcnRiZWF0UmVxdWVzdBomLm9yYml0Lndvcmtlci52MS5UYXNrSGVhcnRiZWF0UmVzcG9uc2USVQoKVW5yZWdpc3RlchIiLm9yYml0Lndvcmtlci52MS5VbnJlZ2lzdGVyUmVxdWVzdBojLm9yYml0Lndvcmtlci52MS5VbnJlZ2lzdGVyUmVzcG9uc2USSAoEV29yaxIeLm9yYml0Lndvcmtlci52MS5Xb3JrZXJNZXNzYWdlGhwub3JiaXQud29ya2VyLnYxLk5vZGVNZXNzYWdlKAEwARJ2ChVDcmVhdGVDb21wbGV0aW9uVG9rZW4SLS5vcmJpdC53b3JrZXIudjEuQ3JlYXRlQ29tcGxldGlvblRva2VuUmVxdWVzdBouLm9yYml0Lndvcmtlci52MS5DcmVhdGVDb21wbGV0aW9uVG9rZW5SZXNwb25zZWIGcHJvdG8z");
+  fileDesc("ChxvcmJpdC93b3JrZXIvdjEvd29ya2VyLnByb3RvEg9vcmJpdC53b3JrZXIudjEiOwoMVGFza0NvbnRyYWN0EhEKCXRhc2tfbmFtZRgBIAEoCRIYChBjb250cmFjdF92ZXJzaW9uGAIgASgJIuUBCg9SZWdpc3RlclJlcXVlc3QSEQoJd29ya2VyX2lkGAEgASgJEg8KB3J1bnRpbWUYAiABKAkSEAoDc2RrGAMgASgJSACIAQESMAoJY29udHJhY3RzGAQgAygLMh0ub3JiaXQud29ya2VyLnYxLlRhc2tDb250cmFjdBISCgVzbG90cxgFIAEoDUgBiAEBEg4KBnRva2VucxgGIAMoCRIeChF3b3JrZXJfc2Vzc2lvbl9pZBgHIAEoCUgCiAEBQgYKBF9zZGtCCAoGX3Nsb3RzQhQKEl93b3JrZXJfc2Vzc2lvbl9pZCLCAQoQUmVnaXN0ZXJSZXNwb25zZRIQCghhY2NlcHRlZBgBIAEoCBIZChF3b3JrZXJfc2Vzc2lvbl9pZBgCIAEoCRIdChVoZWFydGJlYXRfaW50ZXJ2YWxfbXMYAyABKAQSGgoSc2Vzc2lvbl90aW1lb3V0X21zGAQgASgEEhAKCHdhcm5pbmdzGAUgAygJEhkKEW1heF9tZXNzYWdlX2J5dGVzGAYgASgEEhkKEW1heF9wYXlsb2FkX2J5dGVzGAcgASgEIhgKBlRva2VucxIOCgZ0b2tlbnMYASADKAki5wMKBFRhc2sSDQoFdG9rZW4YASABKAkSFAoMZXhlY3V0aW9uX2lkGAIgASgJEgsKA3J1bhgDIAEoDRIQCgh3b3JrZmxvdxgEIAEoCRIYChB3b3JrZmxvd192ZXJzaW9uGAUgASgJEg8KB3N0ZXBfaWQYBiABKAkSEQoJdGFza19uYW1lGAcgASgJEhgKEGNvbnRyYWN0X3ZlcnNpb24YCCABKAkSDQoFaW5wdXQYCSABKAwSFwoPaWRlbXBvdGVuY3lfa2V5GAogASgJEg8KB2F0dGVtcHQYCyABKA0SEgoKcmVkZWxpdmVyeRgMIAEoCBIYCgtkZWFkbGluZV9tcxgNIAEoBEgAiAEBEhcKCnRpbWVvdXRfbXMYDiABKARIAYgBARIhChRoZWFydGJlYXRfdGltZW91dF9tcxgPIAEoBEgCiAEBEiMKFmxhc3RfaGVhcnRiZWF0X2RldGFpbHMYECABKAxIA4gBARIYCgt0cmFjZXBhcmVudBgRIAEoCUgEiAEBQg4KDF9kZWFkbGluZV9tc0INCgtfdGltZW91dF9tc0IXChVfaGVhcnRiZWF0X3RpbWVvdXRfbXNCGQoXX2xhc3RfaGVhcnRiZWF0X2RldGFpbHNCDgoMX3RyYWNlcGFyZW50Io4BCg9Db21wbGV0ZVJlcXVlc3QSDQoFdG9rZW4YASABKAkSDgoGb3V0cHV0GAIgASgMEh4KEXdvcmtlcl9zZXNzaW9uX2lkGAMgASgJSACIAQESFwoKZnJlZV9zbG90cxgEIAEoDUgBiAEBQhQKEl93b3JrZXJfc2Vzc2lvbl9pZEINCgtfZnJlZV9zbG90cyK/AgoLRmFpbFJlcXVlc3QSDQoFdG9rZW4YASABKAkSEgoKZXJyb3JfY29kZRgCIAEoCRIVCg1lcnJvcl9tZXNzYWdlGAMgASgJEhYKCXJldHJ5YWJsZRgEIAEoCEgAiAEBEhQKB3Vua25vd24YBSABKAhIAYgBARIUCgdkZXRhaWxzGAYgASgMSAKIAQESHgoRd29ya2VyX3Nlc3Npb25faWQYByABKAlIA4gBARIXCgpmcmVlX3Nsb3RzGAggASgNSASIAQESGwoOcmV0cnlfYWZ0ZXJfbXMYCSABKARIBYgBAUIMCgpfcmV0cnlhYmxlQgoKCF91bmtub3duQgoKCF9kZXRhaWxzQhQKEl93b3JrZXJfc2Vzc2lvbl9pZEINCgtfZnJlZV9zbG90c0IRCg9fcmV0cnlfYWZ0ZXJfbXMiRwoUVGFza0hlYXJ0YmVhdFJlcXVlc3QSDQoFdG9rZW4YASABKAkSFAoHZGV0YWlscxgCIAEoDEgAiAEBQgoKCF9kZXRhaWxzIjkKFVRhc2tIZWFydGJlYXRSZXNwb25zZRIQCghhY2NlcHRlZBgBIAEoCBIOCgZjYW5jZWwYAiABKAgiLgoRVW5yZWdpc3RlclJlcXVlc3QSGQoRd29ya2VyX3Nlc3Npb25faWQYASABKAkiJgoSVW5yZWdpc3RlclJlc3BvbnNlEhAKCGFjY2VwdGVkGAEgASgIIrkCCg1Xb3JrZXJNZXNzYWdlEi8KBWhlbGxvGAEgASgLMiAub3JiaXQud29ya2VyLnYxLlJlZ2lzdGVyUmVxdWVzdBINCgVzbG90cxgCIAEoDRIQCghyZWNlaXB0cxgDIAMoCRIoCgdyZXN1bHRzGAQgAygLMhcub3JiaXQud29ya2VyLnYxLlJlc3VsdBIqCgloZWFydGJlYXQYBSABKAsyFy5vcmJpdC53b3JrZXIudjEuVG9rZW5zEj4KD3Rhc2tfaGVhcnRiZWF0cxgGIAMoCzIlLm9yYml0Lndvcmtlci52MS5UYXNrSGVhcnRiZWF0UmVxdWVzdBJAChBmdW5jdGlvbl91cGRhdGVzGAcgAygLMiYub3JiaXQud29ya2VyLnYxLlVwZGF0ZUZ1bmN0aW9uUmVxdWVzdCKmAQoGUmVzdWx0EjQKCGNvbXBsZXRlGAEgASgLMiAub3JiaXQud29ya2VyLnYxLkNvbXBsZXRlUmVxdWVzdEgAEiwKBGZhaWwYAiABKAsyHC5vcmJpdC53b3JrZXIudjEuRmFpbFJlcXVlc3RIABIuCgVkZWZlchgDIAEoCzIdLm9yYml0Lndvcmtlci52MS5EZWZlclJlcXVlc3RIAEIICgZyZXN1bHQikQIKC05vZGVNZXNzYWdlEjIKB3dlbGNvbWUYASABKAsyIS5vcmJpdC53b3JrZXIudjEuUmVnaXN0ZXJSZXNwb25zZRIkCgV0YXNrcxgCIAMoCzIVLm9yYml0Lndvcmtlci52MS5UYXNrEg4KBmNhbmNlbBgDIAMoCRIiCgRhY2tzGAQgAygLMhQub3JiaXQud29ya2VyLnYxLkFjaxINCgVkcmFpbhgFIAEoCBIUCgd3YXJuaW5nGAYgASgJSACIAQESQwoSZnVuY3Rpb25fcmVzcG9uc2VzGAcgAygLMicub3JiaXQud29ya2VyLnYxLlVwZGF0ZUZ1bmN0aW9uUmVzcG9uc2VCCgoIX3dhcm5pbmcibgoDQWNrEg0KBXRva2VuGAEgASgJEhAKCGFjY2VwdGVkGAIgASgIEhMKBnJlYXNvbhgDIAEoCUgAiAEBEhcKCmVycm9yX2NvZGUYBCABKAlIAYgBAUIJCgdfcmVhc29uQg0KC19lcnJvcl9jb2RlIi0KHENyZWF0ZUNvbXBsZXRpb25Ub2tlblJlcXVlc3QSDQoFdG9rZW4YASABKAkiOQodQ3JlYXRlQ29tcGxldGlvblRva2VuUmVzcG9uc2USGAoQY29tcGxldGlvbl90b2tlbhgBIAEoCSIdCgxEZWZlclJlcXVlc3QSDQoFdG9rZW4YASABKAki3AEKFVVwZGF0ZUZ1bmN0aW9uUmVxdWVzdBINCgV0b2tlbhgBIAEoCRISCgpyZXF1ZXN0X2lkGAIgASgEEi8KB2VudHJpZXMYAyADKAsyHi5vcmJpdC53b3JrZXIudjEuRnVuY3Rpb25FbnRyeRIOCgZjdXJzb3IYBCABKAQSEgoKZnJlZV9zbG90cxgFIAEoDRIMCgRvbmx5GAYgAygJEg8KB3dhaXRfbXMYByABKAQSGgoNam91cm5hbF9hZnRlchgIIAEoCUgAiAEBQhAKDl9qb3VybmFsX2FmdGVyIrQBCg1GdW5jdGlvbkVudHJ5Eg4KBmFjdGlvbhgBIAEoCRIMCgRzdGVwGAIgASgJEhEKBHNwZWMYAyABKAxIAIgBARIUCgdwYXlsb2FkGAQgASgMSAGIAQESDQoFdG9rZW4YBSABKAkSEgoKZXJyb3JfY29kZRgGIAEoCRIVCg1lcnJvcl9tZXNzYWdlGAcgASgJEg0KBWNhdXNlGAggASgJQgcKBV9zcGVjQgoKCF9wYXlsb2FkIs0CChZVcGRhdGVGdW5jdGlvblJlc3BvbnNlEhIKCnJlcXVlc3RfaWQYASABKAQSDwoHYXBwbGllZBgCIAEoDRINCgVlbmRlZBgDIAEoCBIsCgVzdGVwcxgEIAMoCzIdLm9yYml0Lndvcmtlci52MS5GdW5jdGlvblN0ZXASDgoGY3Vyc29yGAUgASgEEiQKBXRhc2tzGAYgAygLMhUub3JiaXQud29ya2VyLnYxLlRhc2sSFwoPaGFzX3JlYWR5X3N0ZXBzGAcgASgIEhoKDWpvdXJuYWxfYWZ0ZXIYCCABKAlIAIgBARIXCgplcnJvcl9jb2RlGAkgASgJSAGIAQESGgoNZXJyb3JfbWVzc2FnZRgKIAEoCUgCiAEBQhAKDl9qb3VybmFsX2FmdGVyQg0KC19lcnJvcl9jb2RlQhAKDl9lcnJvcl9tZXNzYWdlIs8BCgxGdW5jdGlvblN0ZXASDAoEc3RlcBgBIAEoCRIRCgRzcGVjGAIgASgMSACIAQESCwoDc2VxGAMgASgEEhYKDmZpbmlzaGVkX2F0X21zGAQgASgEEhQKB3BheWxvYWQYBSABKAxIAYgBARIXCgplcnJvcl9jb2RlGAYgASgJSAKIAQESFQoNZXJyb3JfbWVzc2FnZRgHIAEoCRIPCgd1bmtub3duGAggASgIQgcKBV9zcGVjQgoKCF9wYXlsb2FkQg0KC19lcnJvcl9jb2RlMogDCg1Xb3JrZXJTZXJ2aWNlEl4KDVRhc2tIZWFydGJlYXQSJS5vcmJpdC53b3JrZXIudjEuVGFza0hlYXJ0YmVhdFJlcXVlc3QaJi5vcmJpdC53b3JrZXIudjEuVGFza0hlYXJ0YmVhdFJlc3BvbnNlElUKClVucmVnaXN0ZXISIi5vcmJpdC53b3JrZXIudjEuVW5yZWdpc3RlclJlcXVlc3QaIy5vcmJpdC53b3JrZXIudjEuVW5yZWdpc3RlclJlc3BvbnNlEkgKBFdvcmsSHi5vcmJpdC53b3JrZXIudjEuV29ya2VyTWVzc2FnZRocLm9yYml0Lndvcmtlci52MS5Ob2RlTWVzc2FnZSgBMAESdgoVQ3JlYXRlQ29tcGxldGlvblRva2VuEi0ub3JiaXQud29ya2VyLnYxLkNyZWF0ZUNvbXBsZXRpb25Ub2tlblJlcXVlc3QaLi5vcmJpdC53b3JrZXIudjEuQ3JlYXRlQ29tcGxldGlvblRva2VuUmVzcG9uc2ViBnByb3RvMw");
 
 /**
  * @generated from message orbit.worker.v1.TaskContract
@@ -442,6 +442,11 @@ export type WorkerMessage = Message<"orbit.worker.v1.WorkerMessage"> & {
    * @generated from field: repeated orbit.worker.v1.TaskHeartbeatRequest task_heartbeats = 6;
    */
   taskHeartbeats: TaskHeartbeatRequest[];
+
+  /**
+   * @generated from field: repeated orbit.worker.v1.UpdateFunctionRequest function_updates = 7;
+   */
+  functionUpdates: UpdateFunctionRequest[];
 };
 
 /**
@@ -519,6 +524,11 @@ export type NodeMessage = Message<"orbit.worker.v1.NodeMessage"> & {
    * @generated from field: optional string warning = 6;
    */
   warning?: string | undefined;
+
+  /**
+   * @generated from field: repeated orbit.worker.v1.UpdateFunctionResponse function_responses = 7;
+   */
+  functionResponses: UpdateFunctionResponse[];
 };
 
 /**
@@ -610,6 +620,224 @@ export type DeferRequest = Message<"orbit.worker.v1.DeferRequest"> & {
  */
 export const DeferRequestSchema: GenMessage<DeferRequest> = /*@__PURE__*/
   messageDesc(file_orbit_worker_v1_worker, 17);
+
+/**
+ * @generated from message orbit.worker.v1.UpdateFunctionRequest
+ */
+export type UpdateFunctionRequest = Message<"orbit.worker.v1.UpdateFunctionRequest"> & {
+  /**
+   * @generated from field: string token = 1;
+   */
+  token: string;
+
+  /**
+   * @generated from field: uint64 request_id = 2;
+   */
+  requestId: bigint;
+
+  /**
+   * @generated from field: repeated orbit.worker.v1.FunctionEntry entries = 3;
+   */
+  entries: FunctionEntry[];
+
+  /**
+   * @generated from field: uint64 cursor = 4;
+   */
+  cursor: bigint;
+
+  /**
+   * @generated from field: uint32 free_slots = 5;
+   */
+  freeSlots: number;
+
+  /**
+   * @generated from field: repeated string only = 6;
+   */
+  only: string[];
+
+  /**
+   * @generated from field: uint64 wait_ms = 7;
+   */
+  waitMs: bigint;
+
+  /**
+   * @generated from field: optional string journal_after = 8;
+   */
+  journalAfter?: string | undefined;
+};
+
+/**
+ * Describes the message orbit.worker.v1.UpdateFunctionRequest.
+ * Use `create(UpdateFunctionRequestSchema)` to create a new message.
+ */
+export const UpdateFunctionRequestSchema: GenMessage<UpdateFunctionRequest> = /*@__PURE__*/
+  messageDesc(file_orbit_worker_v1_worker, 18);
+
+/**
+ * @generated from message orbit.worker.v1.FunctionEntry
+ */
+export type FunctionEntry = Message<"orbit.worker.v1.FunctionEntry"> & {
+  /**
+   * @generated from field: string action = 1;
+   */
+  action: string;
+
+  /**
+   * @generated from field: string step = 2;
+   */
+  step: string;
+
+  /**
+   * @generated from field: optional bytes spec = 3;
+   */
+  spec?: Uint8Array | undefined;
+
+  /**
+   * @generated from field: optional bytes payload = 4;
+   */
+  payload?: Uint8Array | undefined;
+
+  /**
+   * @generated from field: string token = 5;
+   */
+  token: string;
+
+  /**
+   * @generated from field: string error_code = 6;
+   */
+  errorCode: string;
+
+  /**
+   * @generated from field: string error_message = 7;
+   */
+  errorMessage: string;
+
+  /**
+   * @generated from field: string cause = 8;
+   */
+  cause: string;
+};
+
+/**
+ * Describes the message orbit.worker.v1.FunctionEntry.
+ * Use `create(FunctionEntrySchema)` to create a new message.
+ */
+export const FunctionEntrySchema: GenMessage<FunctionEntry> = /*@__PURE__*/
+  messageDesc(file_orbit_worker_v1_worker, 19);
+
+/**
+ * @generated from message orbit.worker.v1.UpdateFunctionResponse
+ */
+export type UpdateFunctionResponse = Message<"orbit.worker.v1.UpdateFunctionResponse"> & {
+  /**
+   * @generated from field: uint64 request_id = 1;
+   */
+  requestId: bigint;
+
+  /**
+   * @generated from field: uint32 applied = 2;
+   */
+  applied: number;
+
+  /**
+   * @generated from field: bool ended = 3;
+   */
+  ended: boolean;
+
+  /**
+   * @generated from field: repeated orbit.worker.v1.FunctionStep steps = 4;
+   */
+  steps: FunctionStep[];
+
+  /**
+   * @generated from field: uint64 cursor = 5;
+   */
+  cursor: bigint;
+
+  /**
+   * @generated from field: repeated orbit.worker.v1.Task tasks = 6;
+   */
+  tasks: Task[];
+
+  /**
+   * @generated from field: bool has_ready_steps = 7;
+   */
+  hasReadySteps: boolean;
+
+  /**
+   * @generated from field: optional string journal_after = 8;
+   */
+  journalAfter?: string | undefined;
+
+  /**
+   * @generated from field: optional string error_code = 9;
+   */
+  errorCode?: string | undefined;
+
+  /**
+   * @generated from field: optional string error_message = 10;
+   */
+  errorMessage?: string | undefined;
+};
+
+/**
+ * Describes the message orbit.worker.v1.UpdateFunctionResponse.
+ * Use `create(UpdateFunctionResponseSchema)` to create a new message.
+ */
+export const UpdateFunctionResponseSchema: GenMessage<UpdateFunctionResponse> = /*@__PURE__*/
+  messageDesc(file_orbit_worker_v1_worker, 20);
+
+/**
+ * @generated from message orbit.worker.v1.FunctionStep
+ */
+export type FunctionStep = Message<"orbit.worker.v1.FunctionStep"> & {
+  /**
+   * @generated from field: string step = 1;
+   */
+  step: string;
+
+  /**
+   * @generated from field: optional bytes spec = 2;
+   */
+  spec?: Uint8Array | undefined;
+
+  /**
+   * @generated from field: uint64 seq = 3;
+   */
+  seq: bigint;
+
+  /**
+   * @generated from field: uint64 finished_at_ms = 4;
+   */
+  finishedAtMs: bigint;
+
+  /**
+   * @generated from field: optional bytes payload = 5;
+   */
+  payload?: Uint8Array | undefined;
+
+  /**
+   * @generated from field: optional string error_code = 6;
+   */
+  errorCode?: string | undefined;
+
+  /**
+   * @generated from field: string error_message = 7;
+   */
+  errorMessage: string;
+
+  /**
+   * @generated from field: bool unknown = 8;
+   */
+  unknown: boolean;
+};
+
+/**
+ * Describes the message orbit.worker.v1.FunctionStep.
+ * Use `create(FunctionStepSchema)` to create a new message.
+ */
+export const FunctionStepSchema: GenMessage<FunctionStep> = /*@__PURE__*/
+  messageDesc(file_orbit_worker_v1_worker, 21);
 
 /**
  * @generated from service orbit.worker.v1.WorkerService
