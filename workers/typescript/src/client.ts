@@ -2,6 +2,9 @@ import { randomUUID } from "node:crypto";
 import type { Failure } from "./errors.js";
 import { Execution } from "./execution.js";
 import { Failover } from "./failover.js";
+import type { FunctionDefinition } from "./functions/definition.js";
+import { sourceOf } from "./functions/document.js";
+import { inspection } from "./functions/inspection.js";
 import { OrbitService } from "./gen/orbit/api/v1/orbit_pb.js";
 import type { Interceptor } from "./interceptor.js";
 import { encode } from "./json.js";
@@ -97,13 +100,15 @@ export class Client {
   constructor(addresses: string | readonly string[], options: ClientOptions = {}) {
     const retryForMs = checkInteger("retryForMs", options.retryForMs ?? 30_000, 0, MAX_TIMER_MS);
     this.#nodes = new Failover(parseAddresses(addresses), connectionOptions(options), retryForMs, [
+      ...(inspection.current ? [{ call: inspection.current.halt }] : []),
       ...(options.interceptors ?? []),
     ]);
     this.stub = createStub(this.#nodes);
   }
 
-  /** Registers the workflows of a YAML source and returns the node's warnings. */
-  async deploy(source: string, options: CallOptions = {}): Promise<string[]> {
+  /** Registers the workflows of a YAML source, or a function and those that it calls. Returns the node's warnings. */
+  async deploy(source: string | FunctionDefinition, options: CallOptions = {}): Promise<string[]> {
+    if (typeof source !== "string") source = sourceOf([source]);
     const { workflows } = await this.#nodes.call(api.registerWorkflows, { source, format: "yaml" }, options);
     return workflows.flatMap((workflow) => workflow.warnings);
   }

@@ -12,7 +12,16 @@ const decoder = new TextDecoder();
 
 /** Parses JSON. Integers outside the safe range become bigints, and an empty payload is null. */
 export function decode(bytes: Uint8Array): unknown {
-  const text = decoder.decode(bytes) || "null";
+  return parse(textOf(bytes));
+}
+
+export function textOf(bytes: Uint8Array): string {
+  return decoder.decode(bytes);
+}
+
+/** Like `decode`, for text. */
+export function parse(json: string): unknown {
+  const text = json || "null";
   const rounded: unknown = JSON.parse(text);
   if (!/\d{16}/.test(text)) return rounded;
   const quoted = text.replace(STRING_OR_NUMBER, (token) =>
@@ -25,7 +34,12 @@ export function decode(bytes: Uint8Array): unknown {
 
 /** Serialises a value. Throws for values that JSON.stringify would silently lose, such as NaN or a Map. */
 export function encode(value: unknown): Uint8Array {
-  return encoder.encode(JSON.stringify(value ?? null, replacer).replace(PREFIXED_INTEGER, "$1"));
+  return encoder.encode(stringify(value));
+}
+
+/** Like `encode`, to text. */
+export function stringify(value: unknown): string {
+  return JSON.stringify(value ?? null, replacer).replace(PREFIXED_INTEGER, "$1");
 }
 
 function replacer(this: Record<string, unknown>, key: string, value: unknown): unknown {

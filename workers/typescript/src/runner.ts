@@ -20,7 +20,10 @@ interface RunnerOptions extends ExecuteOptions {
 
 /** Runs handlers on the application's thread, one at a time for each idempotency key. */
 export class Runner {
+  onSlotFree?: () => void;
   readonly #running = new Map<string, Attempt>();
+  /** Attempts that wait for a slot. Tasks and inline steps are dispatched separately, so both can claim the last. */
+  readonly #queued = new Map<string, () => void>();
   readonly #monitor = new BlockMonitor(
     () => [...this.#running.values()].map(({ ctx }) => ctx.task ?? ctx.stepId),
     (message) => this.options.logger.warn(message),
@@ -33,7 +36,12 @@ export class Runner {
     return this.#running.size;
   }
 
-  async run(task: Task): Promise<void> {
+  get freeSlots(): number {
+    return this.options.slots - this.#running.size;
+  }
+
+  /** An inline step brings its own definition, and its function reports the outcome. */
+  async run(task: Task, inline?: TaskDefinition, onOutcome?: (outcome: Outcome) => void): Promise<void> {
     const { slots, logger, record, send, interceptors, stackTraces } = this.options;
     const { token, taskName: name } = task;
     const attempt = new Attempt(task, {
@@ -47,19 +55,21 @@ export class Runner {
     const started = performance.now();
     this.#monitor.check();
     this.#running.set(token, attempt);
-    record({ type: "slots", busy: this.#running.size, total: slots });
+    const slot = this.freeSlots < 0 ? new Promise<void>((start) => this.#queued.set(token, start)) : undefined;
+    record({ type: "slots", busy: Math.min(slots, this.#running.size), total: slots });
 
-    const outcome = await this.#execute(task, attempt);
-    send({ type: "result", token, outcome });
+    const outcome = await this.#execute(task, attempt, inline, slot);
+    if (!onOutcome) send({ type: "result", token, outcome });
 
     this.#monitor.check();
-    this.#running.delete(token);
+    this.#freeSlot(token);
+    onOutcome?.(outcome);
     const failure = "errorCode" in outcome ? outcome : undefined;
     if (failure?.errorCode === "UNHANDLED_ERROR") {
       attempt.inScope(() => logger.warn(`task ${name} threw ${failure.stack ?? failure.errorMessage}`));
     }
     record({ type: "task", task: name, durationMs: performance.now() - started, errorCode: failure?.errorCode });
-    record({ type: "slots", busy: this.#running.size, total: slots });
+    record({ type: "slots", busy: Math.min(slots, this.#running.size), total: slots });
   }
 
   cancel(token: string, reason: CancelReason): void {
@@ -76,14 +86,23 @@ export class Runner {
     for (const attempt of this.#running.values()) attempt.cancel("shutdown");
   }
 
-  async #execute(task: Task, attempt: Attempt): Promise<Outcome> {
+  #freeSlot(token: string): void {
+    this.#running.delete(token);
+    // An attempt that was cancelled in the queue has no slot to pass on.
+    const [next] = this.#queued.has(token) ? [token] : this.#queued.keys();
+    if (next === undefined) return this.onSlotFree?.();
+    this.#queued.get(next)?.();
+    this.#queued.delete(next);
+  }
+
+  async #execute(task: Task, attempt: Attempt, inline?: TaskDefinition, slot?: Promise<void>): Promise<Outcome> {
     const { tasks, busyKeys } = this.options;
     const contract = `${task.taskName}@${task.contractVersion}`;
-    const definition = tasks.get(contract);
+    const definition = inline ?? tasks.get(contract);
     if (!definition) return sdkFailure("NO_HANDLER", `this worker has no handler for ${contract}`);
     const key = task.idempotencyKey || task.token;
     const predecessor = busyKeys.get(key);
-    const outcome = attempt.run(definition, predecessor);
+    const outcome = attempt.run(definition, slot?.then(() => predecessor) ?? predecessor);
     // An attempt that is cancelled while it waits ends before its predecessor.
     const end = Promise.all([predecessor, outcome]).then(() => {
       if (busyKeys.get(key) === end) busyKeys.delete(key);

@@ -1,9 +1,12 @@
 // Associates asynchronous work with the attempt that started it.
 import { AsyncLocalStorage } from "node:async_hooks";
+import type { Step } from "./functions/step.js";
 import type { Context } from "./task.js";
 
 interface Scope {
-  ctx: Context;
+  ctx?: Context;
+  /** @internal Replaces `ctx` in the code of a durable function. */
+  code?: { replay: object; step: Step };
   onUncaught?: (error: unknown) => void;
 }
 

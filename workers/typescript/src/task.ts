@@ -92,7 +92,8 @@ export async function execute(
   }
 }
 
-async function checkInput(read: () => unknown): Promise<unknown> {
+/** @internal Turns a validation error into the failure INVALID_INPUT. */
+export async function checkInput(read: () => unknown): Promise<unknown> {
   try {
     return await read();
   } catch (error) {

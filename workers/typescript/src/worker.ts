@@ -4,6 +4,11 @@ import { join } from "node:path";
 import { Worker as Thread } from "node:worker_threads";
 import { attempt, messageOf, OrbitError } from "./errors.js";
 import { Failover } from "./failover.js";
+import type { FunctionContext } from "./functions/context.js";
+import { contractsOf, type FunctionDefinition, type FunctionOptions } from "./functions/definition.js";
+import { FunctionHost } from "./functions/host.js";
+import { inspection } from "./functions/inspection.js";
+import { checkName } from "./functions/spec.js";
 import { WorkerService } from "./gen/orbit/worker/v1/worker_pb.js";
 import { checkInteger, connectionOptions, MAX_TIMER_MS, parseAddresses } from "./options.js";
 import type { ConnectionOptions, Logger, Metric } from "./options.js";
@@ -25,6 +30,15 @@ export interface WorkerOptions extends ConnectionOptions, ExecuteOptions {
   /** Defaults to standard error. */
   logger?: Logger;
   onMetric?: (metric: Metric) => void;
+  /** Idle time after which a durable function leaves this worker's memory. Defaults to 300,000. */
+  parkAfterMs?: number;
+  /** Maximum number of idle functions in memory. Defaults to 1,000. */
+  maxIdleFunctions?: number;
+  /**
+   * Time for which a function's code may run without waiting for a step. The function is then suspended, and the
+   * worker stops. Defaults to 30,000; `Infinity` turns it off, as needed for breakpoints.
+   */
+  maxTurnMs?: number;
 }
 
 export interface RunOptions {
@@ -55,6 +69,8 @@ const STDERR_LOGGER: Logger = {
  */
 export class Worker {
   readonly #tasks = new Map<string, TaskDefinition>();
+  readonly #functions = new Map<string, FunctionDefinition>();
+  readonly #functionLimits: { parkAfterMs: number; maxIdleFunctions: number; maxTurnMs: number };
   readonly #config: Omit<SessionConfig, "contracts">;
   readonly #logger: Logger;
   readonly #options: WorkerOptions;
@@ -71,6 +87,12 @@ export class Worker {
       id: options.id ?? hostname(),
       slots: checkInteger("slots", options.slots ?? 8, 1, 10_000),
       sessionFile: options.sessionFile,
+    };
+    const { parkAfterMs = 300_000, maxIdleFunctions = 1_000, maxTurnMs = 30_000 } = options;
+    this.#functionLimits = {
+      parkAfterMs: checkInteger("parkAfterMs", parkAfterMs, 0, MAX_TIMER_MS),
+      maxIdleFunctions: checkInteger("maxIdleFunctions", maxIdleFunctions, 0, 10_000),
+      maxTurnMs: checkInteger("maxTurnMs", Math.min(maxTurnMs, MAX_TIMER_MS), 100, MAX_TIMER_MS),
     };
     const logger = options.logger ?? STDERR_LOGGER;
     // A logger that throws must not cost a slot.
@@ -97,11 +119,35 @@ export class Worker {
     return definition;
   }
 
+  /** Adds a durable function. Pass the returned definition to `client.deploy`, or call it from another function. */
+  function<I, O>(
+    name: string,
+    options: FunctionOptions<I, O>,
+    handler: (input: I, ctx: FunctionContext<I>) => O | Promise<O>,
+  ): FunctionDefinition<I, O> {
+    if (!name || !options.version || !handler) throw new TypeError("a function needs a name, a version and a handler");
+    if (this.#running) throw new Error("add all functions before calling run()");
+    if (options.uses?.some((used) => typeof used !== "object" || !used?.name)) {
+      throw new TypeError("uses takes definitions and references, such as the results of worker.task and signalRef");
+    }
+    options.retired?.forEach(checkName);
+    const definition = { ...options, kind: "function", name, handler } as const;
+    const keys = contractsOf(definition).map(({ taskName, contractVersion }) => `${taskName}@${contractVersion}`);
+    const taken = keys.find((key) => this.#functions.has(key));
+    if (taken) throw new Error(`function ${taken} already has a handler`);
+    for (const key of keys) {
+      this.#functions.set(key, definition);
+      inspection.current?.functions.set(key, definition);
+    }
+    return definition;
+  }
+
   /** @internal A worker with the same handlers and hooks for a test node. */
   copyFor(address: string): Worker {
     const unset = { tls: undefined, token: undefined, tokenFile: undefined, sessionFile: undefined };
     const copy = new Worker(address, { ...this.#options, ...unset });
     for (const [key, definition] of this.#tasks) copy.#tasks.set(key, definition);
+    for (const [key, definition] of this.#functions) copy.#functions.set(key, definition);
     return copy;
   }
 
@@ -109,14 +155,17 @@ export class Worker {
   async run({ graceMs = 30_000, signal, exitAfterMs = 5_000 }: RunOptions = {}): Promise<void> {
     checkInteger("graceMs", graceMs, 0, MAX_TIMER_MS);
     if (exitAfterMs !== Infinity) checkInteger("exitAfterMs", exitAfterMs, 0, MAX_TIMER_MS);
-    if (this.#tasks.size === 0) throw new Error("add at least one task before calling run()");
+    if (inspection.current) return inspection.current.halt();
+    if (this.#tasks.size + this.#functions.size === 0) throw new Error("add at least one task before calling run()");
     if (this.#running) throw new Error("the worker is already running");
     if (signal?.aborted) return;
 
     const contracts = [...this.#tasks.values()].map((task) => ({ taskName: task.name, contractVersion: task.version }));
-    const workerData: SessionConfig = { ...this.#config, contracts };
+    contracts.push(...[...new Set(this.#functions.values())].flatMap(contractsOf));
+    const limits = { ...this.#functionLimits, progress: new Int32Array(new SharedArrayBuffer(8)) };
+    const workerData: SessionConfig = { ...this.#config, contracts, watchdog: limits };
     const thread = new Thread(join(__dirname, "session/thread.js"), { workerData, execArgv: [] });
-    const send = (command: Command): void => thread.postMessage(command);
+    const send = (command: Command | Command[]): void => thread.postMessage(command);
     let nodes: Failover | undefined;
     const runner = new Runner({
       tasks: this.#tasks,
@@ -133,17 +182,21 @@ export class Worker {
       },
       send,
     });
+    const reporting = { logger: this.#logger, stackTraces: this.#options.stackTraces };
+    const host = new FunctionHost({ ...limits, ...reporting, functions: this.#functions, runner, post: send });
     const stop = (): void => {
       send({ type: "stop", graceMs });
       runner.announceShutdown();
+      host.announceShutdown();
     };
     containUncaughtErrors();
     this.#running = true;
     if (signal) signal.addEventListener("abort", stop);
     else process.on("SIGTERM", stop).on("SIGINT", stop);
     try {
-      await this.#serve(thread, runner);
+      await this.#serve(thread, runner, host);
     } finally {
+      host.close();
       runner.close();
       nodes?.close();
       await thread.terminate();
@@ -172,13 +225,17 @@ export class Worker {
     }
   }
 
-  async #serve(thread: Thread, runner: Runner): Promise<void> {
+  async #serve(thread: Thread, runner: Runner, host: FunctionHost): Promise<void> {
     for await (const [event] of on(thread, "message") as AsyncIterable<[SessionEvent]>) {
       switch (event.type) {
         case "task":
           void runner.run(event.task);
           break;
+        case "functions":
+          host.receive(event.activations, event.responses);
+          break;
         case "cancel":
+          host.cancel(event.token, event.reason);
           runner.cancel(event.token, event.reason);
           break;
         case "token":

@@ -2,6 +2,7 @@ import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import {
   ResultSchema,
   TaskHeartbeatRequestSchema,
+  type UpdateFunctionRequest,
   type WorkerMessage,
   WorkerMessageSchema,
 } from "../gen/orbit/worker/v1/worker_pb.js";
@@ -10,7 +11,7 @@ import { type Outcome, sdkFailure } from "../outcome.js";
 /** Upper bound for the tags, lengths and flags around one item. */
 const FRAMING_BYTES = 64;
 /** Fits the 16 KiB that nodes accept, at three bytes per UTF-16 unit. */
-const MAX_ERROR_CHARS = 5_400;
+export const MAX_ERROR_CHARS = 5_400;
 
 export interface Limits {
   messageBytes: number;
@@ -30,6 +31,10 @@ export class Batch {
 
   receipt(token: string): void {
     this.#reserve(token.length).receipts.push(token);
+  }
+
+  functionUpdate(bytes: number, update: UpdateFunctionRequest): void {
+    this.#reserve(bytes).functionUpdates.push(update);
   }
 
   /** Returns false if the details were left out because they are too large. */

@@ -6,7 +6,7 @@ import { type Outcome, sdkFailure } from "../outcome.js";
 import type { Batch } from "./batch.js";
 import type { Emit } from "./messages.js";
 
-const RETRYABLE_ACKS = new Set(["NO_LEADER", "OVERLOADED", "OUTCOME_UNKNOWN"]);
+export const RETRYABLE_ACKS = new Set(["NO_LEADER", "OVERLOADED", "OUTCOME_UNKNOWN"]);
 const MAX_THROTTLE_MS = 1_000;
 /** The node's timer starts earlier than ours, so its cancel can arrive just before the local timeout. */
 const TIMEOUT_SLACK_MS = 250;
@@ -16,6 +16,9 @@ interface HeldTask {
   readonly name: string;
   readonly throttleMs: number;
   readonly timeoutAt: number;
+  readonly activationId?: number;
+  /** Slots of the stream that it occupies until it has an outcome. */
+  slots: number;
   outcome?: Outcome;
   /** The outcome is a substitute for one that the node could not parse. */
   replaced?: boolean;
@@ -33,6 +36,7 @@ export class HeldTasks {
   /** Tasks with a heartbeat or result to send. */
   readonly #due = new Set<HeldTask>();
   running = 0;
+  occupiedSlots = 0;
 
   constructor(
     private readonly emit: Emit,
@@ -51,14 +55,41 @@ export class HeldTasks {
     return this.#tasks.has(token);
   }
 
-  start(task: Task): void {
+  activation(id: number): { token: string; name: string } | undefined {
+    return [...this.#tasks.values()].find((held) => held.activationId === id);
+  }
+
+  hold(task: Task, slots: number, activationId?: number): void {
     const { token, timeoutMs } = task;
     const throttleMs = Math.min(MAX_THROTTLE_MS, Number(task.heartbeatTimeoutMs ?? Infinity) / 4);
     const timeoutAt = performance.now() + Number(timeoutMs ?? Infinity);
-    const held: HeldTask = { token, name: task.taskName, throttleMs, timeoutAt, retries: 0 };
+    const held: HeldTask = { token, name: task.taskName, throttleMs, timeoutAt, activationId, slots, retries: 0 };
     this.#tasks.set(token, held);
     this.running++;
+    this.occupiedSlots += slots;
     if (timeoutMs !== undefined) this.#timeOutAfter(held, Number(timeoutMs));
+  }
+
+  /** Changes the slots of an activation: none while it waits, and one for each running inline step. */
+  occupy(token: string, slots: number): void {
+    const held = this.#tasks.get(token);
+    if (!held || held.outcome) return;
+    this.occupiedSlots += slots - held.slots;
+    held.slots = slots;
+    this.requestFlush();
+  }
+
+  /** Forgets a task that an update of a function has ended. */
+  release(token: string): void {
+    const held = this.#tasks.get(token);
+    if (!held || held.outcome) return;
+    this.#stop(held);
+    this.#tasks.delete(token);
+    this.#due.delete(held);
+  }
+
+  start(task: Task): void {
+    this.hold(task, 1);
     // Posting a view would copy the whole message that it points into.
     const lastHeartbeatDetails = task.lastHeartbeatDetails && new Uint8Array(task.lastHeartbeatDetails);
     this.emit({ type: "task", task: { ...task, input: new Uint8Array(task.input), lastHeartbeatDetails } });
@@ -93,11 +124,9 @@ export class HeldTasks {
 
   finish(token: string, outcome: Outcome): void {
     const held = this.#tasks.get(token);
-    if (!held) return;
-    clearTimeout(held.timer);
-    clearTimeout(held.heartbeat?.timer);
+    if (!held || held.outcome) return;
+    this.#stop(held);
     held.outcome = outcome;
-    this.running--;
     this.#markDue(held);
   }
 
@@ -145,6 +174,13 @@ export class HeldTasks {
       if (outcome) batch.result(token, outcome);
     }
     this.#due.clear();
+  }
+
+  #stop(held: HeldTask): void {
+    clearTimeout(held.timer);
+    clearTimeout(held.heartbeat?.timer);
+    this.running--;
+    this.occupiedSlots -= held.slots;
   }
 
   #markDue(held: HeldTask): void {

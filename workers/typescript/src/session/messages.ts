@@ -1,8 +1,10 @@
 // Messages between the application's thread and the session thread.
+import type { ActivationTask, UpdateRequest, UpdateResponse } from "../functions/protocol.js";
 import type { Task } from "../gen/orbit/worker/v1/worker_pb.js";
 import type { ConnectionOptions } from "../options.js";
 import type { Outcome } from "../outcome.js";
 import type { CancelReason } from "../task.js";
+import type { WatchdogConfig } from "./watchdog.js";
 
 export interface SessionConfig {
   addresses: string[];
@@ -12,6 +14,7 @@ export interface SessionConfig {
   id: string;
   slots: number;
   sessionFile?: string;
+  watchdog?: WatchdogConfig;
   contracts: { taskName: string; contractVersion: string }[];
 }
 
@@ -26,10 +29,14 @@ export type Command =
   | TokenReply
   | { type: "result"; token: string; outcome: Outcome }
   | { type: "heartbeat"; token: string; details?: Uint8Array }
+  | { type: "update"; request: UpdateRequest }
+  | { type: "occupy"; token: string; slots: number }
+  | { type: "release"; token: string }
   | { type: "stop"; graceMs: number };
 
 export type SessionEvent =
   | { type: "task"; task: Task }
+  | { type: "functions"; activations: ActivationTask[]; responses: UpdateResponse[] }
   | { type: "cancel"; token: string; reason: CancelReason }
   | { type: "token"; id: number }
   | { type: "log"; level: "info" | "warn"; message: string }

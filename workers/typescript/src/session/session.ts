@@ -1,29 +1,36 @@
 import { randomInt } from "node:crypto";
+import { writeSync } from "node:fs";
 import { backoffMs } from "../backoff.js";
 import { Channel } from "../channel.js";
-import { messageOf } from "../errors.js";
+import { attempt, messageOf } from "../errors.js";
+import { ACTIVATION_SUFFIX } from "../functions/protocol.js";
 import { type NodeMessage, type RegisterResponse, type Task, WorkerService } from "../gen/orbit/worker/v1/worker_pb.js";
 import { CLEANUP_MS } from "../task.js";
 import { TokenSource } from "../token.js";
 import { version } from "../version.js";
 import { deferred, within } from "../wait.js";
 import { Batch } from "./batch.js";
+import { FunctionUpdates } from "./function-updates.js";
 import { HeldTasks } from "./held-tasks.js";
 import type { Command, Emit, SessionConfig } from "./messages.js";
 import { RemoteToken } from "./remote-token.js";
 import { loadSessionId, saveSessionId } from "./session-file.js";
 import { Stream, type StreamListener } from "./stream.js";
 import { UnaryCalls } from "./unary.js";
+import { watchTurns } from "./watchdog.js";
 
 /** A stream that lasts this long resets the backoff. */
 const STABLE_MS = 30_000;
 const CHECKPOINT_TIMEOUT_MS = 2_000;
 const UNREGISTER_TIMEOUT_MS = 5_000;
+/** Time to report a function that blocks the worker. */
+const STUCK_GRACE_MS = 5_000;
 const REFUSALS = new Set(["INVALID_REQUEST", "RESERVED_TASK", "UNAUTHENTICATED", "FORBIDDEN"]);
 
 /** A worker session across streams: registration, reconnects, slots and shutdown. */
 export class Session implements StreamListener {
   readonly #held: HeldTasks;
+  readonly #functions: FunctionUpdates;
   readonly #tokens: TokenSource;
   readonly #remoteToken: RemoteToken;
   /** Resolves when the session has stopped and its last handler has returned. */
@@ -43,12 +50,16 @@ export class Session implements StreamListener {
   #connecting = true;
   #reconnectTimer?: NodeJS.Timeout;
   #flushRequested = false;
+  /** The reason for a shutdown that the watchdog has started. */
+  #stuckMessage?: string;
 
   constructor(
     private readonly config: SessionConfig,
     private readonly emit: Emit,
   ) {
     this.#held = new HeldTasks(emit, () => this.#requestFlush());
+    this.#functions = new FunctionUpdates(this.#held, emit, () => this.#requestFlush());
+    if (config.watchdog) watchTurns(config.watchdog, (activation) => this.#onStuck(activation));
     this.#id = config.sessionFile ? loadSessionId(config.sessionFile) : undefined;
     this.#nextAddress = randomInt(config.addresses.length);
     this.#remoteToken = new RemoteToken(emit);
@@ -62,6 +73,9 @@ export class Session implements StreamListener {
   handle(command: Command): void {
     if (command.type === "result") this.#held.finish(command.token, command.outcome);
     else if (command.type === "heartbeat") this.#held.heartbeat(command.token, command.details);
+    else if (command.type === "update") this.#functions.send(command.request);
+    else if (command.type === "occupy") this.#held.occupy(command.token, command.slots);
+    else if (command.type === "release") this.#held.release(command.token);
     else if (command.type === "token") this.#remoteToken.onReply(command);
     else if (this.#state === "running") {
       this.#state = "stopping";
@@ -81,6 +95,7 @@ export class Session implements StreamListener {
     if (stream !== this.#active) return;
     if (message.warning) this.#log("warn", `the node warns: ${message.warning}`);
     for (const task of message.tasks) this.#onTask(stream, task);
+    this.#functions.receive(message.functionResponses);
     for (const token of message.cancel) this.#held.cancel(token);
     for (const ack of message.acks) this.#held.acknowledge(ack);
     if (message.drain && !stream.draining) {
@@ -151,23 +166,44 @@ export class Session implements StreamListener {
     this.#lastAddress = stream.address;
     if (this.#id !== welcome.workerSessionId) this.#saveId(welcome.workerSessionId);
     this.#held.resendAll();
+    this.#functions.resendAll();
     if (!reconnect) for (const warning of welcome.warnings) this.#log("warn", warning);
     this.emit({ type: "connected", address: stream.address, reconnect });
   }
 
   #onTask(stream: Stream, task: Task): void {
+    // Functions may have taken the slot since it was offered. The task then waits in the runner.
+    const hasSlot = this.#freeSlots() > 0 || (stream.offered > 0 && this.#acceptsTasks());
     stream.offered = Math.max(0, stream.offered - 1);
     if (!this.#held.has(task.token)) {
       // Without a receipt, the node requeues the task.
-      if (this.#freeSlots() === 0) return;
-      this.#held.start(task);
+      if (!hasSlot) return;
+      if (task.taskName.endsWith(ACTIVATION_SUFFIX)) this.#functions.activate(task, stream.limits);
+      else this.#held.start(task);
     }
     stream.receipts.push(task.token);
   }
 
-  #freeSlots(): number {
+  /** Suspends a function that blocks the application's thread, and gives all other work back. */
+  #onStuck(activation: number): void {
+    const { token = "", name = "a function" } = this.#held.activation(activation) ?? {};
+    const errorMessage =
+      `${name} ran for ${this.config.watchdog?.maxTurnMs} ms without waiting for a step; ` +
+      "fix the loop or move the work into a step, and restart the worker";
+    this.#stuckMessage = errorMessage;
+    // The logger and the console both need the blocked thread.
+    attempt(() => writeSync(2, `WARN orbit: ${errorMessage}\n`));
+    this.#held.finish(token, { errorCode: "FUNCTION_INVALID", errorMessage, retryable: false, unknown: false });
+    this.handle({ type: "stop", graceMs: STUCK_GRACE_MS });
+  }
+
+  #acceptsTasks(): boolean {
     // A task accepted now would be missing from the tokens of a pending hello.
-    return this.#state === "running" && !this.#pending ? this.config.slots - this.#held.running : 0;
+    return this.#state === "running" && !this.#pending;
+  }
+
+  #freeSlots(): number {
+    return this.#acceptsTasks() ? this.config.slots - this.#held.occupiedSlots : 0;
   }
 
   #requestFlush(): void {
@@ -186,6 +222,7 @@ export class Session implements StreamListener {
     batch.slots(slots);
     for (const token of stream.receipts.splice(0)) batch.receipt(token);
     this.#held.drainInto(batch);
+    this.#functions.drainInto(batch);
     for (const message of batch.messages) stream.send(message);
   }
 
@@ -196,7 +233,8 @@ export class Session implements StreamListener {
     if (this.#held.size > 0) this.#log("warn", `the grace period ended; abandoned tasks: ${this.#held.size}`);
     await this.#cancelHandlers();
     if (this.#id && this.#lastAddress) await this.#unregister(this.#id, this.#lastAddress);
-    this.emit({ type: "stopped" });
+    const message = this.#stuckMessage;
+    this.emit(message ? { type: "refused", code: "FUNCTION_INVALID", message } : { type: "stopped" });
   }
 
   async #cancelHandlers(): Promise<void> {

@@ -1,0 +1,243 @@
+// Drives one activation over the function protocol: journal, updates, inline steps and parking.
+//
+// Events only change the state and wake the activation. `advance` then decides what to send.
+import type { Task } from "../gen/orbit/worker/v1/worker_pb.js";
+import { textOf } from "../json.js";
+import { type FailureReport, type Outcome, sdkFailure } from "../outcome.js";
+import type { FunctionDefinition } from "./definition.js";
+import type { FunctionHost } from "./host.js";
+import { entryBytes, MAX_ENTRIES } from "./protocol.js";
+import type { ActivationTask, Entry, StepRecord, UpdateRequest, UpdateResponse } from "./protocol.js";
+import { Replay } from "./replay.js";
+import type { Runnable } from "./scheduler.js";
+import type { Step } from "./step.js";
+
+const POLL_MS = 20_000;
+const RESEND_WAIT_MS = 100;
+const MAX_DISPATCHES = 100;
+const MAX_UPDATE_BYTES = 1 << 20;
+const LONG_REPLAY_STEPS = 1_000;
+
+export class Activation implements Runnable {
+  readonly id: number;
+  #state: "loading" | "running" | "leaving" | "ended" = "loading";
+  #replay?: Replay;
+  readonly #journal: StepRecord[] = [];
+  #cursor = 0;
+  /** The request in flight that has entries or has reserved slots. */
+  #update?: UpdateRequest;
+  /** A poll without slots does not return when an inline step is scheduled, so one of each kind can be open. */
+  readonly #polls = { results: false, tasks: false };
+  /** The node has applied no entry of the last update, as during a pause. */
+  #isStalled = false;
+  #hasReadySteps = false;
+  /** Inline steps are scheduled, and no limit or pause is known to hold them back. */
+  #needsSlots = false;
+  #shouldPark = false;
+  /** Inline steps whose outcome is not reported, by token. */
+  readonly #bodies = new Map<string, Step>();
+  readonly #outcomes: [token: string, step: Step, outcome: Outcome][] = [];
+  #occupiedSlots = 1;
+
+  constructor(
+    private readonly host: FunctionHost,
+    private readonly definition: FunctionDefinition,
+    readonly task: ActivationTask,
+  ) {
+    this.id = task.id;
+    if (task.hasJournal) this.#request({ journalAfter: "" });
+    else this.#start();
+    host.wake(this);
+  }
+
+  advance(): Replay | undefined {
+    const replay = this.#replay;
+    if (!replay) return undefined;
+    if (replay.failure) this.#fail(replay.failure);
+    const isRunning = this.#state === "running";
+    if (!isRunning || !replay.hasTurn)
+      for (const finished of this.#outcomes.splice(0)) this.#report(replay, ...finished);
+    if (!isRunning) return undefined;
+    if (replay.hasTurn) {
+      this.host.markBusy(this);
+      this.#shouldPark = false;
+      return replay;
+    }
+    if (!this.#update) this.#sendUpdate(replay);
+    this.#waitOrPark(replay);
+    return undefined;
+  }
+
+  onResponse(request: UpdateRequest, response: UpdateResponse): void {
+    if (request === this.#update) {
+      this.#update = undefined;
+      this.#replay?.entries.splice(0, response.applied);
+      this.#isStalled = request.entries.length > 0 && response.applied === 0;
+    } else this.#polls[request.freeSlots > 0 ? "tasks" : "results"] = false;
+    for (const task of response.tasks) this.#runBody(task);
+    if (response.error !== undefined) {
+      // The cause may be the output of an inline step. That step then fails, and the next attempt goes on.
+      this.#fail({ errorCode: "FUNCTION_INVALID", errorMessage: response.error, retryable: true, unknown: false });
+    } else if (response.ended) this.#end();
+    else if (this.#state === "loading") this.#onJournal(response);
+    else if (this.#state === "running") this.#onProgress(request, response);
+    else if (this.#state === "leaving" && ["park", "restart"].includes(request.entries[0]?.action ?? "")) {
+      this.#request({ entries: request.entries, waitMs: RESEND_WAIT_MS });
+    }
+    this.host.wake(this);
+  }
+
+  /** Handles the cancellation of the activation or of one of its inline steps. */
+  onCancel(token: string): void {
+    const step = this.#bodies.get(token);
+    // The body may ignore its cancellation, so the step's result or retry must come from a poll.
+    if (step) this.#replay?.open.running.delete(step);
+    else this.#leave("restart");
+    this.host.wake(this);
+  }
+
+  /** Ends the activation without the node, because the session is over. */
+  abandon(): void {
+    if (this.#state !== "ended") this.host.send({ type: "release", token: this.task.token });
+    this.#end();
+    this.host.wake(this);
+  }
+
+  park(): void {
+    this.#shouldPark = true;
+    this.host.wake(this);
+  }
+
+  #start(): void {
+    const { host, definition, task } = this;
+    const records = this.#journal.splice(0);
+    this.#replay = new Replay(definition, task, records, host.options, () => host.wake(this));
+    this.#state = "running";
+    if (records.length > LONG_REPLAY_STEPS) {
+      this.#replay.warn(`replaying ${records.length} steps; use ctx.repeat, which resumes at its open iteration`);
+    }
+  }
+
+  #onJournal({ steps, cursor, journalAfter }: UpdateResponse): void {
+    for (const step of steps) this.#journal.push(step);
+    this.#cursor = cursor;
+    // The journal does not say whether an open inline step is scheduled.
+    this.#needsSlots = true;
+    if (journalAfter === undefined) this.#start();
+    else this.#request({ journalAfter });
+  }
+
+  #onProgress(request: UpdateRequest, { steps, cursor, tasks, hasReadySteps }: UpdateResponse): void {
+    for (const step of steps) if (step.seq > this.#cursor) this.#replay?.receive(step);
+    this.#cursor = Math.max(this.#cursor, cursor);
+    this.#hasReadySteps = hasReadySteps;
+    this.#needsSlots = hasReadySteps && (tasks.length > 0 || request.freeSlots === 0);
+  }
+
+  #runBody(task: Omit<Task, "input">): void {
+    const { token } = task;
+    const step = this.#replay?.open.get(task.stepId);
+    if (!step?.inline) {
+      const outcome = { ...sdkFailure("STOPPED", "the function no longer waits for this step"), unknown: false };
+      return this.host.send({ type: "result", token, outcome });
+    }
+    this.#bodies.set(token, step);
+    this.#replay?.open.running.add(step);
+    this.host.runBody(this, task, step.inline, (outcome) => this.#outcomes.push([token, step, outcome]));
+  }
+
+  /** If no other result can come first, the code continues at once, and the output shares the next step's commit. */
+  #report(replay: Replay, token: string, step: Step, outcome: Outcome): void {
+    this.#bodies.delete(token);
+    const isCurrent = replay.open.running.delete(step) && !step.hasResult && !step.isCancelled;
+    const isNext = this.#state === "running" && replay.journal.isReplayed && replay.entries.length === 0;
+    const fits = "output" in outcome && outcome.output.length <= this.task.maxPayloadBytes;
+    if (!(isCurrent && isNext && fits && replay.open.isAlone(step))) {
+      return this.host.send({ type: "result", token, outcome });
+    }
+    const payload = textOf(outcome.output);
+    replay.entries.push({ action: "complete", token, payload });
+    replay.receive({ step: step.key, seq: this.#cursor + 1, payload });
+  }
+
+  /** The inline steps that may start. During a replay, those are only the late ones. */
+  #demand({ open, journal }: Replay): { count: number; only?: string[] } {
+    if (this.host.isStopping) return { count: 0 };
+    if (journal.isReplayed) return { count: Math.min(open.undispatched, MAX_DISPATCHES) };
+    const only = [];
+    for (const step of open.late) {
+      if (step.inline && !open.running.has(step) && only.push(step.key) === MAX_DISPATCHES) break;
+    }
+    return { count: only.length, only };
+  }
+
+  #sendUpdate(replay: Replay): void {
+    const { count, only } = this.#demand(replay);
+    if (count === 0) this.#needsSlots = false;
+    if (replay.entries.length === 0 && !this.#needsSlots) return;
+    const entries = firstEntries(replay.entries, Math.min(MAX_UPDATE_BYTES, this.task.maxPayloadBytes));
+    const freeSlots = this.#isStalled ? 0 : this.host.grantSlots(this, count);
+    if (entries.length === 0 && freeSlots === 0) return;
+    this.#update = this.#request({ entries, freeSlots, only, waitMs: this.#isStalled ? POLL_MS : 0 });
+  }
+
+  #waitOrPark(replay: Replay): void {
+    const isIdle = this.#bodies.size === 0 && (this.#isStalled || (!this.#update && !this.#needsSlots));
+    // A function with a scheduled inline step would be activated again at once.
+    const canPark = isIdle && (this.#isStalled || (!replay.hasEnded && (!this.#hasReadySteps || this.host.isStopping)));
+    if (canPark && (this.#shouldPark || this.host.isStopping || (!this.#isStalled && replay.open.areLongSleeps))) {
+      return this.#leave(this.#isStalled ? "restart" : "park");
+    }
+    if (canPark) this.host.markIdle(this);
+    else this.host.markBusy(this);
+    const slots = canPark || (isIdle && !this.host.isFull) ? 0 : Math.max(1, this.#bodies.size);
+    if (slots !== this.#occupiedSlots) this.host.send({ type: "occupy", token: this.task.token, slots });
+    this.#occupiedSlots = slots;
+    if (!this.#update && (replay.hasEnded || replay.open.waiting > replay.open.running.size)) this.#poll(replay);
+  }
+
+  /** A poll reserves no slot. If the worker is full when its task arrives, that task waits in the runner. */
+  #poll(replay: Replay): void {
+    if (this.#polls.tasks) return;
+    const { count, only } = this.#demand(replay);
+    const freeSlots = this.host.grantSlots(this, Math.min(1, count));
+    const kind = freeSlots > 0 ? "tasks" : "results";
+    if (!this.#polls[kind]) this.#request({ freeSlots, only, waitMs: POLL_MS });
+    this.#polls[kind] = true;
+  }
+
+  #request(fields: Partial<UpdateRequest>): UpdateRequest {
+    const defaults = { id: 0, token: this.task.token, cursor: this.#cursor, entries: [], freeSlots: 0, waitMs: 0 };
+    return this.host.request(this, Object.assign(defaults, fields));
+  }
+
+  #leave(action: "park" | "restart"): void {
+    if (this.#state === "leaving" || this.#state === "ended") return;
+    this.#state = "leaving";
+    this.host.markBusy(this);
+    this.#request({ entries: [{ action }] });
+  }
+
+  #fail(outcome: FailureReport): void {
+    if (this.#state === "ended") return;
+    this.#end();
+    this.#replay?.warn(`${outcome.errorCode}: ${outcome.stack ?? outcome.errorMessage}`);
+    this.host.send({ type: "result", token: this.task.token, outcome });
+  }
+
+  /** Outputs that may not be applied become ordinary results, so that their steps do not run again. */
+  #end(): void {
+    this.#state = "ended";
+    for (const { token, payload } of this.#replay?.entries.splice(0) ?? []) {
+      if (token) this.host.send({ type: "result", token, outcome: { output: new TextEncoder().encode(payload) } });
+    }
+    this.host.remove(this);
+  }
+}
+
+/** The entries of the next update. The first is always included. */
+function firstEntries(entries: Entry[], maxBytes: number): Entry[] {
+  let bytes = 0;
+  const end = entries.findIndex((entry, index) => index === MAX_ENTRIES || (bytes += entryBytes(entry)) > maxBytes);
+  return entries.slice(0, end < 0 ? undefined : Math.max(1, end));
+}

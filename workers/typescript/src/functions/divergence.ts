@@ -1,0 +1,30 @@
+// Describes how the code differs from the journal.
+import { specOf } from "./journal.js";
+import type { StepRecord } from "./protocol.js";
+import { sourceLine } from "./source-line.js";
+import type { Spec } from "./spec.js";
+import type { Step } from "./step.js";
+
+const CAUSES = "If the code is unchanged, it reads a clock, a random number or other state outside a step.";
+
+/** The difference between a step that the code is requesting and its record, if there is one. */
+export function mismatch(key: string, spec: Spec, recorded: Spec): string | undefined {
+  const field = (["kind", "target", "digest"] as const).find((name) => (spec[name] ?? "") !== (recorded[name] ?? ""));
+  if (!field) return undefined;
+  const show = (of: Spec): string | undefined =>
+    field === "digest" ? (of.excerpt ?? (of.digest ? `digest ${of.digest}` : "null")) : of[field];
+  const [what, fix] = field === "digest" ? ["input", 'accept it with "was"'] : [field, "retire the name"];
+  return (
+    `${key} at ${sourceLine()} differs in its ${what}: the code has ${show(spec)}, ` +
+    `but ${show(recorded)} was recorded at ${recorded.source}. Restore the code, or ${fix}. ${CAUSES}`
+  );
+}
+
+/** The message for code that blocks or ends before it has requested a recorded step. */
+export function omission(missing: StepRecord, added: Step | undefined): string {
+  const instead = added ? ` It requests the new step ${added.toString()}.` : "";
+  return (
+    `the code does not request ${missing.step}, which was recorded at ${specOf(missing).source}.${instead} ` +
+    `Declare a new step with "late", a renamed one with "was" and a removed one in "retired". ${CAUSES}`
+  );
+}

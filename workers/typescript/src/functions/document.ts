@@ -1,0 +1,69 @@
+// Generates the workflow document of a function.
+import type { StandardJSONSchemaV1 } from "@standard-schema/spec";
+import { attempt } from "../errors.js";
+import type { Schema } from "../schema.js";
+import { type FunctionDefinition, httpTask, type TargetRef } from "./definition.js";
+
+type Section = Record<string, unknown>;
+
+/** The documents of these functions and of those that they call, children first, as one YAML source. */
+export function sourceOf(definitions: Iterable<FunctionDefinition>): string {
+  const ordered = new Set<FunctionDefinition>();
+  const visit = (definition: FunctionDefinition): void => {
+    if (definition?.kind !== "function") throw new TypeError("pass a YAML text or the result of worker.function");
+    if (ordered.has(definition)) return;
+    for (const used of definition.uses ?? []) if ("kind" in used && used.kind === "function") visit(used);
+    ordered.add(definition);
+  };
+  for (const definition of definitions) visit(definition);
+  return [...ordered].map((definition) => `${JSON.stringify(documentOf(definition), null, 2)}\n`).join("---\n");
+}
+
+function documentOf(definition: FunctionDefinition): Section {
+  const { name, version } = definition;
+  const [input, output] = [jsonSchema(definition.input), jsonSchema(definition.output, "output")];
+  const lists = dependenciesOf(definition);
+  // Sorting keeps the order of `uses` out of the definition's hash.
+  const uses = Object.fromEntries(Object.entries(lists).map(([list, section]) => [list, Object.keys(section).sort()]));
+  return {
+    name,
+    version,
+    // Without a schema, a workflow accepts only objects.
+    input: input ?? true,
+    output,
+    tasks: { ...lists.tasks, [httpTask.name]: undefined },
+    workflows: lists.workflows,
+    signals: { ...lists.signals, ...lists.keyed_signals },
+    functions: { [name]: { version, input, output, uses } },
+    steps: [{ id: "main", function: name, input: "${input}" }],
+    result: "${steps.main.output}",
+  };
+}
+
+type List = "tasks" | "workflows" | "signals" | "keyed_signals" | "sends";
+
+function dependenciesOf(definition: FunctionDefinition): Record<List, Section> {
+  const lists: Record<List, Section> = { tasks: {}, workflows: {}, signals: {}, keyed_signals: {}, sends: {} };
+  for (const used of definition.uses ?? []) {
+    const declare = (section: Section, contract: unknown): void => {
+      if (Object.hasOwn(section, used.name) && JSON.stringify(section[used.name]) !== JSON.stringify(contract)) {
+        throw new TypeError(`function ${definition.name} uses two different contracts of ${used.name}`);
+      }
+      section[used.name] = contract;
+    };
+    if (!("kind" in used) || used.kind === "task") {
+      const { version, input, output } = used as TargetRef;
+      declare(lists.tasks, { version, input: jsonSchema(input), output: jsonSchema(output) });
+    } else if (used.kind === "signal") {
+      declare(used.keyed ? lists.keyed_signals : lists.signals, jsonSchema(used.payload) ?? {});
+    } else if (used.kind === "send") declare(lists.sends, {});
+    else declare(lists.workflows, { version: used.version });
+  }
+  return lists;
+}
+
+/** Undefined unless the validator implements Standard JSON Schema and can express this type. */
+function jsonSchema(schema: Schema<unknown> | undefined, side: "input" | "output" = "input"): Section | undefined {
+  const converter = (schema as StandardJSONSchemaV1 | undefined)?.["~standard"].jsonSchema;
+  return attempt(() => converter?.[side]({ target: "draft-2020-12" }));
+}

@@ -1,0 +1,74 @@
+import { iterationOf, parentOf, type StepRecord } from "./protocol.js";
+import type { Spec } from "./spec.js";
+
+export function specOf(record: StepRecord): Spec {
+  return JSON.parse(record.spec ?? "{}") as Spec;
+}
+
+/** The recorded steps that the code has not requested yet. */
+export class Journal {
+  /** Open retired steps that cannot be left alone: an inline step has no body, and a wait would consume a signal. */
+  readonly orphans: string[] = [];
+  readonly #records = new Map<string, StepRecord>();
+  /** The keys that the code must request before anything new starts. */
+  readonly #required = new Set<string>();
+  readonly #children = new Map<string, Set<string>>();
+  readonly #lastIterations = new Map<string, number>();
+
+  constructor(path: string, records: readonly StepRecord[], retired: readonly string[] = []) {
+    const isRetired = (segment: string): boolean => retired.includes(segment.slice(0, segment.indexOf("@")));
+    for (const record of records) {
+      const { step } = record;
+      if (retired.length > 0 && step.slice(path.length).split(".").some(isRetired)) {
+        if (!record.seq && ["inline", "await"].includes(specOf(record).kind)) this.orphans.push(step);
+        continue;
+      }
+      this.#records.set(step, record);
+      this.#required.add(step);
+      if (iterationOf(step)) this.#lastIterations.set(parentOf(step), iterationOf(step));
+      for (let key = step, parent; (parent = parentOf(key)).length > path.length; key = parent) {
+        this.#children.set(parent, (this.#children.get(parent) ?? new Set<string>()).add(key));
+      }
+    }
+  }
+
+  get isReplayed(): boolean {
+    return this.#required.size === 0;
+  }
+
+  has(key: string): boolean {
+    return this.#records.has(key);
+  }
+
+  take(key: string): StepRecord | undefined {
+    const record = this.#records.get(key);
+    this.#records.delete(key);
+    this.#required.delete(key);
+    return record;
+  }
+
+  /** The iteration at which a `repeat` resumes: its last finished one, or else the first. */
+  firstIteration(repeat: string): number {
+    return this.#lastIterations.get(repeat) ?? 1;
+  }
+
+  /** Notes a result that arrives during the replay, which happens while a late step runs. */
+  update(result: StepRecord): void {
+    const record = this.#records.get(result.step);
+    if (record || iterationOf(result.step)) this.#records.set(result.step, { ...result, spec: record?.spec });
+    this.#waiveChildren(result.step);
+  }
+
+  /** The earliest step that the code has not requested. */
+  firstMissing(): StepRecord {
+    const records = [...this.#required].map((key) => this.#records.get(key)!);
+    return records.reduce((first, next) => ((next.seq || Infinity) < (first.seq || Infinity) ? next : first));
+  }
+
+  #waiveChildren(scope: string): void {
+    for (const key of this.#children.get(scope) ?? []) {
+      this.#required.delete(key);
+      this.#waiveChildren(key);
+    }
+  }
+}

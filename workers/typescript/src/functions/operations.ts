@@ -1,0 +1,233 @@
+// Turns the calls of a function's code into steps. Callers see the types of `FunctionContext`.
+import { messageOf } from "../errors.js";
+import { parse } from "../json.js";
+import type { Logger } from "../options.js";
+import { type Schema, validate } from "../schema.js";
+import { scope } from "../scope.js";
+import { checkInput, type Handler } from "../task.js";
+import type { Duration, FunctionContext, IdentityOptions, Iteration, StepOptions, WaitOptions } from "./context.js";
+import type { SignalRef, Target } from "./definition.js";
+import type { Replay, StepRequest } from "./replay.js";
+import { sourceLine } from "./source-line.js";
+import { checkName, digestOf, durationMs, excerptOf, hash, oneOf, settingsOf, type Spec, targetSpec } from "./spec.js";
+import { type Convert, type Step, StepHandle } from "./step.js";
+
+const MAX_OPEN_STEPS = 10_000;
+
+interface Operation extends StepRequest {
+  convert?: Convert;
+  /** Runs the code of a block that has no result. */
+  enter?: (step: Step) => void;
+}
+
+type Handle = StepHandle<never>;
+type RepeatBody = (state: never, iteration: number) => unknown;
+
+export class Operations implements FunctionContext {
+  readonly executionId: string;
+  readonly run: number;
+  readonly #replay: Replay;
+  #ignoredCalls = 0;
+
+  constructor(replay: Replay) {
+    this.#replay = replay;
+    this.executionId = replay.invocation.executionId;
+    this.run = replay.invocation.run;
+  }
+
+  get log(): Logger {
+    const replay = this.#replay;
+    const writer = (level: keyof Logger) => (message: string) => {
+      if (!replay.isRepeatedTurn || scope.getStore()?.ctx) replay.options.logger[level](replay.label(message));
+    };
+    return { info: writer("info"), warn: writer("warn") };
+  }
+
+  step(name: string, body: Handler<never, unknown>, value?: unknown, options?: StepOptions): Handle {
+    return this.#add(name, options, () => {
+      checkBody(body);
+      // Only a compensation needs the input outside this process.
+      const isStored = options?.compensate !== undefined;
+      const input = this.#replay.payload("input", value, isStored ? undefined : Infinity);
+      const digest = digestOf(input);
+      const spec = { kind: "inline", digest, excerpt: digest && excerptOf(input) };
+      return {
+        spec,
+        payload: isStored ? input : undefined,
+        inline: { body: body as Handler<unknown, unknown>, input },
+      };
+    });
+  }
+
+  call(name: string, target: Target, input: unknown, options?: IdentityOptions): Handle {
+    return this.#add(name, options, () => ({
+      ...this.#withInput(targetSpec(target), input),
+      convert: "handler" in target ? undefined : validator(target.output, "output"),
+    }));
+  }
+
+  sleep(name: string, duration: Duration, options?: IdentityOptions): Handle {
+    return this.#add(name, options, () => ({ spec: { kind: "sleep", ms: durationMs(duration, "the duration") } }));
+  }
+
+  sleepUntil(name: string, time: Date | number, options?: IdentityOptions): Handle {
+    return this.#add(name, options, () => {
+      if (!Number.isFinite(time?.valueOf())) throw new TypeError("the time must be a valid Date or milliseconds");
+      return { spec: { kind: "sleep_until", ms: Math.max(0, Math.ceil(Number(time))) } };
+    });
+  }
+
+  waitForSignal(name: string, signal: SignalRef, options?: WaitOptions): Handle {
+    return this.#add(name, options, () => {
+      const key = options?.correlationKey;
+      const spec = { kind: "await", target: nameOf(signal), digest: key === undefined ? undefined : hash(String(key)) };
+      if (Boolean(signal.keyed) !== (key !== undefined)) {
+        throw new TypeError('"correlationKey" on the wait and "keyed" on the signal must be set together');
+      }
+      return { spec, convert: validator(signal.payload, signal.name) };
+    });
+  }
+
+  sendSignal(name: string, signal: SignalRef, execution: string, value: unknown, options?: IdentityOptions): Handle {
+    return this.#add(name, options, () => {
+      const payload = this.#replay.payload("payload", value);
+      const digest = digestOf(`[${JSON.stringify(String(execution))},${payload}]`);
+      return { spec: { kind: "signal", target: nameOf(signal), execution, digest }, payload };
+    });
+  }
+
+  scope(name: string, body: () => unknown, options?: IdentityOptions): Handle {
+    return this.#add(name, options, () => {
+      checkBody(body);
+      return { spec: { kind: "scope" }, enter: (step) => this.#replay.enter(step, body) };
+    });
+  }
+
+  race(name: string, branches: Record<string, () => unknown>, options?: IdentityOptions): Handle {
+    const replay = this.#replay;
+    const enter = (race: Step): void => {
+      if (Object.keys(branches).length === 0) throw new TypeError("a race needs at least one branch");
+      replay.open.enter(race);
+      for (const [branch, body] of Object.entries(branches)) {
+        this.#checkName(branch);
+        checkBody(body);
+        const step = replay.request(race, branch, { spec: { kind: "scope" } });
+        step.onResult = () => replay.open.leave(race);
+        replay.enter(step, body);
+      }
+    };
+    return this.#add(name, options, () => ({ spec: { kind: "race" }, enter }));
+  }
+
+  repeat(name: string, state: unknown, body: RepeatBody, options?: IdentityOptions): Handle {
+    const replay = this.#replay;
+    return this.#add(name, options, () => {
+      checkBody(body);
+      const json = replay.payload("state", state, Infinity);
+      const enter = (step: Step): void => {
+        replay.open.enter(step);
+        this.#iterate(step, replay.journal.firstIteration(step.key), parse(json), body);
+      };
+      const convert: Convert = (last) => (last as Iteration<unknown>).value;
+      return { spec: { kind: "repeat", digest: digestOf(json) }, enter, convert };
+    });
+  }
+
+  publish(name: string, value: unknown, options?: IdentityOptions): Handle {
+    return this.#add(name, options, () => ({ ...this.#withInput({ kind: "publish" }, value), convert: () => null }));
+  }
+
+  now(options?: IdentityOptions): Handle {
+    const convert: Convert = (_, { finishedAtMs = 0 }) => new Date(finishedAtMs);
+    return this.#add("now", options, () => ({ spec: { kind: "value" }, convert }));
+  }
+
+  random(name: string): number {
+    return parseInt(this.#derive(`random:${name}`).slice(0, 13), 16) / 2 ** 52;
+  }
+
+  uuid(name: string): string {
+    return this.#derive(`uuid:${name}`).replace(/(.{8})(.{4}).(.{3}).(.{3})/, "$1-$2-4$3-8$4-");
+  }
+
+  continueAsNew(input: unknown): Handle {
+    const replay = this.#replay;
+    return this.#add("continue_as_new", undefined, (parent) => {
+      if (parent !== replay.root) throw new Error("only the function itself can continue as new, not a scope");
+      replay.checkAwaited(parent);
+      return { ...this.#withInput({ kind: "continue_as_new" }, input), enter: () => replay.open.leave(parent) };
+    });
+  }
+
+  /** A misuse fails the activation and returns a promise that never settles, so that no `catch` can hide it. */
+  #add(name: string, options: IdentityOptions | undefined, describe: (parent: Step) => Operation): Handle {
+    const replay = this.#replay;
+    const parent = replay.currentScope();
+    if (!parent?.block) {
+      // Only an exception ends a loop that awaits nothing.
+      if (replay.failure && ++this.#ignoredCalls > MAX_OPEN_STEPS) throw new Error(replay.failure.errorMessage);
+      return new StepHandle();
+    }
+    try {
+      this.#checkName(name);
+      if (parent.block.open.size >= MAX_OPEN_STEPS) {
+        throw new RangeError(`a scope has at most ${MAX_OPEN_STEPS} open steps; await some before you add more`);
+      }
+      const operation = describe(parent);
+      if (options !== undefined) Object.assign(operation.spec, settingsOf(options));
+      if (options?.late !== undefined) oneOf(options.late, "late", ["run", "skip"]);
+      if (options?.was !== undefined) this.#checkName(options.was);
+      const step = replay.request(parent, name, operation, options);
+      if (step.spec.kind !== "publish") parent.block.unawaited.add(step);
+      if (!step.hasResult && !step.isSkipped) operation.enter?.(step);
+      return new StepHandle(step, operation.convert, () => replay.cancel(step));
+    } catch (error) {
+      replay.invalid(`${parent.key}.${String(name)} at ${sourceLine()}: ${messageOf(error)}`);
+      return new StepHandle();
+    }
+  }
+
+  #checkName(name: string): void {
+    checkName(name);
+    if (this.#replay.definition.retired?.includes(name)) throw new Error(`the name "${name}" is listed in "retired"`);
+  }
+
+  #withInput(spec: Spec, input: unknown): StepRequest {
+    const payload = this.#replay.payload("input", input);
+    return { spec: { ...spec, digest: digestOf(payload) }, payload };
+  }
+
+  #iterate(repeat: Step, number: number, state: unknown, body: RepeatBody): void {
+    const replay = this.#replay;
+    const step = replay.requestIteration(repeat, number);
+    step.onResult = ({ payload = "", error }) => {
+      const result = error ? undefined : (parse(payload) as Iteration<unknown>);
+      if (result?.done === false) this.#iterate(repeat, number + 1, result.value, body);
+      else replay.open.leave(repeat);
+    };
+    replay.enter(step, async () => {
+      const { done, value = null } = ((await body(state as never, number)) ?? {}) as Partial<Iteration<unknown>>;
+      if (typeof done !== "boolean") replay.invalid(`${step.toString()} must return { done: boolean, value }`);
+      return { done, value };
+    });
+  }
+
+  /** Open runs depend on these values, so the formula must never change. */
+  #derive(name: string): string {
+    const parent = this.#replay.currentScope();
+    return hash(JSON.stringify([this.#replay.invocation.seed, parent?.key, name, parent?.count(name)]));
+  }
+}
+
+function checkBody(body: unknown): void {
+  if (typeof body !== "function") throw new TypeError("the body must be a function, not the result of calling one");
+}
+
+function nameOf(signal: SignalRef): string {
+  if (signal?.kind !== "signal") throw new TypeError("the signal must come from signalRef");
+  return signal.name;
+}
+
+function validator(schema: Schema<unknown> | undefined, root: string): Convert | undefined {
+  return schema && ((value) => checkInput(() => validate(schema, value, root)));
+}

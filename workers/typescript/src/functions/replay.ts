@@ -1,0 +1,305 @@
+// Runs a function's code against its journal, without any I/O.
+//
+// A turn starts the code or delivers one result, and lasts until the code blocks. Results are delivered in history
+// order, both live and in a replay. Entries are withheld until the code has requested every recorded step.
+import { messageOf } from "../errors.js";
+import { parse, stringify } from "../json.js";
+import type { Logger } from "../options.js";
+import type { FailureReport } from "../outcome.js";
+import { validate } from "../schema.js";
+import { scope } from "../scope.js";
+import { MAX_ERROR_CHARS } from "../session/batch.js";
+import { checkInput, report } from "../task.js";
+import { declaredFailure, describe } from "../thrown.js";
+import { type IdentityOptions, StepFailed } from "./context.js";
+import type { FunctionDefinition } from "./definition.js";
+import { mismatch, omission } from "./divergence.js";
+import { Journal, specOf } from "./journal.js";
+import { OpenSteps } from "./open-steps.js";
+import { Operations } from "./operations.js";
+import type { Entry, Invocation, StepRecord } from "./protocol.js";
+import { ResultQueue } from "./result-queue.js";
+import { cachedSourceLine, sourceLine } from "./source-line.js";
+import { hash, keyText, type Spec } from "./spec.js";
+import { Step } from "./step.js";
+
+/** The digest of the `value` step that records a skip. */
+const SKIPPED = "skipped";
+const USE_A_STEP = "something that is not a step, such as a timer, a file or a socket; move that into ctx.step";
+const NEVER_ABORTED = new AbortController().signal;
+
+export interface ReplayOptions {
+  logger: Logger;
+  stackTraces?: boolean;
+  parkAfterMs: number;
+}
+
+export interface StepRequest {
+  spec: Spec;
+  payload?: string;
+  inline?: Step["inline"];
+}
+
+export class Replay {
+  /** Entries to send. The caller removes those that are applied. */
+  readonly entries: Entry[] = [];
+  readonly open = new OpenSteps();
+  readonly journal: Journal;
+  readonly root: Step;
+  /** Fails the activation. The code cannot catch it, and gets no further result. */
+  failure?: FailureReport;
+  /** The current turn has run before. */
+  isRepeatedTurn = false;
+  readonly #results = new ResultQueue();
+  #withheld: { entry: Entry; step: Step }[];
+  #turn = 0;
+  #inTurn = false;
+
+  constructor(
+    readonly definition: FunctionDefinition,
+    readonly invocation: Invocation,
+    records: readonly StepRecord[],
+    readonly options: ReplayOptions,
+    private readonly onFailure: () => void = () => {},
+  ) {
+    this.root = new Step(invocation.path, { kind: "function" });
+    this.journal = new Journal(invocation.path, records, definition.retired);
+    this.#withheld = this.journal.orphans.map((step) => ({ entry: { action: "cancel", step }, step: this.root }));
+  }
+
+  get hasEnded(): boolean {
+    return this.#turn > 0 && !this.root.block;
+  }
+
+  get hasTurn(): boolean {
+    return !this.failure && !this.hasEnded && (this.#turn === 0 || this.#results.size > 0);
+  }
+
+  /** The caller must call `endTurn` when the microtask queue is empty. */
+  beginTurn(): void {
+    this.#inTurn = true;
+    this.isRepeatedTurn = !this.journal.isReplayed;
+    if (this.#turn++ === 0) return this.enter(this.root, () => this.#main());
+    const result = this.#results.pop();
+    const step = result && this.open.get(result.step);
+    if (!step) return;
+    this.open.delete(step);
+    if (!result.error) step.parent?.block?.unawaited.delete(step);
+    step.onResult?.(result);
+  }
+
+  endTurn(): void {
+    this.#inTurn = false;
+    if (this.failure || this.hasTurn) return;
+    if (!this.journal.isReplayed) return this.#releaseLateSteps();
+    for (const { entry } of this.#withheld.splice(0)) this.entries.push(entry);
+    if (!this.hasEnded && this.open.waiting === 0) this.invalid(`the code waits for ${USE_A_STEP}`);
+  }
+
+  receive(result: StepRecord): void {
+    if (!this.journal.isReplayed) this.journal.update(result);
+    const step = this.open.get(result.step);
+    if (!step || step.hasResult) return;
+    step.hasResult = true;
+    this.#results.push(result);
+  }
+
+  /** The scope of the calling code, or undefined if that code must not continue. */
+  currentScope(): Step | undefined {
+    const store = scope.getStore();
+    if (store?.ctx) {
+      const message = `the body of ${store.ctx.stepId} uses the function's context at ${sourceLine()}; use ctx.scope`;
+      this.invalid(message);
+      // A body that never ended would keep its slot.
+      throw new Error(message);
+    }
+    if (this.failure || this.hasEnded) return undefined;
+    if (this.#inTurn && store?.code?.replay === this) return store.code.step.block && store.code.step;
+    this.invalid(`the code reached ${sourceLine()} after waiting for ${USE_A_STEP}`);
+    return undefined;
+  }
+
+  /** Matches a step with its record, or adds it. */
+  request(parent: Step, name: string, { spec, payload, inline }: StepRequest, options: IdentityOptions = {}): Step {
+    const { key, isFormer } = this.#identify(parent, name, options);
+    const step = new Step(key, spec, parent);
+    const record = this.journal.take(key);
+    const recorded = record && specOf(record);
+    if (recorded) {
+      spec.source = recorded.source;
+      step.isSkipped = recorded.digest === SKIPPED && options.late !== undefined;
+      const difference =
+        !step.isSkipped && mismatch(key, isFormer ? { ...spec, digest: recorded.digest } : spec, recorded);
+      if (difference) this.#stop("FUNCTION_DIVERGED", difference);
+    } else {
+      spec.source = this.journal.isReplayed ? cachedSourceLine(this.definition, name) : sourceLine();
+      step.maySkip = options.late === "skip";
+      this.#emit(step, { action: "add", step: key, spec: JSON.stringify(spec), payload });
+    }
+    const { kind, ms } = recorded ?? spec;
+    step.isLongSleep = ms !== undefined && ms - (kind === "sleep" ? 0 : Date.now()) > this.options.parkAfterMs;
+    step.isLate ||= options.late !== undefined;
+    step.inline = inline;
+    return this.#track(step, record);
+  }
+
+  /** The engine adds iterations by itself. */
+  requestIteration(repeat: Step, number: number): Step {
+    const step = new Step(`${repeat.key}#${number}`, repeat.spec, repeat);
+    return this.#track(step, this.journal.take(step.key));
+  }
+
+  /** Runs the code of a block, unless the block has a result. */
+  enter(step: Step, body: () => unknown): void {
+    if (step.hasResult || step.isSkipped || this.failure) return;
+    this.open.enter(step);
+    const onUncaught = (error: unknown): void => {
+      // The code may await the rejected promise in a later turn.
+      if (declaredFailure(error)) return;
+      this.warn(`the code left an error uncaught: ${describe(error)}`);
+      if (!this.hasEnded) this.#onBug(error);
+    };
+    scope.run({ code: { replay: this, step }, onUncaught }, () => {
+      new Promise((resolve) => resolve(body())).then(
+        (value) => this.#end(step, () => this.#returnEntry(step, value)),
+        (error) => this.#end(step, () => this.#failEntry(step, error)),
+      );
+    });
+  }
+
+  cancel(step: Step): void {
+    if (!this.currentScope()) return;
+    step.parent?.block?.unawaited.delete(step);
+    if (step.isCancelled || !this.open.get(step.key)) return;
+    step.isCancelled = true;
+    this.open.leave(step);
+    if (!step.hasResult) this.#emit(step, { action: "cancel", step: step.key });
+  }
+
+  /** A step from the block's last turn would be stopped before it starts, so that is an error. */
+  checkAwaited({ block }: Step): void {
+    for (const step of block?.unawaited ?? []) {
+      const message = `${step.toString()} was never awaited`;
+      if (step.turn === this.#turn) return this.invalid(`${message}, so it would not run; await or cancel it`);
+      if (!this.isRepeatedTurn) this.warn(`${message}, and has failed or is being stopped`);
+    }
+  }
+
+  /** Serialises a value that the engine will store. */
+  payload(what: string, value: unknown, limit = this.invocation.maxPayloadBytes): string {
+    let json: string;
+    try {
+      json = stringify(value);
+    } catch (cause) {
+      throw new TypeError(`its ${what} is not JSON: ${messageOf(cause)}`, { cause });
+    }
+    const bytes = Buffer.byteLength(json);
+    if (bytes <= limit) return json;
+    throw new RangeError(`its ${what} has ${bytes} bytes and the limit is ${limit}; pass a reference instead`);
+  }
+
+  invalid(message: string): void {
+    this.#stop("FUNCTION_INVALID", message);
+  }
+
+  label(message: string): string {
+    return `function ${this.definition.name} of ${this.invocation.executionId}: ${message}`;
+  }
+
+  warn(message: string): void {
+    this.options.logger.warn(this.label(message));
+  }
+
+  async #main(): Promise<unknown> {
+    const { definition } = this;
+    const value = parse(this.invocation.input);
+    const input = definition.input ? await checkInput(() => validate(definition.input, value, "input")) : value;
+    return definition.handler(input, new Operations(this));
+  }
+
+  #identify(parent: Step, name: string, options: IdentityOptions): { key: string; isFormer: boolean } {
+    const { was } = options;
+    const hashed = options.key === undefined ? undefined : `k${hash(keyText(options.key, "key"))}`;
+    if (hashed && parent.count(`${name}@${hashed}`) > 1) {
+      throw new Error(`the key "${options.key}" is repeated; each use of a name in a scope needs its own key`);
+    }
+    const key = `${parent.key}.${name}@${hashed ?? parent.count(name)}`;
+    if (was === undefined || was === name || this.journal.has(key)) return { key, isFormer: was === name };
+    // Other steps may still have the former name, so it is counted only if it matches.
+    const former = `${parent.key}.${was}@${hashed ?? (parent.block?.counts.get(was) ?? 0) + 1}`;
+    if (!this.journal.has(former)) return { key, isFormer: false };
+    parent.count(hashed ? `${was}@${hashed}` : was);
+    return { key: former, isFormer: true };
+  }
+
+  #track(step: Step, record?: StepRecord): Step {
+    step.turn = this.#turn;
+    this.open.add(step);
+    if (record?.seq) {
+      step.hasResult = true;
+      this.#results.push(record);
+    }
+    return step;
+  }
+
+  #emit(step: Step, entry: Entry): void {
+    this.#withheld.push({ entry, step });
+  }
+
+  /** The code is blocked before the end of the journal. Only a late step can explain that. */
+  #releaseLateSteps(): void {
+    if (this.open.late.size === 0) {
+      const added = this.#withheld.find(({ entry }) => entry.action === "add");
+      return this.#stop("FUNCTION_DIVERGED", omission(this.journal.firstMissing(), added?.step));
+    }
+    const late = this.#withheld.filter(({ step }) => step.isLate);
+    this.#withheld = this.#withheld.filter(({ step }) => !step.isLate);
+    for (const { entry, step } of late) {
+      step.isSkipped ||= step.parent!.isSkipped || step.parent!.parent?.isSkipped === true;
+      if (step.isSkipped) continue;
+      if (entry.action === "add" && step.maySkip) {
+        step.isSkipped = true;
+        this.open.leave(step);
+        const spec = JSON.stringify({ kind: "value", digest: SKIPPED, source: step.spec.source });
+        this.entries.push({ action: "add", step: step.key, spec });
+      } else this.entries.push(entry);
+    }
+  }
+
+  #end(step: Step, toEntry: () => Entry | undefined): void {
+    if (!step.block || this.failure) return;
+    if (!this.#inTurn) return this.invalid(`${step.toString()} ended after waiting for ${USE_A_STEP}`);
+    try {
+      const entry = toEntry();
+      if (!entry || this.failure) return;
+      this.#emit(step, entry);
+      this.open.leave(step);
+    } catch (error) {
+      this.invalid(`${step.toString()}: ${messageOf(error)}`);
+    }
+  }
+
+  #returnEntry(step: Step, value: unknown): Entry {
+    this.checkAwaited(step);
+    return { action: "return", step: step.key, payload: this.payload("result", value) };
+  }
+
+  #failEntry({ key: step }: Step, error: unknown): Entry | undefined {
+    if (error instanceof StepFailed) return { action: "fail", step, cause: error.step };
+    const failure = declaredFailure(error);
+    if (!failure) return void this.#onBug(error);
+    const [errorCode, errorMessage] = [failure.code.slice(0, 200), failure.message.slice(0, MAX_ERROR_CHARS)];
+    const payload = failure.details === undefined ? undefined : this.payload("failure", failure.details);
+    return { action: "fail", step, errorCode, errorMessage, payload };
+  }
+
+  #onBug(error: unknown): void {
+    this.failure ??= { ...report(error, NEVER_ABORTED, this.options), unknown: false };
+    this.onFailure();
+  }
+
+  #stop(errorCode: string, errorMessage: string): void {
+    this.failure ??= { errorCode, errorMessage, retryable: false, unknown: false };
+    this.onFailure();
+  }
+}

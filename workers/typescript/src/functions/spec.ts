@@ -1,0 +1,119 @@
+// Translates the options and the input of an operation into the spec that the engine records.
+import { createHash } from "node:crypto";
+import { parse } from "../json.js";
+import type { Compensation } from "./context.js";
+import type { Target } from "./definition.js";
+
+export interface Spec {
+  kind: string;
+  target?: string;
+  digest?: string;
+  source?: string;
+  excerpt?: string;
+  ms?: number;
+  [setting: string]: unknown;
+}
+
+type Conversion = [field: string, convert?: (value: unknown, option: string) => unknown];
+
+const UNIT_MS: Record<string, number> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 };
+const DURATION_PART = /(\d+(?:\.\d+)?)(ms|s|m|h|d)/g;
+const EXCERPT_CHARS = 100;
+
+const RETRY: Record<string, Conversion> = {
+  maxAttempts: ["max_attempts"],
+  initialDelay: ["initial_delay_ms", durationMs],
+  multiplier: ["multiplier"],
+  maxDelay: ["max_delay_ms", durationMs],
+  jitter: ["jitter"],
+  nonRetryable: ["non_retryable"],
+};
+
+/** Null marks an option that only the SDK reads. The engine checks which kinds of step allow the others. */
+const OPTIONS: Record<string, Conversion | null> = {
+  key: null,
+  late: null,
+  was: null,
+  timeout: ["timeout_ms", durationMs],
+  queueTimeout: ["queue_timeout_ms", durationMs],
+  heartbeatTimeout: ["heartbeat_timeout_ms", durationMs],
+  deadline: ["deadline_ms", durationMs],
+  language: ["language"],
+  always: ["always"],
+  correlationKey: ["key", keyText],
+  retry: ["retry", (value) => settingsOf(value, RETRY)],
+  onFailure: ["suspend", (value, option) => oneOf(value, option, ["fail", "suspend"]) === "suspend"],
+  compensate: ["compensate", (value) => compensationSpec(value as Target | Compensation)],
+};
+
+export function settingsOf(options: unknown, table = OPTIONS): Record<string, unknown> {
+  if (typeof options !== "object" || !options) throw new TypeError(`expected options, but got ${String(options)}`);
+  const settings: Record<string, unknown> = {};
+  for (const [option, value] of Object.entries(options)) {
+    if (!Object.hasOwn(table, option)) throw new TypeError(`unknown option "${option}"`);
+    const [field, convert] = table[option] ?? [];
+    if (field && value !== undefined) settings[field] = convert ? convert(value, option) : value;
+  }
+  return settings;
+}
+
+export function targetSpec(target: Target): Spec {
+  if (!target?.version) {
+    throw new TypeError("a target must come from worker.task, worker.function, taskRef or workflowRef");
+  }
+  return { kind: "kind" in target && target.kind !== "task" ? "workflow" : "task", target: target.name };
+}
+
+function compensationSpec(value: Target | Compensation): Spec {
+  if (!(value as Compensation | null)?.target) return targetSpec(value as Target);
+  const { target, ...options } = value as Compensation;
+  return { ...targetSpec(target), ...settingsOf(options) };
+}
+
+export function durationMs(value: unknown, option: string): number {
+  if (typeof value === "number" && Number.isFinite(value) && value >= 0) return Math.ceil(value);
+  if (typeof value !== "string" || !value || value.replace(DURATION_PART, "")) {
+    throw new TypeError(`${option} must be milliseconds or a text such as "1h30m", but is ${String(value)}`);
+  }
+  const parts = [...value.matchAll(DURATION_PART)];
+  return Math.round(parts.reduce((sum, [, count, unit]) => sum + Number(count) * UNIT_MS[unit!]!, 0));
+}
+
+export function keyText(value: unknown, option: string): string {
+  if (typeof value === "string" || typeof value === "bigint" || Number.isSafeInteger(value)) return String(value);
+  throw new TypeError(`${option} must be a string or an integer`);
+}
+
+export function oneOf(value: unknown, option: string, choices: unknown[]): unknown {
+  if (choices.includes(value)) return value;
+  throw new TypeError(`${option} must be "${choices.join('" or "')}"`);
+}
+
+export function checkName(name: unknown): void {
+  if (typeof name === "string" && /^[a-z_][a-z0-9_]{0,63}$/.test(name)) return;
+  throw new TypeError(`the name "${String(name)}" must match [a-z_][a-z0-9_]{0,63}; put variable text into "key"`);
+}
+
+/** The first 32 hex digits of the SHA-256. */
+export function hash(text: string): string {
+  return createHash("sha256").update(text).digest("hex").slice(0, 32);
+}
+
+/** A hash of JSON that ignores the order of properties. Histories record it, so it must never change. */
+export function digestOf(json: string): string | undefined {
+  if (json === "null") return undefined;
+  return hash(json.includes("{") && json.includes(",") ? canonical(parse(json)) : json);
+}
+
+function canonical(value: unknown): string {
+  if (typeof value === "bigint") return String(value);
+  if (typeof value !== "object" || value === null) return JSON.stringify(value);
+  if (Array.isArray(value)) return `[${value.map(canonical).join()}]`;
+  const member = (key: string): string => `${JSON.stringify(key)}:${canonical(value[key as keyof object])}`;
+  return `{${Object.keys(value).sort().map(member).join()}}`;
+}
+
+export function excerptOf(json: string): string {
+  // The node refuses half of a surrogate pair.
+  return json.length <= EXCERPT_CHARS ? json : `${json.slice(0, EXCERPT_CHARS).replace(/[\ud800-\udbff]$/, "")}…`;
+}

@@ -1,0 +1,89 @@
+import { parse } from "../json.js";
+import type { Handler } from "../task.js";
+import { StepFailed, type StepPromise } from "./context.js";
+import type { StepRecord } from "./protocol.js";
+import type { Spec } from "./spec.js";
+
+/** A requested step, an iteration, or the function itself. */
+export class Step {
+  /** The number of steps from the function down to this one. */
+  readonly depth: number;
+  /** Set while the code inside it runs: its open steps, and the uses of each name. */
+  block?: { open: Set<Step>; counts: Map<string, number>; unawaited: Set<Step> };
+  inline?: { body: Handler<unknown, unknown>; input: string };
+  /** It is declared late, or is inside a step that is. */
+  isLate: boolean;
+  /** It is new, and is skipped if the run has passed it. */
+  maySkip = false;
+  isSkipped = false;
+  isCancelled = false;
+  isLongSleep = false;
+  hasResult = false;
+  /** The turn in which the code requested it. */
+  turn = 0;
+  onResult?: (result: StepRecord) => void;
+
+  constructor(
+    readonly key: string,
+    readonly spec: Spec,
+    readonly parent?: Step,
+  ) {
+    this.depth = parent ? parent.depth + 1 : 0;
+    this.isLate = parent?.isLate ?? false;
+  }
+
+  /** Counts a use of a name in this scope, and returns its number. */
+  count(name: string): number {
+    const count = (this.block?.counts.get(name) ?? 0) + 1;
+    this.block?.counts.set(name, count);
+    return count;
+  }
+
+  toString(): string {
+    return this.spec.source ? `${this.key} at ${this.spec.source}` : this.key;
+  }
+}
+
+export type Convert = (value: unknown, result: StepRecord) => unknown;
+
+/** Not a native promise, because `await` does not call the `then` of those. Without a step, it never settles. */
+export class StepHandle<T> implements StepPromise<T> {
+  readonly [Symbol.toStringTag] = "StepPromise";
+  readonly #step?: Step;
+  readonly #promise: Promise<T>;
+
+  constructor(
+    step?: Step,
+    convert?: Convert,
+    readonly cancel: () => void = () => {},
+  ) {
+    this.#step = step;
+    this.#promise = new Promise((resolve, reject) => {
+      if (!step) return;
+      step.onResult = (result) => {
+        const { payload, error } = result;
+        const value = payload === undefined ? undefined : parse(payload);
+        // The code may await the step only later.
+        if (error || convert) this.#promise.catch(() => {});
+        if (error) reject(new StepFailed(step.key, error.code, { ...error, details: value }));
+        else resolve((convert && !step.isSkipped ? convert(value ?? null, result) : (value ?? null)) as T);
+      };
+    });
+  }
+
+  then<A = T, B = never>(
+    onValue?: ((value: T) => A | PromiseLike<A>) | null,
+    onError?: ((error: unknown) => B | PromiseLike<B>) | null,
+  ): Promise<A | B> {
+    this.#step?.parent?.block?.unawaited.delete(this.#step);
+    return this.#promise.then(onValue, onError);
+  }
+
+  catch<B = never>(onError?: ((error: unknown) => B | PromiseLike<B>) | null): Promise<T | B> {
+    return this.then(undefined, onError);
+  }
+
+  finally(onEnd?: (() => void) | null): Promise<T> {
+    return this.then().finally(onEnd);
+  }
+}
