@@ -1,0 +1,83 @@
+// Rebuilds the journals of a run's open functions from its history.
+import type { HistoryEvent } from "../execution.js";
+import { stringify } from "../json.js";
+import { iterationOf, parentOf, type StepRecord } from "./protocol.js";
+
+export interface RecordedFunction {
+  path: string;
+  /** `name()@version`. */
+  contract: string;
+  input: string;
+  seed: string;
+  records: StepRecord[];
+}
+
+interface StepEvent extends HistoryEvent {
+  step?: string;
+  steps?: string[];
+  queue?: { task: string; version: string };
+  error?: { code: string; message: string; details?: unknown };
+}
+
+export class FunctionHistory {
+  readonly #functions = new Map<string, Omit<RecordedFunction, "records">>();
+  readonly #steps = new Map<string, StepRecord>();
+  readonly #lastIterations = new Map<string, string>();
+  /** Units that are closing or have ended. */
+  readonly #closed = new Set<string>();
+  readonly #unknown = new Set<string>();
+  readonly #inFlight = new Set<string>();
+
+  add(event: StepEvent): void {
+    const { step = "", type } = event;
+    if (type === "StepAdded") this.#steps.set(step, { step, spec: stringify(event.spec), seq: 0 });
+    else if (type === "StepScheduled" && /\.@\d+$/.test(step)) this.#onActivation(parentOf(step), event);
+    else if (type === "StepDispatched") this.#inFlight.add(step);
+    else if (type === "StepAttemptFailed" || type === "StepAttemptUncertain") {
+      this.#inFlight.delete(step);
+      if (event.unknown || type === "StepAttemptUncertain") this.#unknown.add(step);
+    } else if (type === "StepSucceeded" || type === "StepFailed") this.#onResult(step, event);
+    else if (type === "StepClosing" || type === "StepCancelled") this.#closed.add(step);
+    else if (type === "WorkflowRedriven") {
+      for (const key of event.steps ?? []) {
+        const record = this.#steps.get(key);
+        if (record) this.#steps.set(key, { step: key, spec: record.spec, seq: 0 });
+        this.#closed.delete(key);
+      }
+    }
+  }
+
+  openFunctions(): RecordedFunction[] {
+    const open = new Map<string, RecordedFunction>();
+    for (const [path, recorded] of this.#functions) {
+      const isClosed = this.#closed.has(path) || this.#closed.has(path.replace(/~\d+$/, ""));
+      if (!isClosed) open.set(path, { ...recorded, records: [] });
+    }
+    for (const record of this.#steps.values()) {
+      let scope = parentOf(record.step);
+      if (iterationOf(record.step) && this.#lastIterations.get(scope) !== record.step) continue;
+      while (scope && !open.has(scope) && !this.#steps.get(scope)?.seq) scope = parentOf(scope);
+      open.get(scope)?.records.push(record);
+    }
+    return [...open.values()];
+  }
+
+  /** The first activation has the input and the seed. A migration can change the version of a later one. */
+  #onActivation(path: string, { queue, input, idempotency_key: seed }: StepEvent): void {
+    const first = this.#functions.get(path) ?? { path, input: stringify(input), seed: String(seed) };
+    if (queue) this.#functions.set(path, { ...first, contract: `${queue.task}@${queue.version}` });
+  }
+
+  #onResult(step: string, { seq, timestamp_ms: finishedAtMs, output, error }: StepEvent): void {
+    this.#closed.add(step);
+    const unknown = this.#inFlight.delete(step) || this.#unknown.has(step);
+    const isIteration = iterationOf(step) > 0 && !error;
+    const spec = this.#steps.get(isIteration ? parentOf(step) : step)?.spec;
+    if (!spec) return;
+    if (isIteration) this.#lastIterations.set(parentOf(step), step);
+    const value = error ? error.details : output;
+    const payload = value === undefined ? undefined : stringify(value);
+    const failure = error && { code: error.code, message: error.message, unknown };
+    this.#steps.set(step, { step, spec, seq, finishedAtMs, payload, error: failure });
+  }
+}
