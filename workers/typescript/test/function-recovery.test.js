@@ -1,0 +1,156 @@
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { connect, createServer } from "node:net";
+import { join, resolve } from "node:path";
+import { pipeline } from "node:stream";
+import { test } from "node:test";
+import { Client, signalRef, Worker } from "../dist/src/index.js";
+import { Bank, eventOf, eventsOf, sharedNode } from "./function-support.js";
+import { deferred, launch, logger, serve, startNode, tempDir, version } from "./support.js";
+
+const node = sharedNode();
+const go = signalRef("go");
+const [cli, program] = [resolve("dist/src/functions/cli.js"), resolve("test/function-worker.js")];
+const cwd = tempDir();
+const optionsWith = (env) => ({
+  cwd,
+  encoding: "utf8",
+  env: { ...process.env, ORBIT_ADDRESSES: node.address, ...env },
+});
+const run = (args, env) => spawnSync(process.execPath, args, optionsWith(env));
+
+test("a worker that is killed in each step repeats no finished one, and check runs none", async (t) => {
+  await node.client.deploy(run([cli, "export", program]).stdout);
+  const execution = await node.client.start("process");
+  for (const KILL_AT of [1, 2, 3]) assert.equal(run([program], { KILL_AT }).signal, "SIGKILL");
+
+  const [same, changed] = [run([cli, "check", program]), run([cli, "check", program], { FIRST_CENTS: 9 })];
+  assert.deepEqual([same.stdout, same.status, changed.status], ["1 compatible, 0 incompatible, 0 unchecked\n", 0, 1]);
+  assert.match(changed.stdout, /FUNCTION_DIVERGED: main.pay@1 at function-worker.js:\d+ differs in its input/);
+
+  const worker = launch(process.execPath, [program], optionsWith());
+  t.after(() => worker.stop("SIGTERM"));
+  await execution.signal("go");
+  assert.equal(await execution.result(), 4);
+  // Only the interrupted step runs again, with the same key.
+  const ledger = readFileSync(join(cwd, "ledger"), "utf8").trim().split("\n");
+  assert.deepEqual([ledger.map((line) => line[0]).join(""), new Set(ledger).size], ["112233", 3]);
+});
+
+test("a loop that never yields is suspended", async (t) => {
+  await node.client.deploy(run([cli, "export", program]).stdout);
+  const worker = launch(process.execPath, [program], { ...optionsWith({ SPIN: 1 }), stdio: "ignore" });
+  t.after(() => worker.stop());
+  const { error } = await eventOf(await node.client.start("process"), "StepSuspended");
+  assert.match(error.message, /process\(\) ran for 200 ms without waiting for a step/);
+});
+
+/** Runs code on a new worker that replays after each wait. Returns the function that stops it. */
+function release(t, name, bank, options, code) {
+  const worker = node.worker({ maxIdleFunctions: 0 });
+  bank.refundTask(worker);
+  worker.function(name, { version, ...options }, code);
+  return serve(t, worker);
+}
+
+/** An execution that has charged 1 and 2, and is due to continue, without a worker. */
+async function startOriginal(t, name, bank) {
+  const worker = node.worker({ maxIdleFunctions: 0 });
+  const compensate = bank.refundTask(worker);
+  const original = worker.function(name, { version, uses: [go, compensate] }, async (_, ctx) => {
+    await ctx.step("fee", bank.charge, 1, { compensate });
+    await ctx.step("charge", bank.charge, 2, { compensate });
+    await Promise.all([ctx.waitForSignal("wait", go), ctx.waitForSignal("second", go)]);
+  });
+  const execution = await node.start(t, worker, original);
+  await eventOf(execution, "StepSucceeded", "main.@1");
+  await execution.stopWorker();
+  await execution.signal("go");
+  return execution;
+}
+
+test("changed code suspends the run before any effect, until the changes are declared", async (t) => {
+  const bank = new Bank();
+  const execution = await startOriginal(t, "changed", bank);
+  const stop = release(t, "changed", bank, {}, (_, ctx) => ctx.step("pay", bank.charge, 2));
+  assert.equal((await eventOf(execution, "StepSuspended")).error.code, "FUNCTION_DIVERGED");
+  await stop();
+
+  const options = { version: "1.1.0", alsoServes: [version], retired: ["fee", "second"] };
+  release(t, "changed", bank, options, async (_, ctx) => [
+    await ctx.scope("skipped", () => ctx.step("pay", bank.charge, 3), { late: "skip" }),
+    await ctx.scope("inserted", () => ctx.step("pay", bank.charge, 4), { late: "run" }),
+    await ctx.step("pay", bank.charge, 20, { was: "charge" }),
+    await ctx.waitForSignal("wait", go),
+    await ctx.step("unreached", bank.charge, 5, { late: "skip" }),
+    await ctx.waitForSignal("last", go),
+  ]);
+  await execution.redrive();
+  await eventOf(execution, "StepAdded", "main.last@1");
+  await execution.signal("go", 6);
+  assert.deepEqual(await execution.result(), [null, 4, 2, {}, 5, 6]);
+  assert.deepEqual(bank.calls, [1, 2, 4, 5]);
+});
+
+test("broken code compensates nothing, and a cancel compensates without the code", async (t) => {
+  const bank = new Bank();
+  const execution = await startOriginal(t, "broken", bank);
+  release(t, "broken", bank, {}, (input) => input.missing.field);
+  assert.equal((await eventOf(execution, "StepSuspended")).error.code, "UNHANDLED_ERROR");
+  assert.deepEqual(bank.charges, [1, 2]);
+  await execution.cancel();
+  await assert.rejects(execution.result(), { status: "CANCELLED" });
+  assert.deepEqual(bank.charges, []);
+});
+
+test("a shutdown lets the running body report, starts no other, and parks", async (t) => {
+  const [worker, bank, shutdown] = [node.worker(), new Bank(), new AbortController()];
+  const first = (cents, task) => {
+    shutdown.abort();
+    return bank.charge(cents, task);
+  };
+  const code = async (_, ctx) => (await ctx.step("pay", first, 1)) + (await ctx.step("pay", bank.charge, 2));
+  await node.client.deploy(worker.function("handover", { version }, code));
+  const execution = await node.client.start("handover");
+  await worker.run({ signal: shutdown.signal, graceMs: 3_600_000 });
+  assert.deepEqual(
+    (await eventsOf(execution, "StepSucceeded")).map(({ step }) => step),
+    ["main.pay@1", "main.@1"],
+  );
+  serve(t, worker);
+  assert.deepEqual([await execution.result(), bank.calls], [3, [1, 2]]);
+});
+
+test("a step that finishes while the node is down is not repeated", async (t) => {
+  const args = ["--data-dir", join(tempDir(), "data")];
+  let own = await startNode(args);
+  // The proxy keeps one address, because another process could take the node's port during the restart.
+  const proxy = createServer((socket) => {
+    if (own) pipeline(socket, connect(Number(own.address.split(":")[1]), "127.0.0.1"), socket, () => {});
+    else socket.destroy();
+  });
+  await once(proxy.listen(0, "127.0.0.1"), "listening");
+  const address = `127.0.0.1:${proxy.address().port}`;
+  const [worker, client, bank] = [new Worker(address, { logger }), new Client(address), new Bank()];
+  const [started, killed] = [deferred(), deferred()];
+  const slow = (cents, task) => {
+    started.resolve();
+    return killed.promise.then(() => bank.charge(cents, task));
+  };
+  const outage = worker.function("outage", { version }, async (_, ctx) => {
+    for (const cents of [1, 2, 3]) await ctx.step("pay", cents === 2 ? slow : bank.charge, cents);
+  });
+  serve(t, worker);
+  t.after(() => Promise.all([client.close(), proxy.close(), own?.stop()]));
+  await client.deploy(outage);
+  const execution = await client.start("outage");
+  await started.promise;
+  await own.stop();
+  own = undefined;
+  killed.resolve();
+  own = await startNode(args);
+  await execution.result();
+  assert.deepEqual(bank.calls, [1, 2, 3]);
+});

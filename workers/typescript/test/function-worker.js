@@ -1,0 +1,26 @@
+// A worker process whose function charges three times and then waits. The environment selects its faults.
+import { appendFileSync } from "node:fs";
+import { signalRef, Worker } from "../dist/src/index.js";
+import { logger, version } from "./support.js";
+
+const { ORBIT_ADDRESSES, KILL_AT, FIRST_CENTS = 1, SPIN } = process.env;
+const worker = new Worker(ORBIT_ADDRESSES, { logger, sessionFile: "session", maxTurnMs: SPIN ? 200 : undefined });
+const go = signalRef("go");
+
+function charge(cents, { idempotencyKey }) {
+  appendFileSync("ledger", `${cents} ${idempotencyKey}\n`);
+  if (cents === Number(KILL_AT)) process.kill(process.pid, "SIGKILL");
+}
+
+worker.function("process", { version, uses: [go] }, async (_, ctx) => {
+  while (SPIN) await null;
+  await ctx.step("pay", charge, Number(FIRST_CENTS));
+  await ctx.publish("receipt", [await ctx.now(), ctx.uuid("id")]);
+  return ctx.repeat("round", 2, async (cents) => {
+    await ctx.step("pay", charge, cents);
+    if (cents === 3) await ctx.waitForSignal("wait", go);
+    return { done: cents === 3, value: cents + 1 };
+  });
+});
+
+await worker.run();

@@ -1,0 +1,182 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { setImmediate } from "node:timers/promises";
+import { FunctionHistory } from "../dist/src/functions/history.js";
+import { parentOf } from "../dist/src/functions/protocol.js";
+import { Replay } from "../dist/src/functions/replay.js";
+import { runTurn } from "../dist/src/functions/scheduler.js";
+import { digestOf, hash } from "../dist/src/functions/spec.js";
+import { deferred, logger } from "./support.js";
+
+const invocation = { executionId: "e", run: 1, path: "main", input: "null", seed: "seed", maxPayloadBytes: 1_000 };
+const body = () => assert.fail("no body runs without a node");
+
+async function settle(replay) {
+  while (replay.hasTurn) await new Promise((resolve) => runTurn(replay, resolve));
+  return replay;
+}
+
+function replay(handler, records = [], log = logger) {
+  return settle(new Replay({ name: "f", handler }, invocation, records, { logger: log, parkAfterMs: 1_000 }));
+}
+
+/** The journal of code whose steps all succeed with null. */
+async function record(handler) {
+  const [live, records] = [await replay(handler), []];
+  while (!live.hasEnded) {
+    for (const { step, spec } of live.entries.splice(0)) {
+      records.push({ step, spec, seq: records.length + 1 });
+      live.receive(records.at(-1));
+    }
+    await settle(live);
+  }
+  return records;
+}
+
+function randomSource(seed) {
+  let count = 0;
+  return (below) => parseInt(hash(`${seed}/${count++}`).slice(0, 8), 16) % below;
+}
+
+/** Concurrent code in which each input depends on the order of all earlier results of its scope. */
+function program(random, depth) {
+  const name = `s${random(3)}`;
+  if (depth === 0) {
+    const ticks = random(4);
+    return async (ctx, seen) => {
+      const value = await ctx.step(name, body, [seen, ctx.random(name)]).catch(({ code }) => code);
+      for (let tick = 0; tick < ticks; tick++) await null;
+      seen.push(value);
+    };
+  }
+  const [a, b] = [program(random, depth - 1), program(random, random(depth))];
+  const isolated = (ctx, own = []) => a(ctx, own).then(() => hash(own.join()));
+  const iterate = (ctx) => async (state, n) => ({ done: n === 3, value: await isolated(ctx, [state]) });
+  return [
+    (ctx, seen) => a(ctx, seen).then(() => b(ctx, seen)),
+    (ctx, seen) => Promise.all([a(ctx, seen), b(ctx, seen)]),
+    (ctx, seen) => Promise.race([a(ctx, seen), b(ctx, seen)]),
+    (ctx, seen) => Promise.all([ctx.scope(name, () => isolated(ctx)).then((value) => seen.push(value)), b(ctx, seen)]),
+    (ctx, seen) => Promise.all([ctx.repeat(name, "", iterate(ctx)).then((value) => seen.push(value)), b(ctx, seen)]),
+  ][random(5)];
+}
+
+/** Resolves open steps in a seeded order, and returns all entries. */
+async function simulate(seed, shouldRestart) {
+  const random = randomSource(seed);
+  const code = program(random, 4);
+  const handler = (_, ctx, seen = []) => code(ctx, seen).then(() => seen);
+  const [history, entries, open] = [new FunctionHistory(), new Map(), new Map()];
+  history.add({ type: "StepScheduled", step: "main.@1", queue: {} });
+  for (let live = await replay(handler), seq = 1; ;) {
+    assert.equal(live.failure, undefined, `SEED=${seed} repeats this: ${live.failure?.errorMessage}`);
+    for (const { action, step, spec, payload } of live.entries.splice(0)) {
+      if (action === "return" && entries.get(action + step) === payload) continue;
+      entries.set(action + step, payload ?? JSON.parse(spec).digest);
+      if (spec) history.add({ type: "StepAdded", step, spec: JSON.parse(spec) });
+      for (const key of open.keys()) if (key.startsWith(`${step}.`)) open.delete(key);
+      if (payload || spec.includes("inline")) open.set(step, payload && JSON.parse(payload));
+    }
+    if (live.hasEnded) return entries;
+    for (let batch = 1 + random(3); batch > 0 && open.size > 0; batch--, seq++) {
+      const [step, output = seq] = [...open].sort()[random(open.size)];
+      const error = output === seq && random(5) === 0 ? { code: `E${seq}` } : undefined;
+      open.delete(step);
+      if (output.done && /#\d+$/.test(step)) open.set(parentOf(step), output);
+      history.add({ type: error ? "StepFailed" : "StepSucceeded", step, seq, output, error });
+      live.receive({ step, seq, payload: JSON.stringify(output), error });
+    }
+    live = await (shouldRestart ? replay(handler, history.openFunctions()[0].records.reverse()) : settle(live));
+  }
+}
+
+test("random concurrent code adds the same steps whether or not it is replayed after every batch", async () => {
+  for (const seed of process.env.SEED ? [process.env.SEED] : Array(80).keys()) {
+    assert.deepEqual(await simulate(seed, true), await simulate(seed, false), `SEED=${seed} repeats this`);
+  }
+});
+
+function addForever(ctx) {
+  for (;;) ctx.sleep("a", 1);
+}
+
+for (const [message, code] of [
+  [/waits for something that is not a step/, () => setImmediate()],
+  [/main.a@1 at replay.test.js:\d+ was never awaited/, (ctx) => void ctx.step("a", body)],
+  [/the key "7" is repeated/, (ctx) => Promise.all([7, "7"].map((key) => ctx.sleep("a", 1, { key })))],
+  [/its input is not JSON/, (ctx) => ctx.step("a", body, new Map())],
+  [/its result is not JSON/, () => NaN],
+  [/its result has 1002 bytes/, (ctx) => ctx.scope("a", () => "x".repeat(1_000))],
+  [/the name "fetchPrice" must match/, (ctx) => ctx.step("fetchPrice", body)],
+  [/the body must be a function/, (ctx) => ctx.step("a", Promise.resolve())],
+  [/unknown option "attempts"/, (ctx) => ctx.step("a", body, null, { retry: { attempts: 1 } })],
+  [/the duration must be/, (ctx) => ctx.sleep("a", "3 days")],
+  [/must return \{ done/, (ctx) => ctx.repeat("a", 0, () => 1)],
+  [/at least one branch/, (ctx) => ctx.race("a", {})],
+  [/only the function itself/, (ctx) => ctx.scope("a", () => ctx.continueAsNew({}))],
+  [/at most 10000 open steps/, addForever],
+]) {
+  test(`a misuse cannot be caught: ${message.source}`, async () => {
+    const { failure, entries } = await replay(async (_, ctx) => {
+      try {
+        return await code(ctx);
+      } catch {
+        return ctx.step("recover", body);
+      }
+    });
+    assert.match(failure.errorMessage, message);
+    assert.deepEqual([failure.errorCode, failure.retryable, entries], ["FUNCTION_INVALID", false, []]);
+  });
+}
+
+test("code that continues outside a turn is reported, even while a step is open", async () => {
+  const io = deferred();
+  const live = await replay((_, ctx) => Promise.all([ctx.sleep("a", 1), io.promise.then(() => ctx.sleep("b", 1))]));
+  io.resolve();
+  await io.promise;
+  assert.match(live.failure.errorMessage, /reached replay.test.js:\d+ after waiting for something that is not a step/);
+});
+
+test("a divergence names the step, the field and the line, and adds nothing", async () => {
+  const records = await record((_, ctx) => ctx.step("pay", body, 5));
+  for (const [message, handler] of [
+    [/main.pay@1 at replay.test.js:\d+ differs in its input: .* 6, but 5/, (_, ctx) => ctx.step("pay", body, 6)],
+    [/differs in its kind/, (_, ctx) => Promise.any([ctx.step("other", body), ctx.sleep("pay", 1)])],
+    [/not request main.pay@1.* new step main.charge@1 at replay/, (_, ctx) => ctx.step("charge", body, 5)],
+    [/not request main.pay@1/, () => "done"],
+  ]) {
+    const { failure, entries } = await replay(handler, records);
+    assert.match(failure.errorMessage, message);
+    assert.deepEqual([failure.errorCode, entries], ["FUNCTION_DIVERGED", []]);
+  }
+});
+
+test("one of several steps with the same name can be renamed", async () => {
+  const code = (name, was) => (_, ctx) => ctx.step(name, body, 1, { was }).then(() => ctx.step("pay", body, 2));
+  const renamed = code("deposit", "pay");
+  for (const original of [code("pay"), renamed]) {
+    assert.equal((await replay(renamed, await record(original))).entries[0].action, "return");
+  }
+});
+
+test("the log is silent in turns that have run before", async () => {
+  const handler = async (_, ctx) => {
+    ctx.log.info("before");
+    await ctx.sleep("a", 1);
+    ctx.log.info("after");
+  };
+  const lines = [];
+  await replay(handler, await record(handler), { info: (line) => lines.push(line) });
+  assert.deepEqual(lines, ["function f of e: after"]);
+});
+
+test("digests and random values are stable, because open runs depend on them", async () => {
+  assert.equal(hash("abc"), "ba7816bf8f01cfea414140de5dae2223");
+  assert.equal(digestOf('{"b":[9007199254740993],"a":null}'), hash('{"a":null,"b":[9007199254740993]}'));
+  const { entries } = await replay((_, ctx) => [ctx.uuid("a"), ctx.random("a"), ctx.random("a")]);
+  assert.deepEqual(JSON.parse(entries[0].payload), [
+    "4d4dce7d-4926-4a78-8979-cb52c3d83e44",
+    0.7254918158564951,
+    0.19293062944752126,
+  ]);
+});
