@@ -6,6 +6,7 @@ import logging
 import queue
 import threading
 import time
+from collections import deque
 from collections.abc import Awaitable, Callable, Mapping
 from contextlib import suppress
 from datetime import UTC, datetime
@@ -53,7 +54,7 @@ class DaemonPool:
 
 
 class Executor:
-    """Starts each job once no other with its idempotency key is running."""
+    """Starts each job once a slot is free and no other job with its idempotency key is running."""
 
     def __init__(
         self,
@@ -72,6 +73,9 @@ class Executor:
         self._reported: set[str] = set()
         # For the idempotency key of each running job, the jobs that wait for its end.
         self._waiting: dict[str, list[Job]] = {}
+        # Only the inline steps of functions can make the jobs outnumber the slots.
+        self._free_slots = session.free_slots
+        self._queued: deque[Job] = deque()
         self._lock = threading.Lock()
 
     def start(self, jobs: list[Job]) -> None:
@@ -100,10 +104,14 @@ class Executor:
         return False
 
     def _launch(self, jobs: list[Job]) -> None:
+        with self._lock:
+            self._queued += jobs
+            jobs = [self._queued.popleft() for _ in range(min(self._free_slots, len(self._queued)))]
+            self._free_slots -= len(jobs)
         coroutines: list[tuple[Job, Start]] = []
         for job in jobs:
             name, version = job.task.task_name, job.task.contract_version
-            handler = self._handlers.get((name, version))
+            handler = job.handler or self._handlers.get((name, version))
             if handler is None:
                 self._finish(job, Failure("NO_HANDLER", f"this worker has no handler for {name}@{version}"))
             elif handler.needs_loop:
@@ -165,6 +173,7 @@ class Executor:
 
     def _finish(self, job: Job, outcome: Outcome) -> None:
         with self._lock:
+            self._free_slots += 1
             waiting = self._waiting.pop(key := _key(job))
             if waiting:
                 self._waiting[key] = waiting[1:]

@@ -44,7 +44,9 @@ class Handler:
     Each call needs its own `contextvars.Context`, because it sets the current context.
     """
 
-    def __init__(self, function: Callable[..., Any], options: Options) -> None:
+    def __init__(
+        self, function: Callable[..., Any], options: Options, decoder: Callable[[Any], _json.Decoder] = _json.decoder
+    ) -> None:
         self._function, self._options = function, options
         target = inspect.unwrap(function)
         target = getattr(target, "func", target)  # functools.partial
@@ -59,7 +61,7 @@ class Handler:
         # Only the input is resolved: other annotations may name types that exist for the type checker alone.
         holder = SimpleNamespace(__annotations__={"input": Any if annotation is signature.empty else annotation})
         hints = get_type_hints(holder, getattr(target, "__globals__", {}), include_extras=True)
-        self._decode = _json.decoder(hints["input"])
+        self._decode = decoder(hints["input"])
 
     def call(self, payload: bytes, context: Context) -> Outcome | Awaitable[Any]:
         """Calls a handler that needs no loop. If it returns an awaitable all the same, pass that to `resume`."""

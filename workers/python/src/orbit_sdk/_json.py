@@ -226,8 +226,8 @@ def _choice(choices: Sequence[Any]) -> Decoder:
     return decode
 
 
-def _record(kind: Any, known: dict[type, Decoder]) -> Decoder:
-    hints = get_type_hints(kind, include_extras=True)
+def record_fields(kind: Any, hints: dict[str, Any]) -> dict[str, bool]:
+    """The fields of a dataclass or TypedDict, with true for the required ones."""
     if is_typeddict(kind):
         required = {name: name in kind.__required_keys__ for name in hints}
         # __required_keys__ overlooks qualifiers inside string annotations.
@@ -238,6 +238,12 @@ def _record(kind: Any, known: dict[type, Decoder]) -> Decoder:
     else:
         fields = [field for field in dataclasses.fields(kind) if field.init]
         required = {field.name: field.default is field.default_factory is dataclasses.MISSING for field in fields}
+    return required
+
+
+def _record(kind: Any, known: dict[type, Decoder]) -> Decoder:
+    hints = get_type_hints(kind, include_extras=True)
+    required = record_fields(kind, hints)
 
     def decode(value: Any, path: str) -> Any:
         _expect(dict, value, path)

@@ -15,6 +15,8 @@ ERROR_MESSAGE_BYTES = 16 << 10
 # Upper bound of a field's tag and length prefix.
 FIELD_OVERHEAD = 8
 
+Part = pb.Result | pb.TaskHeartbeatRequest | pb.UpdateFunctionRequest
+
 
 @dataclass(frozen=True)
 class Limits:
@@ -80,9 +82,7 @@ def replacement(refused: pb.Result, ack: pb.Ack) -> pb.Result:
     )
 
 
-def split(
-    first: pb.WorkerMessage, parts: list[pb.Result | pb.TaskHeartbeatRequest], limits: Limits
-) -> list[pb.WorkerMessage]:
+def split(first: pb.WorkerMessage, parts: list[Part], limits: Limits) -> list[pb.WorkerMessage]:
     """Adds the parts to `first` in order, and starts another message whenever one is full."""
     messages, size = [first], first.ByteSize()
     for part in parts:
@@ -93,6 +93,8 @@ def split(
         size += added
         if isinstance(part, pb.Result):
             messages[-1].results.append(part)
+        elif isinstance(part, pb.UpdateFunctionRequest):
+            messages[-1].function_updates.append(part)
         else:
             messages[-1].task_heartbeats.append(part)
     return messages if size else []

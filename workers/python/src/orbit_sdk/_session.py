@@ -1,5 +1,6 @@
 """The tasks that a worker holds and the messages that it owes. No I/O."""
 
+import itertools
 import logging
 import math
 import threading
@@ -11,6 +12,7 @@ from . import _messages
 from ._context import Cancellation, CancelReason
 from ._errors import TRANSIENT_CODES
 from ._gen import worker_pb2 as pb
+from ._handler import Handler
 from ._messages import Limits
 from ._transport import Backoff
 
@@ -34,6 +36,11 @@ class Job:
     replaced: bool = False
     delay_reason: str = ""
     backoff: Backoff = field(default_factory=lambda: Backoff(0.4))
+    holds_slot: bool = True
+    # An inline step of a function has its own handler. With `on_result`, the function reports the result.
+    is_inline: bool = False
+    handler: Handler | None = None
+    on_result: Callable[[], None] | None = None
 
     @property
     def deadline(self) -> float:
@@ -45,6 +52,19 @@ class Job:
             self.cancelled.request(reason)
             if self.interrupt:
                 self.interrupt()
+
+
+# Receives a response and its inline steps. It must not block.
+Respond = Callable[[pb.UpdateFunctionResponse, list[Job]], None]
+
+
+@dataclass(eq=False)
+class FunctionUpdate:
+    """A request of a durable function, until its final response."""
+
+    request: pb.UpdateFunctionRequest
+    respond: Respond
+    backoff: Backoff = field(default_factory=Backoff)
 
 
 @dataclass(eq=False)
@@ -59,6 +79,7 @@ class Stream:
     receipts: list[str] = field(default_factory=list)
     task_heartbeats: set[Job] = field(default_factory=set)
     results_due: dict[Job, float] = field(default_factory=dict)
+    updates_due: dict[FunctionUpdate, float] = field(default_factory=dict)
     closed: bool = False
 
 
@@ -70,12 +91,20 @@ class Session:
         self._changed = threading.Condition()
         self._jobs: dict[str, Job] = {}
         self._stream = Stream(closed=True)
+        self._updates: dict[int, FunctionUpdate] = {}
+        self._request_ids = itertools.count(1)
+        self._running_inline = 0
+        self._is_saturated = False
         self.running = 0
         self.stopping = False
 
     @property
     def free_slots(self) -> int:
-        return self._slots - self.running
+        return max(0, self._slots - self.running)
+
+    @property
+    def limits(self) -> Limits:
+        return self._stream.limits
 
     def tokens(self) -> list[str]:
         with self._changed:
@@ -86,6 +115,7 @@ class Session:
         with self._changed:
             self._stream = stream
             stream.heartbeat_due = self._clock() + stream.heartbeat_interval
+            stream.updates_due = dict.fromkeys(self._updates.values(), 0)
             for job in self._jobs.values():
                 if job.result is not None:
                     stream.results_due[job] = 0
@@ -104,13 +134,15 @@ class Session:
             log.warning("the node warns: %s", message.warning)
         with self._changed:
             jobs = [job for task in message.tasks if (job := self._accept(task))]
+            for response in message.function_responses:
+                self._respond(response)
             for token in message.cancel:
                 if job := self._jobs.get(token):
                     timed_out = self._clock() >= job.deadline - TIMEOUT_LEAD_SECONDS
                     job.cancel(CancelReason.TIMEOUT if timed_out else CancelReason.REQUESTED)
             for ack in message.acks:
                 self._acknowledge(ack)
-            if message.tasks or self._stream.results_due:
+            if message.tasks or self._stream.results_due or self._stream.updates_due:
                 self._changed.notify_all()
             return jobs
 
@@ -119,12 +151,34 @@ class Session:
         if task.token in self._jobs:
             self._stream.receipts.append(task.token)
             return None
-        if self.stopping or self._stream.closed or not self.free_slots:
+        # An inline step may have taken a slot that was already offered. The task then waits in the executor.
+        if self.stopping or self._stream.closed or self.running - self._running_inline >= self._slots:
             return None  # The node requeues a task that gets no receipt.
         self._stream.receipts.append(task.token)
         self.running += 1
         job = self._jobs[task.token] = Job(task, self._clock())
         return job
+
+    def update_function(self, request: pb.UpdateFunctionRequest, respond: Respond) -> None:
+        """Numbers the request and sends it, again after each reconnect or transient error."""
+        with self._changed:
+            request.request_id = next(self._request_ids)
+            update = self._updates[request.request_id] = FunctionUpdate(request, respond)
+            self._stream.updates_due[update] = 0
+            self._changed.notify_all()
+
+    def _respond(self, response: pb.UpdateFunctionResponse) -> None:
+        if (update := self._updates.get(response.request_id)) is None:
+            return
+        if response.error_code in TRANSIENT_CODES:
+            self._stream.updates_due[update] = self._clock() + update.backoff.next_delay()
+            return
+        del self._updates[response.request_id]
+        jobs = [Job(task, self._clock(), is_inline=True) for task in response.tasks if task.token not in self._jobs]
+        self._jobs |= {job.task.token: job for job in jobs}
+        self.running += len(jobs)
+        self._running_inline += len(jobs)
+        update.respond(response, jobs)
 
     def _acknowledge(self, ack: pb.Ack) -> None:
         job = self._jobs.get(ack.token)
@@ -159,10 +213,40 @@ class Session:
         """Frees the job's slot and queues its result. Returns the error code, if any."""
         with self._changed:
             job.result = _messages.fit(result, self._stream.limits)
-            self.running -= 1
+            self.free_slot(job)
+            if job.on_result:
+                job.on_result()
+            else:
+                self.report(job)
+            return job.result.fail.error_code or None
+
+    def report(self, job: Job) -> None:
+        with self._changed:
             self._stream.results_due[job] = 0
             self._changed.notify_all()
-            return job.result.fail.error_code or None
+
+    def free_slot(self, job: Job) -> None:
+        with self._changed:
+            if job.holds_slot:
+                job.holds_slot = False
+                self.running -= 1
+                self._running_inline -= job.is_inline
+                if self.free_slots > self._stream.offered_slots:
+                    self._changed.notify_all()
+
+    def forget(self, job: Job) -> None:
+        """Drops a token without sending a result."""
+        with self._changed:
+            self.free_slot(job)
+            self._jobs.pop(job.task.token, None)
+            self._stream.task_heartbeats.discard(job)
+
+    def set_saturated(self, is_saturated: bool) -> None:
+        """Stops offering slots while many inline steps wait for one."""
+        if is_saturated != self._is_saturated:
+            with self._changed:
+                self._is_saturated = is_saturated
+                self._changed.notify_all()
 
     def cancel_overdue(self) -> None:
         with self._changed:
@@ -187,7 +271,7 @@ class Session:
             while not stream.closed:
                 if stream is self._stream and (messages := self.take_messages()):
                     return messages
-                due = min([stream.heartbeat_due, *stream.results_due.values()])
+                due = min([stream.heartbeat_due, *stream.results_due.values(), *stream.updates_due.values()])
                 if stream.task_heartbeats:
                     due = min(due, stream.task_heartbeats_due)
                 self._changed.wait(None if due == math.inf else due - self._clock())
@@ -196,14 +280,14 @@ class Session:
     def take_messages(self) -> list[pb.WorkerMessage]:
         with self._changed:
             stream, now = self._stream, self._clock()
-            slots = 0 if self.stopping else max(0, self.free_slots - stream.offered_slots)
+            slots = 0 if self.stopping or self._is_saturated else max(0, self.free_slots - stream.offered_slots)
             first = pb.WorkerMessage(slots=slots, receipts=stream.receipts)
             stream.offered_slots += slots
             stream.receipts.clear()
             if now >= stream.heartbeat_due:
                 first.heartbeat.CopyFrom(pb.Tokens(tokens=list(self._jobs)))
                 stream.heartbeat_due = now + stream.heartbeat_interval
-            parts: list[pb.Result | pb.TaskHeartbeatRequest] = []
+            parts: list[_messages.Part] = []
             for job in [job for job, due in stream.results_due.items() if due <= now]:
                 assert job.result is not None
                 del stream.results_due[job]
@@ -212,6 +296,9 @@ class Session:
                 if job.details is not None and not job.result.HasField("complete"):
                     parts.append(self._task_heartbeat(job))
                 parts.append(job.result)
+            for update in [update for update, due in stream.updates_due.items() if due <= now]:
+                del stream.updates_due[update]
+                parts.append(update.request)
             if stream.task_heartbeats and now >= stream.task_heartbeats_due:
                 parts += map(self._task_heartbeat, stream.task_heartbeats)
                 stream.task_heartbeats.clear()
