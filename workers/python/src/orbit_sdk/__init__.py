@@ -6,6 +6,11 @@ from ._client import Client
 from ._context import CancelReason, Context, LogFilter, current_context
 from ._errors import ExecutionFailed, Failure, OrbitError
 from ._execution import Execution
+from ._functions.context import FunctionContext
+from ._functions.definition import Function
+from ._functions.options import Compensation, Retry
+from ._functions.step import Done, RaceResult, Step, StepFailed
+from ._functions.targets import HTTP, Sends, Signal, Task, Workflow
 from ._interceptor import Call, Interceptor
 from ._listing import Count, ExecutionSummary, Filter, Page, RunSummary
 from ._schedule import Occurrence, Schedule, ScheduleSettings, ScheduleState
@@ -16,33 +21,46 @@ from ._worker import Worker
 
 __version__ = "0.1.0"
 __all__ = [
+    "HTTP",
     "Call",
     "CancelReason",
     "Client",
+    "Compensation",
     "Context",
     "Count",
     "DeferredResult",
+    "Done",
     "Execution",
     "ExecutionFailed",
     "ExecutionSummary",
     "Failure",
     "Filter",
+    "Function",
+    "FunctionContext",
     "Interceptor",
     "KeyedSignal",
     "LogFilter",
     "Occurrence",
     "OrbitError",
     "Page",
+    "RaceResult",
+    "Retry",
     "RunSummary",
     "Schedule",
     "ScheduleSettings",
     "ScheduleState",
+    "Sends",
+    "Signal",
+    "Step",
+    "StepFailed",
     "SyncClient",
     "SyncExecution",
     "SyncSchedule",
+    "Task",
     "Tls",
     "Update",
     "Worker",
+    "Workflow",
     "__version__",
     "api",
     "current_context",

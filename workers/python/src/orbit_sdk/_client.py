@@ -10,6 +10,8 @@ from . import _execution, _listing
 from ._callbacks import DeferredResult, KeyedSignal
 from ._errors import Failure
 from ._execution import Execution
+from ._functions import document
+from ._functions.definition import Function
 from ._gen import orbit_pb2 as pb
 from ._interceptor import Interceptor
 from ._listing import Count, ExecutionSummary, Filter, Page
@@ -48,8 +50,9 @@ class Client:
         """Closes the connections, which cancels open requests."""
         await self._rpc.close()
 
-    async def deploy(self, source: str) -> list[str]:
-        """Registers the workflows in a YAML text, and returns the node's warnings."""
+    async def deploy(self, source: str | Function[Any, Any]) -> list[str]:
+        """Registers the workflows in a YAML text, or a function and those that it uses. Returns the node's warnings."""
+        source = document.source([source]) if isinstance(source, Function) else source
         request = pb.RegisterWorkflowsRequest(source=source, format="yaml")
         response = await self._rpc.call("OrbitService/RegisterWorkflows", request, pb.RegisterWorkflowsResponse)
         return [warning for workflow in response.workflows for warning in workflow.warnings]

@@ -6,7 +6,7 @@ import math
 import socket
 import threading
 import time
-from collections.abc import AsyncIterator, Callable, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import asynccontextmanager, suppress
 from pathlib import Path
@@ -16,6 +16,10 @@ from . import _process
 from ._completion_tokens import CompletionTokens
 from ._connection import Connection
 from ._executor import Executor
+from ._functions.context import FunctionContext
+from ._functions.definition import Function, Use, Uses
+from ._functions.runner import Runner
+from ._functions.targets import In, Out
 from ._gen import worker_pb2 as pb
 from ._handler import Handler, Options
 from ._interceptor import Interceptor
@@ -65,6 +69,7 @@ class Worker:
         self._session_file = Path(session_file) if session_file else None
         self._session = Session(slots)
         self._handlers: dict[tuple[str, str], Handler] = {}
+        self._functions: dict[tuple[str, str], Function[Any, Any]] = {}
         self._started = False
         self._stopped_at = math.inf
 
@@ -79,6 +84,34 @@ class Worker:
             if (name, version) in self._handlers:
                 raise ValueError(f"{name}@{version} already has a handler")
             self._handlers[name, version] = Handler(function, self._options)
+            return function
+
+        return register
+
+    def function(
+        self,
+        name: str,
+        version: str = "1.0.0",
+        *,
+        uses: Sequence[Use] = (),
+        retired: Sequence[str] = (),
+        also_serves: Sequence[str] = (),
+    ) -> Callable[[Callable[[In, FunctionContext], Awaitable[Out]]], Function[In, Out]]:
+        """Registers the decorated `async def`, which takes `(input, ctx)`, as a durable function.
+
+        `uses` lists its tasks, compensations, children and signals. `retired` names the steps that were removed from
+        the code. `also_serves` lists older versions whose executions this code continues.
+        """
+        if not isinstance(name, str) or not name:
+            raise TypeError('a function needs a name, as in @worker.function("order")')
+
+        def register(code: Callable[[In, FunctionContext], Awaitable[Out]]) -> Function[In, Out]:
+            if self._started:
+                raise RuntimeError("register all functions before the worker starts")
+            function = Function(code, name, version, Uses(uses, self._handlers), retired, also_serves, self._options)
+            if taken := self._functions.keys() & function._contracts:
+                raise ValueError(f"{name}@{min(taken)[1]} already has a function")
+            self._functions |= dict.fromkeys(function._contracts, function)
             return function
 
         return register
@@ -165,6 +198,7 @@ class Worker:
     def _copy(self, address: str) -> "Worker":
         copy = Worker(address, id=self._id, slots=self._slots, on_event=self._on_event)
         copy._options, copy._handlers = self._options, dict(self._handlers)
+        copy._functions = dict(self._functions)
         return copy
 
     def _begin(self, grace: float) -> None:
@@ -172,7 +206,7 @@ class Worker:
         self._started = True
 
     def _check(self, grace: float) -> None:
-        if not self._handlers:
+        if not self._handlers and not self._functions:
             raise ValueError("the worker has no tasks; register one with @worker.task")
         if not grace >= 0:
             raise ValueError(f"grace must be zero or more seconds; got {grace!r}")
@@ -182,14 +216,16 @@ class Worker:
     def _hello(self) -> pb.RegisterRequest:
         from . import __version__
 
-        contracts = [pb.TaskContract(task_name=name, contract_version=version) for name, version in self._handlers]
+        served = [*self._handlers, *self._functions]
+        contracts = [pb.TaskContract(task_name=name, contract_version=version) for name, version in served]
         sdk = f"orbit-sdk-python/{__version__}"
         return pb.RegisterRequest(worker_id=self._id, runtime="python", sdk=sdk, contracts=contracts, slots=self._slots)
 
     def _supervise(self, loop: asyncio.AbstractEventLoop, grace: float) -> None:
         session = self._session
         executor = Executor(self._handlers, session, loop, self._emit, self.__completion_tokens)
-        connection = Connection(self._transport, self._hello(), session, self._session_file, executor.start, self._emit)
+        runner = Runner(self._functions, session, executor.start)
+        connection = Connection(self._transport, self._hello(), session, self._session_file, runner.start, self._emit)
         connection.start()
         try:
             while connection.is_alive() and time.monotonic() - self._stopped_at < grace:
@@ -199,6 +235,7 @@ class Worker:
                 executor.stop_cancelled_waiters()
                 connection.check_silence()
                 executor.check_loop()
+                runner.tick()
                 time.sleep(TICK_SECONDS)
         finally:
             # The stream closes first. Unfinished tasks then report nothing, and return with the same attempt number.
@@ -212,6 +249,7 @@ class Worker:
             while session.running and time.monotonic() < deadline:
                 time.sleep(TICK_SECONDS)
             executor.close()
+            runner.close()
         if connection.error:
             raise connection.error
         connection.unregister()

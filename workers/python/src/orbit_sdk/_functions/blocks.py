@@ -1,0 +1,111 @@
+"""The code that runs inside a function, scope, race or repeat."""
+
+import logging
+from collections.abc import Awaitable, Callable, Sequence
+from functools import partial
+from types import UnionType
+from typing import Any, Union, get_args, get_origin
+
+from .. import _failures, _json, _messages
+from .._errors import Failure
+from .._gen import worker_pb2 as pb
+from . import hints
+from .loop import Scope
+from .replay import Replay
+from .step import Done, RaceResult, Request, Step, StepFailed
+
+log = logging.getLogger("orbit_sdk")
+
+
+async def run_body(replay: Replay, body: Callable[[], Awaitable[Any]], scope: Scope) -> None:
+    """Ends the scope with the body's result or failure. Any other exception is a bug, and is passed on."""
+    try:
+        value = await body()
+    except Exception as error:
+        leaves = list(_failures._leaves(error, _failures.MAX_DEPTH))
+        failures = [leaf for leaf in leaves if isinstance(leaf, Failure) and leaf.code is not None]
+        if len(failures) < len(leaves):
+            raise
+        replay.end(scope, _fail_entry(scope, failures[0]))
+        return
+    if scope.is_closed:
+        return
+    check_awaited(replay, scope)
+    try:
+        replay.end(scope, pb.FunctionEntry(action="return", step=scope.key, payload=_json.encode(value)))
+    except Exception as error:  # noqa: BLE001 - the serialiser of a user's type can raise anything
+        replay.fail(f"the result of {scope.key} is not JSON: {error}")
+
+
+def check_awaited(replay: Replay, scope: Scope) -> None:
+    for key, source in scope.unawaited.items():
+        replay.fail(f"step {key} at {source} is never awaited")
+    running = (replay.open[key] for key in scope.open_steps)
+    request = next((request for request in running if request.kind not in ("sleep", "sleep_until", "await")), None)
+    if request and not (request.future and request.future.cancelled()):
+        message = "%s of execution %s is still open when %s ends, so it is stopped"
+        log.warning(message, request, replay.task.execution_id, scope.key)
+
+
+def _fail_entry(scope: Scope, failure: Failure) -> pb.FunctionEntry:
+    entry = pb.FunctionEntry(action="fail", step=scope.key)
+    if isinstance(failure, StepFailed) and failure.step:
+        entry.cause = failure.step
+        return entry
+    fail = _messages.result("", failure).fail
+    entry.error_code, entry.error_message = fail.error_code, fail.error_message
+    if fail.details:
+        entry.payload = fail.details
+    return entry
+
+
+class Race:
+    """The contestants are direct steps of the race, so the engine chooses the winner without a worker."""
+
+    def __init__(self, replay: Replay, steps: Sequence[Step[Any]]) -> None:
+        if not steps or not all(isinstance(step, Step) for step in steps):
+            raise TypeError("a race takes one or more ctx operations, without await; wrap other code in ctx.scope")
+        self._replay, self._requests = replay, [step._take() for step in steps]
+        if len({request.name for request in self._requests}) < len(steps):
+            raise ValueError("the steps of a race need different names")
+        if any(request.late for request in self._requests):
+            raise ValueError("a step of a race cannot be late; a new one joins the open races by itself")
+
+    async def run(self, scope: Scope) -> None:
+        for request in self._requests:
+            self._replay.journal.assign_key(request, scope)
+            self._replay.start(request)
+
+    def decode(self, output: Any, path: str) -> RaceResult[Any]:
+        names = {request.was: request for request in self._requests} | {it.name: it for it in self._requests}
+        if (winner := names.get(output["winner"])) is None:
+            return RaceResult(output["winner"], output["value"])
+        return RaceResult(winner.name, winner.decode(output["value"], path))
+
+
+class Repeat:
+    """Runs one iteration after another, beginning with the result of the last finished one."""
+
+    def __init__(self, replay: Replay, request: Request, body: Callable[[Any], Awaitable[Any]]) -> None:
+        self._replay, self._request, self._body = replay, request, body
+        self._decode_state = hints.decoder(hints.input_type(body))
+        output = hints.output_type(body)
+        options = get_args(output) if get_origin(output) in (Union, UnionType) else (output,)
+        self._decode_result = hints.decoder(next((get_args(it)[0] for it in options if get_origin(it) is Done), Any))
+
+    async def run(self, scope: Scope) -> None:
+        number = self._replay.journal.finished_iterations.get(scope.key, 1)
+        output = {"done": False, "value": _json.parse(self._request.input)}
+        spec = {"kind": "iteration", "source": self._request.spec["source"]}
+        while not output["done"]:
+            enter = partial(run_body, self._replay, partial(self._iterate, output["value"]))
+            request = Request(scope, self._request.name, f"{scope.key}#{number}", spec, enter=enter)
+            output, number = await Step(self._replay, request), number + 1
+        self._replay.expect_result(scope)
+
+    async def _iterate(self, state: Any) -> dict[str, Any]:
+        value = await self._body(self._decode_state(state, "state"))
+        return {"done": True, "value": value.value} if isinstance(value, Done) else {"done": False, "value": value}
+
+    def decode(self, output: Any, path: str) -> Any:
+        return self._decode_result(output["value"], path)

@@ -1,0 +1,73 @@
+"""The `orbit-functions` command."""
+
+import argparse
+import asyncio
+import importlib
+import os
+import sys
+from collections.abc import Sequence
+from contextlib import redirect_stdout
+from pathlib import Path
+from typing import Any
+
+from .._client import Client
+from .._errors import OrbitError
+from .._transport import Tls
+from .._worker import Worker
+from . import document
+from .check import check
+from .definition import Function
+
+
+def main(arguments: Sequence[str] | None = None) -> int:
+    options = _parser().parse_args(arguments)
+    try:
+        functions = _load(options.module)
+        if options.command == "check":
+            return asyncio.run(_check(functions, options))
+        sys.stdout.write(document.source(functions))
+    except (ImportError, OSError, OrbitError, TypeError, ValueError) as error:
+        print(f"orbit-functions: {error}", file=sys.stderr)
+        return 2
+    return 0
+
+
+def _parser() -> argparse.ArgumentParser:
+    parser = argparse.ArgumentParser(prog="orbit-functions", description="Export and check durable functions.")
+    commands = parser.add_subparsers(dest="command", required=True)
+    export = commands.add_parser("export", help="print the functions' documents, for orbit deploy")
+    check = commands.add_parser("check", help="replay open executions against this code, without running a step")
+    for command in (export, check):
+        command.add_argument("module", metavar="MODULE", help="a module name or a .py file, with workers or functions")
+    check.add_argument("--address", default="127.0.0.1:7401", help="the gRPC host:port of a node")
+    check.add_argument("--token-file", help="a file with the client token; defaults to the token in ORBIT_TOKEN")
+    check.add_argument("--tls", action="store_true", help="use TLS; implied by --ca and --cert")
+    check.add_argument("--ca", help="the PEM file of the certificate authority")
+    check.add_argument("--cert", help="the PEM file of the client certificate")
+    check.add_argument("--key", help="the PEM file of the client's private key")
+    return parser
+
+
+def _load(module: str) -> list[Function[Any, Any]]:
+    directory, name = (Path(module).parent, Path(module).stem) if module.endswith(".py") else (Path(), module)
+    sys.path.insert(0, str(directory.resolve()))
+    with redirect_stdout(sys.stderr):
+        values = list(vars(importlib.import_module(name)).values())
+    values += [function for value in values if isinstance(value, Worker) for function in value._functions.values()]
+    if not (functions := [value for value in values if isinstance(value, Function)]):
+        raise ValueError(f"{module} has no durable function; register one with @worker.function")
+    return list(dict.fromkeys(functions))
+
+
+async def _check(functions: list[Function[Any, Any]], options: argparse.Namespace) -> int:
+    files = options.ca, options.cert, options.key
+    tls = Tls(*files) if options.tls or any(files) else None
+    token = None if options.token_file else os.environ.get("ORBIT_TOKEN") or None
+    counts = {"passed": 0, "failed": 0, "unchecked": 0}
+    async with Client(options.address, tls=tls, token=token, token_file=options.token_file) as client:
+        async for verdict in check(client, functions):
+            counts[verdict.status] += 1
+            if verdict.reason:
+                print(f"{verdict.execution}: {verdict.status}: {verdict.reason}")
+    print(", ".join(f"{count} {status}" for status, count in counts.items()))
+    return int(counts["failed"] > 0)

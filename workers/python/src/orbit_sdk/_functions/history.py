@@ -1,0 +1,74 @@
+"""Rebuilds the activations and journals of a run from its history."""
+
+from collections import defaultdict
+from collections.abc import Iterator
+from typing import Any
+
+from .. import _json
+from .._gen import worker_pb2 as pb
+
+
+class History:
+    def __init__(self) -> None:
+        self._tasks: dict[str, pb.Task] = {}
+        self._open: set[str] = set()
+        self._specs: defaultdict[str, dict[str, Any]] = defaultdict(dict)
+        self._results: dict[str, pb.FunctionStep] = {}
+        self._unknown: set[str] = set()
+
+    def apply(self, event: dict[str, Any]) -> None:
+        kind, key = event["type"], event.get("step", "")
+        scope, _, segment = key.rpartition(".")
+        if kind == "StepAdded":
+            self._specs[scope][key] = event["spec"]
+        elif kind == "StepScheduled" and segment.startswith("@"):
+            self._activate(scope, event)
+        elif kind == "StepClosing":
+            self._open.discard(key)
+        elif kind == "StepAttemptUncertain" or (kind == "StepAttemptFailed" and event.get("unknown")):
+            self._unknown.add(key)
+        elif kind == "StepSucceeded" or (kind == "StepFailed" and "#" not in segment):
+            self._resolve(key, event)
+        elif kind == "WorkflowRedriven":
+            for step in event["steps"]:
+                self._results.pop(step, None)
+
+    def open_functions(self) -> Iterator[tuple[pb.Task, list[pb.FunctionStep]]]:
+        for path in sorted(self._open):
+            yield self._tasks[path], list(self._journal(path))
+
+    def _activate(self, path: str, event: dict[str, Any]) -> None:
+        if path not in self._tasks:
+            input = _json.encode(event.get("input"))
+            self._tasks[path] = pb.Task(step_id=event["step"], input=input, idempotency_key=event["idempotency_key"])
+        if queue := event.get("queue"):
+            self._tasks[path].task_name, self._tasks[path].contract_version = queue["task"], queue["version"]
+        self._open.add(path)
+
+    def _resolve(self, key: str, event: dict[str, Any]) -> None:
+        error = event.get("error") or {}
+        self._results[key] = pb.FunctionStep(
+            seq=event["seq"],
+            finished_at_ms=event["timestamp_ms"],
+            payload=_json.encode(error.get("details") if error else event.get("output")),
+            error_code=error.get("code"),
+            error_message=error.get("message"),
+            unknown=key in self._unknown,
+        )
+
+    def _journal(self, scope: str) -> Iterator[pb.FunctionStep]:
+        for key, spec in self._specs.get(scope, {}).items():
+            yield self._step(key, spec)
+            if key in self._results:
+                continue
+            finished = 0
+            while f"{key}#{finished + 1}" in self._results:
+                finished += 1
+            if finished:
+                yield self._step(f"{key}#{finished}", spec)
+            yield from self._journal(f"{key}#{finished + 1}" if spec["kind"] == "repeat" else key)
+
+    def _step(self, key: str, spec: Any) -> pb.FunctionStep:
+        step = pb.FunctionStep(step=key, spec=_json.encode(spec))
+        step.MergeFrom(self._results.get(key, pb.FunctionStep()))
+        return step

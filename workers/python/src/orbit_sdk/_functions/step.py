@@ -1,0 +1,128 @@
+"""The awaitable that a `ctx` operation returns, and the values and errors that it produces."""
+
+import asyncio
+import contextvars
+import os
+import sys
+import types
+from collections.abc import Awaitable, Callable, Coroutine, Generator
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Any, Generic, TypeVar
+
+from .. import _json
+from .._errors import Failure
+from .._handler import Handler
+from .loop import Scope
+
+if TYPE_CHECKING:
+    from .replay import Replay
+
+T_co = TypeVar("T_co", covariant=True)
+
+UNKNOWN_LINE = "an unknown line"
+LIBRARY_MODULES = ("orbit_sdk.", "asyncio.", "anyio.", "contextlib", "threading")
+
+
+class StepFailed(Failure):
+    """The final failure of a step, after its retries. If the code does not catch it, the function fails with it."""
+
+    step = ""
+    """The key of the step."""
+
+
+class Abort(BaseException):
+    """Unwinds code that cannot continue. Catching it changes nothing, because no further step starts."""
+
+
+@dataclass(frozen=True)
+class Done(Generic[T_co]):
+    """Returned by the body of `ctx.repeat` to end the loop with this value."""
+
+    value: T_co
+
+
+@dataclass(frozen=True)
+class RaceResult(Generic[T_co]):
+    """The name and the result of the step that won `ctx.race`."""
+
+    winner: str
+    value: T_co
+
+
+@dataclass(eq=False)
+class Request:
+    """A step as the code describes it."""
+
+    scope: Scope
+    name: str
+    key: str = ""
+    spec: dict[str, Any] = field(default_factory=dict)
+    input: bytes = b"null"
+    user_key: str | None = None
+    late: str | None = None
+    was: str | None = None
+    # True if `was` has matched a recorded step, whose input then may differ.
+    accepts_recorded: bool = False
+    is_skipped: bool = False
+    decode: _json.Decoder = field(default=lambda value, path: value)
+    # The body of an inline step.
+    handler: Handler | None = None
+    # The code of a block, and its scope once it runs.
+    enter: Callable[[Scope], Awaitable[None]] | None = None
+    inner: Scope | None = None
+    variables: contextvars.Context = field(default_factory=contextvars.copy_context)
+    future: asyncio.Future[Any] | None = None
+
+    @property
+    def kind(self) -> str:
+        return str(self.spec["kind"])
+
+    @property
+    def is_late(self) -> bool:
+        """True if it may run during a replay. In a block that is not yet added, it must wait for that block."""
+        return self.scope.is_late or (self.late is not None and not self.scope.is_new)
+
+    def __str__(self) -> str:
+        return f"step {self.key or self.name} at {self.spec['source']}"
+
+
+class Step(Coroutine[Any, Any, T_co]):
+    """A coroutine for one step. The step starts when it is awaited, runs as a task, or enters `ctx.race`."""
+
+    def __init__(self, replay: "Replay", request: Request) -> None:
+        self._replay, self._request = replay, request
+        self._generator: Generator[Any, Any, T_co] | None = None
+        request.scope.unawaited[request.key] = request.spec["source"]
+
+    def _take(self) -> Request:
+        """Marks the step as awaited."""
+        request = self._request
+        if request.scope.unawaited.pop(request.key, None) is None and not request.scope.is_closed:
+            self._replay.refuse(f"{request} is awaited twice; use asyncio.create_task to share its result")
+        return request
+
+    def __await__(self) -> Generator[Any, Any, T_co]:
+        self._generator = self._replay.wait_for(self._take())
+        return self._generator
+
+    def send(self, value: Any) -> Any:
+        return (self._generator or self.__await__()).send(value)
+
+    def throw(self, *error: Any) -> Any:
+        return (self._generator or self.__await__()).throw(*error)
+
+    def close(self) -> None:
+        (self._generator or self.__await__()).close()
+
+    def __del__(self) -> None:
+        request = self._request
+        if request.key in request.scope.unawaited:
+            self._replay.discarded.append(request)
+
+
+def source_line(frame: types.FrameType | None = None) -> str:
+    """The innermost line of the user's code, such as `order.py:12`."""
+    frame = frame or sys._getframe(1)
+    while frame and frame.f_globals.get("__name__", "").startswith(LIBRARY_MODULES):
+        frame = frame.f_back
+    return f"{os.path.basename(frame.f_code.co_filename)[-100:]}:{frame.f_lineno}" if frame else UNKNOWN_LINE
