@@ -43,7 +43,7 @@ async def _workflows(client: Client, names: set[str]) -> list[str]:
     found, request = set(), api.ListWorkflowsRequest()
     while True:
         page = await client.stub.ListWorkflows(request)
-        found |= {it.name for it in page.workflows if any(task.rpartition("@")[0] in names for task in it.tasks)}
+        found |= {it.name for it in page.workflows if names.intersection(it.tasks)}
         if not page.next_cursor:
             return sorted(found)
         request.cursor = page.next_cursor
