@@ -2,9 +2,11 @@ import asyncio
 import inspect
 import os
 import shutil
+from contextlib import nullcontext
 
 import pytest
-from orbit_nodes.sandbox import Sandbox
+from function_support import App
+from orbit_nodes.sandbox import Sandbox, orbit
 from orbit_sdk import testing
 
 os.environ["no_grpc_proxy"] = "127.0.0.1,localhost"
@@ -15,7 +17,13 @@ def pytest_pyfunc_call(pyfuncitem):
     if not inspect.iscoroutinefunction(pyfuncitem.obj):
         return None
     arguments = {name: pyfuncitem.funcargs[name] for name in inspect.signature(pyfuncitem.obj).parameters}
-    asyncio.run(asyncio.wait_for(pyfuncitem.obj(**arguments), 120))
+
+    async def run():
+        # The client must close on the loop that has used it.
+        async with arguments["app"].client if "app" in arguments else nullcontext():
+            await pyfuncitem.obj(**arguments)
+
+    asyncio.run(asyncio.wait_for(run(), 120))
     return True
 
 
@@ -49,3 +57,17 @@ def shared():
 def dev():
     with testing.DevNode() as node:
         yield node
+
+
+@pytest.fixture(scope="session")
+def function_node():
+    """A node for durable functions, whose data must be consistent after all their tests."""
+    with testing.DevNode() as node:
+        yield node
+        check = orbit("admin", "check", address=f"http://{node.http_address}")
+        assert check.returncode == 0, check.stdout + check.stderr
+
+
+@pytest.fixture
+def app(function_node):
+    return App(function_node.address)

@@ -11,7 +11,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import orbit_sdk
 import pytest
-from orbit_nodes.sandbox import ECHO, ORBIT, ROOT, TIMEOUT, receive, until
+from orbit_nodes.sandbox import ECHO, ORBIT, ROOT, TIMEOUT, orbit, receive, until
 from orbit_sdk import Client, ExecutionFailed
 from support import execute
 
@@ -32,6 +32,18 @@ def run_readme(sandbox, address, env=None):
 def test_readme(sandbox, address):
     run_readme(sandbox, address)
     assert sandbox.spawn("check", [PYTHON, "check.py"], {"ORBIT_BIN": ORBIT}).wait(TIMEOUT) == 0
+
+
+def test_first_function(sandbox, function_node):
+    code = re.search(r"```python\n(.*?)```", (SDK / "FUNCTIONS.md").read_text(), re.DOTALL)[1]
+    sandbox.write("greet.py", code.replace("127.0.0.1:7401", function_node.address))
+    command = os.path.join(os.path.dirname(PYTHON), "orbit-functions")
+    assert sandbox.spawn("export", [command, "export", "greet.py"]).wait(TIMEOUT) == 0
+    document = sandbox.write("greet.yaml", sandbox.log("export"))
+    address = f"http://{function_node.http_address}"
+    assert orbit("deploy", document, address=address).returncode == 0
+    sandbox.spawn("greet", [PYTHON, "greet.py"])
+    assert "Hello, Ada" in orbit("start", "greet", "--wait", input='"Ada"', address=address).stdout
 
 
 @pytest.mark.parametrize(("variable", "loopback"), [("https_proxy", True), ("http_proxy", False)])

@@ -1,0 +1,74 @@
+"""A bank, and helpers for tests of durable functions on a node."""
+
+import uuid
+from contextlib import aclosing, asynccontextmanager
+
+from orbit_sdk import Client, Task, Worker
+
+CHARGE, REFUND = Task("bank.charge"), Task("bank.refund")
+ONCE = {"max_attempts": 1}
+
+
+class Bank:
+    """Books each idempotency key once, and records every call."""
+
+    def __init__(self):
+        self.ledger, self.calls = {}, []
+
+    async def charge(self, cents: int, ctx) -> int:
+        self.calls.append(cents)
+        return self.ledger.setdefault(ctx.idempotency_key, cents)
+
+    async def refund(self, step):
+        self.ledger.pop(step["idempotency_key"], None)
+
+    @property
+    def charges(self):
+        return sorted(self.ledger.values())
+
+
+class App:
+    """One workflow name, whose code a test can replace."""
+
+    def __init__(self, address):
+        self.address, self.name, self.bank = address, f"f{uuid.uuid4().hex}", Bank()
+        self.client = Client(address)
+
+    def worker(self, **options):
+        worker = Worker(self.address, id=uuid.uuid4().hex, **options)
+        worker.task(CHARGE.name)(self.bank.charge)
+        worker.task(REFUND.name)(self.bank.refund)
+        return worker
+
+    @asynccontextmanager
+    async def serve(self, code, *uses, worker=None, **options):
+        worker = worker or self.worker()
+        await self.client.deploy(worker.function(self.name, uses=[CHARGE, REFUND, *uses], **options)(code))
+        async with worker.running():
+            yield worker
+
+    async def start(self, input=None):
+        return await self.client.start(self.name, input)
+
+    async def run(self, code, *uses, input=None, **options):
+        async with self.serve(code, *uses, **options):
+            self.execution = await self.start(input)
+            return await result(self.execution)
+
+
+async def event(execution, kind, step=None):
+    """Waits for the first such event of the run."""
+    async with aclosing(execution.stream()) as updates:
+        async for update in updates:
+            found = update.event or {}
+            if found.get("type") == kind and step in (None, found.get("step")):
+                return found
+            assert found.get("type") != "StepSuspended", found
+    raise AssertionError(f"no {kind} of {step}: {await execution.state()}")
+
+
+async def result(execution):
+    """The result of a run that was never suspended."""
+    async for update in execution.stream():
+        assert (update.event or {}).get("type") != "StepSuspended", update.event
+    return await execution.result()

@@ -1,0 +1,286 @@
+"""Durable functions across crashes, code changes and operators' commands."""
+
+import asyncio
+import os
+import sys
+import threading
+import types
+
+import pytest
+from function_support import CHARGE, ONCE, REFUND, event, result
+from orbit_nodes.sandbox import TIMEOUT
+from orbit_sdk import Done, ExecutionFailed, Failure, Signal
+from orbit_sdk._functions import cli, replay, runner
+
+GO = Signal("go")
+
+CRASHING_WORKER = """
+import os, pathlib, sys
+from orbit_sdk import SyncClient, Worker
+
+address, name = sys.argv[1:]
+worker = Worker(address, id=name, session_file="session")
+
+def crash_once(point):
+    if not (marker := pathlib.Path(point)).exists():
+        marker.touch()
+        os._exit(9)
+
+def charge(cents, ctx):
+    with open("ledger", "a") as ledger:
+        print(cents, ctx.idempotency_key, file=ledger)
+    crash_once(f"charged-{cents}")
+    return cents
+
+@worker.function(name)
+async def code(_, ctx):
+    total = sum([await ctx.step("pay", charge, cents) for cents in (1, 2, 3)])
+    await ctx.now()
+    crash_once("end")
+    worker.stop()
+    return total
+
+with SyncClient(address) as client:
+    client.deploy(code)
+    client.start(name, id=name)
+worker.run()
+"""
+
+
+async def test_crash_at_each_step_repeats_no_finished_step(app, sandbox):
+    command = [sys.executable, sandbox.write("worker.py", CRASHING_WORKER), app.address, app.name]
+    env = {"PYTHONPATH": os.pathsep.join(map(os.path.abspath, sys.path))}
+    assert [sandbox.spawn("worker", command, env).wait(TIMEOUT) for _ in range(5)] == [9, 9, 9, 9, 0]
+    assert await result(app.client.execution(app.name)) == 6
+    calls = (sandbox.directory / "ledger").read_text().splitlines()
+    assert [call[0] for call in calls] == list("112233") and len(set(calls)) == 3
+
+
+async def test_shutdown_at_each_step_repeats_no_body(app):
+    async def charge(cents, ctx):
+        worker.stop()
+        stopped.set()
+        return await app.bank.charge(cents, ctx)
+
+    async def code(_, ctx):
+        return [await ctx.step("pay", charge, cents) for cents in (1, 2, 3)]
+
+    for _ in range(3):
+        stopped = asyncio.Event()
+        async with app.serve(code) as worker:
+            execution = await app.client.start(app.name, id=app.name)
+            await stopped.wait()
+    assert await result(execution) == app.bank.calls == [1, 2, 3]
+
+
+async def start_waiting(app):
+    """Returns an execution that has charged 1 and 2, and now waits for a signal without a worker."""
+
+    async def code(_, ctx):
+        await ctx.step("fee", app.bank.charge, 1, compensate=REFUND)
+        await ctx.call("pay", CHARGE, 2, compensate=REFUND)
+        await ctx.wait_for_signal("go", GO)
+
+    async with app.serve(code, GO):
+        execution = await app.start()
+        await event(execution, "StepAdded", "main.go@1")
+    return execution
+
+
+@pytest.fixture
+def check(app, monkeypatch, capsys):
+    async def run(code, **options):
+        module = types.ModuleType("release")
+        module.worker = app.worker()
+        module.worker.function(app.name, uses=[CHARGE, REFUND, GO], **options)(code)
+        monkeypatch.setitem(sys.modules, "release", module)
+        status = await asyncio.to_thread(cli.main, ["check", "release", "--address", app.address])
+        return status, capsys.readouterr().out
+
+    monkeypatch.setattr(sys, "path", list(sys.path))
+    monkeypatch.delenv("ORBIT_TOKEN", raising=False)
+    return run
+
+
+async def test_changed_code_is_suspended_until_the_change_is_declared(app, check):
+    async def renamed(_, ctx):
+        await ctx.step("fee", app.bank.charge, 1)
+        await ctx.call("charge", CHARGE, 2)
+
+    async def declared(_, ctx):
+        skipped = await ctx.step("tax", app.bank.charge, 3, late="skip")
+        tip = await ctx.step("tip", app.bank.charge, 4, late="run")
+        paid = await ctx.call("charge", CHARGE, 20, was="pay")
+        await ctx.wait_for_signal("go", GO)
+        return skipped, tip, paid
+
+    execution = await start_waiting(app)
+    status, output = await check(renamed)
+    assert status == 1 and f"{execution.id}: failed: FUNCTION_DIVERGED" in output
+    assert "late step main.tip@1" in (await check(declared, retired=["fee"]))[1]
+    assert "does not serve version 1.0.0" in (await check(declared, version="2.0.0"))[1]
+    await execution.signal("go")
+    async with app.serve(renamed, GO):
+        error = (await event(execution, "StepSuspended"))["error"]
+    assert error["code"] == "FUNCTION_DIVERGED" and "main.pay@1" in error["message"]
+    assert app.bank.calls == [1, 2]
+    async with app.serve(declared, GO, version="2.0.0", also_serves=["1.0.0"], retired=["fee"]):
+        await execution.redrive()
+        assert await execution.result() == [None, 4, 2]
+    assert app.bank.calls == app.bank.charges == [1, 2, 4]
+
+
+async def test_check_rebuilds_results_times_and_seeds(app, check):
+    async def code(input, ctx):
+        async def iteration(number):
+            [error] = await asyncio.gather(ctx.step("fail", lambda: 1 / 0, retry=ONCE), return_exceptions=True)
+            paid = await ctx.scope("inner", lambda: ctx.step("pay", app.bank.charge, number))
+            await ctx.publish("seen", [input, paid, error.code, error.unknown, ctx.uuid("id"), await ctx.now()])
+            return Done(await ctx.wait_for_signal("go", GO)) if number == 3 else number + 1
+
+        await ctx.repeat("loop", 1, iteration)
+
+    async with app.serve(code, GO):
+        await event(await app.start("x" * 5000), "StepAdded", "main.loop@1#3.go@1")
+    assert await check(code) == (0, "1 passed, 0 failed, 0 unchecked\n")
+    assert app.bank.calls == [1, 2, 3]
+
+
+async def test_cancel_compensates_although_the_code_is_broken(app):
+    async def broken(_, ctx):
+        raise KeyError("bug")
+
+    execution = await start_waiting(app)
+    async with app.serve(broken, GO):
+        await execution.signal("go")
+        assert "KeyError" in (await event(execution, "StepAttemptFailed"))["error"]["message"]
+        assert app.bank.charges == [1, 2]
+        await execution.cancel()
+        with pytest.raises(ExecutionFailed, match="CANCELLED"):
+            await execution.result()
+    assert app.bank.charges == []
+
+
+async def test_cancel_stops_a_body_and_finally_adds_no_step(app):
+    charged, unwound = asyncio.Event(), threading.Event()
+
+    async def hang(cents, ctx):
+        await app.bank.charge(cents, ctx)
+        charged.set()
+        await asyncio.Event().wait()
+
+    async def code(_, ctx):
+        try:
+            await ctx.step("pay", hang, 1, compensate=REFUND)
+        finally:
+            unwound.set()
+            await ctx.step("after", app.bank.charge, 2)
+
+    async with app.serve(code):
+        execution = await app.start()
+        await charged.wait()
+        await execution.cancel()
+        await event(execution, "WorkflowCancelled")
+        assert await asyncio.to_thread(unwound.wait, TIMEOUT)
+    assert (app.bank.calls, app.bank.charges) == ([1], [])
+
+
+@pytest.mark.parametrize("restart", [False, True])
+async def test_pause_records_results_and_starts_nothing(app, restart):
+    async def code(_, ctx):
+        await ctx.step("pause", app.client.execution(ctx.execution_id).pause)
+        return await ctx.step("pay", app.bank.charge, 1)
+
+    async with app.serve(code):
+        execution = await app.start()
+        await event(execution, "StepSucceeded", "main.pause@1")
+        assert app.bank.calls == []
+        if not restart:
+            await execution.resume()
+            await result(execution)
+    if restart:
+        async with app.serve(code):
+            await execution.resume()
+            await result(execution)
+    assert app.bank.calls == [1]
+
+
+@pytest.mark.parametrize(("on_failure", "halt"), [("suspend", "StepSuspended"), (None, "WorkflowFailed")])
+async def test_redrive_retries_the_failed_step(app, on_failure, halt):
+    failures = [Failure("DOWN")]
+
+    def ship():
+        if failures:
+            raise failures.pop()
+        return "shipped"
+
+    async def code(_, ctx):
+        await ctx.step("pay", app.bank.charge, 1)
+        return await ctx.step("ship", ship, retry=ONCE, on_failure=on_failure)
+
+    async with app.serve(code):
+        execution = await app.start()
+        await event(execution, halt)
+        await execution.redrive()
+        assert await execution.result() == "shipped"
+    assert app.bank.calls == [1]
+
+
+@pytest.mark.parametrize(("module", "limit"), [(runner, "MAX_IDLE"), (replay, "IDLE_SECONDS")])
+async def test_idle_function_parks(app, monkeypatch, module, limit):
+    async def code(_, ctx):
+        return await ctx.wait_for_signal("go", GO)
+
+    monkeypatch.setattr(module, limit, 0)
+    async with app.serve(code, GO):
+        execution = await app.start()
+        await event(execution, "StepSucceeded", "main.@1")
+        await execution.signal("go", 1)
+        assert await result(execution) == 1
+
+
+async def test_long_sleep_parks_at_once(app):
+    async def code(_, ctx):
+        await ctx.scope("inner", lambda: ctx.sleep("rest", "1h"))
+
+    async with app.serve(code):
+        await event(await app.start(), "StepSucceeded", "main.@1")
+
+
+@pytest.mark.parametrize(
+    ("operation", "message"),
+    [
+        (lambda ctx: ctx.step("outer", lambda: ctx.now(), retry=ONCE), "uses the function's ctx"),
+        (lambda ctx: ctx.publish("large", "x" * (3 << 20)), "the input of main.large@1 has 3145730 bytes"),
+        (lambda ctx: ctx.step("never", lambda: 1, retry={"max_attempts": 0}), "max_attempts"),
+    ],
+)
+async def test_misuse_suspends_the_function(app, operation, message):
+    async def code(_, ctx):
+        await ctx.step("pay", app.bank.charge, 1, compensate=REFUND)
+        await asyncio.gather(operation(ctx), return_exceptions=True)
+
+    async with app.serve(code):
+        execution = await app.start()
+        error = (await event(execution, "StepSuspended"))["error"]
+        await event(execution, "StepSucceeded", "main.pay@1")
+    assert error["code"] == "FUNCTION_INVALID" and message in error["message"]
+    assert app.bank.charges == [1]
+
+
+async def test_loop_that_never_yields_fails_its_attempt(app, monkeypatch):
+    interrupted = threading.Event()
+
+    async def code(_, ctx):
+        if interrupted.is_set():
+            return await ctx.step("pay", app.bank.charge, 1)
+        try:
+            monkeypatch.setattr(runner, "BLOCKED_TICKS", 2)
+            while True:
+                pass
+        finally:
+            monkeypatch.undo()
+            interrupted.set()
+
+    assert await app.run(code) == 1
+    assert "without awaiting a step" in (await event(app.execution, "StepAttemptFailed"))["error"]["message"]
