@@ -47,7 +47,7 @@ chaos: ## inject faults into real clusters for 15 minutes, with a report per run
 long: ## run the long suite PART=name and write docs/runs/name.json; without PART, list the suites
 	@scripts/long $(PART)
 
-package: ## build a .deb, a tar archive and a symbol file; DIST=directory
+package: ## build a .deb, a tar archive and a symbol file; DIST=directory, PGO=1
 	@scripts/package
 
 clean: ## remove build output
