@@ -208,6 +208,21 @@ def test_late_scope_does_not_hide_a_renamed_step():
     assert run.activate(code("charge")).replay.failure.code == "FUNCTION_DIVERGED"
 
 
+def test_late_step_in_a_late_scope_does_not_release_a_renamed_step():
+    def code(body):
+        return program(lambda ctx: ctx.scope("new", lambda: body(ctx), late="run"), lambda ctx: ctx.now())
+
+    async def changed(ctx):
+        await asyncio.gather(ctx.step("audit", echo, 1, late="run"), ctx.step("charge", echo, 1))
+
+    run = Run(program(lambda ctx: ctx.now())).activate(code(lambda ctx: ctx.step("pay", echo, 1)))
+    run.resolve("main.now@1").resolve("main.new@1.pay@1").activate(code(changed))
+    assert run.open() == ["main.new@1.audit@1"]
+    run.resolve("main.new@1.audit@1").advance()
+    assert run.replay.failure.code == "FUNCTION_DIVERGED"
+    assert 'was="pay"' in run.replay.failure.message
+
+
 def test_skip_applies_only_to_runs_that_have_passed_the_step():
     code = program(lambda ctx: ctx.step("new", echo, 1, late="skip"), lambda ctx: ctx.sleep("rest", 1))
     assert Run(code).replay.dispatchable() == {"main.new@1"}

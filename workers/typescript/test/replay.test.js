@@ -180,3 +180,32 @@ test("digests and random values are stable, because open runs depend on them", a
     0.19293062944752126,
   ]);
 });
+
+const late = { late: "run" };
+const lateBlocks = {
+  scope: (ctx, code) => ctx.scope("block", code, late),
+  race: (ctx, code) => ctx.race("block", { branch: code }, late),
+  repeat: (ctx, code) => ctx.repeat("block", 0, code, late),
+};
+
+for (const [kind, block] of Object.entries(lateBlocks)) {
+  test(`a late ${kind} does not hide a renamed step`, async () => {
+    const code = (inner) => (_, ctx) => block(ctx, () => inner(ctx)).then(() => ctx.now());
+    const original = code((ctx) => ctx.step("pay", body).then(() => ctx.step("ship", body)));
+    const records = await record((_, ctx) => ctx.now());
+    records.push(...(await replay(original, records)).entries);
+    records.at(-1).seq = 2;
+    assert.match((await replay(original, records)).entries[0].step, /ship@1$/);
+
+    const rename = code((ctx) => ctx.step("charge", body));
+    const renamed = await replay(rename, records);
+    assert.deepEqual([renamed.failure?.errorCode, renamed.entries], ["FUNCTION_DIVERGED", []]);
+    assert.match(renamed.failure.errorMessage, /does not request \S+pay@1/);
+
+    const renameAndInsert = code((ctx) => Promise.all([ctx.step("audit", body, 1, late), ctx.step("charge", body)]));
+    const live = await replay(renameAndInsert, records);
+    assert.equal(live.entries.length, 1);
+    live.receive({ step: live.entries[0].step, seq: 3 });
+    assert.equal((await settle(live)).failure?.errorCode, "FUNCTION_DIVERGED");
+  });
+}

@@ -40,6 +40,17 @@ export class Journal {
     return this.#records.has(key);
   }
 
+  /** True if the code has requested every recorded step inside a block. */
+  isReplayedBelow(block: string): boolean {
+    const children = this.#children.get(block);
+    for (const key of children ?? []) {
+      if (this.#required.has(key) || !this.isReplayedBelow(key)) return false;
+      // Later calls need not visit it again.
+      children?.delete(key);
+    }
+    return true;
+  }
+
   take(key: string): StepRecord | undefined {
     const record = this.#records.get(key);
     this.#records.delete(key);
@@ -59,9 +70,11 @@ export class Journal {
     this.#waiveChildren(result.step);
   }
 
-  /** The earliest step that the code has not requested. */
-  firstMissing(): StepRecord {
-    const records = [...this.#required].map((key) => this.#records.get(key)!);
+  /** The earliest step that the code has not requested, preferably one inside the given block. */
+  firstMissing(block?: string): StepRecord {
+    const keys = [...this.#required];
+    const inside = block ? keys.filter((key) => key.startsWith(`${block}.`) || key.startsWith(`${block}#`)) : [];
+    const records = (inside.length > 0 ? inside : keys).map((key) => this.#records.get(key)!);
     return records.reduce((first, next) => ((next.seq || Infinity) < (first.seq || Infinity) ? next : first));
   }
 

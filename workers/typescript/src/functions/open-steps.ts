@@ -36,7 +36,7 @@ export class OpenSteps {
   add(step: Step): void {
     this.#steps.set(step.key, step);
     step.parent?.block?.open.add(step);
-    if (step.isLate) this.late.add(step);
+    if (step.lateRoot) this.late.add(step);
     if (step.inline) this.#inline++;
     if (step.isLongSleep) this.#longSleeps++;
   }
@@ -63,7 +63,7 @@ export class OpenSteps {
     if (!step.block) return;
     for (const child of step.block.open) this.delete(child);
     step.block = undefined;
-    if (step.isLate) this.late.add(step);
+    if (step.lateRoot) this.late.add(step);
     if (step.parent) this.#entered--;
   }
 }

@@ -133,12 +133,14 @@ export class Replay {
       if (difference) this.#stop("FUNCTION_DIVERGED", difference);
     } else {
       spec.source = this.journal.isReplayed ? cachedSourceLine(this.definition, name) : sourceLine();
+      step.isNew = true;
       step.maySkip = options.late === "skip";
       this.#emit(step, { action: "add", step: key, spec: JSON.stringify(spec), payload });
     }
     const { kind, ms } = recorded ?? spec;
     step.isLongSleep = ms !== undefined && ms - (kind === "sleep" ? 0 : Date.now()) > this.options.parkAfterMs;
-    step.isLate ||= options.late !== undefined;
+    // A step in a new block cannot start before that block.
+    if (options.late !== undefined && !parent.isNew) step.lateRoot = step;
     step.inline = inline;
     return this.#track(step, record);
   }
@@ -248,12 +250,14 @@ export class Replay {
 
   /** The code is blocked before the end of the journal. Only a late step can explain that. */
   #releaseLateSteps(): void {
-    if (this.open.late.size === 0) {
-      const added = this.#withheld.find(({ entry }) => entry.action === "add");
-      return this.#stop("FUNCTION_DIVERGED", omission(this.journal.firstMissing(), added?.step));
+    // A late block must first replay its own steps, or a renamed one would run again.
+    const mayRun = ({ lateRoot }: Step): boolean => !!lateRoot && this.journal.isReplayedBelow(lateRoot.key);
+    if (![...this.open.late].some(mayRun)) {
+      const added = this.#withheld.find(({ entry }) => entry.action === "add")?.step;
+      return this.#stop("FUNCTION_DIVERGED", omission(this.journal.firstMissing(added?.lateRoot?.key), added));
     }
-    const late = this.#withheld.filter(({ step }) => step.isLate);
-    this.#withheld = this.#withheld.filter(({ step }) => !step.isLate);
+    const late = this.#withheld.filter(({ step }) => mayRun(step));
+    this.#withheld = this.#withheld.filter(({ step }) => !mayRun(step));
     for (const { entry, step } of late) {
       step.isSkipped ||= step.parent!.isSkipped || step.parent!.parent?.isSkipped === true;
       if (step.isSkipped) continue;

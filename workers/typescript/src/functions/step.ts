@@ -11,8 +11,10 @@ export class Step {
   /** Set while the code inside it runs: its open steps, and the uses of each name. */
   block?: { open: Set<Step>; counts: Map<string, number>; unawaited: Set<Step> };
   inline?: { body: Handler<unknown, unknown>; input: string };
-  /** It is declared late, or is inside a step that is. */
-  isLate: boolean;
+  /** The innermost step that is declared late: this one, or a block around it. */
+  lateRoot?: Step;
+  /** The journal does not have it. */
+  isNew: boolean;
   /** It is new, and is skipped if the run has passed it. */
   maySkip = false;
   isSkipped = false;
@@ -29,7 +31,8 @@ export class Step {
     readonly parent?: Step,
   ) {
     this.depth = parent ? parent.depth + 1 : 0;
-    this.isLate = parent?.isLate ?? false;
+    this.lateRoot = parent?.lateRoot;
+    this.isNew = parent?.isNew ?? false;
   }
 
   /** Counts a use of a name in this scope, and returns its number. */

@@ -73,7 +73,7 @@ def _replay(function: Function[Any, Any], task: pb.Task, journal: list[pb.Functi
         if replay.failure:
             return "failed", str(replay.failure)
         if replay.is_replaying:
-            late = next(request for request in replay.open.values() if request.is_late)
+            late = next(request for request in replay.open.values() if request.late_root)
             return "unchecked", f"the rest of the replay needs the result of the late {late}"
         return "passed", ""
     finally:

@@ -94,7 +94,8 @@ class Journal:
 
     def describe_missing(self, new: Request | None) -> str:
         """The message for code that has blocked or ended before it requested every recorded step."""
-        key = min(self.unrequested, key=lambda key: self.results[key].seq if key in self.results else 2**64)
+        inside = [key for key in self.unrequested if new and new.late_root in blocks_around(key)]
+        key = min(inside or self.unrequested, key=lambda key: self.results[key].seq if key in self.results else 2**64)
         message = f"the code does not request step {key}, which {self.unrequested[key].get('source')} recorded"
         removal = f'a removed step with retired=["{name_of(key)}"]'
         if new is None:

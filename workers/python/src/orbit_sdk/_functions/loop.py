@@ -29,8 +29,8 @@ REFUSED_METHODS = {
 class Scope:
     """The running code of a function, scope, race or iteration."""
 
-    def __init__(self, key: str, depth: int = 0, *, is_late: bool = False) -> None:
-        self.key, self.depth, self.is_late = key, depth, is_late
+    def __init__(self, key: str, depth: int = 0, *, late_root: str | None = None) -> None:
+        self.key, self.depth, self.late_root = key, depth, late_root
         # True unless the journal has this scope.
         self.is_new = False
         self.is_closed = False

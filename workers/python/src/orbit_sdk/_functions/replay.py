@@ -48,10 +48,11 @@ class Replay:
         self._long_sleeps: set[str] = set()
         self._late: set[str] = set()
         self._results: list[tuple[int, str, pb.FunctionStep]] = []
-        # Entries, and steps with late="skip", that wait for the end of the replay.
-        self._held = [pb.FunctionEntry(action="cancel", step=key) for key in self.journal.to_cancel]
+        # Entries with their late roots, and steps with late="skip", that wait for the end of the replay.
+        self._held: list[tuple[pb.FunctionEntry, str | None]] = [
+            (pb.FunctionEntry(action="cancel", step=key), None) for key in self.journal.to_cancel
+        ]
         self._skippable: list[Request] = []
-        self._first_new: Request | None = None
 
     @property
     def is_replaying(self) -> bool:
@@ -90,8 +91,8 @@ class Replay:
             self._release_held()
             if not (self.root.is_closed or self._expected or self._long_sleeps):
                 self.fail(f"the code waits for something that is not a step, at {self._waiting_line()}; use ctx.step")
-        elif not self._waits_for_late_step():
-            self.fail(self.journal.describe_missing(self._first_new), "FUNCTION_DIVERGED")
+        else:
+            self._release_late_steps()
 
     def close(self) -> None:
         """Unwinds the code, which can add no more steps."""
@@ -149,7 +150,7 @@ class Replay:
                 self.fail(f"{discarded} is never awaited")
         key = request.key
         self.open[key], request.scope.open_steps[key] = request, None
-        if request.is_late:
+        if request.late_root:
             self._late.add(key)
         if (recorded := self.journal.unrequested.pop(key, None)) is not None:
             self._resume(request, recorded)
@@ -161,7 +162,7 @@ class Replay:
     def end(self, scope: Scope, entry: pb.FunctionEntry) -> None:
         """Ends a scope or the function with this entry."""
         if not scope.is_closed:
-            self._emit(entry, is_late=scope.is_late)
+            self._emit(entry, late_root=scope.late_root)
             self._close_scope(scope)
             self.expect_result(scope)
 
@@ -169,14 +170,19 @@ class Replay:
         if scope.key in self.open:
             self._expected.add(scope.key)
 
-    def _waits_for_late_step(self) -> bool:
-        """True if a late step explains why the code is blocked. A late block must first replay its own steps."""
-        declared = [key for key in self._late if self.open[key].late]
-        explained = {block for key in declared for block in blocks_around(key)}
-        resumed = {key for key in declared if (inner := self.open[key].inner) and not inner.is_new} - explained
-        if resumed and any(resumed.intersection(blocks_around(key)) for key in self.journal.unrequested):
-            return False
-        return bool(self._late & self._expected or self._late & self._long_sleeps)
+    def _release_late_steps(self) -> None:
+        """The code is blocked before the end of the journal. Only a late step can explain that."""
+        blocked: set[str | None] = {None}
+        # A late block must first replay its own steps, or a renamed one would run again.
+        if any((inner := self.open[key].inner) and not inner.is_new for key in self._late):
+            blocked.update(block for key in self.journal.unrequested for block in blocks_around(key))
+        waiting = (key for key in self._late if key in self._expected or key in self._long_sleeps)
+        if all(self.open[key].late_root in blocked for key in waiting):
+            new = next((self.open.get(entry.step) for entry, _ in self._held if entry.action == "add"), None)
+            self.fail(self.journal.describe_missing(new), "FUNCTION_DIVERGED")
+            return
+        self.outbox.extend(entry for entry, root in self._held if root not in blocked)
+        self._held = [(entry, root) for entry, root in self._held if root in blocked]
 
     def _resume(self, request: Request, recorded: dict[str, Any]) -> None:
         request.is_skipped = recorded.get("digest") == SKIPPED
@@ -192,14 +198,12 @@ class Replay:
             entry = pb.FunctionEntry(action="add", step=request.key, spec=_json.encode(request.spec))
             if request.input != b"null" and (request.kind not in ("inline", "repeat") or "compensate" in request.spec):
                 entry.payload = request.input
-            self._emit(entry, is_late=request.is_late)
-            if self.is_replaying and not request.is_late:
-                self._first_new = self._first_new or request
+            self._emit(entry, late_root=request.late_root)
         self._begin(request, request.spec)
 
     def _begin(self, request: Request, spec: dict[str, Any]) -> None:
         if request.enter and not request.is_skipped:
-            request.inner = Scope(request.key, request.scope.depth + 1, is_late=request.is_late)
+            request.inner = Scope(request.key, request.scope.depth + 1, late_root=request.late_root)
             request.inner.is_new = request.scope.is_new if request.kind == "iteration" else spec is request.spec
             self.spawn(request.inner, request.enter, request.variables)
             return
@@ -221,18 +225,15 @@ class Replay:
     def _cancel(self, request: Request) -> None:
         self._forget(request)
         if request not in self._skippable:
-            self._emit(pb.FunctionEntry(action="cancel", step=request.key), is_late=request.is_late)
+            self._emit(pb.FunctionEntry(action="cancel", step=request.key), late_root=request.late_root)
 
-    def _emit(self, entry: pb.FunctionEntry, *, is_late: bool) -> None:
+    def _emit(self, entry: pb.FunctionEntry, *, late_root: str | None) -> None:
+        self._held.append((entry, late_root))
         if not self.is_replaying:
             self._release_held()
-        elif not is_late:
-            self._held.append(entry)
-            return
-        self.outbox.append(entry)
 
     def _release_held(self) -> None:
-        self.outbox.extend(self._held)
+        self.outbox.extend(entry for entry, _ in self._held)
         self._held.clear()
 
     def _deliver(self, result: pb.FunctionStep) -> None:

@@ -78,9 +78,9 @@ class Request:
         return str(self.spec["kind"])
 
     @property
-    def is_late(self) -> bool:
-        """True if it may run during a replay. In a block that is not yet added, it must wait for that block."""
-        return self.scope.is_late or (self.late is not None and not self.scope.is_new)
+    def late_root(self) -> str | None:
+        """The key of the innermost late step: this one, or a block around it. In a new block, that block decides."""
+        return self.key if self.late and not self.scope.is_new else self.scope.late_root
 
     def __str__(self) -> str:
         return f"step {self.key or self.name} at {self.spec['source']}"
