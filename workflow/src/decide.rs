@@ -60,6 +60,7 @@ pub use crate::released::decide::{BlockScope, Facts, WorkQueue, next_event};
 pub(crate) use attempts::Action;
 pub(crate) use block::{BEFORE_FAULTS, violation};
 pub(crate) use facts::Role;
+pub(crate) use function::compensation_input;
 pub(crate) use kept::has_always;
 pub(crate) use payloads::Corrections;
 pub(crate) use repeat::iteration_key;

@@ -98,12 +98,9 @@ impl Facts<'_> {
         let input = self.tables.added_step(key)?.input.clone().unwrap_or_default();
         let Some(undone) = key.strip_prefix(COMPENSATE) else { return Some(Ok(input)) };
         let unit = self.unit(undone)?;
-        let unknown = unit.status != Status::Succeeded;
-        let output = unit.output.clone().filter(|_| !unknown).unwrap_or_default();
-        let key = Value::from(unit.idempotency_key.as_deref().map(Value::from)).to_json();
-        Some(assembled(&format!(
-            r#"{{"idempotency_key":{key},"input":{input},"output":{output},"unknown":{unknown}}}"#
-        )))
+        let with = |output| compensation_input(&input, output, unit.idempotency_key.as_deref());
+        // Every compensation must cope with an unknown outcome, so that stands in for an output that does not fit.
+        Some(with(unit.output.as_ref().filter(|_| unit.status == Status::Succeeded)).or_else(|_| with(None)))
     }
 
     pub(super) fn inline_queue(&self, key: &str) -> Option<Queue> {
@@ -111,6 +108,16 @@ impl Facts<'_> {
         let task = format!("{}.{}", self.function(key)?.0.name, name_of(key));
         Some(Queue { task, version: Some(INLINE.to_owned()), language: None })
     }
+}
+
+pub(crate) fn compensation_input(
+    input: &Payload,
+    output: Option<&Payload>,
+    key: Option<&str>,
+) -> Result<Payload, TaskError> {
+    let (unknown, output) = (output.is_none(), output.map_or("null", Payload::as_str));
+    let key = Value::from(key.map(Value::from)).to_json();
+    assembled(&format!(r#"{{"idempotency_key":{key},"input":{input},"output":{output},"unknown":{unknown}}}"#))
 }
 
 /// Checks the size and the depth of an object that wraps other payloads.

@@ -7,7 +7,7 @@ use crate::document::Format;
 use crate::event::{RedriveAction, TaskError, UncertainReason};
 use crate::state::{RunStatus, Status};
 use crate::value::Payload;
-use crate::working::{Migrate, StepAdded, replay_migrated};
+use crate::working::{Migrate, Recorded, StepAdded, replay_migrated};
 
 mod random;
 
@@ -78,6 +78,23 @@ fn inputs_are_data_and_a_compensation_needs_no_code() {
 }
 
 #[test]
+fn compensation_runs_even_if_input_and_output_exceed_a_payload() {
+    let (mut run, large) = (activated(), format!("{:?}", "x".repeat(1_200_000)));
+    run.update(adding("main.pay@1", PAY, &large)).succeed("main.pay@1", &large);
+    run.update(FunctionEntry::Fail("main".into(), failure()));
+    assert_eq!(run.scheduled(), ["compensate:main.pay@1"]);
+    assert!(run.input_of("compensate:main.pay@1").ends_with(r#"x","output":null,"unknown":true}"#));
+}
+
+#[test]
+fn exported_history_with_null_inputs_replays() {
+    let mut run = activated();
+    run.add("main.a@1", r#"{"kind":"inline"}"#).update(adding("main.b@1", TASK, "null")).returns("main", "null");
+    run.history.iter_mut().for_each(|recorded| *recorded = Recorded::from_json(&recorded.to_json()).unwrap());
+    assert_eq!(run.output(), "null");
+}
+
+#[test]
 fn only_the_current_dispatch_can_update_or_finish() {
     let mut run = activated();
     let token = &run.token();
@@ -112,6 +129,7 @@ fn invalid_entry_suspends_the_function_without_compensating() {
         (adding("main.s@1.b@1", TASK, "1"), "no step main.s@1"),
         (adding("main.pay@1", r#"{"kind":"inline"}"#, "1"), "differs"),
         (adding("main.b@1", TASK, &format!("{:?}", "x".repeat(3 << 20))), "the limit"),
+        (adding("main.b@1", PAY, &format!("{:?}", "x".repeat((2 << 20) - 9))), "compensation"),
     ] {
         let mut run = activated();
         run.add("main.pay@1", PAY).succeed("main.pay@1", "1").update(entry);

@@ -3,7 +3,7 @@
 use super::spec::{AddedKind, StepSpec, require};
 use super::{function_of, is_activation, is_added};
 use crate::command::{Command, CommandContext, Complete, Refusal, Token};
-use crate::decide::{Role, iteration_key, violation};
+use crate::decide::{Role, compensation_input, iteration_key, violation};
 use crate::document::is_step_id;
 use crate::event::{CloseReason, Seq, TaskError, UncertainReason};
 use crate::key::{self, Key};
@@ -119,6 +119,10 @@ impl<'a> Update<'a> {
             format!("a scope has at most {OPEN_STEPS_MAX} open steps; await some before you add more")
         })?;
         added.input.iter().try_for_each(|input| self.check_size("input", input))?;
+        if let Some(input) = added.input.as_ref().filter(|_| spec.compensate.is_some()) {
+            compensation_input(input, None, Some(&key::idempotency_key("", 0, 0, step)))
+                .map_err(|error| format!("its input would not fit into that of its compensation: {}", error.message))?;
+        }
         if spec.kind == AddedKind::ContinueAsNew {
             self.check_continuation(scope, added.input.clone().unwrap_or_default())?;
         }

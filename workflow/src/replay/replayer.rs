@@ -205,6 +205,8 @@ fn as_emitted(mut decided: Event, rules: u32, state: &RunState, recorded: &Recor
         if is_taken {
             decided.idempotency_key.clone_from(&recorded.idempotency_key);
         }
+        // A null input is read from an exported history as none.
+        decided.input.take_if(|input| input.is_null() && recorded.input.is_none());
         if decided.child != recorded.child {
             child::keep_id(decided, state);
         }
