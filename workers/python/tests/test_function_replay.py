@@ -213,7 +213,7 @@ def test_late_step_in_a_late_scope_does_not_release_a_renamed_step():
         return program(lambda ctx: ctx.scope("new", lambda: body(ctx), late="run"), lambda ctx: ctx.now())
 
     async def changed(ctx):
-        await asyncio.gather(ctx.step("audit", echo, 1, late="run"), ctx.step("charge", echo, 1))
+        await asyncio.gather(ctx.step("audit", echo, 2, late="run"), ctx.step("charge", echo, 1))
 
     run = Run(program(lambda ctx: ctx.now())).activate(code(lambda ctx: ctx.step("pay", echo, 1)))
     run.resolve("main.now@1").resolve("main.new@1.pay@1").activate(code(changed))
@@ -221,6 +221,13 @@ def test_late_step_in_a_late_scope_does_not_release_a_renamed_step():
     run.resolve("main.new@1.audit@1").advance()
     assert run.replay.failure.code == "FUNCTION_DIVERGED"
     assert 'was="pay"' in run.replay.failure.message
+
+
+def test_late_step_that_looks_like_a_renamed_one_does_not_run():
+    run = Run(program(lambda ctx: ctx.step("pay", echo, 1), lambda ctx: ctx.now())).resolve("main.pay@1")
+    run.activate(program(lambda ctx: ctx.step("charge", echo, 1, late="run")))
+    assert run.open() == []
+    assert "main.pay@1" in run.replay.failure.message
 
 
 def test_skip_applies_only_to_runs_that_have_passed_the_step():

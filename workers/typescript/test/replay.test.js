@@ -209,3 +209,10 @@ for (const [kind, block] of Object.entries(lateBlocks)) {
     assert.equal((await settle(live)).failure?.errorCode, "FUNCTION_DIVERGED");
   });
 }
+
+test("a late step that looks like a renamed one does not run", async () => {
+  const records = await record((_, ctx) => ctx.step("pay", body, 1));
+  const live = await replay((_, ctx) => ctx.step("charge", body, 1, late), records);
+  assert.deepEqual(live.entries, []);
+  assert.match(live.failure.errorMessage, /recorded step main.pay@1/);
+});

@@ -1,5 +1,5 @@
 // Describes how the code differs from the journal.
-import { specOf } from "./journal.js";
+import { differingField, specOf } from "./journal.js";
 import type { StepRecord } from "./protocol.js";
 import { sourceLine } from "./source-line.js";
 import type { Spec } from "./spec.js";
@@ -9,7 +9,7 @@ const CAUSES = "If the code is unchanged, it reads a clock, a random number or o
 
 /** The difference between a step that the code is requesting and its record, if there is one. */
 export function mismatch(key: string, spec: Spec, recorded: Spec): string | undefined {
-  const field = (["kind", "target", "digest"] as const).find((name) => (spec[name] ?? "") !== (recorded[name] ?? ""));
+  const field = differingField(spec, recorded);
   if (!field) return undefined;
   const show = (of: Spec): string | undefined =>
     field === "digest" ? (of.excerpt ?? (of.digest ? `digest ${of.digest}` : "null")) : of[field];
@@ -26,5 +26,12 @@ export function omission(missing: StepRecord, added: Step | undefined): string {
   return (
     `the code does not request ${missing.step}, which was recorded at ${specOf(missing).source}.${instead} ` +
     `Declare a new step with "late", a renamed one with "was" and a removed one in "retired". ${CAUSES}`
+  );
+}
+
+export function duplication(late: Step, recorded: string): string {
+  return (
+    `the late step ${late.toString()} has the kind, target and input of the recorded step ${recorded}. ` +
+    'Declare a renamed step with "was", or give a new one another input.'
   );
 }

@@ -5,6 +5,10 @@ export function specOf(record: StepRecord): Spec {
   return JSON.parse(record.spec ?? "{}") as Spec;
 }
 
+export function differingField(spec: Spec, recorded: Spec): "kind" | "target" | "digest" | undefined {
+  return (["kind", "target", "digest"] as const).find((name) => (spec[name] ?? "") !== (recorded[name] ?? ""));
+}
+
 /** The recorded steps that the code has not requested yet. */
 export class Journal {
   /** Open retired steps that cannot be left alone: an inline step has no body, and a wait would consume a signal. */
@@ -49,6 +53,12 @@ export class Journal {
       children?.delete(key);
     }
     return true;
+  }
+
+  /** An unrequested effect that a new step may be, under another name, key or scope. */
+  duplicateOf(spec: Spec): string | undefined {
+    if (!["inline", "task", "workflow", "signal"].includes(spec.kind)) return undefined;
+    return [...this.#required].find((key) => !differingField(spec, specOf(this.#records.get(key)!)));
   }
 
   take(key: string): StepRecord | undefined {

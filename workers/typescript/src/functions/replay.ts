@@ -13,7 +13,7 @@ import { checkInput, report } from "../task.js";
 import { declaredFailure, describe } from "../thrown.js";
 import { type IdentityOptions, StepFailed } from "./context.js";
 import type { FunctionDefinition } from "./definition.js";
-import { mismatch, omission } from "./divergence.js";
+import { duplication, mismatch, omission } from "./divergence.js";
 import { Journal, specOf } from "./journal.js";
 import { OpenSteps } from "./open-steps.js";
 import { Operations } from "./operations.js";
@@ -261,6 +261,8 @@ export class Replay {
     for (const { entry, step } of late) {
       step.isSkipped ||= step.parent!.isSkipped || step.parent!.parent?.isSkipped === true;
       if (step.isSkipped) continue;
+      const recorded = entry.action === "add" && !step.maySkip && this.journal.duplicateOf(step.spec);
+      if (recorded) return this.#stop("FUNCTION_DIVERGED", duplication(step, recorded));
       if (entry.action === "add" && step.maySkip) {
         step.isSkipped = true;
         this.open.leave(step);

@@ -88,6 +88,15 @@ class Journal:
             request.key, request.accepts_recorded = former_key, True
             scope.count(was if request.user_key is None else f"{was}@{former}")
 
+    def describe_duplicate(self, late: Request) -> str | None:
+        """The message for a late step that may be a recorded effect under another name, key or scope."""
+        if late.kind in ("inline", "task", "workflow", "signal"):
+            for key, recorded in self.unrequested.items():
+                if not difference(late, recorded):
+                    advice = "declare a renamed step with was=…, or give a new one another input"
+                    return f"the late {late} has the kind, target and input of the recorded step {key}; {advice}"
+        return None
+
     def drop_below(self, key: str) -> None:
         for below in [below for below in self.unrequested if key in blocks_around(below)]:
             del self.unrequested[below]

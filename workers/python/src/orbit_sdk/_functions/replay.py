@@ -181,7 +181,13 @@ class Replay:
             new = next((self.open.get(entry.step) for entry, _ in self._held if entry.action == "add"), None)
             self.fail(self.journal.describe_missing(new), "FUNCTION_DIVERGED")
             return
-        self.outbox.extend(entry for entry, root in self._held if root not in blocked)
+        released = [entry for entry, root in self._held if root not in blocked]
+        for entry in released:
+            late = self.open.get(entry.step) if entry.action == "add" else None
+            if late and (message := self.journal.describe_duplicate(late)):
+                self.fail(message, "FUNCTION_DIVERGED")
+                return
+        self.outbox.extend(released)
         self._held = [(entry, root) for entry, root in self._held if root in blocked]
 
     def _resume(self, request: Request, recorded: dict[str, Any]) -> None:
