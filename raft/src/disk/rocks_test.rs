@@ -95,13 +95,18 @@ async fn a_flipped_bit_is_refused_even_without_the_sync_marker() {
 }
 
 #[tokio::test]
-async fn a_zero_filled_manifest_record_is_dropped_only_if_the_store_then_opens() {
-    let dir = crashed_log().await;
-    edit(dir.path(), "MANIFEST", |manifest| manifest.extend([9, 9, 9, 9, 6, 0, 1, 7, 7, 0, 0, 0, 0]));
-    let damaged = crash_copy(dir.path());
-    assert_eq!(keys(&RocksDisk::open(dir.path(), RocksRole::Log).unwrap()), [0, 1, 2]);
-    edit(damaged.path(), ".log", Vec::clear);
-    assert_refused_unchanged(damaged.path());
+async fn a_torn_manifest_write_is_dropped_only_if_the_store_then_opens() {
+    let zero_tail = vec![9, 9, 9, 9, 6, 0, 1, 7, 7, 0, 0, 0, 0];
+    // One write can hold several records. Here a sector of the first is missing, and the second has reached the disk.
+    let zero_sector = [&[9, 9, 9, 9, 0, 5, 1][..], &[0; 1_024], &[7; 256], &[9, 9, 9, 9, 1, 0, 1, 7]].concat();
+    for tail in [zero_tail, zero_sector] {
+        let dir = crashed_log().await;
+        edit(dir.path(), "MANIFEST", |manifest| manifest.extend(tail));
+        let damaged = crash_copy(dir.path());
+        assert_eq!(keys(&RocksDisk::open(dir.path(), RocksRole::Log).unwrap()), [0, 1, 2]);
+        edit(damaged.path(), ".log", Vec::clear);
+        assert_refused_unchanged(damaged.path());
+    }
 }
 
 #[tokio::test]

@@ -104,10 +104,11 @@ fn torn_wals(path: &Path) -> io::Result<Vec<TornTail>> {
     Ok(torn)
 }
 
-/// The zero-filled tail of the current manifest. Unreadable files are left for RocksDB to report.
+/// The torn tail of the current manifest. A flush writes two records before it syncs, so an intact record can follow
+/// the torn one. Unreadable files are left for RocksDB to report.
 fn torn_manifest(path: &Path) -> Option<TornTail> {
     let file = path.join(fs::read_to_string(path.join("CURRENT")).ok()?.trim_end());
     let content = fs::read(&file).ok()?;
     let (offset, damage) = records::first_damage(&content)?;
-    (damage == Damage::ZeroTail).then(|| TornTail::new(file, &content, offset))
+    matches!(damage, Damage::ZeroTail | Damage::ZeroSector).then(|| TornTail::new(file, &content, offset))
 }
