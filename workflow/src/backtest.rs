@@ -7,7 +7,7 @@
 //! - `recording`: splits a history into decisions and outside inputs, without its definition
 //! - `start`: creates the candidate's run
 //! - `simulation`, `mocks`, `inputs`: run the candidate, find the recorded answers to its requests, and apply them
-//! - `correlation`: delivers signals that were sent by key
+//! - `correlation`: delivers signals that were sent by key; `function`: repeats what the code of functions did
 //! - `compare`, `report`: find and describe the differences
 //!
 //! A call that the history does not contain has an *unknown result*, and is never answered. The simulation then goes
@@ -20,6 +20,7 @@ use crate::working::{LoadedDefinition, Recorded};
 
 mod compare;
 mod correlation;
+mod function;
 mod inputs;
 mod mocks;
 mod recording;
@@ -49,9 +50,6 @@ pub fn backtest(
     execution_id: &str,
     history: &[Recorded],
 ) -> Result<Vec<BacktestDifference>, String> {
-    if history.iter().any(|recorded| recorded.event.step().is_some_and(|key| crate::function::is_activation(key))) {
-        return Err("the execution runs a durable function; check its code with `orbit-functions check`".to_owned());
-    }
     let recording = recording::Recording::of(history)?;
     if recording.created.workflow != candidate.name {
         return Err("the history belongs to another workflow".to_owned());

@@ -74,3 +74,12 @@ pub fn awaited_signal(unit: &Unit) -> Option<&str> {
 pub fn awaits(definition: &Definition, key: &str, unit: &Unit) -> bool {
     awaited_signal(unit).is_some() || definition.awaits(key)
 }
+
+/// The name of a unit in reports: its step's id or name or, for an activation, the id of its function's step.
+pub(crate) fn step_name(key: &str) -> &str {
+    match function_of(key) {
+        Some(function) if is_activation(key) => key::last_segment(function).id,
+        Some(_) => rows::name_of(key),
+        None => key::last_segment(key).id,
+    }
+}

@@ -9,6 +9,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+pub(crate) use self::functions::keeps_contract;
 use crate::command::next_run::check_creation;
 use crate::definition::Kind;
 use crate::event::Seq;

@@ -2,6 +2,7 @@
 //!
 //! - `select`: chooses the units to keep
 //! - `compatibility`: checks them against another version
+//! - `function`: checks the steps of durable functions
 //! - `events`: writes them as events
 //!
 //! The events name no queue, child, signal or timer, so they have no outside effect.
@@ -14,10 +15,11 @@ use crate::document::nearest;
 use crate::key::{self, COMPENSATE, Key, ROOT};
 use crate::state::{Execution, Status, UndoOutcome, Unit};
 use crate::value::Payload;
-use crate::working::{Event, function_of};
+use crate::working::{Event, LoadedDefinition, RunState, function_of};
 
 mod compatibility;
 mod events;
+mod function;
 mod select;
 
 /// Maximum number of events of a plan. They are committed together.
@@ -51,6 +53,8 @@ struct KeptUnit<'a> {
     unit: &'a Unit,
     output: Option<Payload>,
     extent: Extent,
+    /// For a function, the key of its first activation.
+    activation: Option<Key>,
 }
 
 /// The part of a unit that is kept.
@@ -69,31 +73,38 @@ enum Extent {
 /// # Errors
 /// The reason for a refusal, for the user.
 pub fn plan_rerun(
-    origin: &Execution,
-    old: &Definition,
-    new: &Definition,
+    origin: &RunState,
+    old: &LoadedDefinition,
+    new: &LoadedDefinition,
     from_step: &str,
 ) -> Result<RerunPlan, String> {
     if !origin.is_over() {
         return Err("the execution has not finished; wait for it, or migrate it".to_owned());
     }
-    let kept = select::select(origin, old, new, find_step(new, from_step)?)?;
+    let chosen = function::find_added(origin, new, from_step)?;
+    let from = find_step(new, chosen.map_or(from_step, function::document_step))?;
+    let kept = select::select(origin, old, new, from, chosen)?;
+    function::check_version(origin, &kept, [old, new])?;
     let kept = compatibility::adapt(kept, old, new)?;
     let repeated = repeated_units(origin, &kept);
-    check_unknown_outcomes(origin, &repeated, [old, new], from_step)?;
+    let versions = [old, new].into_iter().filter_map(|it| Some((it, it.step_named(&from.id)?)));
+    let requested = versions.flat_map(|(definition, from)| select::requested(definition, from, chosen)).collect();
+    check_unknown_outcomes(origin, &repeated, &requested)?;
+    function::check_repeats(origin, &repeated, &requested, chosen)?;
     let events = events::write(origin, &kept);
     let bytes: usize = events.iter().map(|event| event.weight() + event.step().map_or(0, |key| key.len())).sum();
     if events.len() > EVENTS_MAX || bytes > BYTES_MAX {
         return Err(too_large());
     }
-    let in_order = |ids: HashSet<&str>| -> Vec<String> {
-        new.steps.iter().filter(|step| ids.contains(&*step.id)).map(|step| step.id.clone()).collect()
+    let in_order = |keys: &[&str]| -> Vec<String> {
+        let ids: HashSet<_> = keys.iter().map(|key| key::last_segment(key).id).collect();
+        let steps = new.steps.iter().filter(|step| ids.contains(&*step.id)).map(|step| step.id.clone());
+        steps.chain(function::names(origin, keys.iter().copied())).collect()
     };
-    let whole = kept.iter().filter(|kept| kept.extent == Extent::Whole);
-    let kept_steps = in_order(whole.map(|kept| &*kept.step.id).collect());
-    let repeated_steps = in_order(repeated.iter().map(|key| key::last_segment(key).id).collect());
+    let (kept_steps, repeated_steps) = (in_order(&Vec::from_iter(sources(&kept, Extent::Whole))), in_order(&repeated));
     let repeated_units = repeated.into_iter().map(Key::from).collect();
-    let compensable_step = kept.iter().find(|kept| is_compensable(kept, new)).map(|kept| kept.step.id.clone());
+    let compensable = kept.iter().find(|kept| is_compensable(kept, new));
+    let compensable_step = compensable.map(|kept| function::document_step(&kept.source).to_owned());
     let skips_ahead = skips_ahead(&kept, new);
     if skips_ahead && !has_always(new) {
         return Err(format!("kept work follows a step with `always`, which version {} lacks; restore it", new.version));
@@ -145,25 +156,9 @@ fn sources<'k>(kept: &'k [KeptUnit<'_>], extent: Extent) -> HashSet<&'k str> {
 }
 
 /// Refuses to repeat work that may still be in effect, unless the user has asked for it with `from_step`.
-fn check_unknown_outcomes(
-    origin: &Execution,
-    repeated: &[&str],
-    versions: [&Definition; 2],
-    from_step: &str,
-) -> Result<(), String> {
-    let mut requested = HashSet::new();
-    for definition in versions {
-        if let Some(from) = definition.step_named(from_step) {
-            requested.extend(select::with_dependents(definition, from));
-        }
-    }
+fn check_unknown_outcomes(origin: &Execution, repeated: &[&str], requested: &HashSet<&str>) -> Result<(), String> {
     let outcome = |at: &str| origin.undos.get(at).and_then(|undo| undo.outcome);
     let is_undoing = |at: &str| outcome(at).is_some() || origin.unit(&format!("{COMPENSATE}{at}")).is_some();
-    // The steps of a function cannot be kept, and its code would repeat them all.
-    let functions = origin.units.under(ROOT).filter_map(|(key, _)| function_of(key));
-    if let Some(id) = functions.map(|path| key::last_segment(path).id).find(|id| !requested.contains(id)) {
-        return Err(format!("a rerun cannot keep the function `{id}`; redrive the execution, or rerun from `{id}`"));
-    }
     for key in repeated.iter().filter(|key| function_of(key).is_none()) {
         let id = key::last_segment(key).id;
         let Some(unit) = origin.unit(key).filter(|unit| unit.idempotency_key.is_some()) else { continue };

@@ -55,7 +55,8 @@ impl EngineCore {
         let has_seed = is_linked && !follows_gap && !chain.has_gap;
         let key_seed = self.rerun_key_seed(origin_id, &record, has_seed, &mut warnings).await?;
         // After a gap in the chain, only the new execution's results are known to be in effect.
-        let has_compensations = definition.steps.iter().any(|step| step.compensate.is_some());
+        let has_compensations =
+            definition.steps.iter().any(|step| step.compensate.is_some()) || !definition.extras.functions.is_empty();
         let owns_compensation = context.compensable_step.is_some() || missing.is_some() && has_compensations;
         let start = StartExecution {
             workflow: record.workflow,

@@ -9,7 +9,7 @@ use crate::event::TaskError;
 use crate::key::{self, Key};
 use crate::state::{Execution, Head, RunStatus, Status, Unit};
 use crate::value::Payload;
-use crate::working::Event;
+use crate::working::{Event, function_of};
 
 impl Simulation<'_> {
     /// Compares an event before it is applied. `outcome` is the unit that it resolves or suspends.
@@ -93,6 +93,9 @@ impl Simulation<'_> {
     /// True if the candidate will never have this unit, and no skipped or missing container accounts for that.
     fn is_dropped(&self, key: &str, state: &Execution) -> bool {
         let has_ended = state.is_over() && self.barrier.is_none();
+        if let Some(function) = function_of(bare(key)) {
+            return has_ended && state.unit(key::unit_of(function)).is_some_and(|unit| unit.opened);
+        }
         let step = self.candidate.step_named(subject(key).1);
         if key::is_undo(key) {
             return has_ended || step.is_none_or(|step| step.compensate.is_none());

@@ -10,7 +10,7 @@ use crate::key::{Key, ROOT};
 use crate::state::{Status, Work};
 use crate::working::{
     Event, Recorded, SignalReceived, StepAttemptFailed, StepAttemptUncertain, StepSucceeded, TimerFired,
-    WorkflowRedriven, WorkflowResumed, WorkflowTimeoutReached,
+    WorkflowRedriven, WorkflowResumed, WorkflowTimeoutReached, is_activation, is_inline,
 };
 
 pub(super) enum Input<'a> {
@@ -18,6 +18,8 @@ pub(super) enum Input<'a> {
     Command(&'a Recorded),
     /// A dispatch or result, with the number of the unit's call that it answers.
     Response(&'a Event, usize),
+    /// An entry of a function's code, with its activation and the number of that one's call.
+    Entry(&'a Event, &'a Key, usize),
     /// The recorded run stopped waiting for the call with this number.
     Abandoned(&'a Event, usize),
     /// A timer, with the number of its start.
@@ -35,6 +37,9 @@ impl<'a> Simulation<'a> {
             Input::Command(Recorded { event: Event::WorkflowTimeoutReached(_), timestamp_ms: at_ms, .. })
             | Input::Timeout(at_ms) => self.is_timeout_due(*at_ms),
             Input::Command(_) | Input::Response(Event::StaleResultIgnored(_), _) => true,
+            Input::Entry(_, key, number) => {
+                self.calls.get(*key) == Some(number) && self.state.unit(key).is_some_and(|unit| unit.token.is_some())
+            }
             Input::Timer(name, number) => self.timers.get(name) == Some(number) && self.state.timer_runs(name),
             Input::Response(event, number) | Input::Abandoned(event, number) => {
                 let key =
@@ -59,6 +64,7 @@ impl<'a> Simulation<'a> {
             Input::Command(recorded) => self.command(recorded),
             Input::Response(Event::StepSucceeded(success), _) => self.succeed(success),
             Input::Response(event, _) => self.emit(event.clone()),
+            Input::Entry(event, ..) => self.apply_entry(event),
             Input::Abandoned(event, _) => self.abandon(event),
         }
     }
@@ -143,6 +149,12 @@ impl<'a> Simulation<'a> {
             return;
         }
         let contract = match &unit.work {
+            _ if is_activation(&step) && success.output.is_none() => return self.emit(success.clone().into()),
+            Some(Work::Task(queue)) if is_activation(&step) => {
+                let function = self.candidate.extras.functions.values().find(|function| function.task == queue.task);
+                function.and_then(|function| function.signature.output.as_ref())
+            }
+            _ if is_inline(unit) => None,
             Some(Work::Task(queue)) => self.candidate.tasks.get(&queue.task).and_then(|task| task.output.as_ref()),
             _ => None,
         };

@@ -25,7 +25,10 @@ impl<'a> Simulation<'a> {
             self.unknown.insert(key);
         } else if self.barrier.is_none() || call.cause_ms == self.cause_ms {
             let responses = call.responses.iter().map(|at| (*at, Input::Response(&at.event, number)));
-            for (at, input) in responses.chain(call.abandoned.map(|at| (at, Input::Abandoned(&at.event, number)))) {
+            let entries = call.entries.iter().map(|at| (*at, Input::Entry(&at.event, &call.scheduled.step, number)));
+            for (at, input) in
+                responses.chain(entries).chain(call.abandoned.map(|at| (at, Input::Abandoned(&at.event, number))))
+            {
                 self.enqueue(self.shifted_ms(at, call.cause_ms), at.seq, input);
             }
         }
@@ -93,7 +96,7 @@ impl<'a> Simulation<'a> {
 
     /// False for a time limit, whose value matters only if it is reached.
     fn is_delay(&self, timer: &str) -> bool {
-        !timer.starts_with(DEADLINE) && !timer.starts_with(GRACE) && !self.candidate.awaits(timer)
+        !timer.starts_with(DEADLINE) && !timer.starts_with(GRACE) && !self.awaits(timer)
     }
 
     /// Queues the run's timeout. If it is unchanged, the history shows whether it fired before the last event.

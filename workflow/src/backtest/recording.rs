@@ -2,13 +2,14 @@
 
 use std::collections::{HashMap, HashSet};
 
+use super::function::author;
 use crate::command::child::is_replacement;
 use crate::delay::START_TIMER;
 use crate::event::{RedriveAction, Seq, UncertainReason};
 use crate::key::{self, COMPENSATE, DEADLINE, GRACE, Key};
 use crate::state::{Status, Unit};
 use crate::value::Payload;
-use crate::working::{Event, NEWEST_RULES, Recorded, RunState, StepScheduled, WorkflowCreated};
+use crate::working::{Event, NEWEST_RULES, Recorded, RunState, StepScheduled, WorkflowCreated, function_of};
 
 pub(super) struct Recording<'a> {
     pub history: &'a [Recorded],
@@ -37,6 +38,8 @@ pub(super) struct Call<'a> {
     pub cause_ms: u64,
     /// The dispatch and the results.
     pub responses: Vec<&'a Recorded>,
+    /// For an activation, the entries of its code.
+    pub entries: Vec<&'a Recorded>,
     /// The event with which the run stopped waiting for a result.
     pub abandoned: Option<&'a Recorded>,
 }
@@ -143,13 +146,20 @@ impl<'a> Recording<'a> {
     fn add_call(&mut self, scheduled: &'a StepScheduled) -> Result<(), &'static str> {
         let calls = self.calls.entry(&*scheduled.step).or_default();
         let input = scheduled.input.as_ref().or(calls.last().map(|call| &call.input));
-        let input = input.ok_or("the history lacks its payloads")?.clone();
+        let input = input.cloned().or_else(|| function_of(&scheduled.step).map(|_| Payload::null()));
+        let input = input.ok_or("the history lacks its payloads")?;
         let cause_ms = self.last_input.timestamp_ms;
-        calls.push(Call { scheduled, input, cause_ms, responses: Vec::new(), abandoned: None });
+        calls.push(Call { scheduled, input, cause_ms, responses: Vec::new(), entries: Vec::new(), abandoned: None });
         Ok(())
     }
 
     fn add_response(&mut self, recorded: &'a Recorded) {
+        if let Some(call) = author(&self.state, &recorded.event).and_then(|key| self.calls.get_mut(&**key)?.last_mut())
+        {
+            call.entries.push(recorded);
+            self.last_input = recorded;
+            return;
+        }
         let Some(key) = recorded.event.step() else { return };
         let call = self.calls.get_mut(&**key).and_then(|calls| calls.last_mut());
         let (Some(call), Some(unit)) = (call, self.state.unit(key)) else { return };
@@ -225,9 +235,9 @@ pub(super) fn outcome_key(event: &Event) -> Option<Key> {
 }
 
 /// True for an event through which steps can affect each other without a dependency. Closings stop other steps, waits
-/// compete for signals, and handlers and compensations can read any step.
+/// compete for signals, and handlers, compensations and code can read any step.
 pub(super) fn couples_steps(event: &Event) -> bool {
-    matches!(event, Event::StepClosing(_) | Event::SignalConsumed(_) | Event::WorkflowRedriven(_))
+    matches!(event, Event::StepClosing(_) | Event::StepAdded(_) | Event::SignalConsumed(_) | Event::WorkflowRedriven(_))
         || event.is_terminal()
         || event.step().is_some_and(|key| key::is_handler(key) || key::is_undo(key))
 }

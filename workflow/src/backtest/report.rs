@@ -49,7 +49,7 @@ pub(super) fn bare(key: &str) -> &str {
 
 /// The subject of a message about a unit: true for a compensation, and the id of its step.
 pub(super) fn subject(key: &str) -> (bool, &str) {
-    (key::is_undo(key), key::last_segment(bare(key)).id)
+    (key::is_undo(key), crate::function::step_name(bare(key)))
 }
 
 /// Compares payloads by content, because an exported history may have been reformatted. Parsing rounds integers beyond

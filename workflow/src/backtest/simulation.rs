@@ -172,7 +172,7 @@ impl<'a> Simulation<'a> {
             Event::StepScheduled(scheduled) => self.mock_call(scheduled),
             Event::TimerStarted(timer) => self.mock_timer(&timer.step, timer.fire_at_ms),
             Event::RetryScheduled(retry) => self.mock_timer(&retry.step, retry.fire_at_ms),
-            Event::StepOpened(opened) if self.candidate.awaits(&opened.step) => {
+            Event::StepOpened(opened) if self.awaits(&opened.step) => {
                 self.open_awaits.insert(opened.step.clone());
                 self.offer_kept_signals(&opened.step);
             }

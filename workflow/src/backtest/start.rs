@@ -9,7 +9,7 @@ use crate::command::{Refusal, Start};
 use crate::decide::Role;
 use crate::delay::timeout_origin_ms;
 use crate::key;
-use crate::working::{Event, Facts, Run, StartRun, WorkflowCreated};
+use crate::working::{Event, Facts, Run, StartRun, WorkflowCreated, function_of};
 
 impl Simulation<'_> {
     /// Returns false if the candidate refuses the input.
@@ -65,6 +65,9 @@ fn fits(facts: &Facts<'_>, event: &Event) -> bool {
     let Some(key) = event.step().filter(|key| !key::is_undo(key) && !matches!(event, Event::TimerStarted(_))) else {
         return true;
     };
+    if function_of(key).is_some() {
+        return facts.function(key).is_some();
+    }
     let (path, segment) = (key::parent(key), key::last_segment(key));
     let (Some(step), Some(block)) = (facts.step(key), facts.block_at(path)) else { return false };
     let role = facts.role(key);

@@ -209,7 +209,14 @@ impl RunState {
                 }
                 (&mut self.tables.open_waits, Status::Open)
             }
-            _ => return,
+            _ => {
+                if let Some(at_ms) = compiled.spec.kept_at_ms
+                    && let Some(unit) = self.base.units.get_mut(step)
+                {
+                    (unit.started_at_ms, unit.finished_at_ms) = (at_ms, Some(at_ms));
+                }
+                return;
+            }
         };
         if status == Some(listed_status) {
             index.insert(key, step.clone());

@@ -64,6 +64,9 @@ pub(crate) struct StepSpec {
     pub digest: String,
     pub source: String,
     excerpt: String,
+    late: String,
+    /// The time of a `value` in the origin of a rerun.
+    pub kept_at_ms: Option<u64>,
     execution: Option<String>,
     pub key: Option<String>,
     ms: Option<u64>,
@@ -109,7 +112,7 @@ pub(super) fn require(holds: bool, message: impl FnOnce() -> String) -> Result<(
 
 impl StepSpec {
     /// Reads a spec from a worker. A recorded one is not validated again.
-    pub(super) fn parse(json: &str, uses: &FunctionUses) -> Result<Self, String> {
+    pub(crate) fn parse(json: &str, uses: &FunctionUses) -> Result<Self, String> {
         require(json.len() <= SPEC_BYTES_MAX, || format!("its settings exceed {SPEC_BYTES_MAX} bytes"))?;
         require(json.starts_with('{'), || "its settings are not an object".into())?;
         let spec: Self = serde_json::from_str(json).map_err(|error| format!("its settings are invalid: {error}"))?;
@@ -163,6 +166,7 @@ impl StepSpec {
             ("queue_timeout_ms", self.queue_timeout_ms.is_some(), is_task),
             ("heartbeat_timeout_ms", self.heartbeat_timeout_ms.is_some(), is_task),
             ("deadline_ms", self.deadline_ms.is_some(), acts || waits || self.kind.is_block()),
+            ("kept_at_ms", self.kept_at_ms.is_some(), false),
             ("retry", self.retry.is_some(), acts),
             ("suspend", self.suspend, acts || waits),
             ("compensate", self.compensate.is_some(), acts || is(AddedKind::Scope)),
@@ -185,6 +189,7 @@ impl StepSpec {
             (retry.multiplier.is_none_or(|it| (1.0..=1_000.0).contains(&it)), "`multiplier` is from 1 to 1000"),
             (retry.jitter.is_none_or(|it| (0.0..=1.0).contains(&it)), "`jitter` is from 0 to 1"),
             (self.language.as_ref().is_none_or(|it| is_runtime(it)), "`language` has 1 to 64 printable characters"),
+            (self.late.len() <= 512, "`late` has at most 512 bytes"),
             (self.excerpt.len().max(self.source.len()) <= 512, "`excerpt` and `source` have at most 512 bytes"),
         ];
         rules.into_iter().try_for_each(|(holds, rule)| require(holds, || rule.into()))

@@ -10,6 +10,7 @@ use crate::value::Payload;
 use crate::working::{Migrate, Recorded, StepAdded, replay_migrated};
 
 mod random;
+mod recovery;
 
 const MAIN: &str = "
 tasks: {t: {version: 1.0.0}, undo: {version: 1.0.0}}
@@ -215,15 +216,6 @@ fn migration_replaces_the_activation_but_keeps_compensations() {
     run.handle(to(&edited(MAIN, "f: {version: 1", "f: {version: 2")));
     assert_eq!(run.scheduled(), ["main.@2"]);
     assert_eq!(run.run.state().input_unit("main.@2").unwrap().input, Some(json(r#"{"price":5}"#)));
-}
-
-#[test]
-fn rerun_never_repeats_a_function_unasked() {
-    let mut run = TestRun::start(&edited(MAIN, "'}]", "'}, {id: last, task: t, after: [main]}]"));
-    run.succeed("main.@1", "1").fail("last", "NO");
-    let plan = |from| crate::rerun::plan_rerun(run.run.state(), run.run.definition(), run.run.definition(), from);
-    assert!(plan("last").unwrap_err().contains("cannot keep the function `main`"));
-    assert_eq!(plan("main").unwrap().repeated_steps, ["main", "last"]);
 }
 
 #[test]

@@ -2,6 +2,8 @@
 
 use super::Checker;
 use crate::contract::Contract;
+use crate::definition::Definition;
+use crate::definition::extras::DefinitionExtras;
 use crate::function::rows::name_of;
 use crate::function::spec::{AddedKind, StepSpec};
 use crate::function::{function_of, is_added};
@@ -31,20 +33,24 @@ impl Checker<'_> {
     }
 
     fn keeps_contract(&self, spec: &StepSpec) -> bool {
-        let (both, name) = ([self.old, self.new], &spec.target);
-        match spec.kind {
-            AddedKind::Task => is_same(both.map(|facts| {
-                let task = facts.definition.tasks.get(name)?;
-                Some((&task.version, [&task.input, &task.output].map(|it| it.as_ref().map(Contract::schema))))
-            })),
-            AddedKind::Workflow => is_same(both.map(|facts| facts.definition.workflows.contains_key(name))),
-            AddedKind::Await => is_same(both.map(|Facts { definition, extras, .. }| {
-                let is_awaitable =
-                    definition.signals.contains_key(name) && !definition.handlers.event.contains_key(name);
-                (is_awaitable, extras.is_keyed_signal(definition, name))
-            })),
-            _ => true,
-        }
+        keeps_contract(spec, [self.old, self.new].map(|facts| (facts.definition, facts.extras)))
+    }
+}
+
+/// True if the target of an added step means the same in both versions.
+pub(crate) fn keeps_contract(spec: &StepSpec, both: [(&Definition, &DefinitionExtras); 2]) -> bool {
+    let name = &spec.target;
+    match spec.kind {
+        AddedKind::Task => is_same(both.map(|(definition, _)| {
+            let task = definition.tasks.get(name)?;
+            Some((&task.version, [&task.input, &task.output].map(|it| it.as_ref().map(Contract::schema))))
+        })),
+        AddedKind::Workflow => is_same(both.map(|(definition, _)| definition.workflows.contains_key(name))),
+        AddedKind::Await => is_same(both.map(|(definition, extras)| {
+            let is_awaitable = definition.signals.contains_key(name) && !definition.handlers.event.contains_key(name);
+            (is_awaitable, extras.is_keyed_signal(definition, name))
+        })),
+        _ => true,
     }
 }
 

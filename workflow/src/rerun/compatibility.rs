@@ -7,6 +7,7 @@ use std::mem::discriminant;
 use super::{Extent, KeptUnit, is_in_handler, sources};
 use crate::contract::Contract;
 use crate::definition::{Definition, Kind, Step, StepIndex};
+use crate::function::is_added;
 use crate::key;
 use crate::state::{Status, Unit, Work};
 use crate::working::NEWEST_RULES;
@@ -21,10 +22,11 @@ pub(super) fn adapt<'a>(
         return Ok(units);
     }
     let versions = Versions { old, new };
-    units.iter().try_for_each(|kept| versions.check_removal(kept))?;
+    units.iter().filter(|kept| !is_added(&kept.source)).try_for_each(|kept| versions.check_removal(kept))?;
     units.retain(|kept| {
         let step = new.step_named(&kept.step.id);
-        step.is_some_and(|step| kept.extent != Extent::Abandoned || !versions.has_moved(kept.step, step))
+        is_added(&kept.source)
+            || step.is_some_and(|step| kept.extent != Extent::Abandoned || !versions.has_moved(kept.step, step))
     });
     let whole = sources(&units, Extent::Whole);
     for kept in units.iter().filter(|kept| kept.extent != Extent::Abandoned) {

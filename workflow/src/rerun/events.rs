@@ -5,15 +5,16 @@ use std::collections::{BTreeMap, HashSet};
 use super::{Extent, KeptUnit};
 use crate::command::BATCH_BYTES_MAX;
 use crate::event::{CloseReason, Seq, SkipReason};
+use crate::function::spec::AddedKind;
 use crate::key::{self, COMPENSATE, Key};
 use crate::state::{Execution, FanOut, Status};
 use crate::value::Payload;
 use crate::working::{
-    CompensationCompleted, CompensationStarted, Event, StepAttemptFailed, StepCancelled, StepFailed, StepFanOut,
-    StepOpened, StepScheduled, StepSkipped, StepSucceeded, WorkflowRedriven,
+    CompensationCompleted, CompensationStarted, Event, RunState, StepAdded, StepAttemptFailed, StepCancelled,
+    StepFailed, StepFanOut, StepOpened, StepScheduled, StepSkipped, StepSucceeded, WorkflowRedriven,
 };
 
-pub(super) fn write(origin: &Execution, units: &[KeptUnit<'_>]) -> Vec<Event> {
+pub(super) fn write(origin: &RunState, units: &[KeptUnit<'_>]) -> Vec<Event> {
     let mut ordered: Vec<(Seq, Event)> = Vec::new();
     for kept in units {
         let (step, unit) = (new_key(&kept.source), kept.unit);
@@ -22,11 +23,13 @@ pub(super) fn write(origin: &Execution, units: &[KeptUnit<'_>]) -> Vec<Event> {
             ordered.push((done, StepCancelled { step }.into()));
             continue;
         }
+        ordered.extend(adding(origin, kept));
         if let Some(fan_out) = &unit.fan_out {
             ordered.extend(items(origin, &kept.source, fan_out).into_iter().map(|event| (unit.since, event)));
         } else if unit.opened {
             ordered.push((unit.since, StepOpened { step: step.clone(), attempt: 1 }.into()));
         }
+        ordered.extend(activation(origin, kept).into_iter().flatten().map(|event| (unit.since, event)));
         if kept.extent == Extent::Whole {
             ordered.extend(outcome(step, kept).into_iter().map(|event| (done, event)));
         }
@@ -41,6 +44,26 @@ pub(super) fn write(origin: &Execution, units: &[KeptUnit<'_>]) -> Vec<Event> {
         events.push(WorkflowRedriven::retry(steps).into());
     }
     events
+}
+
+/// Adds a step of a function again. A value keeps its time, because the code reads that as the clock.
+fn adding(origin: &RunState, kept: &KeptUnit<'_>) -> Option<(Seq, Event)> {
+    let row = origin.tables.added_step(&kept.source).filter(|_| key::last_segment(&kept.source).iteration.is_none())?;
+    let mut spec: serde_json::Map<_, _> = serde_json::from_str(&row.spec).ok()?;
+    if origin.tables.added_kind(&kept.source) == Some(AddedKind::Value) {
+        spec.insert("kept_at_ms".to_owned(), kept.unit.finished_at_ms.into());
+    }
+    let spec = Payload::parse(&serde_json::Value::from(spec).to_string()).ok()?;
+    Some((row.seq, StepAdded { step: new_key(&kept.source), spec, input: row.input.clone() }.into()))
+}
+
+/// Records the first activation as cancelled. The next one gets its input and its seed, and reads the journal.
+fn activation(origin: &RunState, kept: &KeptUnit<'_>) -> Option<[Event; 2]> {
+    let source = kept.activation.as_ref()?;
+    let (step, unit) = (new_key(source), origin.unit(source)?);
+    let scheduled =
+        StepScheduled { input: unit.input.clone(), ..idempotency_key(&step, unit.idempotency_key.as_ref()?) };
+    Some([scheduled.into(), StepCancelled { step }.into()])
 }
 
 /// Records the `always` compensations of kept blocks as done, so that they do not run a second time.
@@ -90,7 +113,7 @@ fn items(origin: &Execution, source: &str, fan_out: &FanOut) -> Vec<Event> {
 
 fn outcome(step: Key, kept: &KeptUnit<'_>) -> Vec<Event> {
     let unit = kept.unit;
-    let mut events: Vec<Event> = unit.idempotency_key.iter().map(|key| idempotency_key(&step, key)).collect();
+    let mut events: Vec<Event> = unit.idempotency_key.iter().map(|key| idempotency_key(&step, key).into()).collect();
     match (unit.status, unit.error.clone()) {
         (Status::Skipped, _) => events.push(StepSkipped { step, reason: SkipReason::When }.into()),
         (Status::Failed, Some(error)) => {
@@ -106,8 +129,8 @@ fn outcome(step: Key, kept: &KeptUnit<'_>) -> Vec<Event> {
 }
 
 /// Records the key under which the origin did the work, for its compensation. The event has no recipient.
-fn idempotency_key(step: &Key, key: &str) -> Event {
-    Event::from(StepScheduled {
+fn idempotency_key(step: &Key, key: &str) -> StepScheduled {
+    StepScheduled {
         step: step.clone(),
         attempt: 1,
         input: None,
@@ -119,7 +142,7 @@ fn idempotency_key(step: &Key, key: &str) -> Event {
         timeout_ms: None,
         queue_timeout_ms: None,
         heartbeat_timeout_ms: None,
-    })
+    }
 }
 
 /// The elements that must run although a later element of their `for` is kept.

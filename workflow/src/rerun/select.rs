@@ -4,28 +4,36 @@ use std::collections::HashSet;
 
 use super::{EVENTS_MAX, Extent, KeptUnit, too_large, with_ancestors};
 use crate::definition::{Block, Definition, Kind, Step};
+use crate::function::{activation_key, is_added};
 use crate::key::{self, COMPENSATE, Key, ROOT};
-use crate::state::{Execution, Status, Undo, UndoOutcome, Unit};
+use crate::state::{Status, Undo, UndoOutcome, Unit};
+use crate::working::RunState;
 
-/// The units to keep, each container before its content. `from` is a step of `new`.
+mod function;
+
+/// The units to keep, each container before its content. `from` is a step of `new`. `chosen` is the key of a
+/// step that it has added, if the rerun begins there.
 pub(super) fn select<'a>(
-    origin: &'a Execution,
+    origin: &'a RunState,
     old: &'a Definition,
     new: &'a Definition,
     from: &'a Step,
+    chosen: Option<&'a str>,
 ) -> Result<Vec<KeptUnit<'a>>, String> {
-    let repeated = with_dependents(new, from);
+    let repeated = requested(new, from, chosen);
     let around = repeated.iter().filter_map(|id| old.step_named(id)).flat_map(|step| with_ancestors(old, step));
-    let reopened = around.chain(with_ancestors(new, from)).map(|step| &*step.id).collect();
-    let mut selection = Selection { origin, old, repeated, reopened, kept: Vec::new() };
+    let reopened = around.chain(with_ancestors(new, from).filter(|_| chosen.is_none())).map(|step| &*step.id).collect();
+    let mut selection = Selection { origin, old, chosen, repeated, reopened, kept: Vec::new() };
     selection.visit_steps(ROOT, &old.root)?;
     Ok(selection.kept)
 }
 
 /// Ids of `from`, of all steps that wait for it or for a block around it, and of the steps inside those.
-pub(super) fn with_dependents<'a>(definition: &'a Definition, from: &'a Step) -> HashSet<&'a str> {
+/// With a `chosen` step inside it, `from` is not repeated as a whole.
+pub(super) fn requested<'a>(definition: &'a Definition, from: &'a Step, chosen: Option<&str>) -> HashSet<&'a str> {
     let waiting = with_ancestors(definition, from).flat_map(|step| &step.dependents);
-    let mut pending: Vec<&Step> = waiting.map(|index| definition.step(*index)).chain([from]).collect();
+    let mut pending: Vec<&Step> =
+        waiting.map(|index| definition.step(*index)).chain(chosen.is_none().then_some(from)).collect();
     let mut ids = HashSet::new();
     while let Some(step) = pending.pop() {
         if ids.insert(&*step.id) {
@@ -52,6 +60,10 @@ impl Node<'_> {
         !self.is_for() && self.step.repeat.is_some() && key::last_segment(&self.key).iteration.is_none()
     }
 
+    fn first_activation(&self, origin: &RunState) -> Option<Key> {
+        origin.tables.functions.get(&self.instance()).map(|_| activation_key(&self.instance(), 1))
+    }
+
     /// The path of the last attempt, if this is a block.
     fn instance(&self) -> Key {
         if self.step.retry.is_some() { format!("{}~{}", self.key, self.unit.attempt).into() } else { self.key.clone() }
@@ -59,8 +71,9 @@ impl Node<'_> {
 }
 
 struct Selection<'a> {
-    origin: &'a Execution,
+    origin: &'a RunState,
     old: &'a Definition,
+    chosen: Option<&'a str>,
     /// Ids of the steps of which nothing is kept.
     repeated: HashSet<&'a str>,
     /// Ids of the steps that contain a repeated step.
@@ -74,7 +87,8 @@ impl<'a> Selection<'a> {
         if self.repeated.contains(&*node.step.id) || self.is_compensated(node) {
             return Ok(None);
         }
-        if node.unit.lets_go() && !self.reopened.contains(&*node.step.id) && self.is_intact(node, &node.key) {
+        let is_reopened = self.reopened.contains(&*node.step.id) || self.contains_chosen(node);
+        if node.unit.lets_go() && !is_reopened && self.is_intact(node, &node.key) {
             return self.keep_whole(node).map(|()| Some(Extent::Whole));
         }
         let (first, children) = (self.kept.len(), self.children(node));
@@ -83,6 +97,8 @@ impl<'a> Selection<'a> {
             self.visit_elements(node, children)?;
         } else if node.is_repeat() {
             self.visit_iterations(children)?;
+        } else if node.first_activation(self.origin).is_some() {
+            self.visit_function(node)?;
         } else if let Some(block) = node.step.block() {
             self.visit_steps(&node.instance(), block)?;
         }
@@ -91,6 +107,10 @@ impl<'a> Selection<'a> {
         }
         self.kept.truncate(first);
         Ok(None)
+    }
+
+    fn contains_chosen(&self, node: &Node<'a>) -> bool {
+        self.chosen.is_some_and(|chosen| key::chain(chosen).any(|at| at == &*node.key))
     }
 
     /// A step with `always` runs again, and so does a computation on its output. Neither is a reason to repeat the work
@@ -154,18 +174,21 @@ impl<'a> Selection<'a> {
     }
 
     fn keep(&mut self, node: &Node<'a>, extent: Extent) -> Result<(), String> {
+        if extent == Extent::Abandoned && is_added(&node.key) {
+            return Ok(());
+        }
+        let activation = node.first_activation(self.origin);
         let (source, output) = (node.key.clone(), node.unit.output.clone());
-        self.kept.push(KeptUnit { source, step: node.step, unit: node.unit, output, extent });
+        self.kept.push(KeptUnit { source, step: node.step, unit: node.unit, output, extent, activation });
         if self.kept.len() > EVENTS_MAX { Err(too_large()) } else { Ok(()) }
     }
 
     /// True if no work that led to the unit's outcome was compensated, except by `always` at the end of a block at or
-    /// below `top`.
+    /// below `top`. In a function, any compensation there is part of the outcome that the code has seen.
     fn is_intact(&self, node: &Node<'a>, top: &str) -> bool {
         let is_released = |undo: &Undo| undo.outcome == Some(UndoOutcome::Done) && key::is_under(&undo.closing, top);
         let was_released = || {
-            node.unit.status == Status::Succeeded
-                && has_always(node.step)
+            (is_added(&node.key) || node.unit.status == Status::Succeeded && has_always(node.step))
                 && self.origin.undos.get(&node.key).is_some_and(is_released)
         };
         self.origin.head.undo_total == 0
@@ -203,7 +226,10 @@ impl<'a> Selection<'a> {
 
     fn steps(&self, path: &str, block: &Block) -> Vec<Node<'a>> {
         let steps = block.steps.iter().map(|index| self.old.step(*index));
-        steps.filter_map(|step| self.node(key::join(path, &step.id), step)).collect()
+        let tables = &self.origin.tables;
+        let added = tables.added_to(path).filter_map(|key| Some((tables.compiled_step(&key)?.step_ref().step, key)));
+        let keyed = steps.map(|step| (step, key::join(path, &step.id))).chain(added);
+        keyed.filter_map(|(step, key)| self.node(key, step)).collect()
     }
 
     fn node(&self, key: Key, step: &'a Step) -> Option<Node<'a>> {

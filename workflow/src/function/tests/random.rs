@@ -3,6 +3,7 @@
 use proptest::prelude::*;
 
 use super::*;
+use crate::backtest::backtest;
 use crate::command::{Command, DispatchTask, Fail, Pause, Resume, SendSignal, TimerDue};
 use crate::function::{awaited_signal, function_of, is_activation, is_added};
 use crate::key::{self, Key};
@@ -141,6 +142,34 @@ proptest! {
             prop_assert_eq!(state.check(), [""; 0], "{}", run.lines());
             prop_assert_eq!(run.run.facts(run.now_ms).next_event(), None, "{}", run.lines());
             prop_assert!(state.is_over() || state.head.paused || has_cause(state), "{}", run.lines());
+        }
+        prop_assert_eq!(replay_migrated(run.run.definition(), &[], "x", &run.history).err(), None, "{}", run.lines());
+        prop_assert_eq!(backtest(run.run.definition(), "x", &run.history), Ok(Vec::new()), "{}", run.lines());
+    }
+
+    #[test]
+    fn rerun_from_any_step_moves_and_compensates_nothing_twice(
+        place in 0..PLACES.len(),
+        actions in prop::collection::vec((0..40_usize, 0..1_000_usize), 30..150),
+        choice in 0..1_000_usize,
+    ) {
+        let mut origin = TestRun::start(&edited(MAIN, "'}]", PLACES[place]));
+        actions.iter().for_each(|(action, choice)| _ = origin.act(*action, *choice));
+        origin.attempt(Cancel { reason: String::new(), force: true });
+        let from = origin.pick(choice, |key, _| is_added(key));
+        let Some(mut run) = from.and_then(|from| origin.rerun(&origin.body, &from).ok()) else { return Ok(()) };
+        let kept = run.run.state().clone();
+        for (action, choice) in actions {
+            let state = run.run.state();
+            prop_assert_eq!(state.check(), [""; 0], "{}\n{}", origin.lines(), run.lines());
+            prop_assert_eq!(run.run.facts(run.now_ms).next_event(), None, "{}", run.lines());
+            prop_assert!(state.is_over() || state.head.paused || has_cause(state), "{}", run.lines());
+            run.act(action, choice);
+        }
+        for (key, _) in kept.units.iter().filter(|(key, unit)| is_added(key) && unit.is_resolved()) {
+            let undo = format!("{}{key}", key::COMPENSATE);
+            let ran = |run: &TestRun| run.run.state().unit(&undo).is_some_and(Unit::is_task);
+            prop_assert!(key.contains('~') || !(ran(&origin) && ran(&run)), "{}\n{}", origin.lines(), run.lines());
         }
         prop_assert_eq!(replay_migrated(run.run.definition(), &[], "x", &run.history).err(), None, "{}", run.lines());
     }

@@ -1,0 +1,93 @@
+//! Reruns and backtests of functions.
+
+use super::*;
+use crate::backtest::backtest;
+use crate::backtest::fixture::start;
+use crate::internal::Rerun;
+use crate::rerun::plan_rerun;
+
+impl TestRun {
+    pub(super) fn rerun(&self, body: &str, from: &str) -> Result<Self, String> {
+        let kept = plan_rerun(self.run.state(), self.run.definition(), &definition(body), from)?.events;
+        Ok(Self::start_with(body, "x", Rerun { start: start(), kept }))
+    }
+
+    fn call(&mut self, step: &str, spec: &str) -> &mut Self {
+        self.add(step, spec).succeed(step, "2")
+    }
+
+    fn journal(&self) -> Vec<String> {
+        let steps = self.run.state().journal("main", self.run.state().newest_cursor("main"), "");
+        steps.map(|step| format!("{}{}", step.key, if step.result.is_some() { "" } else { " (open)" })).collect()
+    }
+}
+
+#[test]
+fn rerun_keeps_what_cannot_depend_on_the_chosen_step() {
+    let mut origin = activated();
+    origin.add("main.now@1", r#"{"kind":"value"}"#).call("main.pay@1", PAY).add("main.ship@1", TASK);
+    origin.add("main.ship@2", TASK).succeed("main.ship@1", "1").call("main.mail@1", TASK).succeed("main.ship@2", "1");
+    let mut again = origin.returns("main", "1").rerun(MAIN, "main.ship@1").unwrap();
+    assert_eq!(again.journal(), ["main.now@1", "main.pay@1", "main.ship@2"]);
+    let [before, after] = [&origin, &again].map(|run| {
+        let (state, call) = (run.run.state(), run.run.state().input_unit("main.@2").unwrap().clone());
+        (call.input, call.idempotency_key, state.unit("main.now@1").unwrap().finished_at_ms)
+    });
+    assert_eq!(before, after);
+    again.dispatch("main.@2");
+    again.update(FunctionEntry::Fail("main".into(), failure()));
+    let key = origin.run.state().unit("main.pay@1").unwrap().idempotency_key.clone().unwrap();
+    assert!(again.input_of("compensate:main.pay@1").contains(&format!(r#"{key}","input":1,"output":2"#)));
+    assert!(origin.rerun(MAIN, "ship").err().unwrap().contains("several steps"));
+    assert!(origin.rerun(MAIN, "main").unwrap().journal().is_empty());
+    let changed = edited(MAIN, "undo: {version: 1", "undo: {version: 2");
+    assert!(origin.rerun(&changed, "mail").err().unwrap().contains("compensation undo"));
+}
+
+#[test]
+fn rerun_resumes_a_loop_at_the_chosen_step() {
+    let mut origin = activated();
+    origin.add("main.l@1", r#"{"kind":"repeat"}"#);
+    for number in 1..=3 {
+        origin.call(&format!("main.l@1#{number}.a@1"), PAY).call(&format!("main.l@1#{number}.b@1"), TASK);
+        origin.returns(&format!("main.l@1#{number}"), &format!(r#"{{"done":{}}}"#, number == 3));
+    }
+    let again = origin.returns("main", "1").rerun(MAIN, "main.l@1#2.b@1").unwrap();
+    assert_eq!(again.journal(), ["main.l@1 (open)", "main.l@1#1", "main.l@1#2.a@1"]);
+}
+
+#[test]
+fn rerun_repeats_compensated_steps_but_no_other_effect_unasked() {
+    let mut origin = activated();
+    origin.call("main.price@1", TASK).call("main.pay@1", PAY).call("main.mail@1", TASK).add("main.ship@1", TASK);
+    origin.fail("main.ship@1", "NO").update(FunctionEntry::Fail("main".into(), failure()));
+    origin.succeed("compensate:main.pay@1", "1");
+    assert!(origin.rerun(MAIN, "ship").err().unwrap().contains("rerun from `main.mail@1`"));
+    assert_eq!(origin.rerun(MAIN, "mail").unwrap().journal(), ["main.price@1"]);
+}
+
+#[test]
+fn rerun_keeps_a_finished_function_with_its_compensations() {
+    let body = edited(MAIN, "'}]", "'}, {id: last, task: t, after: [main]}]");
+    let mut origin = TestRun::start(&body);
+    origin.dispatch("main.@1");
+    origin.call("main.pay@1", PAY).returns("main", "1").succeed("last", "1");
+    let mut again = origin.rerun(&body, "last").unwrap();
+    assert_eq!(again.scheduled(), ["last"]);
+    assert_eq!(again.fail("last", "NO").scheduled(), ["compensate:main.pay@1"]);
+}
+
+#[test]
+fn backtest_trusts_the_code_and_judges_the_document() {
+    let mut run = activated();
+    run.call("main.pay@1", PAY).returns("main", "1");
+    for (from, to, message) in [
+        ("${steps.main.output}", "7", "would now return a different result"),
+        ("${input}", "7", "would now run `main` with a different input"),
+        ("[t, undo]", "[t]", "would now refuse the step `pay`"),
+        ("t: {version: 1", "t: {version: 2", "would now run `pay` with a different target"),
+    ] {
+        let found = backtest(&definition(&edited(MAIN, from, to)), "x", &run.history).unwrap();
+        assert_eq!(Vec::from_iter(found.iter().map(|it| &it.message)), [message]);
+    }
+}

@@ -1,0 +1,106 @@
+//! The checks of a rerun that concern the steps of durable functions.
+
+use std::collections::HashSet;
+
+use super::{Extent, KeptUnit, with_ancestors};
+use crate::event::Seq;
+use crate::function::rows::name_of;
+use crate::function::{function_of, is_added};
+use crate::key::{self, ROOT};
+use crate::migration::keeps_contract;
+use crate::state::UndoOutcome;
+use crate::working::{LoadedDefinition, RunState};
+
+/// The id of the document's step that is `key` or has added it.
+pub(super) fn document_step(key: &str) -> &str {
+    key::last_segment(function_of(key).unwrap_or(key)).id
+}
+
+/// The sequence number at which an added step or one of its iterations began.
+pub(super) fn added_seq(origin: &RunState, key: &str) -> Seq {
+    let row = origin.tables.added_step(key).filter(|_| key::last_segment(key).iteration.is_none());
+    row.map(|row| row.seq).or_else(|| Some(origin.unit(key)?.since)).unwrap_or(0)
+}
+
+/// The added step that `from` names, by its key or by a name that only it has.
+pub(super) fn find_added<'a>(
+    origin: &'a RunState,
+    new: &LoadedDefinition,
+    from: &str,
+) -> Result<Option<&'a str>, String> {
+    if new.step_named(from).is_some() {
+        return Ok(None);
+    }
+    let has_name = |key: &str| name_of(key) == from && key::last_segment(key).iteration.is_none();
+    let keys = origin.units.under(ROOT).map(|(key, _)| &**key);
+    let found: Vec<_> = keys.filter(|key| is_added(key) && (*key == from || has_name(key))).take(2).collect();
+    let key = match found[..] {
+        [] if function_of(from).is_none() => return Ok(None),
+        [] => return Err(format!("no function has added `{from:.200}`; `orbit units` lists the keys")),
+        [key] => key,
+        [key, ..] => return Err(format!("several steps have the name `{from}`; give a key, such as `{key}`")),
+    };
+    let id = document_step(key);
+    let mut around = new.step_named(id).into_iter().flat_map(|step| with_ancestors(new, step).skip(1));
+    // The steps after the function would repeat in all elements and iterations.
+    match around.find(|step| step.for_each.is_some() || step.repeat.is_some()) {
+        Some(block) => Err(format!("`{key}` is inside the loop `{}`; rerun from `{id}`", block.id)),
+        None => Ok(Some(key)),
+    }
+}
+
+/// Refuses to repeat an added step that may still be in effect, unless it is `chosen`, follows the result of that, or
+/// belongs to one of the `requested` steps of the document.
+pub(super) fn check_repeats(
+    origin: &RunState,
+    repeated: &[&str],
+    requested: &HashSet<&str>,
+    chosen: Option<&str>,
+) -> Result<(), String> {
+    let element = |key| function_of(key).map(|path| key::element_of(key::unit_of(path)));
+    let unasked = repeated.iter().filter(|key| is_added(key) && !requested.contains(document_step(key)));
+    let unasked = unasked.filter(|key| {
+        !chosen.is_some_and(|chosen| {
+            let result = origin.unit(chosen).and_then(|unit| unit.done).unwrap_or(Seq::MAX);
+            key::chain(key).any(|at| at == chosen)
+                || element(**key) == element(chosen) && added_seq(origin, key) > result
+        })
+    });
+    let in_effect = unasked.filter(|key| {
+        origin.unit(key).is_some_and(|it| it.idempotency_key.is_some() && (it.happened() || it.is_in_flight()))
+            && !key::chain(key).any(|at| origin.undos.get(at).is_some_and(|it| it.outcome == Some(UndoOutcome::Done)))
+    });
+    in_effect.min_by_key(|key| added_seq(origin, key)).map_or(Ok(()), |key| {
+        Err(format!("`{key}` may have taken effect and cannot be kept; to repeat it, rerun from `{key}` or earlier"))
+    })
+}
+
+/// Refuses a version that lacks the function or the compensation of a kept step.
+pub(super) fn check_version(
+    origin: &RunState,
+    kept: &[KeptUnit<'_>],
+    versions: [&LoadedDefinition; 2],
+) -> Result<(), String> {
+    for kept in kept.iter().filter(|kept| is_added(&kept.source)) {
+        let (key, id) = (&kept.source, document_step(&kept.source));
+        let [before, after] = versions.map(|it| Some(&it.extras.step_of(it, id)?.extras.function.as_ref()?.name));
+        let undo = origin.tables.compiled_step(key).and_then(|compiled| compiled.spec.compensate.as_deref());
+        let change = match undo.filter(|_| kept.extent == Extent::Partial || kept.unit.happened()) {
+            _ if before != after => "lacks its function".to_owned(),
+            Some(undo) if !keeps_contract(undo, versions.map(|it| (&**it, &it.extras))) => {
+                format!("changes the contract of its compensation {}", undo.target)
+            }
+            _ => continue,
+        };
+        return Err(format!("`{key}` cannot be kept: version {} {change}; rerun from `{id}`", versions[1].version));
+    }
+    Ok(())
+}
+
+/// The names of the added steps among `keys`, such as `main.pay`, in the order of their adding.
+pub(super) fn names<'k>(origin: &RunState, keys: impl Iterator<Item = &'k str>) -> Vec<String> {
+    let (mut keys, mut seen) = (Vec::from_iter(keys.filter(|key| is_added(key))), HashSet::new());
+    keys.sort_by_cached_key(|key| added_seq(origin, key));
+    let names = keys.into_iter().map(|key| (document_step(key), name_of(key)));
+    names.filter(|name| seen.insert(*name)).map(|(function, name)| format!("{function}.{name}")).collect()
+}

@@ -1,0 +1,50 @@
+//! Chooses the steps to keep of a function that runs again.
+//!
+//! Code declares no dependencies, but a step cannot depend on a result that came after it was added. So the earliest
+//! result that is not kept is the *horizon*, and only steps that were added before it are kept.
+
+use super::{Extent, Node, Selection};
+use crate::event::Seq;
+use crate::rerun::function::added_seq;
+use crate::state::Status;
+
+impl<'a> Selection<'a> {
+    pub(super) fn visit_function(&mut self, function: &Node<'a>) -> Result<(), String> {
+        let last_added = self.last_added(function);
+        self.visit_scope(function, self.horizon(function, last_added), last_added)
+    }
+
+    fn last_added(&self, scope: &Node<'a>) -> Seq {
+        let newest = |child: &Node<'a>| added_seq(self.origin, &child.key).max(self.last_added(child));
+        self.children(scope).iter().map(newest).max().unwrap_or(0)
+    }
+
+    fn horizon(&self, scope: &Node<'a>, last_added: Seq) -> Seq {
+        let dropped = self.children(scope).into_iter().filter(|child| !self.has_lasting_result(child, last_added));
+        let results = dropped.map(|child| child.unit.done.unwrap_or(Seq::MAX).min(self.horizon(&child, last_added)));
+        results.min().unwrap_or(Seq::MAX)
+    }
+
+    /// A failure lasts only if it came before `handled_before`, so that the code went on after it.
+    fn has_lasting_result(&self, node: &Node<'a>, handled_before: Seq) -> bool {
+        (node.unit.status == Status::Succeeded || node.unit.handled && node.unit.done < Some(handled_before))
+            && !self.is_abandoned(node)
+            && !self.contains_chosen(node)
+            && self.is_intact(node, &node.key)
+    }
+
+    fn visit_scope(&mut self, scope: &Node<'a>, horizon: Seq, last_added: Seq) -> Result<(), String> {
+        for child in self.children(scope) {
+            if added_seq(self.origin, &child.key) > horizon || self.chosen == Some(&*child.key) {
+                continue;
+            }
+            if self.has_lasting_result(&child, horizon.min(last_added)) {
+                self.keep_whole(&child)?;
+            } else if child.step.block().is_some() && child.unit.opened && !self.is_compensated(&child) {
+                self.keep(&child, Extent::Partial)?;
+                self.visit_scope(&child, horizon, last_added)?;
+            }
+        }
+        Ok(())
+    }
+}
