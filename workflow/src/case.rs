@@ -16,6 +16,7 @@
 //! - `file`, `scalar`, `wording`: parse the test file; `names`: checks its names against the documents
 //! - `world`, `simulated_run`: the queue, the executions and each run's scheduled actions
 //! - `effects`, `outbox`, `worker`: timers, messages and mock workers; `next_version`: the next run's version
+//! - `function`, `function_worker`: the code of durable functions, and the messages to its process
 //! - `script`, `rejection`: client requests and their responses; `correlation`: signals that are sent by key
 //! - `compare`, `waiting`, `report`: the comparison with the expectations, and its report
 //! - `ignored`: warnings about fields that have no effect
@@ -30,6 +31,8 @@ mod correlation;
 mod effects;
 pub(crate) mod explore;
 pub(crate) mod file;
+mod function;
+pub(crate) mod function_worker;
 pub(crate) mod ignored;
 mod invariant;
 mod ledger;

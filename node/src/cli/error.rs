@@ -86,6 +86,8 @@ pub(crate) enum Error {
     NoCases(String),
     #[error("CASES_FAILED: the worker failed a conformance test; rerun it alone with `--only`")]
     NotConformant,
+    #[error("CASES_FAILED: the worker `{command}` {reason}; check that it runs `orbit-functions test MODULE`")]
+    FunctionWorker { command: String, reason: String },
     #[error("CASES_FAILED: {failed} of {cases} failed; add `-v` to see every event")]
     CasesFailed { failed: usize, cases: String },
     #[error("EXPLORE_FAILED: found {0}; see the report")]

@@ -16,7 +16,7 @@ pub(super) fn bare(key: &str) -> &str {
 
 /// The id of a unit's step. A compensation keeps its prefix.
 pub(super) fn step_name(key: &str) -> String {
-    format!("{}{}", if key::is_undo(key) { COMPENSATE } else { "" }, key::last_segment(bare(key)).id)
+    format!("{}{}", if key::is_undo(key) { COMPENSATE } else { "" }, crate::function::step_name(bare(key)))
 }
 
 pub(super) fn is_in_event_handler(key: &str) -> bool {
@@ -54,7 +54,7 @@ impl World<'_> {
     }
 
     pub(super) fn step_at(&self, (at, key): Place<'_>) -> Option<&Step> {
-        self.runs[at.0].run.definition().step_named(key::last_segment(bare(key)).id)
+        self.runs[at.0].run.facts(self.now_ms).step(bare(key))
     }
 
     /// A unit's name in reports and in `took_effect`: `ship`, `x.deliver.0/book`, or `x@2/charge` in run 2.

@@ -4,6 +4,7 @@ mod abandoned_effect;
 mod compensations;
 mod conditions;
 mod expression_error;
+mod function_error;
 mod partial_rollback;
 mod repeated_effect;
 mod restart;
@@ -25,6 +26,7 @@ pub(super) enum Check {
     PartialRollback,
     RepeatedEffect,
     AbandonedEffect,
+    FunctionError,
 }
 
 impl Check {
@@ -34,6 +36,7 @@ impl Check {
             Self::PartialRollback => "partial_rollback",
             Self::RepeatedEffect => "repeated_effect",
             Self::AbandonedEffect => "abandoned_effect",
+            Self::FunctionError => "function_error",
         }
     }
 }
@@ -92,6 +95,7 @@ pub(super) fn check<'w>(world: &'w World<'_>, effects: &[Effect<'w>]) -> Vec<Vio
     let may_repeat = standing.len() > 1 || undoing.iter().any(|effect| !effect.scopes.is_empty());
     let restarts = if may_repeat { Restarts::of(world) } else { Restarts::default() };
     let mut found = expression_error::check(world);
+    found.extend(function_error::check(world));
     found.extend(partial_rollback::check(world, &standing));
     for group in compensations::by_workflow(&undoing).iter().chain([&standing]) {
         found.extend(repeated_effect::check(world, group, &restarts));

@@ -13,6 +13,7 @@ impl World<'_> {
     /// Schedules the timers, task offers and messages that the run's state calls for and that are not scheduled yet. If
     /// the run has ended, handles its end instead.
     pub(super) fn effects(&mut self, at: RunIndex) {
+        self.wake_activations(at);
         if self.runs[at.0].run.state().is_over() {
             return self.after_end(at);
         }
@@ -69,6 +70,9 @@ impl World<'_> {
         let offer = self.runs[at.0].offer(key, unit);
         if !self.runs[at.0].armed.insert(Cause::Offer(offer.clone())) {
             return;
+        }
+        if let Some(queue) = self.code_queue(key, unit) {
+            return self.at(self.now_ms, Action::Activate { at, offer, queue: queue.clone() });
         }
         let Some(pickup_ms) = self.pickup(at, &offer, unit) else { return };
         self.at(self.now_ms.saturating_add(pickup_ms), Action::Dispatch { at, offer: offer.clone() });

@@ -36,7 +36,7 @@ use super::file::{Case, is_payload, parse_cases};
 use super::names::Names;
 use crate::document::{Data, Faults, Format};
 use crate::value::Payload;
-use crate::working::LoadedDefinition;
+use crate::working::{FunctionWorker, LoadedDefinition};
 pub use report::{Exploration, ExploredCase, Finding, FindingLevel};
 pub use search::RunBatch;
 
@@ -55,11 +55,21 @@ pub struct ExploreOptions {
     pub harmless: Vec<String>,
     /// The `until` of the variations.
     pub until_ms: Option<u64>,
+    /// The processes that run the code of functions.
+    pub workers: Vec<Arc<dyn FunctionWorker>>,
 }
 
 impl Default for ExploreOptions {
     fn default() -> Self {
-        Self { depth: 2, runs_max: 100_000, only: None, input: None, harmless: Vec::new(), until_ms: None }
+        Self {
+            depth: 2,
+            runs_max: 100_000,
+            only: None,
+            input: None,
+            harmless: Vec::new(),
+            until_ms: None,
+            workers: Vec::new(),
+        }
     }
 }
 
@@ -99,6 +109,7 @@ pub fn explore(
     let (codes, mut search) = (codes::Codes::of(definitions), search::Search::new(options, execute));
     let explored = cases.into_iter().map(|(mut case, json)| {
         case.harmless_in_file = Arc::clone(&harmless);
+        case.workers.clone_from(&options.workers);
         match base::Base::new(definitions, &codes, &case, json, options.until_ms) {
             Ok(_) if case.starts_nothing() => (ExploredCase::new(&case.name), Vec::new()),
             Ok(base) => (search.run(&base), Vec::new()),

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use serde::Deserialize;
 
 use super::built_in::Check;
+use super::function_worker::FunctionWorker;
 use super::invariant::Invariant;
 use super::names::Names;
 use super::scalar::{Moments, Ms, OneOrMany, Output, Sent, Times, When, present};
@@ -57,6 +58,9 @@ pub struct Case {
     /// The `harmless` names of all cases of the file.
     #[serde(skip)]
     pub(super) harmless_in_file: Arc<BTreeSet<String>>,
+    /// The processes that run the code of functions.
+    #[serde(skip)]
+    pub(super) workers: Vec<Arc<dyn FunctionWorker>>,
     /// The units with an unknown outcome that took effect. Without it, each is tried both ways.
     #[serde(default)]
     pub(super) took_effect: Option<Vec<String>>,

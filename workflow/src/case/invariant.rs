@@ -101,7 +101,11 @@ impl Invariant {
         effects: impl Iterator<Item = (&'w str, Value)>,
     ) -> Result<bool, String> {
         let tasks = world.definitions.iter().flat_map(|definition| definition.tasks.keys().map(String::as_str));
-        let mut by_task: BTreeMap<_, _> = tasks.chain([HTTP_TASK]).map(|task| (task, Vec::new())).collect();
+        let mut by_task: BTreeMap<_, _> = tasks
+            .chain(self.tasks.iter().flatten().map(String::as_str))
+            .chain([HTTP_TASK])
+            .map(|task| (task, Vec::new()))
+            .collect();
         effects.for_each(|(task, effect)| by_task.entry(task).or_default().push(effect));
         let head = &run.state().head;
         let variables = [

@@ -79,7 +79,7 @@ pub(super) fn effects<'w>(case: &Case, world: &'w World<'_>) -> Vec<Effect<'w>> 
             continue;
         }
         let mut scopes = world.scopes(place);
-        let mut names = scopes.iter().map(|(_, path)| key::last_segment(path).id).chain([task]);
+        let mut names = scopes.iter().map(|(_, path)| crate::function::step_name(path)).chain([task]);
         let is_harmless = is_safe_request(task, unit) || names.any(|it| case.harmless_in_file.contains(it));
         let compensation = world.callers(place).find(|(_, key)| key::is_undo(key));
         if let Some(level) = compensation.and_then(|(at, _)| scopes.iter().position(|scope| scope.0 == at)) {

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::file::{Case, Expect};
-use crate::document::{BUILT_IN_TASKS, Data, FAULTS_MAX, FaultCollector, join, nearest};
+use crate::document::{BUILT_IN_TASKS, Data, FAULTS_MAX, FaultCollector, is_step_id, join, nearest};
 use crate::key::{self, COMPENSATE, DEADLINE, GRACE};
 use crate::state::RunStatus;
 use crate::working::{Event, LoadedDefinition};
@@ -24,6 +24,8 @@ pub(super) struct Names<'d> {
     signals: BTreeSet<&'d str>,
     queries: BTreeSet<&'d str>,
     workflows: BTreeSet<&'d str>,
+    /// Only their code knows the names of their inline steps and published values.
+    functions: BTreeSet<&'d str>,
     /// Number of unknown names found.
     unknown_count: Cell<usize>,
 }
@@ -39,11 +41,13 @@ impl<'d> Names<'d> {
             signals: BTreeSet::new(),
             queries: BTreeSet::new(),
             workflows: BTreeSet::new(),
+            functions: BTreeSet::new(),
             unknown_count: Cell::new(0),
         };
         for definition in definitions {
             names.tasks.extend(definition.tasks.keys().map(String::as_str));
             names.tasks.extend(definition.extras.functions.values().map(|function| function.task.as_str()));
+            names.functions.extend(definition.extras.functions.keys().map(String::as_str));
             names.steps.extend(definition.by_id.keys().map(String::as_str));
             names.signals.extend(definition.signals.keys().map(String::as_str));
             names.queries.extend(definition.queries.keys().map(String::as_str));
@@ -72,7 +76,7 @@ impl<'d> Names<'d> {
             let name_error = signal.workflow.as_ref().and_then(|name| self.workflow(name));
             at_value(format!("{at}/signals/{number}/workflow"), name_error);
         }
-        for (number, query) in case.queries.iter().enumerate() {
+        for (number, query) in case.queries.iter().enumerate().filter(|_| self.functions.is_empty()) {
             let name_error =
                 self.unknown(&query.name, &self.queries, |name| format!("the workflow declares no query {name}"));
             at_value(format!("{at}/queries/{number}/name"), name_error);
@@ -126,6 +130,9 @@ impl<'d> Names<'d> {
 
     pub(super) fn task_or_step(&self, name: &str) -> Option<NameError> {
         let message = |name: &str| format!("the workflow has no task or step {name}");
+        if self.is_inline_step(name) || !self.functions.is_empty() && is_step_id(name) {
+            return None;
+        }
         let (text, step) = self.unknown(name, &self.steps, message)?;
         self.unknown(name, &self.tasks, message).map(|(_, task)| (text, task.or(step)))
     }
@@ -154,6 +161,11 @@ impl<'d> Names<'d> {
 
     fn task(&self, name: &str) -> Option<NameError> {
         self.unknown(name, &self.tasks, |name| format!("the workflow uses no task {name}"))
+            .filter(|_| !self.is_inline_step(name))
+    }
+
+    fn is_inline_step(&self, task: &str) -> bool {
+        task.rsplit_once('.').is_some_and(|(function, name)| self.functions.contains(function) && is_step_id(name))
     }
 
     fn signal(&self, name: &str) -> Option<NameError> {

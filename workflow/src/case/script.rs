@@ -191,6 +191,9 @@ impl World<'_> {
             Some(at) => {
                 let run = &self.runs[at.0].run;
                 match run.definition().queries.get(&query.name) {
+                    None if !run.definition().extras.functions.is_empty() => {
+                        Ok(run.state().published(&query.name).map(|value| value.value()).into())
+                    }
                     None => Err("the workflow declares no such query".to_owned()),
                     Some(expression) => {
                         let scope = run.facts(self.now_ms);

@@ -1,8 +1,9 @@
 //! A simulated run: its history, and the actions already scheduled for it.
 
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::rc::Rc;
 
+use super::function::Activation;
 use super::worker::MockResult;
 use super::world::Action;
 use crate::event::Seq;
@@ -62,6 +63,7 @@ pub(super) struct SimulatedRun {
     pub(super) sent_messages: HashSet<MessageId>,
     /// Mock outcomes chosen for the open offers.
     pub(super) chosen: HashMap<Offer, Rc<MockResult>>,
+    pub(super) activations: BTreeMap<Key, Activation>,
     /// Actions deferred until the run is resumed.
     pub(super) deferred: Vec<Action>,
     /// Units named by events since the last scan for effects.
@@ -87,6 +89,7 @@ impl SimulatedRun {
             armed: HashSet::new(),
             sent_messages: HashSet::new(),
             chosen: HashMap::new(),
+            activations: BTreeMap::new(),
             deferred: Vec::new(),
             touched: BTreeSet::new(),
             new_timers: Vec::new(),

@@ -101,7 +101,11 @@ impl World<'_> {
     fn rival(&self, at_ms: u64, action: &Action) -> Option<Rival> {
         match action {
             Action::Caller(_) => Some(Rival::Request),
-            Action::Dispatch { .. } | Action::Deliver { .. } | Action::NotifyParent { .. } => Some(Rival::Result),
+            Action::Dispatch { .. }
+            | Action::Activate { .. }
+            | Action::RunCode { .. }
+            | Action::Deliver { .. }
+            | Action::NotifyParent { .. } => Some(Rival::Result),
             Action::Report { at, key, token, .. } => {
                 self.runs[at.0].is_in_flight(key, token.seq).then_some(Rival::Result)
             }

@@ -5,6 +5,7 @@ use crate::decide::correlation::keyed_wait;
 use crate::definition::Kind;
 use crate::key::{self, Key};
 use crate::state::{Status, Unit, Work};
+use crate::working::is_activation;
 
 /// Maximum number of units listed. The rest are only counted.
 const SHOWN_MAX: usize = 5;
@@ -33,6 +34,11 @@ pub(super) fn waiting_for(simulated: &SimulatedRun, until: bool) -> String {
 /// The reason why a unit is unresolved. `None` if it waits for units that are listed separately.
 fn wait_reason(simulated: &SimulatedRun, key: &Key, unit: &Unit, until: bool) -> Option<String> {
     Some(match unit.status {
+        Status::Suspended if is_activation(key) => {
+            let error = unit.error.as_ref()?;
+            format!("suspended: {}: {}", error.code, error.message)
+        }
+        Status::Dispatched if simulated.activations.contains_key(key) => return None,
         Status::Suspended => {
             let code = unit.error.as_ref().map_or("", |error| error.code.as_str());
             format!("suspended: {code}")
@@ -53,7 +59,7 @@ fn wait_reason(simulated: &SimulatedRun, key: &Key, unit: &Unit, until: bool) ->
 /// Describes the signals that an open `await` waits for.
 fn awaited(simulated: &SimulatedRun, key: &Key, unit: &Unit) -> Option<String> {
     let segment = key::last_segment(key);
-    let step = simulated.run.definition().step_named(segment.id)?;
+    let step = simulated.run.facts(0).step(key)?;
     let Kind::Await(wait) = &step.kind else { return None };
     // Omit the unit that represents the `for` or `repeat` around an `await`. That unit waits for its inner units, not
     // for a signal.

@@ -1,6 +1,6 @@
 //! Mock workers, which answer each dispatch as the case specifies.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::rc::Rc;
 
 use super::file::{MockError, Outcome};
@@ -15,7 +15,7 @@ use crate::key::Key;
 use crate::retry_after::with_retry_after;
 use crate::state::{Unit, Work};
 use crate::value::{Payload, Value};
-use crate::working::Run;
+use crate::working::{Run, is_activation, is_inline};
 
 /// Default duration of a mocked task, ms.
 pub(super) const AFTER: Ms = Ms(10);
@@ -56,13 +56,22 @@ pub(super) struct Mocks<'c> {
     /// For each task, the calls that matched no mock outcome: the number of the first such call, and how many there
     /// were.
     unmatched: BTreeMap<String, (u64, u64)>,
+    /// Notes about the functions and inline steps that had no mock, and whose code did not run.
+    code_notes: BTreeSet<String>,
     /// The execution, run and key of the units that succeed promptly, whatever their mocks say.
     forced: Vec<(String, u32, String)>,
 }
 
 impl<'c> Mocks<'c> {
     pub(super) fn new(rules: &'c BTreeMap<String, OneOrMany<Outcome>>) -> Self {
-        Self { rules, calls: HashMap::new(), used: HashMap::new(), unmatched: BTreeMap::new(), forced: Vec::new() }
+        Self {
+            rules,
+            calls: HashMap::new(),
+            used: HashMap::new(),
+            unmatched: BTreeMap::new(),
+            code_notes: BTreeSet::new(),
+            forced: Vec::new(),
+        }
     }
 
     /// Makes a unit succeed promptly, with the first output that its mock has for it.
@@ -107,7 +116,7 @@ impl<'c> Mocks<'c> {
             }
             let output = match &outcome.output {
                 Some(output) => output.evaluate(&scope, unit.input.clone().unwrap_or_default())?,
-                None => default_output(),
+                None => default_output(unit),
             };
             let mut outcome = if is_forced { Outcome::default() } else { outcome.clone() };
             if outcome.deferred {
@@ -116,10 +125,14 @@ impl<'c> Mocks<'c> {
             }
             return Ok(MockResult { outcome, output, rule: Some(index) });
         }
-        if !rules.is_empty() {
+        if is_inline(unit) && rules.is_empty() {
+            self.code_notes.insert(format!("{task} has no mock and returned null; tests run no step's body"));
+        } else if is_activation(key) && rules.is_empty() {
+            self.code_notes.insert(format!("{task} has no mock and returned {{}}; run its code with --worker"));
+        } else if !rules.is_empty() {
             self.unmatched.entry(task.clone()).or_insert((call, 0)).1 += 1;
         }
-        Ok(MockResult { outcome: Outcome::default(), output: default_output(), rule: None })
+        Ok(MockResult { outcome: Outcome::default(), output: default_output(unit), rule: None })
     }
 
     /// Notes about the calls that matched no outcome.
@@ -132,13 +145,13 @@ impl<'c> Mocks<'c> {
             };
             format!("call {first} of {task} matched no outcome of its mock and succeeded with {{}}{more}")
         };
-        self.unmatched.iter().map(note).collect()
+        self.unmatched.iter().map(note).chain(self.code_notes.iter().cloned()).collect()
     }
 }
 
-/// The default output, `{}`.
-fn default_output() -> Payload {
-    Payload::from(Value::map::<&str>([]))
+/// The default output, which is `{}`, or null for an inline step.
+fn default_output(unit: &Unit) -> Payload {
+    if is_inline(unit) { Payload::null() } else { Payload::from(Value::map::<&str>([])) }
 }
 
 impl World<'_> {

@@ -18,7 +18,7 @@ use super::trigger::Trigger;
 use super::verify;
 use super::worker::{MockResult, Mocks};
 use crate::command::{Accepted, Expire, Expiry, SendSignal, Start, TimeoutDue, TimerDue, Token};
-use crate::event::{Parent, TaskError, UncertainReason};
+use crate::event::{Parent, Queue, TaskError, UncertainReason};
 use crate::key::Key;
 use crate::value::{Payload, Value};
 use crate::working::{CommandError, Event, LoadedDefinition, Run, RunCommand, StartRun};
@@ -44,6 +44,10 @@ pub(super) enum Action {
     Due { at: RunIndex, cause: Cause },
     /// A worker takes a queued task.
     Dispatch { at: RunIndex, offer: Offer },
+    /// A function worker takes an activation.
+    Activate { at: RunIndex, offer: Offer, queue: Queue },
+    /// The code of an activation receives its new results.
+    RunCode { at: RunIndex, key: Key },
     /// A worker reports its result.
     Report { at: RunIndex, key: Key, token: Token, chosen: Rc<MockResult> },
     /// A dispatch is lost.
@@ -91,6 +95,8 @@ pub(super) struct World<'c> {
     pub(super) triggers: Vec<(usize, Trigger)>,
     /// The case expects no status, so a request may find its execution in any state.
     pub(super) accepts_any_course: bool,
+    /// The code of functions starts from the top at every result.
+    pub(super) replays_code: bool,
     pub(super) notes: Vec<String>,
     pub(super) trace: Trace,
     /// The number of events and fan-out items so far, and the number above which the simulation is aborted.
@@ -124,6 +130,7 @@ impl<'c> World<'c> {
             stopped: false,
             triggers: Vec::new(),
             accepts_any_course: case.has_properties() && case.expect.status.is_none(),
+            replays_code: false,
             notes: Vec::new(),
             trace: Trace::new(if case.has_properties() { Detail::Dispatches } else { Detail::Nothing }),
             size: 0,
@@ -187,6 +194,8 @@ impl<'c> World<'c> {
             Action::Caller(index) => self.send_request(index),
             Action::Due { at, cause } => self.due(at, cause),
             Action::Dispatch { at, offer } => self.dispatch(at, &offer),
+            Action::Activate { at, offer, queue } => self.activate(at, offer, queue),
+            Action::RunCode { at, key } => self.run_code(at, &key),
             Action::Report { at, key, token, chosen } => self.report(at, key, token, chosen),
             Action::Lose { at, token, reason } => self.lose(at, token, reason),
             Action::Deliver { at, message } => self.deliver(at, message),
@@ -345,5 +354,6 @@ impl<'c> World<'c> {
 pub fn run_case(case: &Case, definitions: &[Arc<LoadedDefinition>], checks: Checks) -> report::Report {
     let mut world = World::new(case, definitions, checks);
     world.run();
+    world.differences.extend(world.replay_difference());
     super::compare::compare(case, world)
 }

@@ -3,6 +3,7 @@
 
 pub use crate::backtest::backtest;
 pub use crate::case::file::parse_cases;
+pub use crate::case::function_worker::{FunctionWorker, with_workers};
 pub use crate::case::ignored::case_warnings;
 pub use crate::case::world::run_case;
 pub use crate::command::child::{

@@ -130,17 +130,26 @@ pub(crate) struct Pair {
 /// Finds the document and test file pairs for `path`, which may be a document, a test file, or a directory to search
 /// for test files.
 pub(crate) fn pairs(path: &Path) -> Result<Vec<Pair>, Error> {
+    let complete = |Pair { cases, document }| match document.exists() {
+        true => Ok(Pair { cases, document }),
+        false => Err(Error::NoDocument { cases, document }),
+    };
+    pairs_with_optional_documents(path)?.into_iter().map(complete).collect()
+}
+
+/// Like [`pairs`], but a document need not exist.
+pub(crate) fn pairs_with_optional_documents(path: &Path) -> Result<Vec<Pair>, Error> {
     if path.is_dir() {
         let mut files = Vec::new();
         cases_below(path, &mut files)?;
         files.sort();
-        return files.into_iter().map(pair_of_cases).collect();
+        return Ok(files.into_iter().map(pair_of_cases).collect());
     }
     if !path.exists() {
         return Err(Error::Missing(path.to_owned()));
     }
     if is_test_file(path) {
-        return Ok(vec![pair_of_cases(path.to_owned())?]);
+        return Ok(vec![pair_of_cases(path.to_owned())]);
     }
     let document = path.to_owned();
     let stem = path.file_stem().unwrap_or_default().to_string_lossy();
@@ -150,13 +159,11 @@ pub(crate) fn pairs(path: &Path) -> Result<Vec<Pair>, Error> {
     }
 }
 
-fn pair_of_cases(cases: PathBuf) -> Result<Pair, Error> {
+fn pair_of_cases(cases: PathBuf) -> Pair {
     let name = cases.file_name().unwrap_or_default().to_string_lossy().into_owned();
     let stem = name.get(..name.len().saturating_sub(CASES.len())).unwrap_or(&name);
-    match ENDINGS.into_iter().find_map(|ending| sibling(&cases, stem, ending)) {
-        Some(document) => Ok(Pair { cases, document }),
-        None => Err(Error::NoDocument { document: cases.with_file_name(format!("{stem}.yaml")), cases }),
-    }
+    let document = ENDINGS.into_iter().find_map(|ending| sibling(&cases, stem, ending));
+    Pair { document: document.unwrap_or_else(|| cases.with_file_name(format!("{stem}.yaml"))), cases }
 }
 
 /// Finds the file next to `path` that has this stem and extension. The extension may be in any letter case, and lower

@@ -2,6 +2,7 @@
 //! place: a fallback, the next try of a loop or a later run, or the winner of a race.
 
 use super::conditions::{needs_success, reads};
+use super::restart::without_failures;
 use super::{Check, Restarts, Violation, is_left_behind};
 use crate::case::ancestry::step_name;
 use crate::case::ledger::{Effect, Undo};
@@ -9,6 +10,8 @@ use crate::case::world::World;
 use crate::decide::Role;
 use crate::event::CloseReason;
 use crate::expression::Expression;
+use crate::function::function_of;
+use crate::function::spec::AddedKind;
 use crate::key;
 use crate::state::{RunStatus, Status};
 
@@ -22,8 +25,9 @@ pub(super) fn check<'w>(world: &'w World<'_>, standing: &[&Effect<'w>], restarts
         let is_next_try = |other: &Effect<'w>| {
             restarts.lie_between(world, effect, other) && step_name(effect.place.1) == step_name(other.place.1)
         };
-        if let Some(other) =
-            others.find(|it| is_fallback(world, effect, it) || has_won(world, effect, it) || is_next_try(it))
+        if let Some(other) = others
+            .find(|it| is_fallback(world, effect, it) || has_won(world, effect, it) || is_next_try(it))
+            .or_else(|| fallback_in_code(world, effect, standing))
         {
             let consequence = format!("although `{}` took its place", world.label(other.place));
             let mut violation = Violation::of(Check::AbandonedEffect, world, effect, &consequence);
@@ -57,6 +61,24 @@ fn is_fallback(world: &World<'_>, effect: &Effect<'_>, other: &Effect<'_>) -> bo
     })
 }
 
+/// An effect that the code of a function causes only because `effect` has failed. Code has no conditions to read, so
+/// the case runs once more without that failure.
+fn fallback_in_code<'s, 'e, 'w>(
+    world: &World<'_>,
+    effect: &Effect<'w>,
+    standing: &'s [&'e Effect<'w>],
+) -> Option<&'s &'e Effect<'w>> {
+    let (at, function) = (effect.place.0, function_of(effect.place.1)?);
+    let is_later = |other: &Effect<'_>| {
+        other.place.0 == at && function_of(other.place.1) == Some(function) && Some(other.unit.since) > effect.unit.done
+    };
+    let mut later = standing.iter().filter(|other| !other.is_unknown() && is_later(other)).peekable();
+    later.peek()?;
+    let (other_world, same) = without_failures(world, at, &[effect.place])?;
+    let run = Some(&other_world.runs[same.0]).filter(|it| it.run.state().is_over())?;
+    later.find(|other| run.unit(other.place.1).is_none())
+}
+
 /// True if the two are alternatives in a race, or in a loop that tries until one succeeds.
 fn has_won(world: &World<'_>, effect: &Effect<'_>, other: &Effect<'_>) -> bool {
     let Some(level) = effect.scopes.iter().position(|scope| other.scopes.contains(scope)) else { return false };
@@ -73,6 +95,7 @@ fn has_won(world: &World<'_>, effect: &Effect<'_>, other: &Effect<'_>) -> bool {
     };
     let is_same_step = step_name(effect.place.1) == step_name(other.place.1);
     match facts.role(path) {
+        _ if facts.tables.added_kind(path) == Some(AddedKind::Race) => true,
         Role::For => is_same_step && step.and_then(|step| step.for_each.as_ref()?.done_when.as_ref()).is_some(),
         Role::Repeat => {
             let until = step.and_then(|step| step.repeat.as_ref()).map(|repeat| repeat.until.references());

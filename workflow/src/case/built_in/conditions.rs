@@ -6,7 +6,7 @@ use crate::case::world::World;
 use crate::definition::{Definition, Kind};
 use crate::expression::Expression;
 use crate::key;
-use crate::working::Event;
+use crate::working::{Event, function_of};
 
 /// True for a condition such as `steps.a.status == 'succeeded' || …`, which a failure cannot make true.
 pub(super) fn needs_success(when: &Expression) -> bool {
@@ -44,7 +44,8 @@ pub(super) fn is_outcome_ignored(world: &World<'_>, effect: &Effect<'_>) -> bool
     effect.scopes.iter().all(|&(at, path)| {
         let Some(step) = world.step_at((at, path)) else { return true };
         let text = &world.runs[at.0].run.definition().normal_form;
-        !text.contains(&format!("steps.{}", step.id))
+        function_of(path).is_none()
+            && !text.contains(&format!("steps.{}", step.id))
             && !text.contains("steps[")
             && step.repeat.as_ref().is_none_or(|repeat| {
                 !repeat.until.references().variables.contains_key("output") && !text.contains("previous")

@@ -117,8 +117,12 @@ fn steps_read<'d>(definition: &'d Definition, mut expressions: Vec<&'d Expressio
     read
 }
 
-/// True if the loop or execution succeeds with this round when `tasks` succeed.
-fn is_last_without_failures(world: &World<'_>, (at, path): Place<'_>, tasks: &[Place<'_>]) -> bool {
+/// Runs the case again with `tasks` succeeding, and finds the run `at` in the result.
+pub(super) fn without_failures<'c>(
+    world: &World<'c>,
+    at: RunIndex,
+    tasks: &[Place<'_>],
+) -> Option<(World<'c>, RunIndex)> {
     let identity = |at: RunIndex| (world.runs[at.0].run.execution_id(), world.runs[at.0].run.state().head.run);
     let mut other = World::new(world.case, world.definitions, Checks::Expectations);
     other.size_max = world.size_max;
@@ -128,8 +132,14 @@ fn is_last_without_failures(world: &World<'_>, (at, path): Place<'_>, tasks: &[P
     }
     other.run();
     let same = other.runs.iter().position(|it| (it.run.execution_id(), it.run.state().head.run) == identity(at));
-    let Some(index) = same.filter(|index| !has_successor(&other, (RunIndex(*index), path))) else { return false };
-    let state = other.runs[index].run.state();
+    same.map(|index| (other, RunIndex(index)))
+}
+
+/// True if the loop or execution succeeds with this round when `tasks` succeed.
+fn is_last_without_failures(world: &World<'_>, (at, path): Place<'_>, tasks: &[Place<'_>]) -> bool {
+    let found = without_failures(world, at, tasks).filter(|(other, same)| !has_successor(other, (*same, path)));
+    let Some((other, same)) = found else { return false };
+    let state = other.runs[same.0].run.state();
     match iteration(path) {
         Some((owner, _)) => state.unit(owner).is_some_and(|unit| unit.status == Status::Succeeded),
         None => state.head.status == RunStatus::Completed,

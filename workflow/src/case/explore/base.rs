@@ -16,7 +16,7 @@ use crate::case::scalar::Ms;
 use crate::case::trace::{Detail, Trace};
 use crate::case::world::World;
 use crate::case::{Checks, duration};
-use crate::working::LoadedDefinition;
+use crate::working::{FunctionWorker, LoadedDefinition};
 
 /// Maximum events and fan-out items of a case. A search runs it thousands of times.
 const SIZE_MAX: usize = 10_000;
@@ -35,6 +35,7 @@ pub(super) struct Base<'d> {
     pub(super) unmocked: BTreeSet<String>,
     /// The compensations that fail in the case itself.
     pub(super) failed_compensations: Vec<FailedCompensation>,
+    pub(super) workers: Vec<Arc<dyn FunctionWorker>>,
     harmless: Arc<BTreeSet<String>>,
     /// The number of events and fan-out items of the case itself.
     pub(super) size: usize,
@@ -108,6 +109,7 @@ impl<'d> Base<'d> {
             expected,
             unmocked,
             failed_compensations,
+            workers: case.workers.clone(),
             harmless,
             size,
         })
@@ -116,7 +118,7 @@ impl<'d> Base<'d> {
     /// Parses an edited copy of the case.
     pub(super) fn parse(&self, json: &Json) -> Result<Case, String> {
         let case = Case::deserialize(json).map_err(|error| error.to_string())?;
-        Ok(Case { harmless_in_file: Arc::clone(&self.harmless), ..case })
+        Ok(Case { harmless_in_file: Arc::clone(&self.harmless), workers: self.workers.clone(), ..case })
     }
 
     pub(super) fn simulate<'c>(&'c self, case: &'c Case, detail: Detail) -> World<'c> {

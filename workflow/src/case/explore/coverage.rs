@@ -10,7 +10,7 @@ use crate::case::world::World;
 use crate::definition::{Kind, StepIndex};
 use crate::key;
 use crate::state::Status;
-use crate::working::LoadedDefinition;
+use crate::working::{LoadedDefinition, awaits};
 
 /// Maximum names in a sentence.
 const NAMES_MAX: usize = 10;
@@ -44,7 +44,8 @@ impl Coverage {
             for (key, unit) in state.units.iter().filter(|(_, unit)| unit.status != Status::Skipped) {
                 coverage.reached.extend(definition.by_id.get(key::last_segment(key).id).map(|step| (document, *step)));
                 if is_stuck
-                    && (unit.status == Status::Dispatched || unit.status == Status::Open && definition.awaits(key))
+                    && (unit.status == Status::Dispatched && world.code_queue(key, unit).is_none()
+                        || unit.status == Status::Open && awaits(definition, key, unit))
                 {
                     coverage.hanging.insert(step_name(key));
                 }

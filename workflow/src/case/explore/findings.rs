@@ -14,7 +14,7 @@ use crate::case::built_in::Violation;
 use crate::case::invariant::BrokenInvariant;
 use crate::case::world::World;
 use crate::case::{Checks, duration};
-use crate::working::{parse_cases, run_case};
+use crate::working::{parse_cases, run_case, with_workers};
 
 /// The number of last events that a finding shows.
 const EVENTS_MAX: usize = 8;
@@ -86,10 +86,11 @@ impl Candidate {
         }
         let text = yaml::case(&case);
         let parsed = parse_cases(&text, base.definitions).unwrap_or_default();
-        let report = parsed.first().map(|case| run_case(case, base.definitions, Checks::Expectations));
+        let case = parsed.into_iter().next().map(|case| with_workers(case, &base.workers));
+        let report = case.map(|case| run_case(&case, base.definitions, Checks::Expectations));
         if let Some(report) = report.filter(|it| it.differences.iter().any(|it| it.what.starts_with(finding.check))) {
             let is_routine = |line: &str| {
-                ["StepScheduled", "Timer", "Retry"].iter().any(|it| line.starts_with(it))
+                ["StepAdded", "StepScheduled", "Timer", "Retry"].iter().any(|it| line.starts_with(it))
                     || line.starts_with("StepDispatched compensate:")
             };
             let events = report.timeline.iter().rev().filter(|event| !is_routine(&event.line));

@@ -12,6 +12,7 @@ use crate::case::built_in::{self, Check, Violation};
 use crate::case::trace::{Detail, Dispatch};
 use crate::case::world::World;
 use crate::case::{invariant, ledger};
+use crate::function::is_added;
 use crate::state::Status;
 
 #[derive(Default)]
@@ -80,6 +81,10 @@ pub(super) fn rejected_defaults<'w>(world: &'w World<'_>) -> impl Iterator<Item 
 
 /// The task whose default output has probably caused an expression error.
 fn missing_mock<'w>(base: &Base<'_>, world: &'w World<'_>, violation: &Violation<'_>) -> Option<&'w str> {
+    if violation.check == Check::FunctionError {
+        let mut read = default_outputs(world).filter(|it| it.at == violation.place.0 && is_added(&it.key));
+        return read.find(|dispatch| !base.unmocked.contains(&dispatch.task)).map(|dispatch| dispatch.task.as_str());
+    }
     let cause = default_outputs(world).filter(|_| violation.check == Check::ExpressionError).find(|dispatch| {
         let (simulated, step) = (&world.runs[dispatch.at.0], step_name(&dispatch.key));
         let reference = format!("steps.{step}.output");

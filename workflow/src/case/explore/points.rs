@@ -14,6 +14,7 @@ use crate::case::trace::Arrival;
 use crate::case::trigger::Trigger;
 use crate::case::world::World;
 use crate::event::{CloseReason, RedriveAction};
+use crate::function::is_added;
 use crate::key;
 use crate::working::Event;
 
@@ -68,9 +69,15 @@ impl<'r> Points<'r> {
                 let (noun, next) = match (segment.element, segment.iteration, segment.attempt) {
                     (_, Some(number), None) if number > LEADING => ("iterations", format!("{outer}#{}", number + 1)),
                     (Some(index), None, None) if index >= LEADING => ("elements", format!("{outer}[{}]", index + 1)),
-                    _ => return None,
+                    _ => {
+                        let (name, count) = path.rsplit_once('@').filter(|_| is_added(path))?;
+                        (
+                            "uses",
+                            format!("{name}@{}", u64::from(count.parse::<u32>().ok().filter(|it| *it > LEADING)?) + 1),
+                        )
+                    }
                 };
-                run.state().unit(&next).map(|_| format!("{noun} of `{}`", segment.id))
+                run.state().unit(&next).map(|_| format!("{noun} of `{}`", step_name(path)))
             })
         });
         sequence.map(|sequence| self.sampled.insert(sequence)).is_none()

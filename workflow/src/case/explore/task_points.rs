@@ -52,7 +52,11 @@ impl Points<'_> {
 
     fn call(&self, dispatch: &Dispatch) -> Call {
         let run = &self.world.runs[dispatch.at.0].run;
-        let has_step = |wanted: fn(&Kind) -> bool| run.definition().steps.iter().any(|step| wanted(&step.kind));
+        let has_step = |wanted: fn(&Kind) -> bool| {
+            // A function can add any kind of step.
+            !run.definition().extras.functions.is_empty()
+                || run.definition().steps.iter().any(|step| wanted(&step.kind))
+        };
         let mut conditions = vec![format!("unit == '{}'", dispatch.key)];
         let has_starts = self.base.json["starts"].as_array().is_some_and(|starts| starts.len() > 1);
         if has_starts || self.base.definitions.len() > 1 || has_step(|kind| matches!(kind, Kind::Workflow { .. })) {

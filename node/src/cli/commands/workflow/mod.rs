@@ -5,6 +5,7 @@ pub(crate) mod check;
 pub(crate) mod deploy;
 pub(crate) mod diff;
 pub(crate) mod explore;
+mod function_workers;
 mod junit;
 pub(crate) mod list;
 mod order;

@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use workflow::case::{Case, Checks, Report, duration};
 use workflow::document::Fault;
-use workflow::internal::CompiledDocument;
-use workflow::internal::working::{LoadedDefinition, case_warnings, parse_cases, run_case};
+use workflow::internal::working::{LoadedDefinition, case_warnings, parse_cases, run_case, with_workers};
 
+use super::function_workers::{FunctionWorkers, WorkerArgs};
 use super::junit;
 use crate::cli::Error;
 use crate::cli::args::source::{self, Pair};
@@ -22,6 +22,8 @@ pub(crate) struct Test {
     /// Run only the cases whose name contains this text.
     #[arg(long, value_name = "NAME")]
     only: Option<String>,
+    #[command(flatten)]
+    workers: WorkerArgs,
     /// Show every event with its simulated time.
     #[arg(short, long)]
     verbose: bool,
@@ -56,6 +58,10 @@ impl Suite {
 
 impl Test {
     pub(crate) fn run(&self, output: &mut Output) -> Vec<Error> {
+        let workers = match self.workers.start() {
+            Ok(workers) => workers,
+            Err(error) => return vec![*error],
+        };
         let (mut errors, mut suites) = (Vec::new(), Vec::new());
         let mut broken = |file: String, (error, faults): Unusable, suites: &mut Vec<Suite>| {
             suites.push(Suite::broken(file, &error, faults));
@@ -63,7 +69,7 @@ impl Test {
         };
         let mut pairs = Vec::new();
         for path in &self.files {
-            match source::pairs(path) {
+            match workers.pairs(path) {
                 Ok(found) => pairs.extend(found),
                 Err(error) => broken(path.display().to_string(), (Box::new(error.into()), Vec::new()), &mut suites),
             }
@@ -74,7 +80,7 @@ impl Test {
                 continue;
             }
             let file = pair.cases.display().to_string();
-            match self.run_pair(pair, &file, output) {
+            match self.run_pair(pair, &workers, &file, output) {
                 Ok(reports) => suites.push(Suite { file, reports, broken: None }),
                 Err(refused) => broken(file, refused, &mut suites),
             }
@@ -91,6 +97,7 @@ impl Test {
         {
             errors.push(Error::Output { file: file.display().to_string(), error: error.to_string() });
         }
+        errors.extend(workers.errors());
         if failed > 0 {
             errors.push(Error::CasesFailed { failed, cases: counted(count, "case") });
         }
@@ -103,18 +110,24 @@ impl Test {
         errors
     }
 
-    fn run_pair(&self, pair: &Pair, file: &str, output: &mut Output) -> Result<Vec<Report>, Unusable> {
+    fn run_pair(
+        &self,
+        pair: &Pair,
+        workers: &FunctionWorkers,
+        file: &str,
+        output: &mut Output,
+    ) -> Result<Vec<Report>, Unusable> {
         let unusable = |error: source::Error| (Box::new(error.into()), Vec::new());
-        let definitions = match source::compile(&pair.document).map_err(unusable)? {
-            Ok(compiled) => compiled.into_iter().map(CompiledDocument::into_definition).collect::<Vec<_>>(),
-            Err(faults) => return Err(refused(&pair.document.display().to_string(), faults.list(), output)),
-        };
+        let definitions = workers.definitions(&pair.document).map_err(unusable)?;
+        let definitions =
+            definitions.map_err(|faults| refused(&pair.document.display().to_string(), faults.list(), output))?;
         let cases = match source::read(&pair.cases).map_err(unusable)? {
             Ok(text) => parse_cases(&text, &definitions).map_err(|faults| refused(file, faults.list(), output))?,
             Err(fault) => return Err(refused(file, &[fault], output)),
         };
-        let wanted = |case: &&Case| self.only.as_ref().is_none_or(|part| case.name.contains(part.as_str()));
-        Ok(cases.iter().filter(wanted).map(|case| self.run_case(case, &definitions, file, output)).collect())
+        let wanted = |case: &Case| self.only.as_ref().is_none_or(|part| case.name.contains(part.as_str()));
+        let cases = cases.into_iter().filter(wanted).map(|case| with_workers(case, &workers.handles()));
+        Ok(cases.map(|case| self.run_case(&case, &definitions, file, output)).collect())
     }
 
     fn run_case(&self, case: &Case, definitions: &[Arc<LoadedDefinition>], file: &str, output: &mut Output) -> Report {

@@ -9,8 +9,9 @@ use std::time::Duration;
 
 use serde::Serialize;
 use workflow::document::Fault;
-use workflow::internal::{CompiledDocument, Exploration, ExploreError, ExploreOptions, RunBatch, explore};
+use workflow::internal::{Exploration, ExploreError, ExploreOptions, RunBatch, explore};
 
+use super::function_workers::{FunctionWorkers, WorkerArgs};
 use crate::cli::Error;
 use crate::cli::args::source::{self, Pair};
 use crate::cli::args::{help, values};
@@ -45,6 +46,8 @@ pub(crate) struct Explore {
     /// Stop each run at this simulated time, such as 90d.
     #[arg(long, value_name = "DURATION", value_parser = values::duration)]
     until: Option<Duration>,
+    #[command(flatten)]
+    workers: WorkerArgs,
     /// Append the failing cases to the test case file.
     #[arg(long)]
     write: bool,
@@ -74,21 +77,26 @@ struct Document {
 
 impl Explore {
     pub(crate) fn run(&self, output: &mut Output) -> Vec<Error> {
+        let workers = match self.workers.start() {
+            Ok(workers) => workers,
+            Err(error) => return vec![*error],
+        };
         let options = match self.input.as_deref().map(values::payload).transpose() {
             Ok(input) => ExploreOptions {
                 depth: self.depth,
                 runs_max: self.max_runs.get(),
                 only: self.only.clone(),
                 input,
+                workers: workers.handles(),
                 harmless: self.harmless.clone(),
                 until_ms: self.until.map(|until| u64::try_from(until.as_millis()).unwrap_or(u64::MAX)),
             },
             Err(error) => return vec![error],
         };
         let (mut results, mut errors) = (Results::default(), Vec::new());
-        for pair in self.pairs(&mut results, &mut errors) {
+        for pair in self.pairs(&workers, &mut results, &mut errors) {
             let mut document = Document { file: pair.document.display().to_string(), ..Document::default() };
-            match explore_pair(&pair, &options, &mut document.faults) {
+            match explore_pair(&pair, &workers, &options, &mut document.faults) {
                 Ok(exploration) if exploration.cases.is_empty() => continue,
                 Ok(exploration) => document.exploration = Some(exploration),
                 Err(error) => {
@@ -111,15 +119,16 @@ impl Explore {
             }
             results.documents.push(document);
         }
+        errors.extend(workers.errors());
         self.finish(&results, &mut errors, output);
         errors
     }
 
     /// The documents to explore, each once. A document's test file need not exist.
-    fn pairs(&self, results: &mut Results, errors: &mut Vec<Error>) -> Vec<Pair> {
+    fn pairs(&self, workers: &FunctionWorkers, results: &mut Results, errors: &mut Vec<Error>) -> Vec<Pair> {
         let mut pairs = Vec::new();
         for path in &self.files {
-            match source::pairs(path) {
+            match workers.pairs(path) {
                 Ok(found) => pairs.extend(found),
                 Err(source::Error::NoCases { document, cases }) => pairs.push(Pair { cases, document }),
                 Err(error) => {
@@ -156,14 +165,18 @@ impl Explore {
 }
 
 /// Explores one document. Validation errors are added to `lines`.
-fn explore_pair(pair: &Pair, options: &ExploreOptions, lines: &mut Vec<String>) -> Result<Exploration, Box<Error>> {
+fn explore_pair(
+    pair: &Pair,
+    workers: &FunctionWorkers,
+    options: &ExploreOptions,
+    lines: &mut Vec<String>,
+) -> Result<Exploration, Box<Error>> {
     let mut invalid = |file: &Path, faults: &[Fault]| {
         lines.extend(faults.iter().map(|fault| format!("{}:{}", file.display(), wording::fault(fault))));
         Error::Faults { faults: counted(faults.len(), "error"), files: file.display().to_string() }
     };
-    let compiled = source::compile(&pair.document).map_err(Error::from)?;
-    let compiled = compiled.map_err(|faults| invalid(&pair.document, faults.list()))?;
-    let definitions: Vec<_> = compiled.into_iter().map(CompiledDocument::into_definition).collect();
+    let compiled = workers.definitions(&pair.document).map_err(Error::from)?;
+    let definitions = compiled.map_err(|faults| invalid(&pair.document, faults.list()))?;
     let text = match source::read(&pair.cases) {
         Err(source::Error::Missing(_)) => None,
         read => Some(read.map_err(Error::from)?.map_err(|fault| invalid(&pair.cases, &[fault]))?),

@@ -1,0 +1,25 @@
+//! The code of a function has raised an unexpected error, or broken a rule.
+
+use super::{Check, Violation};
+use crate::case::simulated_run::RunIndex;
+use crate::case::world::World;
+use crate::key;
+use crate::working::Event;
+
+pub(super) fn check<'w>(world: &'w World<'_>) -> impl Iterator<Item = Violation<'w>> {
+    world.runs.iter().enumerate().flat_map(move |(index, simulated)| {
+        simulated.history.iter().filter_map(move |recorded| {
+            let Event::StepSuspended(event) = &recorded.event else { return None };
+            world.code_queue(&event.step, simulated.unit(&event.step)?)?;
+            let (place, error) = ((RunIndex(index), key::parent(&event.step)), &event.error);
+            Some(Violation {
+                check: Check::FunctionError,
+                is_error: true,
+                place,
+                code: Some(&error.code),
+                message: format!("the code of `{}` fails with {}: {}", world.label(place), error.code, error.message),
+                help: "Fix the code, or mock the steps whose results it reads.".to_owned(),
+            })
+        })
+    })
+}

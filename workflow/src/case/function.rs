@@ -1,0 +1,139 @@
+//! Runs the activations of a case in its function workers. The code takes no simulated time.
+
+use std::sync::Arc;
+
+use super::Checks;
+use super::function_worker::{CodeResult, Coroutine, FunctionWorker};
+use super::report::Difference;
+use super::simulated_run::{Cause, Offer, RunIndex};
+use super::world::{Action, World};
+use crate::command::{DispatchTask, Fail, Token};
+use crate::event::{Queue, Seq};
+use crate::key::{self, Key};
+use crate::state::{Unit, Work};
+use crate::working::{ACTIVATION_SUFFIX, Event, Recorded, UpdateFunction, is_activation};
+
+/// An activation that a function worker holds.
+#[derive(Debug)]
+pub(super) struct Activation {
+    token: Token,
+    queue: Queue,
+    worker: Arc<dyn FunctionWorker>,
+    coroutine: Option<Coroutine>,
+    cursor: Seq,
+    /// True if an action to run the code is queued.
+    is_due: bool,
+}
+
+impl World<'_> {
+    /// The queue of an activation whose code must run, because the case has workers and does not mock it.
+    pub(super) fn code_queue<'u>(&self, key: &str, unit: &'u Unit) -> Option<&'u Queue> {
+        let Some(Work::Task(queue)) = &unit.work else { return None };
+        (!self.case.workers.is_empty() && is_activation(key) && !self.case.mocks.contains_key(&queue.task))
+            .then_some(queue)
+    }
+
+    pub(super) fn activate(&mut self, at: RunIndex, offer: Offer, queue: Queue) {
+        if self.runs[at.0].is_paused() {
+            self.runs[at.0].armed.remove(&Cause::Offer(offer));
+            return;
+        }
+        let (name, version) = (queue.task.trim_end_matches(ACTIVATION_SUFFIX), queue.version.as_deref().unwrap_or(""));
+        let Some(worker) = self.case.workers.iter().find(|worker| worker.serves(name, version)).cloned() else {
+            let expected = format!("a --worker that serves {name} {version}, or a mock of `{}`", queue.task);
+            return self.stop(Difference::new(format!("the function {name}"), expected, "neither"));
+        };
+        let dispatch = DispatchTask { unit: &offer.key, worker_id: "worker", worker_session: "session", nonce: [0; 8] };
+        let Ok(token) = self.send_to_run(at, dispatch) else { return };
+        let activation = Activation { token, queue, worker, coroutine: None, cursor: 0, is_due: false };
+        self.runs[at.0].activations.insert(offer.key.clone(), activation);
+        self.run_code(at, &offer.key);
+    }
+
+    /// Drops the activations that have ended, and queues those that have new results.
+    pub(super) fn wake_activations(&mut self, at: RunIndex) {
+        let simulated = &mut self.runs[at.0];
+        let (run, mut woken) = (&simulated.run, Vec::new());
+        simulated.activations.retain(|_, activation| run.activation_of(&activation.token).is_some());
+        for (key, activation) in simulated.activations.iter_mut().filter(|_| !run.state().head.paused) {
+            if !activation.is_due && activation.cursor != run.state().newest_cursor(key::parent(key)) {
+                activation.is_due = true;
+                woken.push(key.clone());
+            }
+        }
+        for key in woken {
+            self.at(self.now_ms, Action::RunCode { at, key });
+        }
+    }
+
+    pub(super) fn run_code(&mut self, at: RunIndex, key: &Key) {
+        let (simulated, function) = (&mut self.runs[at.0], key::parent(key));
+        let (run, Some(activation)) = (&simulated.run, simulated.activations.get_mut(key)) else { return };
+        activation.is_due = false;
+        if run.state().head.paused {
+            return;
+        }
+        let cursor = std::mem::replace(&mut activation.cursor, run.state().newest_cursor(function));
+        let response = match &mut activation.coroutine {
+            Some(coroutine) if !self.replays_code => coroutine.resume(run, function, cursor),
+            slot => slot.insert(Coroutine::new(Arc::clone(&activation.worker))).start(run, key, &activation.queue),
+        };
+        let token = activation.token.clone();
+        match response {
+            Ok(result) => self.apply_code_result(at, &token, result),
+            Err(error) => self.stop(Difference::new(format!("the code of {function}"), "a response", error)),
+        }
+    }
+
+    fn apply_code_result(&mut self, at: RunIndex, token: &Token, result: CodeResult) {
+        // A rejection only means that an earlier entry has ended the activation.
+        match result {
+            Ok(entries) => {
+                entries.into_iter().for_each(|entry| drop(self.send_to_run(at, UpdateFunction { token, entry })));
+            }
+            Err(error) => drop(self.send_to_run(at, Fail { token, error, unknown: false })),
+        }
+        self.effects(at);
+    }
+
+    /// Runs the case again, but replays the code from the top at every result. Returns the first difference.
+    pub(super) fn replay_difference(&self) -> Option<Difference> {
+        if self.case.workers.is_empty() || self.stopped {
+            return None;
+        }
+        let mut replayed = World::new(self.case, self.definitions, Checks::Expectations);
+        replayed.replays_code = true;
+        replayed.run();
+        if replayed.stopped {
+            return replayed.differences.pop();
+        }
+        let differences = self.runs.iter().zip(&replayed.runs).filter_map(|(first, second)| {
+            let length = first.history.len().max(second.history.len());
+            let mut pairs = (0..length).map(|index| (first.history.get(index), second.history.get(index)));
+            let (before, after) = pairs.find(|(before, after)| !is_same(*before, *after))?;
+            let at_ms = before.into_iter().chain(after).map(|recorded| recorded.timestamp_ms).min();
+            let what = format!("a replay of the code of {}", first.run.execution_id());
+            Some((at_ms, Difference::new(what, describe(before), describe(after))))
+        });
+        differences.min_by_key(|(at_ms, _)| *at_ms).map(|(_, difference)| difference)
+    }
+}
+
+/// The message of a bug is not compared, because it may contain an address or a stack.
+fn is_same(before: Option<&Recorded>, after: Option<&Recorded>) -> bool {
+    before.zip(after).is_some_and(|(before, after)| match before.event {
+        Event::StepAttemptFailed(_) | Event::StepSuspended(_) => before.event.to_string() == after.event.to_string(),
+        _ => before.event == after.event,
+    })
+}
+
+fn describe(recorded: Option<&Recorded>) -> String {
+    let Some(Recorded { event, .. }) = recorded else { return "no further event".to_owned() };
+    let values = match event {
+        Event::StepAttemptFailed(failed) => failed.error.message.clone(),
+        Event::StepAdded(added) => added.spec.to_string(),
+        Event::StepClosing(closing) => closing.output.as_ref().map(ToString::to_string).unwrap_or_default(),
+        _ => super::report::values(event),
+    };
+    format!("{event} {values:.1000}").trim_end().to_owned()
+}
