@@ -4,10 +4,16 @@ use workflow::event::TaskError;
 
 /// Maximum length of a user's text in a summary or a sentence.
 const TEXT_BYTES_MAX: usize = 200;
+/// Maximum length of a divergence, whose message ends with the repair.
+const DIVERGENCE_BYTES_MAX: usize = 1_000;
 
 /// The beginning of a text, on one line.
 pub(super) fn shorten(text: &str) -> String {
-    let end = text.floor_char_boundary(TEXT_BYTES_MAX);
+    shorten_to(text, TEXT_BYTES_MAX)
+}
+
+fn shorten_to(text: &str, bytes_max: usize) -> String {
+    let end = text.floor_char_boundary(bytes_max);
     let line = text[..end].replace(char::is_control, " ");
     format!("{}{}", line.trim(), if end < text.len() { "…" } else { "" })
 }
@@ -20,7 +26,13 @@ pub(super) fn aside(text: &str) -> String {
 
 /// ` with CODE (message)`, or nothing.
 pub(super) fn with_error(error: Option<&TaskError>) -> String {
-    error.map(|error| format!(" with {}{}", error.code, aside(&error.message))).unwrap_or_default()
+    match error {
+        Some(TaskError { code, message, .. }) if matches!(&**code, "FUNCTION_DIVERGED" | "FUNCTION_INVALID") => {
+            format!(" with {code} ({})", shorten_to(message, DIVERGENCE_BYTES_MAX))
+        }
+        Some(error) => format!(" with {}{}", error.code, aside(&error.message)),
+        None => String::new(),
+    }
 }
 
 /// Makes a sentence of a clause that begins with an English word.

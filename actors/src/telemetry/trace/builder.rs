@@ -12,7 +12,7 @@ use workflow::internal::working::{Event, Recorded, RunState, StepDispatched, Ste
 use workflow::key::{self, COMPENSATE, DEADLINE, GRACE, Key, ROOT};
 
 use super::ids::Kind;
-use super::span::{Outcome, SpanFactory, parent_of, time};
+use super::span::{Outcome, SpanFactory, describe_added, parent_of, time};
 use crate::telemetry::metrics::run_outcome;
 
 /// Span events kept per span. Further ones are counted as dropped.
@@ -119,6 +119,7 @@ impl SpanBuilder {
         let Some(key) = unit_of(event) else { return };
         match event {
             Event::StepOpened(_) | Event::StepFanOut(_) | Event::HandlerStarted(_) => self.unit(&key).1.opened = true,
+            Event::StepAdded(event) => describe_added(&mut self.unit(&key).1.span, event),
             Event::StepScheduled(event) => self.scheduled(event),
             Event::StepDispatched(event) => self.dispatched(event),
             Event::StepAttemptFailed(event) => self.close_attempt(&key, Outcome::failed(&event.error)),
@@ -299,6 +300,7 @@ fn unit_of(event: &Event) -> Option<Key> {
         _ => Key::from(name.strip_prefix(DEADLINE).or(name.strip_prefix(GRACE)).unwrap_or(name)),
     };
     Some(match event {
+        Event::StepAdded(event) => event.step.clone(),
         Event::StepOpened(event) => event.step.clone(),
         Event::StepFanOut(event) => event.step.clone(),
         Event::StepScheduled(event) => event.step.clone(),

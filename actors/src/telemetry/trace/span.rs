@@ -7,7 +7,7 @@ use opentelemetry::trace::{Link, SpanContext, SpanKind, Status, TraceState};
 use opentelemetry::{InstrumentationScope, KeyValue, SpanId, TraceFlags};
 use opentelemetry_sdk::trace::{SpanData, SpanEvents, SpanLinks};
 use workflow::event::TaskError;
-use workflow::internal::working::{LoadedDefinition, WorkflowCreated};
+use workflow::internal::working::{LoadedDefinition, StepAdded, WorkflowCreated};
 use workflow::key::{self, COMPENSATE, ROOT};
 use workflow::value::Payload;
 
@@ -171,6 +171,18 @@ impl SpanFactory {
         };
         span.attributes.push(KeyValue::new("orbit.outcome", word));
         span
+    }
+}
+
+/// Completes the span of a step that a function has added, with the source line of the call.
+pub(super) fn describe_added(span: &mut SpanData, event: &StepAdded) {
+    let spec: serde_json::Value = serde_json::from_str(event.spec.as_str()).unwrap_or_default();
+    if spec["kind"] == "await" {
+        span.name = format!("wait {}", step_name(&event.step)).into();
+    }
+    if let Some((file, line)) = spec["source"].as_str().and_then(|source| source.rsplit_once(':')) {
+        span.attributes.push(KeyValue::new("code.file.path", file.to_owned()));
+        span.attributes.extend(line.parse::<i64>().map(|line| KeyValue::new("code.line.number", line)));
     }
 }
 
