@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use opentelemetry::SpanId;
+use opentelemetry::{KeyValue, SpanId};
 use opentelemetry_sdk::trace::SpanData;
 use random_documents::Tape;
 use workflow::command::{
@@ -13,7 +13,7 @@ use workflow::command::{
 use workflow::document::Format;
 use workflow::event::{RedriveAction, TaskError, UncertainReason};
 use workflow::internal::DelayedStart;
-use workflow::internal::working::{Event, Recorded, Run, RunState};
+use workflow::internal::working::{Event, FunctionEntry, Recorded, Run, RunState, StepAdded, UpdateFunction};
 use workflow::key;
 use workflow::state::Status;
 use workflow::value::Payload;
@@ -200,5 +200,22 @@ fn malformed_traceparents_are_ignored() {
     assert!(parse_traceparent(valid).is_some_and(|context| context.is_sampled()));
     for text in ["", "00", &valid[..40], &valid.replace("b7ad6b7169203331", &"0".repeat(16)), &"-".repeat(55)] {
         assert!(parse_traceparent(text).is_none(), "{text}");
+    }
+}
+
+#[test]
+fn span_of_an_added_step_has_its_source_line() {
+    let source = "{name: w, version: 1.0.0, functions: {f: {version: 1.0.0}}, steps: [{id: main, function: f}]}";
+    let definition = workflow::internal::compile_documents(source, Format::Yaml).unwrap().remove(0).into_definition();
+    let mut case = Case { seed: 0, run: Run::new(definition, "x"), history: Vec::new() };
+    case.send(0, Start::with_input(Payload::stored("{}")));
+    case.send(0, DispatchTask { unit: "main.@1", worker_id: "w", worker_session: "s", nonce: [1; 8] });
+    let token = &case.run.state().current_activation("main").unwrap().token.parse().unwrap();
+    let spec = Payload::stored(r#"{"kind":"value","source":"order.py:12"}"#);
+    let entry = FunctionEntry::Add(StepAdded { step: "main.now@1".into(), spec, input: None });
+    case.send(0, UpdateFunction { token, entry });
+    let span = case.spans(&case.history).concat().into_iter().find(|span| span.name == "step main.now").unwrap();
+    for attribute in [KeyValue::new("code.file.path", "order.py"), KeyValue::new("code.line.number", 12)] {
+        assert!(span.attributes.contains(&attribute), "{span:?}");
     }
 }
