@@ -93,3 +93,22 @@ fn wrong_arguments_are_usage_errors() {
         assert_eq!(cli(&folder, &format!("explore {arguments}")).2, 2, "{arguments}");
     }
 }
+
+#[test]
+fn worker_that_fails_is_never_a_pass() {
+    let folder = tempfile::tempdir().unwrap();
+    let document = "{name: o, version: 1.0.0, functions: {f: {version: 1.0.0}}, steps: [{id: main, function: f}]}";
+    fs::write(folder.path().join("o.yaml"), document).unwrap();
+    fs::write(folder.path().join("o.test.yaml"), "- {name: waits, expect: {status: running}}").unwrap();
+    for (worker, message) in [
+        ("./missing", "cannot start"),
+        ("echo hello", "printed `hello` instead of its functions"),
+        (r#"echo '{"functions": []}'"#, "a --worker that serves f 1.0.0"),
+        (r#"echo '{"functions": [{"name": "f", "version": "1.0.0"}]}'"#, "exited too early"),
+    ] {
+        for command in ["test", "explore"] {
+            let (out, error, code) = run(orbit().current_dir(folder.path()).args([command, ".", "--worker", worker]));
+            assert!(code == 1 && format!("{out}{error}").contains(message), "{command} {worker}: {out}{error}");
+        }
+    }
+}
