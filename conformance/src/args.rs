@@ -2,7 +2,7 @@
 
 use std::ffi::OsString;
 
-use crate::situations::SITUATIONS;
+use crate::situations::{Number, SITUATIONS, numbered};
 
 /// Arguments of `orbit conformance`.
 #[derive(Debug, Clone, clap::Args)]
@@ -10,7 +10,10 @@ use crate::situations::SITUATIONS;
 pub struct Args {
     /// Run only these situations: numbers or names, separated by commas.
     #[arg(long, value_name = "LIST", value_delimiter = ',', value_parser = situation_number)]
-    pub(crate) only: Vec<usize>,
+    pub(crate) only: Vec<Number>,
+    /// Check the function protocol instead of the worker protocol.
+    #[arg(long)]
+    pub(crate) functions: bool,
     /// Number of situations that run concurrently.
     #[arg(long, value_name = "N", default_value_t = 4, value_parser = clap::value_parser!(u8).range(1..))]
     pub(crate) jobs: u8,
@@ -28,10 +31,11 @@ pub struct Args {
     pub(crate) command: Vec<OsString>,
 }
 
-fn situation_number(text: &str) -> Result<usize, String> {
-    (1..)
-        .zip(SITUATIONS)
-        .find(|(number, situation)| situation.name == text || text.parse() == Ok(*number))
+fn situation_number(text: &str) -> Result<Number, String> {
+    let wanted =
+        text.strip_prefix('F').map_or_else(|| text.parse().map(Number::Worker), |it| it.parse().map(Number::Function));
+    numbered()
+        .find(|(number, situation)| situation.name == text || wanted == Ok(*number))
         .map(|(number, _)| number)
         .ok_or_else(|| format!("expected a number from 1 to {} or a name from --list", SITUATIONS.len()))
 }

@@ -12,6 +12,7 @@ use tokio::time::Instant;
 use tonic::metadata::MetadataValue;
 use tonic::{Code, Status};
 
+use crate::function::{Function, OpenUpdate, Responder};
 use crate::transcript::{Transcript, describe_node_message, describe_worker_message, token_of};
 
 pub(crate) const WORKER_ID: &str = "worker-under-test";
@@ -115,6 +116,8 @@ pub(crate) struct Cluster {
     pub hellos: Vec<Instant>,
     pub streams: Vec<Stream>,
     pub unregistered: Vec<String>,
+    pub function: Function,
+    pub updates: Vec<OpenUpdate>,
     /// The first protocol rule that the worker broke.
     pub violation: Option<String>,
     pub transcript: Transcript,
@@ -201,12 +204,23 @@ impl Cluster {
         if !self.streams[index].is_open() || self.violation.is_some() || message.encoded_len() == 0 {
             return;
         }
-        self.transcript.record(format!("worker: {}", describe_worker_message(&message)));
+        let description = describe_worker_message(&message);
+        // Updates get their own lines.
+        if !description.is_empty() || message.function_updates.is_empty() {
+            self.transcript.record(format!("worker: {description}"));
+        }
         self.recorded_bytes += message.encoded_len() + size_of::<TaskResult>();
         if let Err(rule) = self.check_message(&self.streams[index], &message) {
             self.violate(rule);
             return;
         }
+        for outcome in message.results.iter().filter_map(|result| result.result.as_ref()) {
+            self.receive_function_result(index, outcome);
+        }
+        for request in message.function_updates {
+            self.receive_update(request, Responder::Stream(index));
+        }
+        self.respond_to_updates();
         let stream = &mut self.streams[index];
         stream.slots_offered += message.slots as usize;
         stream.receipts.extend(message.receipts);
@@ -253,10 +267,12 @@ fn check_hello(hello: &RegisterRequest) -> Result<(), String> {
     if hello.runtime.is_empty() {
         return Err("the hello has no runtime".to_owned());
     }
-    for name in TASKS {
-        if !hello.contracts.iter().any(|task| task.task_name == name && task.contract_version == TASK_VERSION) {
-            return Err(format!("the hello has no contract for {name}@{TASK_VERSION}"));
-        }
+    TASKS.iter().try_for_each(|name| check_contract(hello, name))
+}
+
+pub(crate) fn check_contract(hello: &RegisterRequest, name: &str) -> Result<(), String> {
+    if !hello.contracts.iter().any(|task| task.task_name == name && task.contract_version == TASK_VERSION) {
+        return Err(format!("the hello has no contract for {name}@{TASK_VERSION}"));
     }
     Ok(())
 }

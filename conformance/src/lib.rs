@@ -7,6 +7,7 @@
 //! - `situations`: the scripts;
 //! - `fixture`: a worker process with its nodes, and the steps that scripts are made of;
 //! - `cluster`: the state of the scripted nodes, and the rules that hold in every situation;
+//! - `function`: their model of a durable function;
 //! - `server`: their listeners and gRPC service;
 //! - `process`: the worker process;
 //! - `transcript`: messages as text.
@@ -18,6 +19,7 @@
 mod args;
 mod cluster;
 mod fixture;
+mod function;
 mod process;
 mod runner;
 mod server;

@@ -8,8 +8,10 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::Instant;
 
 use crate::Args;
+use crate::cluster::check_contract;
 use crate::fixture::Fixture;
-use crate::situations::{SITUATIONS, Situation};
+use crate::function::FUNCTION_TASK;
+use crate::situations::{Number, Situation, numbered};
 
 /// Runs the kit and writes the report to `out`. Returns true if all selected situations passed.
 ///
@@ -37,8 +39,9 @@ pub async fn run(args: Args, out: &mut (dyn Write + Send)) -> io::Result<bool> {
     Err(io::Error::new(io::ErrorKind::Interrupted, "interrupted; the workers were killed"))
 }
 
-fn selected(args: &Args) -> Vec<(usize, &'static Situation)> {
-    (1..).zip(SITUATIONS).filter(|(number, _)| args.only.is_empty() || args.only.contains(number)).collect()
+fn selected(args: &Args) -> Vec<(Number, &'static Situation)> {
+    let is_default = |number: Number| args.only.is_empty() && number.is_function() == args.functions;
+    numbered().filter(|(number, _)| is_default(*number) || args.only.contains(number)).collect()
 }
 
 async fn run_all(args: &Args, out: &mut (dyn Write + Send)) -> io::Result<bool> {
@@ -60,7 +63,7 @@ async fn run_all(args: &Args, out: &mut (dyn Write + Send)) -> io::Result<bool> 
     }
     if !failed.is_empty() {
         failed.sort_unstable();
-        let numbers: Vec<_> = failed.iter().map(usize::to_string).collect();
+        let numbers: Vec<_> = failed.iter().map(Number::to_string).collect();
         write!(out, "\nTo repeat the failures, add --only {}", numbers.join(","))?;
     }
     writeln!(out, "\n{} passed, {} failed in {:.1?}", total - failed.len(), failed.len(), started.elapsed())?;
@@ -80,16 +83,19 @@ async fn probe(args: &Args) -> io::Result<String> {
         )));
     }
     let hello = fixture.stream(|stream| stream.hello.clone());
+    if selected(args).iter().any(|(number, _)| number.is_function()) {
+        check_contract(&hello, FUNCTION_TASK).map_err(io::Error::other)?;
+    }
     Ok(format!("Worker: runtime {}, SDK {}", hello.runtime, hello.sdk.as_deref().unwrap_or("not named")))
 }
 
 struct Report {
-    number: usize,
+    number: Number,
     passed: bool,
     text: String,
 }
 
-async fn run_one(args: &Args, number: usize, situation: &Situation) -> io::Result<Report> {
+async fn run_one(args: &Args, number: Number, situation: &Situation) -> io::Result<Report> {
     let started = Instant::now();
     let mut fixture = Fixture::new(args).await?;
     let verdict = (situation.script)(&mut fixture).await;

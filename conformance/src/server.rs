@@ -8,12 +8,14 @@ use orbit_wire::worker::worker_service_server::{WorkerService, WorkerServiceServ
 use tokio::io::DuplexStream;
 use tokio::net::TcpListener;
 use tokio::sync::mpsc::{self, UnboundedSender};
+use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 use tokio_stream::wrappers::UnboundedReceiverStream;
 use tokio_util::sync::CancellationToken;
 use tonic::{Code, Request, Response, Status, Streaming};
 
 use crate::cluster::SharedCluster;
+use crate::function::Responder;
 
 /// The decoding limit. It is far above the announced limits, so that the report can give an oversized message's size.
 const DECODED_BYTES_MAX: usize = 64 << 20;
@@ -169,8 +171,13 @@ impl WorkerService for Service {
         self.unsupported("CreateCompletionToken")
     }
 
-    async fn update_function(&self, _: Request<pb::UpdateFunctionRequest>) -> Reply<pb::UpdateFunctionResponse> {
-        self.unsupported("UpdateFunction")
+    async fn update_function(&self, request: Request<pb::UpdateFunctionRequest>) -> Reply<pb::UpdateFunctionResponse> {
+        if !self.cluster.lock().function.has_started() {
+            return self.unsupported("UpdateFunction");
+        }
+        let (sender, response) = oneshot::channel();
+        self.cluster.lock().receive_update(request.into_inner(), Responder::Unary(sender));
+        response.await.map_err(|_| Status::unavailable("the request was lost"))?.map(Response::new)
     }
 
     async fn defer(&self, _: Request<pb::DeferRequest>) -> Reply<pb::ResultResponse> {

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use orbit_wire::worker::result::Result as Outcome;
-use orbit_wire::worker::{NodeMessage, WorkerMessage};
+use orbit_wire::worker::{FunctionEntry, NodeMessage, UpdateFunctionRequest, UpdateFunctionResponse, WorkerMessage};
 use tokio::time::Instant;
 
 const LINES_MAX: usize = 60;
@@ -107,6 +107,39 @@ pub(crate) fn describe_node_message(message: &NodeMessage) -> String {
         let status = ack.error_code.as_deref().unwrap_or(if ack.accepted { "accepted" } else { "not accepted" });
         parts.push(format!("ack {}: {status}", ack.token));
     }
+    parts.extend(message.function_responses.iter().map(describe_response));
     parts.extend(message.drain.then(|| "drain".to_owned()));
+    parts.join(", ")
+}
+
+pub(crate) fn describe_entry(entry: &FunctionEntry) -> String {
+    let (spec, payload) = (excerpt(entry.spec()), excerpt(entry.payload()));
+    let parts = [&entry.action, &entry.step, &entry.token, &entry.cause, &entry.error_code, &spec, &payload];
+    parts.into_iter().map(String::as_str).filter(|part| !part.is_empty()).collect::<Vec<_>>().join(" ")
+}
+
+pub(crate) fn describe_update(request: &UpdateFunctionRequest) -> String {
+    let mut parts = vec![format!("update {} of {}: cursor {}", request.request_id, request.token, request.cursor)];
+    parts.extend(request.journal_after.iter().map(|after| format!("journal_after {after:?}")));
+    parts.extend((request.free_slots > 0).then(|| format!("free_slots {}", request.free_slots)));
+    parts.extend((request.wait_ms > 0).then(|| format!("wait_ms {}", request.wait_ms)));
+    parts.extend(request.entries.iter().map(describe_entry));
+    parts.join(", ")
+}
+
+pub(crate) fn describe_response(response: &UpdateFunctionResponse) -> String {
+    let progress = format!("applied {}, cursor {}", response.applied, response.cursor);
+    let mut parts =
+        vec![format!("response {}: {}", response.request_id, response.error_code.as_ref().unwrap_or(&progress))];
+    for step in &response.steps {
+        let result = step.error_code.clone().unwrap_or_else(|| excerpt(step.payload()));
+        parts.push(match step.seq {
+            0 => format!("{} is open", step.step),
+            seq => format!("{} at seq {seq}: {result}", step.step),
+        });
+    }
+    parts.extend(response.tasks.iter().map(|task| format!("task {} for {}", task.token, task.step_id)));
+    parts.extend(response.journal_after.iter().map(|after| format!("journal_after {after:?}")));
+    parts.extend(response.ended.then(|| "ended".to_owned()));
     parts.join(", ")
 }

@@ -8,9 +8,12 @@
 mod cancellation;
 mod connection;
 mod delivery;
+mod functions;
 mod heartbeats;
 mod results;
 mod shutdown;
+
+use std::fmt;
 
 use futures::future::BoxFuture;
 
@@ -26,7 +29,34 @@ pub(crate) struct Situation {
     pub script: fn(&mut Fixture) -> BoxFuture<'_, Verdict>,
 }
 
-/// All situations. Each one's number is its position in this list, counted from 1.
+/// The number of a situation, such as `14` or `F3`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Number {
+    Worker(usize),
+    Function(usize),
+}
+
+impl Number {
+    pub fn is_function(self) -> bool {
+        matches!(self, Self::Function(_))
+    }
+}
+
+impl fmt::Display for Number {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Worker(number) => number.fmt(formatter),
+            Self::Function(number) => write!(formatter, "F{number}"),
+        }
+    }
+}
+
+/// The situations of both protocols.
+pub(crate) fn numbered() -> impl Iterator<Item = (Number, &'static Situation)> {
+    (1..).map(Number::Worker).zip(SITUATIONS).chain((1..).map(Number::Function).zip(functions::SITUATIONS))
+}
+
+/// The situations of the worker protocol. Each one's number is its position in this list, counted from 1.
 pub(crate) const SITUATIONS: &[Situation] = &[
     Situation {
         name: "no-node",

@@ -59,12 +59,12 @@ async fn finish_without_slots(kit: &mut Fixture, tasks: &[Task]) -> Step {
     Err("kept offering slots after SIGTERM".to_owned())
 }
 
-async fn expect_clean_exit(kit: &mut Fixture) -> Step {
+pub(super) async fn expect_clean_exit(kit: &mut Fixture) -> Step {
     let exit = kit.await_exit().await?;
     ensure(exit.success(), format!("ended with {exit}"))
 }
 
-fn expect_unregistered(kit: &Fixture) -> Step {
+pub(super) fn expect_unregistered(kit: &Fixture) -> Step {
     let unregistered = std::mem::take(&mut kit.cluster.lock().unregistered);
     ensure(unregistered.contains(&kit.session()), "exited without calling Unregister for its session")
 }
