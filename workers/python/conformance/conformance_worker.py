@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any, Literal, NotRequired, TypedDict
 
+from conformance_function import ECHO, interpret
 from orbit_sdk import Context, Failure, Worker
 
 worker = Worker(
@@ -109,6 +110,8 @@ def beat(spec: Beat, ctx: Context) -> Any:
 def big(spec: Big) -> str:
     return "x" * spec["bytes"]
 
+
+worker.function("interpret", uses=[ECHO])(interpret)
 
 if __name__ == "__main__":
     logging.basicConfig(level=logging.INFO, format="%(asctime)s %(levelname)s %(message)s")
