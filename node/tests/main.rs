@@ -43,6 +43,7 @@ mod containment;
 mod contract;
 mod dev;
 mod dev_cluster;
+mod dev_watch;
 mod full_disk;
 mod grpc_methods;
 mod grpc_standards;

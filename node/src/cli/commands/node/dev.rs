@@ -1,9 +1,10 @@
 //! `orbit dev`: a standalone node that needs no configuration.
 
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use super::dev_cluster::DevCluster;
+use super::dev_watch;
 use crate::cli::Error;
 use crate::cli::args::remote::DEFAULT_ADDRESS;
 use crate::cli::output::{Output, wording};
@@ -24,6 +25,9 @@ pub(crate) struct Dev {
     /// Run a cluster of this many nodes, one process each, on ports 10 apart; a node that exits is restarted.
     #[arg(long, value_name = "COUNT", default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=9))]
     nodes: u16,
+    /// Deploy the workflow documents in this directory whenever they are saved, under generated versions.
+    #[arg(long, value_name = "DIR")]
+    watch: Option<PathBuf>,
     #[command(flatten)]
     flags: Flags,
 }
@@ -41,12 +45,22 @@ impl Dev {
         let mut config = NodeConfig::load(self.config.as_deref(), &environment, &self.flags)?;
         // Enable the HTTP task by default, because the person who deploys workflows also runs this node.
         config.http_task_enabled.get_or_insert(true);
+        self.check_watch(&config)?;
         if self.nodes > 1 {
             return self.serve_cluster(&config, output);
         }
         let exposure = if self.insecure_listen { Exposure::Anywhere } else { Exposure::Loopback };
-        let on_ready = |at: &Addresses, webhooks| print_banner(&config, at, webhooks, output);
+        let on_ready = |at: &Addresses, webhooks| print_banner(&config, at, webhooks, self.watch.as_deref(), output);
         Ok(process::run(&config, &environment, &self.flags, Role::Standalone, exposure, on_ready)?)
+    }
+
+    fn check_watch(&self, config: &NodeConfig) -> Result<(), Error> {
+        let Some(directory) = &self.watch else { return Ok(()) };
+        if config.security.has_credentials() || config.security.tls_cert.is_some() {
+            return Err(Error::Usage("--watch runs without credentials and TLS; use `orbit deploy`".to_owned()));
+        }
+        let refusal = |error| Error::Usage(format!("--watch needs a directory, but {}: {error}", directory.display()));
+        std::fs::read_dir(directory).map(drop).map_err(refusal)
     }
 
     fn serve_cluster(&self, config: &NodeConfig, output: &mut Output) -> Result<(), Error> {
@@ -55,11 +69,17 @@ impl Dev {
         }
         log::start(config, Vec::new());
         let nodes = DevCluster::new(config, self.config.as_deref(), &self.flags, self.insecure_listen, self.nodes)?;
-        runtime::block_on(nodes.run(config, output)).map_err(Error::Runtime)?
+        runtime::block_on(nodes.run(config, self.watch.as_deref(), output)).map_err(Error::Runtime)?
     }
 }
 
-fn print_banner(config: &NodeConfig, at: &Addresses, webhooks: Option<SocketAddr>, output: &mut Output) {
+fn print_banner(
+    config: &NodeConfig,
+    at: &Addresses,
+    webhooks: Option<SocketAddr>,
+    watched: Option<&Path>,
+    output: &mut Output,
+) {
     let scheme = config.scheme();
     output.line(wording::dev_running(config.data_dir.display()));
     output.line(format_args!("  HTTP    {scheme}://{}", at.http));
@@ -75,15 +95,15 @@ fn print_banner(config: &NodeConfig, at: &Addresses, webhooks: Option<SocketAddr
         (false, true) => wording::dev_local_only(),
         (false, false) => wording::dev_exposed(),
     });
-    finish_banner(config, at.http, output);
+    finish_banner(config, at.http, watched, output);
     if !config.security.has_credentials() {
         tracing::info!(node = config.node_name, cluster = config.cluster_name, http = %at.http, grpc = %at.grpc,
             "authentication is off");
     }
 }
 
-/// Prints the command to run next and the address of the UI, and then the startup log.
-pub(crate) fn finish_banner(config: &NodeConfig, mut http: SocketAddr, output: &mut Output) {
+/// Prints the command to run next and the address of the UI, and then the startup log. Begins to watch.
+pub(crate) fn finish_banner(config: &NodeConfig, mut http: SocketAddr, watched: Option<&Path>, output: &mut Output) {
     // Replace a wildcard address with loopback, because a node refuses requests for the host 0.0.0.0.
     match http {
         _ if !http.ip().is_unspecified() => {}
@@ -92,7 +112,15 @@ pub(crate) fn finish_banner(config: &NodeConfig, mut http: SocketAddr, output: &
     }
     let address = format!("{}://{http}", config.scheme());
     let option = if address == DEFAULT_ADDRESS { String::new() } else { format!(" --address {address}") };
-    output.line(format_args!("Next, in another terminal: orbit{option} deploy FILE"));
+    if let Some(directory) = watched {
+        output.line(format_args!(
+            "Watching {}. Next, in another terminal: orbit{option} start NAME",
+            directory.display()
+        ));
+        dev_watch::spawn(directory, http);
+    } else {
+        output.line(format_args!("Next, in another terminal: orbit{option} deploy FILE"));
+    }
     if config.ui.enabled {
         output.line(format_args!("Web UI: {address}/ui/"));
     }

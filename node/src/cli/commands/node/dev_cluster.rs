@@ -85,7 +85,12 @@ impl DevCluster {
     }
 
     /// Runs the nodes until a shutdown is requested.
-    pub(crate) async fn run(self, config: &NodeConfig, output: &mut Output) -> Result<(), Error> {
+    pub(crate) async fn run(
+        self,
+        config: &NodeConfig,
+        watched: Option<&Path>,
+        output: &mut Output,
+    ) -> Result<(), Error> {
         let mut signals = Signals::listen(false).map_err(Error::Runtime)?;
         let stop = CancellationToken::new();
         let (process, pids) = watch::channel(vec![0; self.all.len()]);
@@ -99,7 +104,7 @@ impl DevCluster {
             () = signals.stop() => None,
         };
         if matches!(made, Some(Ok(()))) {
-            self.print_banner(config, output, &pids.borrow());
+            self.print_banner(config, watched, output, &pids.borrow());
             let announce = async {
                 self.log_when_ready(&pids).await;
                 std::future::pending::<()>().await;
@@ -113,7 +118,7 @@ impl DevCluster {
         made.unwrap_or(Ok(()))
     }
 
-    fn print_banner(&self, config: &NodeConfig, output: &mut Output, pids: &[u32]) {
+    fn print_banner(&self, config: &NodeConfig, watched: Option<&Path>, output: &mut Output, pids: &[u32]) {
         output.line(wording::dev_cluster_running(self.all.len(), self.data_dir.display()));
         for (node, pid) in self.all.iter().zip(pids) {
             let hooks = node.listeners.iter().find(|(key, _)| *key == "webhooks");
@@ -121,7 +126,7 @@ impl DevCluster {
             output.line(format_args!("  {}  http://{}  process {pid}{hooks}", node.name, node.http));
         }
         output.line(wording::dev_cluster_advice());
-        finish_banner(config, self.all[0].http, output);
+        finish_banner(config, self.all[0].http, watched, output);
     }
 
     /// Waits until the cluster is ready, and logs that. The message repeats the process ids, because the banner has

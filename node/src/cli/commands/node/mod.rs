@@ -2,6 +2,7 @@
 
 pub(crate) mod dev;
 mod dev_cluster;
+mod dev_watch;
 pub(crate) mod kubernetes_zone;
 pub(crate) mod pre_stop;
 pub(crate) mod probe;

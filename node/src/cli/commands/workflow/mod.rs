@@ -8,7 +8,7 @@ pub(crate) mod explore;
 mod function_workers;
 mod junit;
 pub(crate) mod list;
-mod order;
+pub(crate) mod order;
 pub(crate) mod schema;
 pub(crate) mod steps;
 pub(crate) mod test;
