@@ -27,6 +27,19 @@ export function launchBrowser() {
   return chromium.launch({ executablePath, args, timeout: TIMEOUT_MS });
 }
 
+/** Gives the page the bundle in `directory` in place of the one in the binary. The node's CSP still applies. */
+async function replaceBundle(page: Page, directory: string) {
+  await page.context().grantPermissions(["local-network-access"]);
+  await page.route(/\/ui\/assets\//, (route) =>
+    route.fulfill({ path: `${directory}/assets/${route.request().url().split("/").at(-1)}` }),
+  );
+  await page.route(/\/ui\/(\?.*)?$/, async (route) => {
+    const { headers } = await fetch(route.request().url().replace(HOST_NAME, HOST), { method: "HEAD" });
+    const policy = headers.get("content-security-policy") ?? "";
+    await route.fulfill({ path: `${directory}/index.html`, headers: { "content-security-policy": policy } });
+  });
+}
+
 /** Fills in fields by their labels. */
 export async function fill(within: Locator, fields: Record<string, string>) {
   for (const [name, text] of Object.entries(fields)) await within.getByLabel(name, { exact: true }).first().fill(text);
@@ -69,6 +82,7 @@ export class Tab {
     page.setDefaultTimeout(TIMEOUT_MS);
     await page.addInitScript(`addEventListener("securitypolicyviolation",
       (event) => console.error("CSP violation:", event.violatedDirective, event.blockedURI))`);
+    if (process.env.UI_BUNDLE) await replaceBundle(page, process.env.UI_BUNDLE);
     const tab = new Tab(page, base);
     try {
       await body(tab);
