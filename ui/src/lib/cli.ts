@@ -10,3 +10,9 @@ export function orbit(pageUrl = location.href): string {
   const address = origin + pathname.slice(0, -1);
   return DEFAULT_ADDRESSES.includes(address) ? "orbit" : `orbit --address ${shellQuote(address)}`;
 }
+
+/** The arguments of a command, quoted. If an operand looks like a flag, all operands follow `--`. */
+export function formatArguments(operands: string[], flags: string[] = []): string {
+  const isAmbiguous = operands.some((operand) => operand.startsWith("-"));
+  return (isAmbiguous ? [...flags, "--", ...operands] : [...operands, ...flags]).map(shellQuote).join(" ");
+}

@@ -3,8 +3,7 @@
 import { createContext, untrack } from "svelte";
 import type { WorkflowDocument } from "../../graph/document";
 import { get, type Query } from "../../lib/api";
-import { orbit } from "../../lib/cli";
-import { shellQuote } from "../../lib/format";
+import { formatArguments, orbit } from "../../lib/cli";
 import { resource, type Resource } from "../../lib/resource.svelte";
 import { route } from "../../lib/router.svelte";
 import type { Explanation } from "../../lib/schemas";
@@ -102,14 +101,14 @@ export class Run {
     return !this.missing && canCall(operationOf(action)) && isPossible(action, this.explanation);
   }
 
-  /** The command line `orbit VERB ID ARGUMENTS`. */
-  command(verb: string, ...args: string[]): string {
-    return [orbit(), ...[verb, this.id, ...args].map(shellQuote)].join(" ");
+  /** The command line `orbit VERB ID OPERANDS FLAGS`. */
+  command(verb: string, flags: string[] = [], operands: string[] = []): string {
+    return `${orbit()} ${verb} ${formatArguments([this.id, ...operands], flags)}`;
   }
 
   /** The command line of a verb that can read an earlier run. */
-  readCommand(verb: string, ...args: string[]): string {
-    return this.command(verb, ...args, ...(this.isLatest ? [] : ["--run", String(this.number)]));
+  readCommand(verb: string, ...operands: string[]): string {
+    return this.command(verb, this.isLatest ? [] : ["--run", String(this.number)], operands);
   }
 }
 

@@ -3,8 +3,7 @@
   import ActionDialog from "../../components/ActionDialog.svelte";
   import Command from "../../components/Command.svelte";
   import { send } from "../../lib/api";
-  import { orbit } from "../../lib/cli";
-  import { shellQuote } from "../../lib/format";
+  import { formatArguments, orbit } from "../../lib/cli";
   import { href, navigate } from "../../lib/router.svelte";
   import type { Schedule } from "../../lib/schemas";
   import { canCall } from "../../lib/session.svelte";
@@ -69,6 +68,6 @@
     {onclose}
   >
     <p>{EFFECTS[open]}</p>
-    <Command text="{orbit()} schedule {open} {shellQuote(id)}" />
+    <Command text="{orbit()} schedule {open} {formatArguments([id])}" />
   </ActionDialog>
 {/if}

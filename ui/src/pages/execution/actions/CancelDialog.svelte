@@ -21,5 +21,5 @@
   <label class="row"><input type="checkbox" bind:checked={force} />Force: end at once, without compensation</label>
   {#if force}<Banner tone="warning">Work that has taken effect is not undone, also in child executions.</Banner>{/if}
   <CommandPreview request={{ action: "cancel", force }} />
-  <Command text={run.command("cancel", ...(reason ? [`--reason=${reason}`] : []), ...(force ? ["--force"] : []))} />
+  <Command text={run.command("cancel", [...(reason ? [`--reason=${reason}`] : []), ...(force ? ["--force"] : [])])} />
 </ActionDialog>

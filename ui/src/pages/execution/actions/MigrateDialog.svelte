@@ -47,5 +47,5 @@
       <Effects effects={migration.effects} />
     {/snippet}
   </DryRun>
-  {#if target.version}<Command text={run.command("migrate", ...targetFlags("--to", target))} />{/if}
+  {#if target.version}<Command text={run.command("migrate", targetFlags("--to", target))} />{/if}
 </ActionDialog>

@@ -72,5 +72,5 @@
     <TargetFields workflow={run.summary.workflow} current={run.summary.version} bind:target={migration} />
   {/if}
   <CommandPreview {request} />
-  <Command text={run.command("redrive", ...flags)} />
+  <Command text={run.command("redrive", flags)} />
 </ActionDialog>

@@ -30,7 +30,7 @@
     () => (step ? { from_step: step, version: version || undefined, dry_run: true } : undefined),
     rerun,
   );
-  const flags = $derived([...(version ? ["--version", version] : []), ...(id.trim() ? ["--id", id.trim()] : [])]);
+  const flags = $derived([...(version ? ["--version", version] : []), ...(id.trim() ? [`--id=${id.trim()}`] : [])]);
   const list = (names: string[]) => names.map((name) => `\`${name}\``).join(", ");
 
   async function onconfirm() {
@@ -67,5 +67,5 @@
       {#each warnings as message, index (index)}<Finding status="warning" {message} />{/each}
     {/snippet}
   </DryRun>
-  {#if step}<Command text={run.command("rerun", "--from", step, ...flags)} />{/if}
+  {#if step}<Command text={run.command("rerun", ["--from", step, ...flags])} />{/if}
 </ActionDialog>

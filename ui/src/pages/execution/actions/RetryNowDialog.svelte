@@ -14,5 +14,5 @@
 <ActionDialog title="Retry {key} now" confirm="Retry now" {onconfirm} {onclose}>
   <p>The next attempt starts without waiting for the back-off. It counts towards the retry budget.</p>
   <CommandPreview request={{ action: "redrive", steps: [key] }} />
-  <Command text={run.command("redrive", "--step", key)} />
+  <Command text={run.command("redrive", ["--step", key])} />
 </ActionDialog>

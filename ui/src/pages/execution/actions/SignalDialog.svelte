@@ -6,8 +6,7 @@
   import TextField from "../../../components/TextField.svelte";
   import SchemaForm from "../../../form/SchemaForm.svelte";
   import { send } from "../../../lib/api";
-  import { orbit } from "../../../lib/cli";
-  import { shellQuote } from "../../../lib/format";
+  import { formatArguments, orbit } from "../../../lib/cli";
   import { formatJson, jsonError, parseJson } from "../../../lib/json";
   import { formatKey, parseKey } from "../../../lib/keys";
   import type { KeyedSignal, Wait } from "../../../lib/schemas";
@@ -87,9 +86,9 @@
     <CommandPreview
       request={isComplete ? { action: "signal", signal: name, payload: parseJson(payload) } : undefined}
     />
-    <Command text={run.command("signal", name, argument)} />
+    <Command text={run.command("signal", [], [name, argument])} />
   {:else if formatKey(key) === key}
     <!-- Other keys can have control characters, which are not safe to paste into a terminal. -->
-    <Command text={[orbit(), ...["signal", workflow, name, argument, `--key=${key}`].map(shellQuote)].join(" ")} />
+    <Command text="{orbit()} signal {formatArguments([workflow, name, argument], [`--key=${key}`])}" />
   {/if}
 </ActionDialog>

@@ -14,5 +14,5 @@
 
 <ActionDialog title="Keep {run.id} on {body.version}" confirm="Keep version" {onconfirm} {onclose}>
   <p>The migration is dropped. If <code>continue_as_new</code> names a version, the next run still uses that one.</p>
-  <Command text={run.command("migrate", ...targetFlags("--to", body))} />
+  <Command text={run.command("migrate", targetFlags("--to", body))} />
 </ActionDialog>

@@ -17,7 +17,7 @@
   function query(name: string) {
     request = {
       label: name,
-      command: run.command("query", name),
+      command: run.command("query", [], [name]),
       load: (signal) => get(`${run.path}/queries/${name}`, {}, signal),
     };
   }
@@ -28,7 +28,7 @@
     const body = { expression };
     request = {
       label: expression,
-      command: run.command("eval", expression),
+      command: run.command("eval", [], [expression]),
       load: () => send("POST", `${run.path}/evaluate`, body),
     };
   }

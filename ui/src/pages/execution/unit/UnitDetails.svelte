@@ -112,7 +112,7 @@
         <h3>Command line</h3>
         <div class="stack commands">
           <Command text={run.readCommand("units", key)} />
-          {#if run.allows({ kind: "retry", unit })}<Command text={run.command("redrive", "--step", key)} />{/if}
+          {#if run.allows({ kind: "retry", unit })}<Command text={run.command("redrive", ["--step", key])} />{/if}
         </div>
       </section>
     {/if}
