@@ -6,16 +6,23 @@
   import CopyButton from "./CopyButton.svelte";
   import Icon from "./Icon.svelte";
 
-  let { value, name }: { value: unknown; name: string } = $props();
+  interface Props {
+    value: unknown;
+    name: string;
+    /** If true, the value is a text whose lines are shown as they are. */
+    plain?: boolean;
+  }
+
+  let { value, name, plain = false }: Props = $props();
   let limit = $state(20_000);
-  const text = $derived(formatJson(value, 2));
-  const file = $derived(name.endsWith(".json") ? name : `${name}.json`);
+  const text = $derived(plain ? String(value) : formatJson(value, 2));
+  const file = $derived(name.endsWith(".json") ? name : `${name}.${plain ? "txt" : "json"}`);
 </script>
 
 <div class="payload">
   <div class="body">
     <!-- svelte-ignore a11y_no_noninteractive_tabindex (keyboard users must be able to scroll it) -->
-    <pre tabindex="0" role="group" aria-label={name}>{text.slice(0, limit)}</pre>
+    <pre class={{ plain }} tabindex="0" role="group" aria-label={name}>{text.slice(0, limit)}</pre>
     <CopyButton {text} label="Copy {name}" />
     <button
       type="button"
@@ -54,6 +61,10 @@
     overflow: auto;
     white-space: pre-wrap;
     overflow-wrap: anywhere;
+  }
+  .plain {
+    max-height: 32rem;
+    white-space: pre;
   }
   .more {
     padding: 6px 12px;

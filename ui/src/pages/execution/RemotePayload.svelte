@@ -1,11 +1,18 @@
 <!-- @component A payload that is fetched when it is shown. -->
 <script lang="ts">
+  import type { Component } from "svelte";
   import Loaded from "../../components/Loaded.svelte";
   import Payload from "../../components/Payload.svelte";
   import { resource } from "../../lib/resource.svelte";
 
-  let { name, load }: { name: string; load: (signal: AbortSignal) => Promise<unknown> } = $props();
+  interface Props {
+    name: string;
+    load: (signal: AbortSignal) => Promise<unknown>;
+    View?: Component<{ value: unknown; name: string }>;
+  }
+
+  let { name, load, View = Payload }: Props = $props();
   const payload = resource(async (signal) => (await load(signal)) ?? null);
 </script>
 
-<Loaded resource={payload}><Payload value={payload.data} {name} /></Loaded>
+<Loaded resource={payload}><View value={payload.data} {name} /></Loaded>

@@ -13,6 +13,7 @@
   import Panel from "./unit/Panel.svelte";
 
   const run = getRun();
+  let wide = $state(false);
   const tabs = $derived([
     { id: "timeline", label: "Timeline" },
     { id: "payloads", label: "Input and output" },
@@ -29,7 +30,7 @@
   selected={tab.id}
   onselect={(id) => setQuery({ tab: id === "timeline" ? undefined : id })}
 />
-<div class={["columns", { split: selection.step }]}>
+<div class={["columns", { split: selection.step, wide }]}>
   <div class="stack" role="tabpanel" aria-label={tab.label}>
     {#if tab.id === "timeline"}
       {#key run.identity}<Timeline />{/key}
@@ -44,7 +45,7 @@
       <Runs />
     {/if}
   </div>
-  {#if selection.step}<Panel />{/if}
+  {#if selection.step}<Panel bind:wide />{/if}
 </div>
 
 <style>
@@ -57,6 +58,9 @@
   @media (min-width: 1200px) {
     .split {
       grid-template-columns: minmax(0, 1fr) clamp(22rem, 35%, 36rem);
+    }
+    .split.wide {
+      grid-template-columns: minmax(0, 1fr) 70%;
     }
   }
 </style>

@@ -7,6 +7,7 @@
   import { route, setQuery } from "../../../lib/router.svelte";
   import type { HistoryPage } from "../../../lib/schemas";
   import AnnotationText from "../AnnotationText.svelte";
+  import ErrorPayload from "../ErrorPayload.svelte";
   import { unitOfEvent } from "../keys";
   import Pager from "../Pager.svelte";
   import RemotePayload from "../RemotePayload.svelte";
@@ -89,7 +90,11 @@
           {#if open}
             <tr>
               <td class="payload" colspan="6">
-                <RemotePayload name="event-{event.seq}" load={(signal) => readEvent(run, opened, signal)} />
+                <RemotePayload
+                  name="event-{event.seq}"
+                  View={ErrorPayload}
+                  load={(signal) => readEvent(run, opened, signal)}
+                />
               </td>
             </tr>
           {/if}

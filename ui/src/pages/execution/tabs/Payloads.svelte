@@ -1,5 +1,6 @@
 <!-- @component The run's input, and its output or error. -->
 <script lang="ts">
+  import ErrorPayload from "../ErrorPayload.svelte";
   import RemotePayload from "../RemotePayload.svelte";
   import { get } from "../../../lib/api";
   import { getRun } from "../run.svelte";
@@ -24,7 +25,7 @@
       {#if status === "COMPLETED"}
         <RemotePayload name="output" load={(signal) => run.get("output", {}, signal)} />
       {:else if error}
-        {#key finished_at_ms}<RemotePayload name="error" load={readError} />{/key}
+        {#key finished_at_ms}<RemotePayload name="error" load={readError} View={ErrorPayload} />{/key}
       {:else}
         <p class="muted">
           {finished_at_ms

@@ -13,6 +13,7 @@
   import InnerUnits from "./InnerUnits.svelte";
   import UnitDetails from "./UnitDetails.svelte";
 
+  let { wide = $bindable() }: { wide: boolean } = $props();
   const run = getRun();
   const name = $derived(selection.step ?? "");
   const step = $derived(run.steps.find(({ step }) => step === name));
@@ -66,6 +67,7 @@
 <section class="card" aria-label="Unit details" bind:this={panel}>
   <div class="card-header">
     <h2 class="mono" tabindex="-1" bind:this={heading}>{title}</h2>
+    <button class="button small resize" onclick={() => (wide = !wide)}>{wide ? "Narrow" : "Widen"}</button>
     <button class="icon-button" aria-label="Close details" onclick={close}><Icon name="close" /></button>
   </div>
   <div class="card-body stack">
@@ -97,7 +99,13 @@
   .card-header {
     flex-wrap: nowrap;
   }
+  @media (width < 1200px) {
+    .resize {
+      display: none;
+    }
+  }
   h2 {
+    flex: 1;
     outline: none;
     font-size: 0.875rem;
     overflow-wrap: anywhere;

@@ -9,6 +9,7 @@
   import type { UnitMessage } from "../../../lib/schemas";
   import ActionButton from "../actions/ActionButton.svelte";
   import Disclosure from "../Disclosure.svelte";
+  import ErrorPayload from "../ErrorPayload.svelte";
   import RemotePayload from "../RemotePayload.svelte";
   import { getRun } from "../run.svelte";
   import { unitStatus } from "../steps";
@@ -97,14 +98,15 @@
       {#each PAYLOADS as [name, label] (name)}
         {const isLive = $derived(name === "heartbeat_details" && run.live.heartbeats.has(key))}
         {const value = $derived(isLive ? run.live.heartbeats.get(key) : data[name])}
+        {const View = $derived(name === "error_details" ? ErrorPayload : Payload)}
         {#if !isLive && data.omitted?.includes(name)}
           <Disclosure label="{label} (large)">
-            <RemotePayload {name} load={(signal) => readPayload(name, signal)} />
+            <RemotePayload {name} {View} load={(signal) => readPayload(name, signal)} />
           </Disclosure>
         {:else if value !== undefined}
           <section>
             <h3>{label}</h3>
-            <Payload {name} {value} />
+            <View {name} {value} />
           </section>
         {/if}
       {/each}
