@@ -11,6 +11,7 @@ export interface WorkflowDocument {
   attributes?: Record<string, { type: string }>;
   tasks?: Record<string, { version: string; input?: Json; output?: Json }>;
   workflows?: Record<string, { version: string }>;
+  functions?: Record<string, { version: string; uses?: Record<string, string[]> }>;
   signals?: Record<string, Json>;
   queries?: Record<string, string>;
   steps: Step[];

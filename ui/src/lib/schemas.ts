@@ -18,8 +18,17 @@ export interface Explanation extends api.Explanation {
   annotations: Annotation[];
 }
 
+/** The description of a step that a function has added. */
+export interface StepSpec {
+  kind: string;
+  target?: string;
+  source?: string;
+  excerpt?: string;
+}
+
 export interface HistoryEvent extends Pick<api.Event, "seq" | "timestamp_ms" | "type"> {
   step?: string;
+  spec?: StepSpec;
   attempt?: number;
   error?: api.ErrorMessage;
   unknown?: boolean;

@@ -11,14 +11,16 @@
   import CorrelationKey from "../signals/CorrelationKey.svelte";
   import ActionButton from "./actions/ActionButton.svelte";
   import { hasFailed, suggestedAction, wasCompensated } from "./actions/rules";
+  import FunctionError from "./FunctionError.svelte";
+  import { isActivation, parentOf } from "./keys";
   import { getRun } from "./run.svelte";
   import { selectUnit } from "./selection.svelte";
+  import { isRoutineActivation } from "./steps";
   import UnitList from "./unit/UnitList.svelte";
 
   const run = getRun();
   const {
     message,
-    units = [],
     units_omitted = 0,
     root_cause,
 
@@ -28,7 +30,9 @@
     uncertain_effects = [],
     uncertain_effects_omitted,
   } = $derived(run.explanation);
+  const units = $derived(run.explanation.units?.filter((unit) => !isRoutineActivation(unit)) ?? []);
   const first = $derived(units.at(0));
+  const activation = $derived(first?.status === "SUSPENDED" && isActivation(first.key) ? first : undefined);
   const limit = $derived(run.explanation.limit ?? first?.wait?.limit);
   const action = $derived(superseded_by ? undefined : suggestedAction(run.explanation));
 
@@ -56,7 +60,12 @@
 <section aria-label="Explanation" data-tone={style.tone}>
   <span class="icon"><Icon name={style.icon} size={20} /></span>
   <div class="text">
-    <p class="sentence">{message}</p>
+    <p class="sentence">
+      {#if activation && condition(run.explanation) === "suspended"}
+        The function <code>{parentOf(activation.key)}</code> is suspended with {activation.error?.code}.
+      {:else}{message}{/if}
+    </p>
+    {#if activation}<FunctionError unit={activation} />{/if}
     {#if limit}<AwaitedLimit wait={limit} />{/if}
     {#if first?.wait?.key}<p>
         <span class="muted">Correlation key</span>

@@ -26,3 +26,8 @@ test("timers and compensations lead to their units", () => {
   assert.equal(compensatedKey("compensate:ship[2]"), "ship[2]");
   assert.equal(compensatedKey("ship"), undefined);
 });
+
+test("the units of a function have the steps that the node gives them", () => {
+  assert.equal(stepOf("main.@12"), "main.@");
+  assert.equal(stepOf(`main.turn@1#2.tool@k${"0a".repeat(16)}`), "main.turn.tool");
+});

@@ -2,9 +2,9 @@
 
 export const COMPENSATE = "compensate:";
 
-/** The step of a unit: its key without element, iteration, attempt and handler numbers. */
+/** The step of a unit: its key without element, iteration, attempt and handler numbers. Activations keep `@`. */
 export function stepOf(key: string): string {
-  return key.replace(/\[\d+\]|[#~@]\d+/g, "");
+  return key.replace(/\[\d+\]|[#~]\d+|(?<!\.)@\w+|(?<=\.@)\d+/g, "");
 }
 
 /** The key of the unit that a compensation undoes. */
@@ -25,4 +25,19 @@ export function isPlainStep(key: string): boolean {
 /** The name of the enclosing step or handler, or the empty string. */
 export function parentOf(step: string): string {
   return step.slice(0, Math.max(0, step.lastIndexOf(".")));
+}
+
+/** True for a task that runs the code of a function. */
+export function isActivation(key: string): boolean {
+  return /\.@\d+$/.test(key);
+}
+
+/** True for a step that a function has added. */
+export function isAddedStep(key: string): boolean {
+  return !key.startsWith(COMPENSATE) && /\.\w+@\w+$/.test(key);
+}
+
+/** The key with only the first digits of each hashed user key. */
+export function shortKey(key: string): string {
+  return key.replace(/(@k[\da-f]{6})[\da-f]{26}/g, "$1…");
 }

@@ -3,6 +3,7 @@
 import type { Step, WorkflowDocument } from "../../graph/document";
 import { formatCount } from "../../lib/format";
 import type { StepSummary, UnitSummary } from "../../lib/schemas";
+import { isActivation, parentOf } from "./keys";
 
 const BY_URGENCY =
   "SUSPENDED FAILED RETRY_WAIT DISPATCHED RUNNING SCHEDULED WAITING PENDING CANCELLED SUCCEEDED SKIPPED".split(" ");
@@ -62,5 +63,20 @@ export function indexSteps(document?: WorkflowDocument): Map<string, Step> {
 /** The signals that a document awaits by correlation key. They cannot be sent to an execution id. */
 export function keyedSignals(document?: WorkflowDocument): Set<string> {
   const steps = [...indexSteps(document).values()];
-  return new Set(steps.flatMap((step) => (step.await?.key === undefined ? [] : step.await.signal)));
+  return new Set([
+    ...steps.flatMap((step) => (step.await?.key === undefined ? [] : step.await.signal)),
+    ...Object.values(document?.functions ?? {}).flatMap(({ uses }) => uses?.keyed_signals ?? []),
+  ]);
+}
+
+/** True for an activation that has neither failed nor lacks a worker. */
+export function isRoutineActivation(unit: UnitSummary): boolean {
+  return isActivation(unit.key) && !["SUSPENDED", "FAILED", "RETRY_WAIT", "no_worker"].includes(unitStatus(unit));
+}
+
+/** The name of the function step that contains a step, if there is one. */
+export function functionOf(step: string, definitions: Map<string, Step>): string | undefined {
+  const parent = parentOf(step);
+  if (!parent) return undefined;
+  return definitions.get(parent)?.function ? parent : functionOf(parent, definitions);
 }

@@ -15,8 +15,12 @@
 {#each needs as { contract_version, language }, index (index)}
   {const contract = $derived(contract_version ? `${task}@${contract_version}` : task)}
   {const runtime = $derived(language ? ` --runtime ${shellQuote(language)}` : "")}
-  <p><strong>Start your {language} worker for <code>{contract}</code></strong>, or serve the task with a command:</p>
-  <Command text="{orbit()} worker exec --task {shellQuote(contract)}{runtime} -- YOUR_COMMAND" />
+  {#if task.endsWith("()")}
+    <p><strong>Start your worker for the function <code>{contract.replace("()", "")}</code>.</strong></p>
+  {:else}
+    <p><strong>Start your {language} worker for <code>{contract}</code></strong>, or serve the task with a command:</p>
+    <Command text="{orbit()} worker exec --task {shellQuote(contract)}{runtime} -- YOUR_COMMAND" />
+  {/if}
 {/each}
 
 <style>

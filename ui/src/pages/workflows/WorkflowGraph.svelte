@@ -13,6 +13,7 @@
   import { href, route, setQuery } from "../../lib/router.svelte";
   import type { CountStepsResponse, StepCount } from "../../lib/schemas";
   import { canCall } from "../../lib/session.svelte";
+  import FunctionFacts from "./FunctionFacts.svelte";
   import { workflowPath } from "./load";
 
   let { document }: { document: WorkflowDocument } = $props();
@@ -27,9 +28,17 @@
   const steps = $derived(
     (counts.data?.steps ?? []).toSorted((a, b) => b.stuck - a.stuck || b.executions - a.executions),
   );
-  const marks = $derived(Object.fromEntries(steps.map((count) => [count.step, markOf(count)])));
   const nodes = $derived(flatten(outline(document)));
-  const selected = $derived(nodes.find((node) => node.key === route.query.get("step")));
+  const functions = $derived(nodes.filter((node) => node.step?.function).map((node) => node.key));
+  const marks = $derived(
+    Object.fromEntries([
+      ...steps.map((count) => [count.step, markOf(count)]),
+      ...functions.map((key) => [key, functionMark(key)]),
+    ]),
+  );
+  const chosen = $derived(route.query.get("step") ?? (nodes.length === 1 ? functions.at(0) : undefined));
+  const selectedKey = $derived(functions.find((key) => chosen?.startsWith(`${key}.`)) ?? chosen);
+  const selected = $derived(nodes.find((node) => node.key === selectedKey));
   const child = $derived(
     Object.entries(document.workflows ?? {}).find(([key]) => key === selected?.step?.workflow?.name),
   );
@@ -38,6 +47,14 @@
     const format = (count: number) => formatCount(count, counts.data?.at_least);
     if (stuck > 0) return { status: "stuck", label: `${format(stuck)} of ${format(executions)} stuck` };
     return { status: "running", label: `${format(executions)} running` };
+  }
+
+  /** An execution can be at several steps of a function, so their counts do not add up. */
+  function functionMark(key: string) {
+    const inner = steps.filter(({ step }) => `${step}.`.startsWith(`${key}.`));
+    if (inner.length < 2) return inner.map(markOf).at(0);
+    const { status } = markOf(inner[0]);
+    return { status, label: `${formatCount(inner[0].stuck || inner[0].executions, true)} ${status}` };
   }
 
   function onselect(step: string) {
@@ -62,9 +79,9 @@
               </p>
               {#each steps.slice(0, LISTED_STEPS) as count (count.step)}
                 <div class="row spread">
-                  <button class="mono" data-row onclick={() => onselect(count.step)}>{count.step}</button><Status
-                    {...markOf(count)}
-                  />
+                  <button class="mono" data-row onclick={() => onselect(count.step)}>
+                    {count.step.replace(/\.@$/, " (code)")}
+                  </button><Status {...markOf(count)} />
                 </div>
               {/each}
               {#if steps.length > LISTED_STEPS}<p class="muted">
@@ -91,6 +108,7 @@
                 {child[1].version}
               </a>.
             </p>{/if}
+          {#if selected.step.function}<FunctionFacts {document} name={selected.step.function} />{/if}
           <Payload value={selected.step} name="step" />
         {:else}
           <p class="muted">Select a step in the graph to see its definition.</p>

@@ -1,5 +1,6 @@
 <!-- @component A button that opens an action's dialog. It is absent if the action is not allowed. -->
 <script lang="ts">
+  import { isActivation } from "../keys";
   import { getRun } from "../run.svelte";
   import { isRedrive, type Action } from "./rules";
 
@@ -22,7 +23,8 @@
 
   let { action, primary = false }: { action: Action; primary?: boolean } = $props();
   const run = getRun();
-  const unitSuffix = $derived(isRedrive(action.kind) ? " unit" : action.kind === "rerun" ? " from here" : "");
+  const subject = $derived(isActivation(action.unit?.key ?? "") ? " function" : " unit");
+  const unitSuffix = $derived(isRedrive(action.kind) ? subject : action.kind === "rerun" ? " from here" : "");
 </script>
 
 {#if run.allows(action)}

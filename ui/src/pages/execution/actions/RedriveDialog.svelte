@@ -9,12 +9,18 @@
   import { canCall } from "../../../lib/session.svelte";
   import { targetFields, targetFlags, type MigrationTarget } from "../../../migration/target";
   import TargetFields from "../../../migration/TargetFields.svelte";
+  import { isActivation } from "../keys";
   import { getRun } from "../run.svelte";
   import CommandPreview from "./CommandPreview.svelte";
   import { perform } from "./perform";
   import type { RedriveKind } from "./rules";
 
   const VERBS = { retry: ["Redrive", "Redriving"], resolve: ["Resolve", "Resolved"], fail: ["Fail", "Failed"] };
+  const FUNCTION_EFFECTS = {
+    retry: "The function's code runs again from the top. Finished steps return their recorded results.",
+    resolve: "The function ends with this output, without its code. Its open steps are stopped and compensated.",
+    fail: "The function fails with this error, and its steps are compensated.",
+  };
 
   let { kind, unit, onclose }: { kind: RedriveKind; unit?: UnitSummary; onclose: () => void } = $props();
   const run = getRun();
@@ -49,9 +55,10 @@
 </script>
 
 <ActionDialog title="{verb} {target}" confirm={verb} danger={kind === "fail"} {onconfirm} {onclose}>
-  {#if kind === "resolve"}
+  {#if unit && isActivation(unit.key)}
+    <p>{FUNCTION_EFFECTS[kind]}</p>
+  {:else if kind === "resolve"}
     <p>The unit succeeds without running again. Later steps see this output, or <code>null</code> if it is empty.</p>
-    <JsonField label="Output" bind:text />
   {:else if kind === "fail"}
     <p>The unit fails with its last error. This can fail the execution and start its compensations.</p>
   {:else if unit}
@@ -62,6 +69,7 @@
       the same idempotency keys{exception}.
     </p>
   {/if}
+  {#if kind === "resolve"}<JsonField label="Output" bind:text />{/if}
   {#if kind === "retry"}<p class="muted">
       A child continues from its failed step if it can. The preview warns of finished work that runs again.
     </p>{/if}

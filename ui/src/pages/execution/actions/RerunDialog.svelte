@@ -8,21 +8,37 @@
   import TextField from "../../../components/TextField.svelte";
   import { send } from "../../../lib/api";
   import { watchDryRun } from "../../../lib/dryRun.svelte";
+  import { resource } from "../../../lib/resource.svelte";
   import { href, navigate } from "../../../lib/router.svelte";
-  import type { RerunExecutionResponse, UnitSummary } from "../../../lib/schemas";
+  import type { RerunExecutionResponse, SearchUnitsResponse, UnitSummary } from "../../../lib/schemas";
   import { toast } from "../../../lib/toast.svelte";
   import VersionField from "../../../migration/VersionField.svelte";
-  import { isPlainStep } from "../keys";
+  import { isAddedStep, isPlainStep } from "../keys";
   import { getRun } from "../run.svelte";
+  import { functionOf } from "../steps";
+  import { canRerunFrom } from "./rules";
+
+  /** A later step of a function is chosen in the timeline. */
+  const LISTED_UNITS = 500;
 
   let { unit, onclose }: { unit?: UnitSummary; onclose: () => void } = $props();
   const run = getRun();
   // The id is fixed when the dialog opens, so that a retry after a lost response starts no second execution.
   const generatedId = `${run.summary.workflow}-${crypto.getRandomValues(new BigUint64Array(1))[0].toString(36)}`;
-  const steps = run.steps.map(({ step }) => step).filter(isPlainStep);
-  const suggested = untrack(() => unit ?? run.explanation.units?.at(0))?.step;
-  const idOf = (name = "") => name.slice(name.lastIndexOf(".") + 1);
-  let step = $state(idOf(steps.find((name) => name === suggested)));
+  const plainSteps = $derived(
+    run.steps.map(({ step }) => step).filter((step) => isPlainStep(step) && !functionOf(step, run.definitions)),
+  );
+  const hasFunction = $derived(plainSteps.some((step) => run.definitions.get(step)?.function));
+  const page = resource(async (signal) =>
+    hasFunction
+      ? run.get<SearchUnitsResponse>("units:search", { chronological: true, limit: LISTED_UNITS }, signal)
+      : undefined,
+  );
+  const suggested = untrack(() => unit ?? run.explanation.units?.at(0));
+  const keys = $derived([...(page.data?.units ?? []), suggested].map((unit) => unit?.key ?? ""));
+  const steps = $derived([...plainSteps, ...new Set(keys.filter(isAddedStep).filter(canRerunFrom))]);
+  const idOf = (name = "") => (isAddedStep(name) ? name : name.slice(name.lastIndexOf(".") + 1));
+  let step = $state(untrack(() => idOf(steps.findLast((name) => name === suggested?.key || name === suggested?.step))));
   let version = $state("");
   let id = $state("");
   const rerun = (body: object) => send<RerunExecutionResponse>("POST", `${run.path}/rerun`, body);

@@ -1,7 +1,7 @@
 // The actions that fit the state of a run. The node has the last word on each.
 
 import type { Explanation, UnitSummary, Wait } from "../../../lib/schemas";
-import { isPlainStep } from "../keys";
+import { isAddedStep, isPlainStep } from "../keys";
 
 export type RedriveKind = "retry" | "resolve" | "fail";
 export type ControlKind = "pause" | "resume" | "delete";
@@ -49,8 +49,12 @@ export function isPossible(action: Action, explanation: Explanation): boolean {
   if (action.kind === "pause") return status === "RUNNING";
   if (action.kind === "resume") return status === "PAUSED";
   const unfinished = status === "RUNNING" || status === "PAUSED";
-  if (action.kind === "rerun") return !unfinished && (!action.unit || isPlainStep(action.unit.key));
+  if (action.kind === "rerun") return !unfinished && (!action.unit || canRerunFrom(action.unit.key));
   return action.kind === "delete" ? !unfinished : unfinished;
+}
+
+export function canRerunFrom(key: string): boolean {
+  return isPlainStep(key) || isAddedStep(key);
 }
 
 function canRedrive({ kind, unit }: Action, explanation: Explanation): boolean {

@@ -1,7 +1,7 @@
 // Reading and summarising events.
 
 import { formatDuration } from "../../../lib/format";
-import type { HistoryEvent, HistoryPage } from "../../../lib/schemas";
+import type { HistoryEvent, HistoryPage, StepSpec } from "../../../lib/schemas";
 import type { Run } from "../run.svelte";
 
 /** One event with its payloads. */
@@ -9,11 +9,16 @@ export async function readEvent(run: Run, seq: number, signal: AbortSignal): Pro
   return (await run.get<HistoryPage>("history", { from: seq, limit: 1 }, signal)).events?.at(0);
 }
 
+export function describeSpec({ kind, target, source, excerpt }: StepSpec): string {
+  return [target ? `${kind} ${target}` : kind, source, excerpt].filter(Boolean).join(" · ");
+}
+
 /** The main fields of an event, in one line. */
 export function describeEvent(event: HistoryEvent): string {
   const { attempt = 1, error, signal, fire_at_ms, compensation = "none" } = event;
   const parts = [
     attempt > 1 && `attempt ${attempt}`,
+    event.spec && describeSpec(event.spec),
     event.queue?.task,
     event.child && `child ${event.child.id}`,
     event.worker_id && `worker ${event.worker_id}`,

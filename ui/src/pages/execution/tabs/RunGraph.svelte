@@ -5,7 +5,7 @@
   import { canCall } from "../../../lib/session.svelte";
   import { getRun } from "../run.svelte";
   import { selection, selectStep } from "../selection.svelte";
-  import { graphMarks } from "../steps";
+  import { functionOf, graphMarks } from "../steps";
 
   const run = getRun();
   const onselect = (step: string) => selectStep(run.steps.find((started) => started.step === step) ?? { step });
@@ -18,7 +18,7 @@
       {#if run.document.data}<Graph
           document={run.document.data}
           marks={graphMarks(run.steps)}
-          selected={selection.step}
+          selected={functionOf(selection.step ?? "", run.definitions) ?? selection.step}
           {onselect}
         />{/if}
     </Loaded>

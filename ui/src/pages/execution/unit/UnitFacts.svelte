@@ -6,23 +6,33 @@
   import type { UnitSummary } from "../../../lib/schemas";
   import { COMPENSATE, compensatedKey } from "../keys";
   import { getRun } from "../run.svelte";
+  import { loadSpec } from "./spec.svelte";
   import UnitLink from "./UnitLink.svelte";
 
   let { unit, idempotencyKey }: { unit: UnitSummary; idempotencyKey?: string } = $props();
   const run = getRun();
+  const spec = loadSpec(run, () => unit);
   const compensated = $derived(compensatedKey(unit.key));
   const hasCompensation = $derived(run.steps.some((step) => step.unit?.key === COMPENSATE + unit.key));
   const history = $derived(href(["executions", run.id], { run: run.pinned, tab: "history", from: unit.first_seq }));
 </script>
 
 <dl class="facts">
+  {#if spec.data}
+    {const { kind, target, source, excerpt } = $derived(spec.data)}
+    {const facts = $derived({ Kind: kind, Target: target, Source: source, "Input excerpt": excerpt })}
+    {#each Object.entries(facts) as [label, text] (label)}
+      {#if text}<dt>{label}</dt>
+        <dd class="mono">{text}</dd>{/if}
+    {/each}
+  {/if}
   {#if unit.child_execution_id}<dt>Child</dt>
     <dd><a href={href(["executions", unit.child_execution_id])}>{unit.child_execution_id}</a></dd>{/if}
   {#if compensated}<dt>Compensates</dt>
     <dd><UnitLink key={compensated} /></dd>{/if}
   {#if hasCompensation}<dt>Compensation</dt>
     <dd><UnitLink key={COMPENSATE + unit.key} /></dd>{/if}
-  {#if unit.task_name}<dt>Task</dt>
+  {#if unit.task_name && unit.task_name !== spec.data?.target}<dt>Task</dt>
     <dd class="mono">{unit.task_name}</dd>{/if}
   {#if unit.worker_id}<dt>Worker</dt>
     <dd>{unit.worker_id}</dd>{/if}

@@ -1,0 +1,43 @@
+<!-- @component The whole error of a suspended activation, which the explanation shortens, and its remedies. -->
+<script lang="ts">
+  import Loaded from "../../components/Loaded.svelte";
+  import type { UnitMessage, UnitSummary } from "../../lib/schemas";
+  import ActionButton from "./actions/ActionButton.svelte";
+  import { getRun } from "./run.svelte";
+  import { unitRevision } from "./unit/phases";
+
+  let { unit }: { unit: UnitSummary } = $props();
+  const run = getRun();
+  const key = $derived(unit.key);
+  const details = run.watch(
+    (signal) => run.get<UnitMessage>("unit", { key }, signal),
+    () => unitRevision(unit),
+  );
+</script>
+
+<Loaded resource={details}>
+  <!-- svelte-ignore a11y_no_noninteractive_tabindex (keyboard users must be able to scroll it) -->
+  <pre tabindex="0" role="group" aria-label="Error of the function">{details.data?.summary.error?.message}</pre>
+</Loaded>
+<p>
+  {#if unit.error?.code === "FUNCTION_DIVERGED"}
+    Restore the code or declare the change, and redrive. During a roll-out, first stop the old workers.
+  {:else}
+    Fix the cause, and redrive.
+  {/if}
+</p>
+<div class="row">
+  <ActionButton action={{ kind: "resolve", unit }} />
+  <ActionButton action={{ kind: "fail", unit }} />
+</div>
+
+<style>
+  pre {
+    max-height: 20lh;
+    padding: 8px 12px;
+    border-radius: 6px;
+    background: var(--surface);
+    overflow-y: auto;
+    white-space: pre-wrap;
+  }
+</style>
