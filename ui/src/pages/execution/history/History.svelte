@@ -3,26 +3,32 @@
   import Icon from "../../../components/Icon.svelte";
   import Loaded from "../../../components/Loaded.svelte";
   import Time from "../../../components/Time.svelte";
-  import { formatDuration } from "../../../lib/format";
+  import { formatCount, formatDuration, plural } from "../../../lib/format";
   import { route, setQuery } from "../../../lib/router.svelte";
   import type { HistoryPage } from "../../../lib/schemas";
   import AnnotationText from "../AnnotationText.svelte";
   import ErrorPayload from "../ErrorPayload.svelte";
-  import { unitOfEvent } from "../keys";
+  import { shortKey, unitOfEvent } from "../keys";
   import Pager from "../Pager.svelte";
   import RemotePayload from "../RemotePayload.svelte";
   import { getRun } from "../run.svelte";
   import UnitLink from "../unit/UnitLink.svelte";
   import { describeEvent, readEvent } from "./events";
+  import { findEvents, MAX_SCANNED, type Matches } from "./filter";
 
   const PAGE_SIZE = 50;
 
   const run = getRun();
   const total = $derived(run.explanation.last_seq);
   const from = $derived(Math.max(1, Math.min(total, parseInt(route.query.get("from") ?? "") || 1)));
-  const last = $derived(Math.min(total, from + PAGE_SIZE - 1));
-  const page = run.watch(
-    (signal) => run.get<HistoryPage>("history", { from, limit: PAGE_SIZE, omit_payloads: true }, signal),
+  const typed = $derived(route.query.get("filter") ?? "");
+  const filter = $derived(typed.trim());
+  const last = $derived(Math.min(total, from + (filter ? MAX_SCANNED : PAGE_SIZE) - 1));
+  const page = run.watch<Matches>(
+    (signal) =>
+      filter
+        ? findEvents(run, { filter, from, limit: PAGE_SIZE }, signal)
+        : run.get<HistoryPage>("history", { from, limit: PAGE_SIZE, omit_payloads: true }, signal),
     () => last,
   );
   const events = $derived(page.data?.events ?? []);
@@ -31,7 +37,7 @@
 </script>
 
 {#snippet annotationsAfter(seq: number)}
-  {#each run.annotations.filter((annotation) => annotation.seq === seq) as annotation, index (index)}
+  {#each run.annotations.filter((annotation) => !filter && annotation.seq === seq) as annotation, index (index)}
     <tr class="annotation">
       <td></td>
       <td colspan="3"><p><AnnotationText {annotation} /></p></td>
@@ -43,6 +49,15 @@
 
 <div class="card">
   <div class="card-header">
+    <input
+      type="search"
+      aria-label="Filter events"
+      placeholder="Filter by event, unit or details"
+      spellcheck="false"
+      value={typed}
+      oninput={(event) =>
+        setQuery({ filter: event.currentTarget.value || undefined, from: undefined }, { replace: true })}
+    />
     <label class="row muted">
       Go to event <input
         type="number"
@@ -52,7 +67,22 @@
         onchange={(event) => setQuery({ from: event.currentTarget.value })}
       />
     </label>
-    <Pager {from} {to} {total} size={PAGE_SIZE} onchange={(from) => setQuery({ from })} />
+    {#if filter}
+      {const next = $derived(page.data?.next)}
+      <div class="row">
+        <span class="muted" role="status">
+          {#if page.loading}Searching…{:else if page.data}
+            Found {plural(events.length, "event")} in {formatCount(from)}–{formatCount(next ? next - 1 : total)} of {formatCount(
+              total,
+            )}
+          {/if}
+        </span>
+        {#if from > 1}<button class="button small" onclick={() => setQuery({ from: undefined })}>First</button>{/if}
+        {#if next}<button class="button small" onclick={() => setQuery({ from: next })}>Next</button>{/if}
+      </div>
+    {:else}
+      <Pager {from} {to} {total} size={PAGE_SIZE} onchange={(from) => setQuery({ from })} />
+    {/if}
   </div>
   <Loaded resource={page}>
     <table class="table" aria-label="Events">
@@ -81,7 +111,7 @@
               </button>
             </td>
             <td>
-              {#if key}<UnitLink {key} text={event.step} />{/if}
+              {#if key}<UnitLink {key} text={shortKey(event.step ?? "")} />{/if}
             </td>
             <td class="details muted">{describeEvent(event)}</td>
             <td class="muted"><Time ms={event.timestamp_ms} /></td>
@@ -106,7 +136,13 @@
 </div>
 
 <style>
-  input {
+  [type="search"] {
+    width: 16rem;
+  }
+  label {
+    margin-right: auto;
+  }
+  [type="number"] {
     width: 7rem;
   }
   td {

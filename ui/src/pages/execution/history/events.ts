@@ -14,7 +14,7 @@ export function describeSpec({ kind, target, source, excerpt }: StepSpec): strin
 }
 
 /** The main fields of an event, in one line. */
-export function describeEvent(event: HistoryEvent): string {
+export function describeEvent(event: HistoryEvent, maxLength = 200): string {
   const { attempt = 1, error, signal, fire_at_ms, compensation = "none" } = event;
   const parts = [
     attempt > 1 && `attempt ${attempt}`,
@@ -32,5 +32,5 @@ export function describeEvent(event: HistoryEvent): string {
     compensation !== "none" && `compensation ${compensation}`,
   ];
   const line = parts.filter(Boolean).join(" · ");
-  return line.length > 200 ? `${line.slice(0, 200)}…` : line;
+  return line.length > maxLength ? `${line.slice(0, maxLength)}…` : line;
 }

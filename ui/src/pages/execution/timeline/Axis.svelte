@@ -80,4 +80,13 @@
     translate: -50%;
     pointer-events: none;
   }
+  @container (width < 35rem) {
+    .axis {
+      padding-right: 12px;
+    }
+    .track,
+    .duration {
+      display: none;
+    }
+  }
 </style>

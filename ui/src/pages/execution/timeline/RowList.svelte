@@ -3,7 +3,7 @@
   import { untrack } from "svelte";
   import ErrorBanner from "../../../components/ErrorBanner.svelte";
   import Icon from "../../../components/Icon.svelte";
-  import { COMPENSATE } from "../keys";
+  import { COMPENSATE, isAddedStep, shortKey } from "../keys";
   import { getRun } from "../run.svelte";
   import { selection } from "../selection.svelte";
   import Axis from "./Axis.svelte";
@@ -12,23 +12,30 @@
   import type { Scale } from "./scale";
   import TimelineRow from "./TimelineRow.svelte";
 
-  const ROW_HEIGHT = 32;
+  const LINE_PX = 32;
+  /** The height of a row with a spec below its name. */
+  const TWO_LINES_PX = 44;
   const VISIBLE_ROWS = 14;
   /** Rows beyond each edge, which the keyboard can move to. */
   const OVERSCAN = 4;
 
-  let { entries, scale, opened }: { entries: Entry[]; scale: Scale; opened: Set<string> } = $props();
+  let { entries, scale, opened }: { entries: Entry[]; scale: Scale; opened?: Set<string> } = $props();
   const run = getRun();
   let scroller: HTMLElement;
   let scrollTop = $state(0);
+  const hasSpecs = $derived(entries.some(({ id }) => isAddedStep(id)));
+  const rowHeight = $derived(hasSpecs ? TWO_LINES_PX : LINE_PX);
+  const nameLength = $derived(
+    entries.reduce((length, { kind, id }) => Math.max(length, kind === "units" ? 0 : shortKey(id).length), 16),
+  );
   const total = $derived(rowCount(entries));
-  const first = $derived(Math.max(0, Math.min(Math.floor(scrollTop / ROW_HEIGHT), total - VISIBLE_ROWS)));
+  const first = $derived(Math.max(0, Math.min(Math.floor(scrollTop / rowHeight), total - VISIBLE_ROWS)));
   const rows = $derived(sliceRows(entries, first - OVERSCAN, first + VISIBLE_ROWS + OVERSCAN));
   const needed = $derived(neededPages(rows));
   const pages = run.watch((signal) => loadPages(run, needed, signal));
 
   // A long timeline starts at the step that the headline is about.
-  $effect(() => untrack(() => reveal(run.explanation.units?.at(0)?.step)));
+  $effect(() => untrack(() => reveal(run.explanation.units?.at(0)?.step, run.explanation.units?.at(0)?.key)));
   $effect(() => {
     const { step, unit } = selection;
     untrack(() => reveal(step, unit));
@@ -36,28 +43,30 @@
 
   function reveal(step?: string, key?: string) {
     if (key && rows.some((row) => row.entry.kind === "units" && unitAt(pages.data, row)?.key === key)) return;
-    const entry = entries.findIndex(({ id }) => id === (step?.startsWith(COMPENSATE) ? COMPENSATE : step));
+    const group = step?.startsWith(COMPENSATE) ? COMPENSATE : step;
+    const entry = entries.findIndex(({ kind, id }) => id === (kind === "unit" ? (key ?? step) : group));
     if (entry < 0) return;
     const index = rowCount(entries.slice(0, entry));
     if (index >= first && index < first + VISIBLE_ROWS) return;
-    scroller.scrollTop = scrollTop = Math.max(0, index - 2) * ROW_HEIGHT;
+    scroller.scrollTop = scrollTop = Math.max(0, index - 2) * rowHeight;
   }
 </script>
 
 {#if pages.error}<ErrorBanner error={pages.error} onretry={pages.refresh} />{/if}
 <div
   class="scroller"
-  style:--row-height="{ROW_HEIGHT}px"
-  style:max-height="{(VISIBLE_ROWS + 1.5) * ROW_HEIGHT}px"
+  style:--row-height="{rowHeight}px"
+  style:--name-length={nameLength}
+  style:max-height="{(VISIBLE_ROWS + 1.5) * rowHeight}px"
   bind:this={scroller}
   onscroll={() => (scrollTop = scroller.scrollTop)}
 >
   <div class="content">
-    <Axis {scale} height={(Math.min(total, VISIBLE_ROWS) + 1) * ROW_HEIGHT} />
-    <ol aria-label="Steps and units" style:height="{total * ROW_HEIGHT}px">
+    <Axis {scale} height={(Math.min(total, VISIBLE_ROWS) + 1) * rowHeight} />
+    <ol aria-label="Steps and units" style:height="{total * rowHeight}px">
       {#each rows as row (`${row.entry.id} ${row.offset}`)}
         {const { entry, index } = $derived(row)}
-        <li style:top="{index * ROW_HEIGHT}px" aria-posinset={index + 1} aria-setsize={total}>
+        <li style:top="{index * rowHeight}px" aria-posinset={index + 1} aria-setsize={total}>
           {#if entry.kind === "heading"}
             <h3 class="row">
               <Icon name="undo" size={14} />Compensation<small class="muted">in the order it ran</small>
@@ -68,9 +77,11 @@
               unit={entry.step.unit}
               depth={entry.depth}
               {scale}
-              open={opened.has(entry.id)}
-              ontoggle={() => opened.delete(entry.id) || opened.add(entry.id)}
+              open={opened?.has(entry.id)}
+              ontoggle={() => opened?.delete(entry.id) || opened?.add(entry.id)}
             />
+          {:else if entry.kind === "unit"}
+            <TimelineRow unit={entry.unit} depth={0} {scale} ordered />
           {:else}
             {const unit = $derived(unitAt(pages.data, row))}
             {#if unit}<TimelineRow {unit} depth={entry.depth} {scale} />{:else}<div class="placeholder"></div>{/if}
@@ -83,14 +94,20 @@
 
 <style>
   .scroller {
-    --columns: minmax(9rem, 23%) minmax(13.5rem, 21%) minmax(0, 1fr) 4.75rem;
+    container-type: inline-size;
     overflow: auto;
     overflow-anchor: none;
     isolation: isolate;
     font-size: 0.8125rem;
   }
   .content {
-    min-width: 35rem;
+    --name-width: min(var(--name-length) * 0.5rem + 3rem, 50%, 100% - 26rem);
+    --columns: var(--name-width) 16.5rem minmax(0, 1fr) 4.75rem;
+  }
+  @container (width < 35rem) {
+    .content {
+      --columns: minmax(0, 1fr) auto;
+    }
   }
   ol {
     position: relative;

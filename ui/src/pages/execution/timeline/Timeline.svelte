@@ -4,20 +4,24 @@
   import { SvelteSet } from "svelte/reactivity";
   import Empty from "../../../components/Empty.svelte";
   import ErrorBanner from "../../../components/ErrorBanner.svelte";
+  import { route, setQuery } from "../../../lib/router.svelte";
   import type { SearchUnitsResponse } from "../../../lib/schemas";
   import { getRun } from "../run.svelte";
   import { selection } from "../selection.svelte";
   import { busyIntervals } from "./activity";
   import Annotations from "./Annotations.svelte";
   import Legend from "./Legend.svelte";
+  import OrderedUnits from "./OrderedUnits.svelte";
   import RowList from "./RowList.svelte";
-  import { buildEntries, listId, rowCount, type Entry } from "./rows";
+  import { buildEntries, listId, readsBestInOrder, rowCount, type Entry } from "./rows";
   import { buildScale, type Interval } from "./scale";
 
   const run = getRun();
   const opened = new SvelteSet<string>();
   let fold = $state(true);
   let search = $state("");
+  const view = $derived(route.query.get("view"));
+  const inOrder = $derived(view ? view === "order" : readsBestInOrder(run.steps, run.definitions));
   const prefix = $derived(search.trim());
   const matches = run.watch(async (signal): Promise<Entry | undefined> => {
     if (!prefix) return undefined;
@@ -44,10 +48,19 @@
   <div class="card-header">
     <h2>Steps</h2>
     <div class="row controls">
-      {#if opened.size}<button class="button small" onclick={() => opened.clear()}>Collapse all</button>{/if}
+      {#if opened.size && !inOrder}<button class="button small" onclick={() => opened.clear()}>
+          Collapse all
+        </button>{/if}
       {#if folded.some((span) => span.folded)}<label class="row">
           <input type="checkbox" bind:checked={fold} />Fold idle time
         </label>{/if}
+      <label class="row">
+        <input
+          type="checkbox"
+          checked={!inOrder}
+          onchange={() => setQuery({ view: inOrder ? "steps" : "order" }, { replace: true })}
+        />Group by step
+      </label>
       <input
         type="search"
         aria-label="Find units by key"
@@ -58,7 +71,9 @@
     </div>
   </div>
   {#if matches.error}<ErrorBanner error={matches.error} onretry={matches.refresh} />{/if}
-  {#if rowCount(entries)}
+  {#if rowCount(entries) && inOrder}
+    {#key prefix}<OrderedUnits {prefix} {scale} />{/key}
+  {:else if rowCount(entries)}
     {#key matches.data?.id}<RowList {entries} {scale} {opened} />{/key}
   {:else if matches.data}
     <Empty title="No matching units">Enter the beginning of a key, such as <code>ship[12]</code>.</Empty>

@@ -4,7 +4,7 @@
   import Status from "../../../components/Status.svelte";
   import { formatDuration } from "../../../lib/format";
   import type { StepSummary, UnitSummary } from "../../../lib/schemas";
-  import { compensatedKey } from "../keys";
+  import { compensatedKey, isAddedStep, shortKey } from "../keys";
   import { getRun } from "../run.svelte";
   import { selection, selectStep, selectUnit } from "../selection.svelte";
   import { stepStatus, unitCount, unitStatus } from "../steps";
@@ -13,21 +13,26 @@
   import Counts from "./Counts.svelte";
   import RetryBar from "./RetryBar.svelte";
   import type { Scale } from "./scale";
+  import SpecLine from "./SpecLine.svelte";
 
   interface Props {
     step?: StepSummary;
     unit?: UnitSummary;
     depth: number;
     scale: Scale;
+    /** True in the chronological list, where no heading or parent row explains the unit. */
+    ordered?: boolean;
     open?: boolean;
     ontoggle?: () => void;
   }
 
-  let { step, unit, depth, scale, open = false, ontoggle }: Props = $props();
+  let { step, unit, depth, scale, ordered = false, open = false, ontoggle }: Props = $props();
   const run = getRun();
   const group = $derived(step && (step.repeated || !unit) && unitCount(step) ? step : undefined);
   const name = $derived(step?.step ?? unit?.key ?? "");
-  const label = $derived(step && depth ? name.split(".").at(-1) : (compensatedKey(name) ?? name));
+  const path = $derived(shortKey(ordered ? name : (compensatedKey(name) ?? name)));
+  const label = $derived(path.slice(path.lastIndexOf(".") + 1));
+  const scope = $derived(step && depth ? "" : path.slice(0, -label.length));
   const { started_at_ms: fromMs = 0, finished_at_ms: toMs }: Partial<StepSummary> = $derived(step ?? unit ?? {});
   const selected = $derived(step ? selection.step === name : selection.unit === name);
   /** True for the compensation of the selected unit, and the other way round. */
@@ -53,7 +58,7 @@
       aria-current={selected}
       onclick={() => (step ? selectStep(step) : selectUnit(name))}
     >
-      {label}
+      {#if scope}<span class="scope muted">{scope}</span>{/if}<span>{label === "@" ? "(code)" : label}</span>
     </button>
   </div>
   <div class="state">
@@ -81,6 +86,7 @@
     {/if}
   </div>
   <small class="number muted">{formatDuration((toMs ?? run.endMs) - fromMs)}</small>
+  {#if ordered && unit && isAddedStep(name)}<SpecLine {unit} />{/if}
 </div>
 
 <style>
@@ -113,6 +119,8 @@
     height: 24px;
   }
   .select {
+    display: flex;
+    align-items: center;
     grid-column: 2;
     height: 28px;
     padding: 0 8px 0 2px;
@@ -125,7 +133,12 @@
     position: absolute;
     inset: 0;
   }
-  .select,
+  /* The scope is cut off before the name is. */
+  .select span:not(.scope) {
+    flex: none;
+    max-width: 100%;
+  }
+  .select span,
   .state small {
     overflow: hidden;
     text-overflow: ellipsis;
@@ -144,5 +157,12 @@
   }
   .number {
     padding-right: 12px;
+  }
+  @container (width < 35rem) {
+    .track,
+    .number,
+    .state small {
+      display: none;
+    }
   }
 </style>

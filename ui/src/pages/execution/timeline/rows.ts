@@ -1,11 +1,14 @@
 // The rows of the timeline. A list of units is one entry, however many rows it has.
 
-import type { StepSummary } from "../../../lib/schemas";
+import type { Step } from "../../../graph/document";
+import type { StepSummary, UnitSummary } from "../../../lib/schemas";
 import { COMPENSATE, parentOf } from "../keys";
-import { unitCount } from "../steps";
+import { isRoutineActivation, unitCount } from "../steps";
+
+export const ORDERED_PAGE_SIZE = 200;
 
 export type Entry = { id: string; size: number; depth: number } & (
-  { kind: "step"; step: StepSummary } | { kind: "units" } | { kind: "heading" }
+  { kind: "step"; step: StepSummary } | { kind: "unit"; unit: UnitSummary } | { kind: "units" } | { kind: "heading" }
 );
 
 export interface Row {
@@ -21,12 +24,21 @@ export function listId(query: { step?: string; prefix?: string; chronological?: 
   return JSON.stringify(query);
 }
 
+/** True if the run has a function or a loop of several steps, and no fan-out that would fill a page. */
+export function readsBestInOrder(steps: StepSummary[], definitions: Map<string, Step>): boolean {
+  const isSequence = (step?: Step) => step?.function || (step?.repeat && step.steps);
+  const isLargeFanOut = (step: StepSummary) =>
+    step.unit && definitions.get(step.step)?.for && unitCount(step) + (step.not_started ?? 0) > ORDERED_PAGE_SIZE;
+  return steps.some(({ step }) => isSequence(definitions.get(step))) && !steps.some(isLargeFanOut);
+}
+
 /** Steps below their containers, the units of `opened` steps, and then the compensations. */
 export function buildEntries(steps: StepSummary[], opened: ReadonlySet<string>): Entry[] {
   const children = new Map<string, StepSummary[]>(steps.map(({ step }) => [step, []]));
   const roots: StepSummary[] = [];
   let compensations = 0;
   for (const step of steps) {
+    if (step.unit && isRoutineActivation(step.unit)) continue;
     if (step.step.startsWith(COMPENSATE)) compensations += unitCount(step);
     else ((parentOf(step.step) && children.get(parentOf(step.step))) || roots).push(step);
   }
