@@ -50,7 +50,7 @@
       {/if}
       <th>Execution</th><th>Status</th><th>Why</th>
       {#each columns as name (name)}<th>{name}</th>{/each}
-      <th aria-sort={oldestFirst ? "ascending" : "descending"}>
+      <th class="minor" aria-sort={oldestFirst ? "ascending" : "descending"}>
         {#if oldestFirst === undefined}
           Started
         {:else}
@@ -62,7 +62,7 @@
           </button>
         {/if}
       </th>
-      <th class="number">Duration</th>
+      <th class="number minor">Duration</th>
     </tr>
   </thead>
   <tbody>
@@ -101,8 +101,10 @@
         {#each columns as name (name)}<td class="attribute" title={attribute(row, name)}>
             {attribute(row, name)}
           </td>{/each}
-        <td><Time ms={row.created_at_ms} relative /></td>
-        <td class="number">{row.finished_at_ms ? formatDuration(row.finished_at_ms - row.created_at_ms) : "–"}</td>
+        <td class="minor"><Time ms={row.created_at_ms} relative /></td>
+        <td class="number minor">
+          {row.finished_at_ms ? formatDuration(row.finished_at_ms - row.created_at_ms) : "–"}
+        </td>
       </tr>
     {/each}
   </tbody>
@@ -148,5 +150,19 @@
     padding: 0;
     border: 0;
     background: none;
+  }
+  @media (width < 40rem) {
+    .id,
+    .why {
+      width: auto;
+      min-width: 5.5rem;
+    }
+    .select {
+      width: 24px;
+    }
+    .clamp {
+      -webkit-line-clamp: 4;
+      line-clamp: 4;
+    }
   }
 </style>

@@ -39,27 +39,27 @@
             {#snippet head()}
               <th>Limit</th>
               <th>Status</th>
-              <th>Applies to</th>
-              <th>Allows</th>
+              <th class="minor">Applies to</th>
+              <th class="minor">Allows</th>
               <th class="number">Holders</th>
               <th class="number">Waiters</th>
-              <th class="number">Keys</th>
+              <th class="number minor">Keys</th>
             {/snippet}
             {#snippet cells(limit)}
               {const { name, settings, usage } = $derived(limit)}
               <td><a class="mono nowrap" data-row href={href(["limits", name])}>{name}</a></td>
               <td><Status {...limitStatus(limit)} /></td>
-              <td class="nowrap">
+              <td class="nowrap minor">
                 <span class="muted">{settings.task ? "Task" : "Workflow"}</span>
                 {settings.task ?? settings.workflow}
               </td>
-              <td class="nowrap">
+              <td class="nowrap minor">
                 {formatCapacity(settings)}
                 {#if settings.key}<span class="muted">per key</span>{/if}
               </td>
               <td class="number">{formatCount(usage.held, usage.partial)}</td>
               <td class="number">{formatCount(usage.waiting, usage.partial)}</td>
-              <td class="number">{settings.key ? formatCount(usage.keys, usage.partial) : "–"}</td>
+              <td class="number minor">{settings.key ? formatCount(usage.keys, usage.partial) : "–"}</td>
             {/snippet}
           </LongTable>
         {:else}

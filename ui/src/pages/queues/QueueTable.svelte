@@ -12,20 +12,21 @@
 
 <LongTable label="Queues" items={queues} {key} first={10}>
   {#snippet head()}
-    <th>Task</th><th>Status</th><th>Version</th>
-    {#each ["Waiting", "Longest wait", "Running", "Limited", "Workers", "Free slots"] as heading (heading)}
-      <th class="number">{heading}</th>
+    <th>Task</th><th>Status</th><th class="minor">Version</th>
+    <th class="number">Waiting</th>
+    {#each ["Longest wait", "Running", "Limited", "Workers", "Free slots"] as heading (heading)}
+      <th class="number minor">{heading}</th>
     {/each}
   {/snippet}
   {#snippet cells(queue)}
     <td><a class="mono" data-row href={href(["queues"], { task: queue.task_name })}>{queue.task_name}</a></td>
     <td><Status {...queueStatus(queue)} /></td>
-    <td class="muted">{queue.contract_version ?? "Built in"}{queue.language && `, ${queue.language} only`}</td>
+    <td class="muted minor">{queue.contract_version ?? "Built in"}{queue.language && `, ${queue.language} only`}</td>
     <td class="number">{formatCount(queue.backlog, queue.at_least)}</td>
-    <td class="number">{queue.backlog ? formatDuration(queue.oldest_age_ms) : "–"}{queue.at_least ? "+" : ""}</td>
-    <td class="number">{formatCount(queue.running ?? 0)}</td>
-    <td class="number">{formatCount(queue.limited ?? 0)}</td>
-    <td class="number">{formatCount(queue.workers)}</td>
-    <td class="number">{formatCount(queue.free_slots)}</td>
+    <td class="number minor">{queue.backlog ? formatDuration(queue.oldest_age_ms) : "–"}{queue.at_least ? "+" : ""}</td>
+    <td class="number minor">{formatCount(queue.running ?? 0)}</td>
+    <td class="number minor">{formatCount(queue.limited ?? 0)}</td>
+    <td class="number minor">{formatCount(queue.workers)}</td>
+    <td class="number minor">{formatCount(queue.free_slots)}</td>
   {/snippet}
 </LongTable>

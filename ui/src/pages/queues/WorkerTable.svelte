@@ -16,9 +16,9 @@
 
 <LongTable label="Workers" items={workers} key={(worker) => worker.worker_id}>
   {#snippet head()}
-    <th>Worker</th><th>Status</th><th>Runtime</th><th>Tasks</th>
+    <th>Worker</th><th>Status</th><th class="minor">Runtime</th><th class="minor">Tasks</th>
     {#each ["Sessions", "In flight", "Recently failed", "Last seen"] as heading (heading)}
-      <th class="number">{heading}</th>
+      <th class="number minor">{heading}</th>
     {/each}
     {#if canCall("drainWorker")}<th>Action</th>{/if}
   {/snippet}
@@ -32,17 +32,17 @@
         <Status status={worker.online ? "online" : "offline"} />
       {/if}
     </td>
-    <td>{worker.runtime} <span class="muted">{worker.sdk}</span></td>
-    <td>
+    <td class="minor">{worker.runtime} <span class="muted">{worker.sdk}</span></td>
+    <td class="minor">
       <details>
         <summary class="nowrap" data-row>{plural(tasks.length, "task")}</summary>
         <pre>{tasks.join("\n")}</pre>
       </details>
     </td>
-    <td class="number">{formatCount(worker.sessions)}</td>
-    <td class="number">{formatCount(worker.in_flight)}</td>
-    <td class="number">{failureRate(worker)}</td>
-    <td class="number">
+    <td class="number minor">{formatCount(worker.sessions)}</td>
+    <td class="number minor">{formatCount(worker.in_flight)}</td>
+    <td class="number minor">{failureRate(worker)}</td>
+    <td class="number minor">
       {#if worker.last_seen_ms}<Time ms={worker.last_seen_ms} relative />{:else}–{/if}
     </td>
     {#if canCall("drainWorker")}

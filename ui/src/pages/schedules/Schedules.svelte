@@ -42,7 +42,11 @@
         {#if schedules.length}
           <Table label="Schedules">
             <thead>
-              <tr><th>Schedule</th><th>Status</th><th>Workflow</th><th>Repeats</th><th>Next</th><th>Last</th></tr>
+              <tr>
+                <th>Schedule</th><th>Status</th><th class="minor">Workflow</th><th class="minor">Repeats</th><th>
+                  Next
+                </th><th class="minor">Last</th>
+              </tr>
             </thead>
             <tbody class="nowrap">
               {#each schedules as schedule (schedule.schedule_id)}
@@ -53,10 +57,10 @@
                     <a class="mono" data-row href={href(["schedules", schedule.schedule_id])}>{schedule.schedule_id}</a>
                   </td>
                   <td><Status status={schedule.paused ? "paused" : "active"} /></td>
-                  <td>{schedule.workflow} <span class="muted">{schedule.version}</span></td>
-                  <td><Repeats timing={schedule} /></td>
+                  <td class="minor">{schedule.workflow} <span class="muted">{schedule.version}</span></td>
+                  <td class="minor"><Repeats timing={schedule} /></td>
                   <td>{next ? formatInZone(next, schedule.timezone) : "–"}</td>
-                  <td class="muted">
+                  <td class="muted minor">
                     {#if last}<Status status={last.outcome} />
                       <Time ms={last.handled_at_ms} relative />{:else}Never{/if}
                   </td>

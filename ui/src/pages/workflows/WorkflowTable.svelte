@@ -25,10 +25,10 @@
   const MAX_GROUPS = 1000;
   const COLUMNS = [
     { label: "Running", filter: { status: "RUNNING" }, tone: "info" },
-    { label: "Paused", filter: { status: "PAUSED" }, tone: "neutral" },
+    { label: "Paused", filter: { status: "PAUSED" }, tone: "neutral", minor: true },
     { label: "Stuck", filter: { problem: "stuck" }, tone: "warning" },
     { label: "Failed", filter: { problem: "failed" }, tone: "danger" },
-    { label: "Completed", filter: { status: "COMPLETED" }, tone: "ok" },
+    { label: "Completed", filter: { status: "COMPLETED" }, tone: "ok", minor: true },
   ];
 
   let limit = $state(PAGE_SIZE);
@@ -58,12 +58,10 @@
 <Table label={workflow ? "Versions" : "Workflows"}>
   <thead>
     <tr>
-      <th>{workflow ? "Version" : "Workflow"}</th><th>{workflow ? "Definition hash" : "Latest version"}</th><th
-        class="number"
-      >
-        Steps
-      </th>
-      {#each COLUMNS as { label } (label)}<th class="number">{label}</th>{/each}
+      <th>{workflow ? "Version" : "Workflow"}</th><th class="minor">
+        {workflow ? "Definition hash" : "Latest version"}
+      </th><th class="number minor"> Steps </th>
+      {#each COLUMNS as { label, minor } (label)}<th class={["number", { minor }]}>{label}</th>{/each}
       {#if actions}<th><span class="visually-hidden">Actions</span></th>{/if}
     </tr>
   </thead>
@@ -81,13 +79,13 @@
             />{/if}
           {#if row.description}<div class="muted" title={row.description}>{row.description}</div>{/if}
         </td>
-        <td class="mono" title={row.definition_hash}>
+        <td class="mono minor" title={row.definition_hash}>
           {workflow ? `${row.definition_hash.slice(0, 19)}…` : row.version}
         </td>
-        <td class="number">{formatCount(row.steps?.length ?? 0)}</td>
-        {#each COLUMNS as { label, filter, tone }, index (label)}
+        <td class="number minor">{formatCount(row.steps?.length ?? 0)}</td>
+        {#each COLUMNS as { label, filter, tone, minor }, index (label)}
           {const text = $derived(counts.data && !counts.error ? countOf(counts.data[index], key) : undefined)}
-          <td class="number muted">
+          <td class={["number muted", { minor }]}>
             {#if text && text !== "0"}
               <a
                 class="count"

@@ -41,8 +41,8 @@
     <tr class="annotation">
       <td></td>
       <td colspan="3"><p><AnnotationText {annotation} /></p></td>
-      <td class="muted"><Time ms={annotation.timestamp_ms} /></td>
-      <td class="number muted">{formatDuration(annotation.timestamp_ms - run.summary.created_at_ms)}</td>
+      <td class="muted minor"><Time ms={annotation.timestamp_ms} /></td>
+      <td class="number muted minor">{formatDuration(annotation.timestamp_ms - run.summary.created_at_ms)}</td>
     </tr>
   {/each}
 {/snippet}
@@ -88,9 +88,9 @@
     <table class="table" aria-label="Events">
       <thead>
         <tr>
-          <th class="number">Seq</th><th>Event</th><th>Unit</th><th>Details</th><th>Time</th><th class="number">
-            Elapsed
-          </th>
+          <th class="number">Seq</th><th>Event</th><th>Unit</th><th class="minor">Details</th><th class="minor">
+            Time
+          </th><th class="number minor"> Elapsed </th>
         </tr>
       </thead>
       <tbody>
@@ -113,9 +113,9 @@
             <td>
               {#if key}<UnitLink {key} text={shortKey(event.step ?? "")} />{/if}
             </td>
-            <td class="details muted">{describeEvent(event)}</td>
-            <td class="muted"><Time ms={event.timestamp_ms} /></td>
-            <td class="number muted">{formatDuration(event.timestamp_ms - run.summary.created_at_ms)}</td>
+            <td class="details muted minor">{describeEvent(event)}</td>
+            <td class="muted minor"><Time ms={event.timestamp_ms} /></td>
+            <td class="number muted minor">{formatDuration(event.timestamp_ms - run.summary.created_at_ms)}</td>
           </tr>
           {#if open}
             <tr>
