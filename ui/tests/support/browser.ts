@@ -104,6 +104,15 @@ export class Tab {
     return this.page.getByRole("main");
   }
 
+  get timeline() {
+    return this.page.getByRole("list", { name: "Steps and units" });
+  }
+
+  /** The keys of the timeline's rows, from the top. */
+  timelineKeys() {
+    return this.timeline.locator("[data-row]").evaluateAll((rows) => rows.map((row) => row.ariaLabel));
+  }
+
   region(name: string) {
     return this.page.getByRole("region", { name, exact: true });
   }

@@ -35,7 +35,17 @@ export function stepStatus(step: StepSummary): string {
 
 /** The status and label of each started step in the graph. */
 export function graphMarks(steps: StepSummary[]): Record<string, { status: string; label?: string }> {
-  return Object.fromEntries(steps.map((step) => [step.step, { status: stepStatus(step), label: markLabel(step) }]));
+  // A function has the status of its activation, if that needs attention.
+  const activations = new Map(
+    steps
+      .filter(({ step, unit }) => step.endsWith(".@") && unit?.wait && !isRoutineActivation(unit))
+      .map((step) => [parentOf(step.step), step]),
+  );
+  const mark = (step: StepSummary) => ({
+    status: stepStatus(activations.get(step.step) ?? step),
+    label: markLabel(step),
+  });
+  return Object.fromEntries(steps.map((step) => [step.step, mark(step)]));
 }
 
 function markLabel(step: StepSummary): string | undefined {

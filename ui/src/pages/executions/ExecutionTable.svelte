@@ -157,6 +157,9 @@
       width: auto;
       min-width: 5.5rem;
     }
+    .why :global(.status) {
+      white-space: normal;
+    }
     .select {
       width: 24px;
     }

@@ -43,18 +43,18 @@
     Object.entries(document.workflows ?? {}).find(([key]) => key === selected?.step?.workflow?.name),
   );
 
-  function markOf({ executions, stuck }: StepCount) {
-    const format = (count: number) => formatCount(count, counts.data?.at_least);
-    if (stuck > 0) return { status: "stuck", label: `${format(stuck)} of ${format(executions)} stuck` };
+  function markOf({ executions, stuck }: StepCount, mayHaveMoreStuck = false) {
+    const format = (count: number, atLeast = false) => formatCount(count, atLeast || counts.data?.at_least);
+    if (stuck > 0)
+      return { status: "stuck", label: `${format(stuck, mayHaveMoreStuck)} of ${format(executions)} stuck` };
     return { status: "running", label: `${format(executions)} running` };
   }
 
-  /** An execution can be at several steps of a function, so their counts do not add up. */
+  /** An execution can be stuck at several steps of a function, so their counts do not add up. */
   function functionMark(key: string) {
     const inner = steps.filter(({ step }) => `${step}.`.startsWith(`${key}.`));
-    if (inner.length < 2) return inner.map(markOf).at(0);
-    const { status } = markOf(inner[0]);
-    return { status, label: `${formatCount(inner[0].stuck || inner[0].executions, true)} ${status}` };
+    const whole = inner.find(({ step }) => step === key);
+    return whole && markOf({ ...whole, stuck: inner[0].stuck }, Boolean(inner.at(1)?.stuck));
   }
 
   function onselect(step: string) {

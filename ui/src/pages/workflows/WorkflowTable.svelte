@@ -134,4 +134,15 @@
     color: var(--tone);
     font-weight: 600;
   }
+  @media (width < 40rem) {
+    .count {
+      margin-right: 0;
+    }
+    .name div {
+      max-width: 32vw;
+    }
+    .actions {
+      flex-wrap: wrap;
+    }
+  }
 </style>

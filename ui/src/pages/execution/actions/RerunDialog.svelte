@@ -16,7 +16,6 @@
   import { isAddedStep, isPlainStep } from "../keys";
   import { getRun } from "../run.svelte";
   import { functionOf } from "../steps";
-  import { canRerunFrom } from "./rules";
 
   /** A later step of a function is chosen in the timeline. */
   const LISTED_UNITS = 500;
@@ -36,7 +35,7 @@
   );
   const suggested = untrack(() => unit ?? run.explanation.units?.at(0));
   const keys = $derived([...(page.data?.units ?? []), suggested].map((unit) => unit?.key ?? ""));
-  const steps = $derived([...plainSteps, ...new Set(keys.filter(isAddedStep).filter(canRerunFrom))]);
+  const steps = $derived([...plainSteps, ...new Set(keys.filter(isAddedStep))]);
   const idOf = (name = "") => (isAddedStep(name) ? name : name.slice(name.lastIndexOf(".") + 1));
   let step = $state(untrack(() => idOf(steps.findLast((name) => name === suggested?.key || name === suggested?.step))));
   let version = $state("");

@@ -53,7 +53,7 @@ export function isPossible(action: Action, explanation: Explanation): boolean {
   return action.kind === "delete" ? !unfinished : unfinished;
 }
 
-export function canRerunFrom(key: string): boolean {
+function canRerunFrom(key: string): boolean {
   return isPlainStep(key) || isAddedStep(key);
 }
 

@@ -14,7 +14,7 @@
 
   const LINE_PX = 32;
   /** The height of a row with a spec below its name. */
-  const TWO_LINES_PX = 44;
+  const TWO_LINES_PX = 48;
   const VISIBLE_ROWS = 14;
   /** Rows beyond each edge, which the keyboard can move to. */
   const OVERSCAN = 4;
@@ -26,7 +26,7 @@
   const hasSpecs = $derived(entries.some(({ id }) => isAddedStep(id)));
   const rowHeight = $derived(hasSpecs ? TWO_LINES_PX : LINE_PX);
   const nameLength = $derived(
-    entries.reduce((length, { kind, id }) => Math.max(length, kind === "units" ? 0 : shortKey(id).length), 16),
+    entries.reduce((length, { kind, id }) => Math.max(length, kind === "units" ? 0 : shortKey(id).length), 0),
   );
   const total = $derived(rowCount(entries));
   const first = $derived(Math.max(0, Math.min(Math.floor(scrollTop / rowHeight), total - VISIBLE_ROWS)));
@@ -101,8 +101,8 @@
     font-size: 0.8125rem;
   }
   .content {
-    --name-width: min(var(--name-length) * 0.5rem + 3rem, 50%, 100% - 26rem);
-    --columns: var(--name-width) 16.5rem minmax(0, 1fr) 4.75rem;
+    --name-width: clamp(23%, var(--name-length) * 0.5rem + 3rem, min(50%, 100% - 27rem));
+    --columns: var(--name-width) 17.5rem minmax(0, 1fr) 4.75rem;
   }
   @container (width < 35rem) {
     .content {

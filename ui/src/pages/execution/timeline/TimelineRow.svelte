@@ -54,7 +54,7 @@
       class="select mono"
       data-row
       title={name}
-      aria-label={name}
+      aria-label={shortKey(name)}
       aria-current={selected}
       onclick={() => (step ? selectStep(step) : selectUnit(name))}
     >
@@ -71,7 +71,7 @@
       {:else if unit.attempt > 1}
         <small class="muted">attempt {unit.attempt}</small>
       {:else if unit.error}
-        <small class="muted">{unit.handled ? "handled" : unit.error.code}</small>
+        <small class="muted">{unit.handled && !isAddedStep(unit.key) ? "handled" : unit.error.code}</small>
       {/if}
     {/if}
   </div>

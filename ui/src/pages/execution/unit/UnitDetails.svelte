@@ -10,6 +10,7 @@
   import ActionButton from "../actions/ActionButton.svelte";
   import Disclosure from "../Disclosure.svelte";
   import ErrorPayload from "../ErrorPayload.svelte";
+  import { isAddedStep } from "../keys";
   import RemotePayload from "../RemotePayload.svelte";
   import { getRun } from "../run.svelte";
   import { unitStatus } from "../steps";
@@ -70,7 +71,7 @@
       <div class="row">
         <Status status={unitStatus(unit)} />
         {#if unit.outcome_unknown}<Status status="unknown" label="Outcome unknown" />{/if}
-        {#if unit.handled}<span class="muted">The workflow handled this failure.</span>{/if}
+        {#if unit.handled && !isAddedStep(key)}<span class="muted">The workflow handled this failure.</span>{/if}
         {#if unitStatus(unit) === "DISPATCHED" && !run.live.connected}<button
             class="button small"
             onclick={reloadHeartbeat}
@@ -99,11 +100,13 @@
         {const isLive = $derived(name === "heartbeat_details" && run.live.heartbeats.has(key))}
         {const value = $derived(isLive ? run.live.heartbeats.get(key) : data[name])}
         {const View = $derived(name === "error_details" ? ErrorPayload : Payload)}
+        <!-- The input of an inline step stays in its worker. -->
+        {const isUnrecorded = $derived(name === "input" && value === null && isAddedStep(key))}
         {#if !isLive && data.omitted?.includes(name)}
           <Disclosure label="{label} (large)">
             <RemotePayload {name} {View} load={(signal) => readPayload(name, signal)} />
           </Disclosure>
-        {:else if value !== undefined}
+        {:else if value !== undefined && !isUnrecorded}
           <section>
             <h3>{label}</h3>
             <View {name} {value} />

@@ -3,11 +3,19 @@ import type { HistoryPage, StepSpec, UnitSummary } from "../../../lib/schemas";
 import { isAddedStep } from "../keys";
 import type { Run } from "../run.svelte";
 
-/** The spec in the first event of an added step. Other units have none, and cause no request. */
+/** `StepAdded` usually precedes a unit's `first_seq` by fewer events than this. */
+const LOOK_BACK = 100;
+
+/** The spec of an added step. Other units have none, and cause no request. */
 export function loadSpec(run: Run, unit: () => UnitSummary): Resource<StepSpec | undefined> {
-  const from = $derived(isAddedStep(unit().key) ? unit().first_seq : undefined);
+  const { key, first_seq } = $derived(unit());
   return resource(async (signal) => {
-    if (!from) return undefined;
-    return (await run.get<HistoryPage>("history", { from, limit: 1, omit_payloads: true }, signal)).events.at(0)?.spec;
+    if (!isAddedStep(key)) return undefined;
+    const query = { unit: key, limit: 1, omit_payloads: true };
+    const find = async (from: number): Promise<StepSpec | undefined> => {
+      const { events, next } = await run.get<HistoryPage>("history", { ...query, from }, signal);
+      return !events.length && next ? find(next) : events.at(0)?.spec;
+    };
+    return (await find(Math.max(1, first_seq - LOOK_BACK))) ?? find(1);
   });
 }
