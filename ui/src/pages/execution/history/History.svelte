@@ -72,9 +72,7 @@
       <div class="row">
         <span class="muted" role="status">
           {#if page.loading}Searching…{:else if page.data}
-            Found {plural(events.length, "event")} in {formatCount(from)}–{formatCount(next ? next - 1 : total)} of {formatCount(
-              total,
-            )}
+            Found {plural(events.length, "event")} in {formatCount(from)}–{formatCount(next ? next - 1 : total)}
           {/if}
         </span>
         {#if from > 1}<button class="button small" onclick={() => setQuery({ from: undefined })}>First</button>{/if}
