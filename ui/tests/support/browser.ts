@@ -1,4 +1,6 @@
 import assert from "node:assert/strict";
+import { readdirSync } from "node:fs";
+import { basename, extname } from "node:path";
 import axe from "axe-core";
 import { type Browser, chromium, type Locator, type Page } from "playwright-core";
 import { TIMEOUT_MS } from "./eventually.ts";
@@ -27,16 +29,16 @@ export function launchBrowser() {
   return chromium.launch({ executablePath, args, timeout: TIMEOUT_MS });
 }
 
-/** Gives the page the bundle in `directory` in place of the one in the binary. The node's CSP still applies. */
+/** Gives the node's page the scripts and styles of the bundle in `directory`. */
 async function replaceBundle(page: Page, directory: string) {
-  await page.context().grantPermissions(["local-network-access"]);
-  await page.route(/\/ui\/assets\//, (route) =>
-    route.fulfill({ path: `${directory}/assets/${route.request().url().split("/").at(-1)}` }),
-  );
-  await page.route(/\/ui\/(\?.*)?$/, async (route) => {
-    const { headers } = await fetch(route.request().url().replace(HOST_NAME, HOST), { method: "HEAD" });
-    const policy = headers.get("content-security-policy") ?? "";
-    await route.fulfill({ path: `${directory}/index.html`, headers: { "content-security-policy": policy } });
+  const assets = readdirSync(`${directory}/assets`);
+  await page.route(/\/ui\/assets\//, (route) => {
+    const name = basename(route.request().url());
+    if (assets.includes(name)) return route.fulfill({ path: `${directory}/assets/${name}` });
+    // The page names the entry files of the binary's bundle, which have other hashes.
+    const entry = assets.find((asset) => asset.startsWith("index-") && extname(asset) === extname(name));
+    if (extname(name) === ".js") return route.fulfill({ contentType: "text/javascript", body: `import "./${entry}";` });
+    return route.fulfill({ path: `${directory}/assets/${entry}` });
   });
 }
 
