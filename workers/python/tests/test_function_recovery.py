@@ -2,6 +2,7 @@
 
 import asyncio
 import os
+import signal
 import sys
 import threading
 import types
@@ -15,45 +16,86 @@ from orbit_sdk._functions import cli, replay, runner
 GO = Signal("go")
 
 CRASHING_WORKER = """
-import os, pathlib, sys
+import os, pathlib, signal, sys
 from orbit_sdk import SyncClient, Worker
+from orbit_sdk._session import Session
 
 address, name = sys.argv[1:]
 worker = Worker(address, id=name, session_file="session")
+send_update, send_result = Session.update_function, Session.report
+
+def record(file, line):
+    with open(file, "a") as lines:
+        print(line, file=lines)
 
 def crash_once(point):
     if not (marker := pathlib.Path(point)).exists():
         marker.touch()
-        os._exit(9)
+        record("trace", f"killed {point}")
+        os.kill(os.getpid(), signal.SIGKILL)
+
+def update(session, request, respond):
+    if not request.entries:
+        return send_update(session, request, respond)
+    commit = ", ".join(f"{entry.action} {entry.step.rpartition('.')[2]}".strip() for entry in request.entries)
+    crash_once(f"before {commit}")
+    send_update(session, request, lambda *reply: crash_once(f"after {commit}") or respond(*reply))
+
+def report(session, job):
+    crash_once("before the result")
+    send_result(session, job)
+
+Session.update_function, Session.report = update, report
 
 def charge(cents, ctx):
-    with open("ledger", "a") as ledger:
-        print(cents, ctx.idempotency_key, file=ledger)
-    crash_once(f"charged-{cents}")
+    record("trace", f"charged {cents}")
+    record("keys", ctx.idempotency_key)
     return cents
 
 @worker.function(name)
 async def code(_, ctx):
-    total = sum([await ctx.step("pay", charge, cents) for cents in (1, 2, 3)])
-    await ctx.now()
-    crash_once("end")
-    worker.stop()
-    return total
+    total = sum([await ctx.step("pay", charge, cents) for cents in (1, 2)])
+    # Beside another open step, a result has its own commit.
+    first = await ctx.race("race", ctx.step("tip", charge, 3), ctx.sleep("rest", "1d"))
+    crash_once("after the result")
+    return total + first.value
 
-with SyncClient(address) as client:
-    client.deploy(code)
-    client.start(name, id=name)
+if not pathlib.Path("trace").exists():
+    with SyncClient(address) as client:
+        client.deploy(code)
+        client.start(name, id=name)
 worker.run()
 """
 
+# A body runs again only if the worker was killed before the commit of its result.
+CRASH_TRACE = """\
+killed before add pay@1
+killed after add pay@1
+charged 1
+killed before complete, add pay@2
+charged 1
+killed after complete, add pay@2
+charged 2
+killed before complete, add race@1, add tip@1, add rest@1
+charged 2
+killed after complete, add race@1, add tip@1, add rest@1
+charged 3
+killed before the result
+charged 3
+killed after the result
+killed before return main
+killed after return main
+"""
 
-async def test_crash_at_each_step_repeats_no_finished_step(app, sandbox):
+
+async def test_kill_before_and_after_each_commit_repeats_no_finished_step(app, sandbox):
     command = [sys.executable, sandbox.write("worker.py", CRASHING_WORKER), app.address, app.name]
     env = {"PYTHONPATH": os.pathsep.join(map(os.path.abspath, sys.path))}
-    assert [sandbox.spawn("worker", command, env).wait(TIMEOUT) for _ in range(5)] == [9, 9, 9, 9, 0]
+    for _ in range(CRASH_TRACE.count("killed")):
+        assert sandbox.spawn("worker", command, env).wait(TIMEOUT) == -signal.SIGKILL
+    assert (sandbox.directory / "trace").read_text() == CRASH_TRACE
+    assert len(set((sandbox.directory / "keys").read_text().splitlines())) == 3
     assert await result(app.client.execution(app.name)) == 6
-    calls = (sandbox.directory / "ledger").read_text().splitlines()
-    assert [call[0] for call in calls] == list("112233") and len(set(calls)) == 3
 
 
 async def test_shutdown_at_each_step_repeats_no_body(app):
