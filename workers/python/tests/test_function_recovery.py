@@ -172,6 +172,25 @@ async def test_changed_code_is_suspended_until_the_change_is_declared(app, check
     assert app.bank.calls == app.bank.charges == [1, 2, 4]
 
 
+async def test_late_step_with_a_new_name_and_input_suspends(app, check):
+    def release(name, cents, **options):
+        async def code(_, ctx):
+            await ctx.step(name, app.bank.charge, cents, late="run", **options)
+            await ctx.wait_for_signal("go", GO)
+
+        return code
+
+    async with app.serve(release("tip", 1), GO):
+        await event(execution := await app.start(), "StepAdded", "main.go@1")
+    status, output = await check(release("bonus", 2))
+    assert status == 1 and "position of the recorded step main.tip@1" in output
+    assert await check(release("bonus", 2, was="tip")) == (0, "1 passed, 0 failed, 0 unchecked\n")
+    await execution.signal("go")
+    async with app.serve(release("bonus", 2), GO):
+        assert (await event(execution, "StepSuspended"))["error"]["code"] == "FUNCTION_DIVERGED"
+    assert app.bank.calls == [1]
+
+
 async def test_check_rebuilds_results_times_and_seeds(app, check):
     async def code(input, ctx):
         async def iteration(number):

@@ -230,6 +230,32 @@ def test_late_step_that_looks_like_a_renamed_one_does_not_run():
     assert "main.pay@1" in run.replay.failure.message
 
 
+@pytest.mark.parametrize(
+    "late",
+    [
+        lambda name, ctx: ctx.step(name, echo, name, late="run"),
+        lambda name, ctx: ctx.scope(name, lambda: ctx.step("inner", echo, name), late="run"),
+        lambda name, ctx: ctx.race(name, ctx.step("inner", echo, name), late="run"),
+    ],
+)
+@pytest.mark.parametrize("previous", ["", "now@1"])
+def test_late_step_with_a_new_name_and_input_does_not_run_again(late, previous):
+    before = [lambda ctx: ctx.now()] if previous else []
+    run = Run(program(*before, partial(late, "pay"), lambda ctx: ctx.sleep("rest", 1)))
+    if previous:
+        run.resolve("main.now@1").advance()
+    recorded = set(run.resolve("main.pay@1").steps)
+    assert set(run.activate(program(*before, partial(late, "charge"))).steps) == recorded
+    assert run.replay.failure.code == "FUNCTION_DIVERGED" and "main.pay@1" in run.replay.failure.message
+    assert json.loads(run.steps["main.pay@1"].spec)["late"] == previous
+
+
+def test_late_step_in_another_position_runs():
+    old = [lambda ctx: ctx.now(), lambda ctx: ctx.step("pay", echo, 1, late="run")]
+    run = Run(program(*old)).resolve("main.now@1").advance().resolve("main.pay@1")
+    assert run.activate(program(lambda ctx: ctx.step("tip", echo, 2, late="run"), *old)).open() == ["main.tip@1"]
+
+
 def test_skip_applies_only_to_runs_that_have_passed_the_step():
     code = program(lambda ctx: ctx.step("new", echo, 1, late="skip"), lambda ctx: ctx.sleep("rest", 1))
     assert Run(code).replay.dispatchable() == {"main.new@1"}

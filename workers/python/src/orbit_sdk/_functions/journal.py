@@ -13,6 +13,8 @@ from .step import Request
 # The digest of the `value` step that records a skipped late step.
 SKIPPED = "skipped"
 EXCERPT_BYTES = 80
+EFFECTS = ("inline", "task", "workflow", "signal")
+BLOCKS = ("scope", "race", "repeat")
 INPUT_FIELDS = {"digest": "input", "execution": "execution", "key": "correlation key"}
 
 
@@ -48,6 +50,12 @@ def difference(request: Request, recorded: dict[str, Any]) -> str | None:
                 f"{recorded.get('source')} recorded {recorded.get(shown, 'null')}; restore the code{advice}"
             )
     return None
+
+
+def _has_position(late: Request, key: str, recorded: dict[str, Any]) -> bool:
+    """True if the recorded step is a late one of the same kind and target, which follows the same step."""
+    is_late_sibling = "late" in recorded and key.rpartition(".")[0] == late.scope.key
+    return is_late_sibling and all(recorded.get(field) == late.spec.get(field) for field in ("kind", "target", "late"))
 
 
 class Journal:
@@ -89,12 +97,18 @@ class Journal:
             scope.count(was if request.user_key is None else f"{was}@{former}")
 
     def describe_duplicate(self, late: Request) -> str | None:
-        """The message for a late step that may be a recorded effect under another name, key or scope."""
-        if late.kind in ("inline", "task", "workflow", "signal"):
-            for key, recorded in self.unrequested.items():
-                if not difference(late, recorded):
-                    advice = "declare a renamed step with was=…, or give a new one another input"
-                    return f"the late {late} has the kind, target and input of the recorded step {key}; {advice}"
+        """The message for a late step that may be a recorded one with another name, key, scope or input."""
+        if late.kind not in EFFECTS + BLOCKS:
+            return None
+        for key, recorded in self.unrequested.items():
+            if late.kind in EFFECTS and not difference(late, recorded):
+                shared = "input"
+            elif _has_position(late, key, recorded):
+                shared = "position"
+            else:
+                continue
+            advice = f"declare a renamed step with was=…, or give a new one another {shared}"
+            return f"the late {late} has the kind, target and {shared} of the recorded step {key}; {advice}"
         return None
 
     def drop_below(self, key: str) -> None:

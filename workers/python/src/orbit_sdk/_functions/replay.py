@@ -150,6 +150,9 @@ class Replay:
                 self.fail(f"{discarded} is never awaited")
         key = request.key
         self.open[key], request.scope.open_steps[key] = request, None
+        if request.late == "run":
+            request.spec["late"] = request.scope.last_requested
+        request.scope.last_requested = key.rpartition(".")[2]
         if request.late_root:
             self._late.add(key)
         if (recorded := self.journal.unrequested.pop(key, None)) is not None:
