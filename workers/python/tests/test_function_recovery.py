@@ -9,7 +9,7 @@ import types
 
 import pytest
 from function_support import CHARGE, ONCE, REFUND, event, result
-from orbit_nodes.sandbox import TIMEOUT
+from orbit_nodes.sandbox import TIMEOUT, orbit
 from orbit_sdk import Done, ExecutionFailed, Failure, Signal
 from orbit_sdk._functions import cli, replay, runner
 
@@ -205,6 +205,26 @@ async def test_check_rebuilds_results_times_and_seeds(app, check):
         await event(await app.start("x" * 5000), "StepAdded", "main.loop@1#3.go@1")
     assert await check(code) == (0, "1 passed, 0 failed, 0 unchecked\n")
     assert app.bank.calls == [1, 2, 3]
+
+
+async def test_rerun_repeats_no_earlier_step(app, check, function_node):
+    async def code(_, ctx):
+        [error] = await asyncio.gather(ctx.step("fail", lambda: 1 / 0, retry=ONCE), return_exceptions=True)
+        label = await ctx.step("label", lambda it: it, [ctx.uuid("id"), await ctx.now(), error.code, error.unknown])
+        await ctx.scope("inner", lambda: ctx.step("fee", app.bank.charge, 1))
+        await ctx.call("pay", CHARGE, 2)
+        await ctx.step("ship", app.bank.charge, 3)
+        return label
+
+    label = await app.run(code)
+    address = f"http://{function_node.http_address}"
+    rerun = orbit("rerun", app.execution.id, "--from", "main.ship@1", id=app.name, address=address)
+    assert rerun.returncode == 0, rerun.stderr
+    await event(execution := app.client.execution(app.name), "StepScheduled", "main.@2")
+    assert await check(code) == (0, "1 passed, 0 failed, 0 unchecked\n")
+    async with app.serve(code):
+        assert await result(execution) == label
+    assert app.bank.calls == app.bank.charges == [1, 2, 3, 3]
 
 
 async def test_cancel_compensates_although_the_code_is_broken(app):

@@ -71,4 +71,5 @@ class History:
     def _step(self, key: str, spec: Any) -> pb.FunctionStep:
         step = pb.FunctionStep(step=key, spec=_json.encode(spec))
         step.MergeFrom(self._results.get(key, pb.FunctionStep()))
+        step.finished_at_ms = spec.get("kept_at_ms", step.finished_at_ms)
         return step
