@@ -17,6 +17,13 @@ from typing import Self
 from ._worker import Worker
 
 
+def find_binary(binary: str | Path | None) -> str:
+    name = str(binary or os.environ.get("ORBIT_BIN") or "orbit")
+    if (program := shutil.which(name)) is None:
+        raise FileNotFoundError(f"cannot find {name}; put orbit on the PATH, or set ORBIT_BIN to its path")
+    return program
+
+
 class DevNode:
     """Runs `orbit dev` on free loopback ports, with temporary data, for the length of a `with` or `async with` block.
 
@@ -35,8 +42,7 @@ class DevNode:
         self._exit = ExitStack()
 
     def __enter__(self) -> Self:
-        if (program := shutil.which(self._binary)) is None:
-            raise FileNotFoundError(f"cannot find {self._binary}; put orbit on the PATH, or set ORBIT_BIN to its path")
+        program = find_binary(self._binary)
         with ExitStack() as stack:
             self._directory = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="orbit-")))
             # As variables, these settings yield to flags in `arguments`.

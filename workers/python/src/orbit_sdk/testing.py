@@ -1,4 +1,4 @@
-"""Runs a task handler without a node, or whole workflows on a throwaway node."""
+"""Runs a task handler or a durable function without a node, or whole workflows on a throwaway node."""
 
 import asyncio
 from collections.abc import Callable, Sequence
@@ -12,10 +12,11 @@ from ._context import Cancellation, CancelReason, Context, Deferral, fixed_token
 from ._dev_node import DevNode
 from ._errors import Failure
 from ._failures import retry_after_ms
+from ._functions.cases import run_case
 from ._handler import Handler, Options
 from ._interceptor import Interceptor
 
-__all__ = ["Deferred", "DevNode", "retry_after_ms", "run"]
+__all__ = ["Deferred", "DevNode", "retry_after_ms", "run", "run_case"]
 
 
 @dataclass(frozen=True)

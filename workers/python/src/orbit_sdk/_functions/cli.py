@@ -8,13 +8,14 @@ import sys
 from collections.abc import Sequence
 from contextlib import redirect_stdout
 from pathlib import Path
+from types import ModuleType
 from typing import Any
 
 from .._client import Client
 from .._errors import OrbitError
 from .._transport import Tls
 from .._worker import Worker
-from . import document
+from . import document, stdio
 from .check import check
 from .definition import Function
 
@@ -22,6 +23,10 @@ from .definition import Function
 def main(arguments: Sequence[str] | None = None) -> int:
     options = _parser().parse_args(arguments)
     try:
+        if options.command == "test":
+            streams = stdio.take_streams()  # The import may print.
+            stdio.serve(_load(options.module), *streams)
+            return 0
         functions = _load(options.module)
         if options.command == "check":
             return asyncio.run(_check(functions, options))
@@ -33,11 +38,12 @@ def main(arguments: Sequence[str] | None = None) -> int:
 
 
 def _parser() -> argparse.ArgumentParser:
-    parser = argparse.ArgumentParser(prog="orbit-functions", description="Export and check durable functions.")
+    parser = argparse.ArgumentParser(prog="orbit-functions", description="Export, check and test durable functions.")
     commands = parser.add_subparsers(dest="command", required=True)
     export = commands.add_parser("export", help="print the functions' documents, for orbit deploy")
     check = commands.add_parser("check", help="replay open executions against this code, without running a step")
-    for command in (export, check):
+    test = commands.add_parser("test", help="run this code as the --worker of orbit test or orbit explore")
+    for command in (export, check, test):
         command.add_argument("module", metavar="MODULE", help="a module name or a .py file, with workers or functions")
     check.add_argument("--address", default="127.0.0.1:7401", help="the gRPC host:port of a node")
     check.add_argument("--token-file", help="a file with the client token; defaults to the token in ORBIT_TOKEN")
@@ -52,11 +58,16 @@ def _load(module: str) -> list[Function[Any, Any]]:
     directory, name = (Path(module).parent, Path(module).stem) if module.endswith(".py") else (Path(), module)
     sys.path.insert(0, str(directory.resolve()))
     with redirect_stdout(sys.stderr):
-        values = list(vars(importlib.import_module(name)).values())
-    values += [function for value in values if isinstance(value, Worker) for function in value._functions.values()]
-    if not (functions := [value for value in values if isinstance(value, Function)]):
+        functions = functions_in(importlib.import_module(name))
+    if not functions:
         raise ValueError(f"{module} has no durable function; register one with @worker.function")
-    return list(dict.fromkeys(functions))
+    return functions
+
+
+def functions_in(module: ModuleType) -> list[Function[Any, Any]]:
+    values = list(vars(module).values())
+    values += [function for value in values if isinstance(value, Worker) for function in value._functions.values()]
+    return list(dict.fromkeys(value for value in values if isinstance(value, Function)))
 
 
 async def _check(functions: list[Function[Any, Any]], options: argparse.Namespace) -> int:

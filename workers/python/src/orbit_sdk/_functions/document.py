@@ -11,18 +11,25 @@ from .targets import HTTP
 
 def source(functions: Iterable[Function[Any, Any]]) -> str:
     """A YAML text with the documents of these functions, preceded by those of the functions that they use."""
-    documents: dict[Function[Any, Any], str] = {}
+    return "---\n".join(
+        "".join(f"{name}: {json.dumps(value, ensure_ascii=False)}\n" for name, value in document(function).items())
+        for function in with_children(functions)
+    )
+
+
+def with_children(functions: Iterable[Function[Any, Any]]) -> list[Function[Any, Any]]:
+    """These functions, each preceded by those that it uses."""
+    found: dict[Function[Any, Any], None] = {}
 
     def add(function: Function[Any, Any]) -> None:
         for child in function._uses.lists["workflows"].values():
-            if isinstance(child, Function) and child not in documents:
+            if isinstance(child, Function) and child not in found:
                 add(child)
-        fields = document(function).items()
-        documents[function] = "".join(f"{name}: {json.dumps(value, ensure_ascii=False)}\n" for name, value in fields)
+        found[function] = None
 
     for function in functions:
         add(function)
-    return "---\n".join(documents.values())
+    return list(found)
 
 
 def document(function: Function[Any, Any]) -> dict[str, Any]:

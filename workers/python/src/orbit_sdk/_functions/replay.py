@@ -35,6 +35,8 @@ class Replay:
         self.loop = Loop(task.idempotency_key, self.root, self.refuse)
         self.outbox: deque[pb.FunctionEntry] = deque()
         self.failure: Failure | None = None
+        # True under `orbit test`, where mocks replace the bodies.
+        self.is_mocked = False
         # Requested steps whose result is not yet delivered.
         self.open: dict[str, Request] = {}
         # Open inline steps whose body is not running.
@@ -205,7 +207,8 @@ class Replay:
     def _add(self, request: Request) -> None:
         if request.kind != "iteration":
             entry = pb.FunctionEntry(action="add", step=request.key, spec=_json.encode(request.spec))
-            if request.input != b"null" and (request.kind not in ("inline", "repeat") or "compensate" in request.spec):
+            is_local = request.kind == "repeat" or (request.kind == "inline" and not self.is_mocked)
+            if request.input != b"null" and (not is_local or "compensate" in request.spec):
                 entry.payload = request.input
             self._emit(entry, late_root=request.late_root)
         self._begin(request, request.spec)
@@ -260,7 +263,7 @@ class Replay:
             request.future.set_exception(error)
         else:
             try:
-                request.future.set_result(_value(request, result))
+                request.future.set_result((_mocked_value if self.is_mocked else _value)(request, result))
             except Exception as error:  # noqa: BLE001 - the constructor of a user's type can raise anything
                 self.fail(f"the result of {request} does not match its type: {error}")
 
@@ -294,3 +297,15 @@ def _value(request: Request, result: pb.FunctionStep) -> Any:
     if request.kind == "value":
         return datetime.fromtimestamp(result.finished_at_ms / 1000, UTC)
     return request.decode(_json.parse(result.payload), "result")
+
+
+def _mocked_value(request: Request, result: pb.FunctionStep) -> Any:
+    """A task without a mock returns `{}`, which must also serve a handler that returns None."""
+    try:
+        return _value(request, result)
+    except ValueError as error:
+        if result.payload != b"{}" or request.kind != "task":
+            raise
+        with suppress(ValueError):
+            return request.decode(None, "result")
+        raise ValueError(f"{error}; mock its output") from None

@@ -1,0 +1,58 @@
+"""The functions that test_function_cases.py runs in another process."""
+
+import os
+import sys
+
+from orbit_sdk import Done, Task, Worker
+
+worker = Worker("127.0.0.1:1")
+BOOK, CANCEL, REFUND = Task("hotel.book", output=None), Task("hotel.cancel"), Task("bank.refund")
+
+
+def charge(cents: int) -> int:
+    raise AssertionError("a test runs no body")
+
+
+def confirm() -> None:
+    raise AssertionError("a test runs no body")
+
+
+@worker.function("trip", uses=[BOOK, CANCEL, REFUND])
+async def trip(input, ctx):
+    await ctx.call("book", BOOK, {"id": ctx.uuid("booking")}, compensate=CANCEL)
+    paid = await ctx.step("pay", charge, input["cents"], compensate=REFUND if input["refunds"] else None)
+    await ctx.sleep("wait", "30d")
+    await ctx.step("confirm", confirm)
+    return paid
+
+
+@worker.function("tour", uses=[trip])
+async def tour(_, ctx):
+    async def leg(number):
+        paid = await ctx.call("trip", trip, {"cents": number, "refunds": True})
+        return Done(paid) if number == 3 else number + 1
+
+    return await ctx.repeat("legs", 1, leg)
+
+
+@worker.function("outer_variable")
+async def outer_variable(_, ctx):
+    prices = []
+
+    async def quote():
+        prices.append(await ctx.step("price", charge, 1))
+
+    await ctx.scope("quote", quote)
+    await ctx.sleep("wait", "1d")
+    return prices
+
+
+def make_noise():
+    print("printed", sys.stdin.read())
+    os.write(1, b"written\n")
+
+
+@worker.function("noisy")
+async def noisy(input, ctx):
+    make_noise()
+    return input["value"]
