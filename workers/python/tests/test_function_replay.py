@@ -1,6 +1,7 @@
 """The replay rules, without a node."""
 
 import asyncio
+import gc
 import json
 import random
 import socket
@@ -277,3 +278,11 @@ def test_log_is_silent_in_a_replay(caplog):
 
     Run(code).resolve("main.now@1").activate(code)
     assert [record.message for record in caplog.records if record.name.endswith(".test")] == ["before", "after"]
+
+
+def test_garbage_collection_formats_no_traceback(monkeypatch):
+    formatted = []
+    monkeypatch.setattr("traceback.format_exception", lambda error: formatted.append(type(error)))
+    Run(program(lambda ctx: ctx.now()))
+    gc.collect()
+    assert GeneratorExit not in formatted

@@ -127,7 +127,8 @@ class Replay:
                 if not scope.is_closed:
                     await code(scope)
             except BaseException as error:  # noqa: BLE001 - even SystemExit fails only the activation
-                if not scope.is_closed and not self.failure:
+                # Outside the loop, this is the garbage collector. A traceback there breaks `ast.parse` in Python 3.11.
+                if self.loop.is_running() and not scope.is_closed and not self.failure:
                     self.failure = _failures.unhandled(error, stack_trace=self.function._options.stack_traces)
 
         variables.run(SCOPE.set, scope)
