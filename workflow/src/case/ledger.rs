@@ -5,6 +5,7 @@ use std::collections::HashSet;
 
 use super::ancestry::Place;
 use super::file::Case;
+use super::worker::task_input;
 use super::world::World;
 use crate::event::CloseReason;
 use crate::key::{self, COMPENSATE};
@@ -22,6 +23,7 @@ pub(super) struct Effect<'w> {
     pub(super) scopes: Vec<Place<'w>>,
     pub(super) task: &'w str,
     pub(super) unit: &'w Unit,
+    input: Option<&'w Payload>,
     pub(super) undo: Undo,
     /// A worker or an operator has reported its success.
     is_confirmed: bool,
@@ -45,7 +47,7 @@ impl Effect<'_> {
 
     /// The task and its input.
     pub(super) fn request(&self) -> (&str, Option<&str>) {
-        (self.task, self.unit.input.as_ref().map(Payload::as_str))
+        (self.task, self.input.map(Payload::as_str))
     }
 
     /// The effect as an invariant sees it.
@@ -56,7 +58,7 @@ impl Effect<'_> {
             ("execution", Value::from(run.execution_id())),
             ("run", Value::from(run.state().head.run)),
             ("unit", Value::from(key)),
-            ("input", Value::from(self.unit.input.as_ref().map(Payload::value))),
+            ("input", Value::from(self.input.map(Payload::value))),
             ("output", Value::from(self.unit.output.as_ref().map(Payload::value))),
             ("undone", Value::from(self.undo == Undo::Done)),
         ])
@@ -86,7 +88,8 @@ pub(super) fn effects<'w>(case: &Case, world: &'w World<'_>) -> Vec<Effect<'w>> 
             scopes.truncate(level);
         }
         let undo = undo(world, &scopes);
-        effects.push(Effect { place, compensation, scopes, task, unit, undo, is_confirmed, is_harmless });
+        let input = task_input(&world.runs[dispatch.at.0].run, place.1, unit);
+        effects.push(Effect { place, compensation, scopes, task, unit, input, undo, is_confirmed, is_harmless });
     }
     effects
 }

@@ -88,8 +88,9 @@ impl<'c> Mocks<'c> {
         let task = &queue.task;
         let calls = self.calls.entry(task.clone()).or_default();
         *calls += 1;
+        let input = task_input(run, key, unit);
         let scope: BTreeMap<String, Value> = BTreeMap::from([
-            ("input".to_owned(), unit.input.as_ref().map_or(Value::Null, Payload::value)),
+            ("input".to_owned(), input.map_or(Value::Null, Payload::value)),
             ("attempt".to_owned(), Value::from(unit.attempt)),
             ("unit".to_owned(), Value::from(&**key)),
             ("call".to_owned(), Value::from(*calls)),
@@ -115,7 +116,7 @@ impl<'c> Mocks<'c> {
                 continue;
             }
             let output = match &outcome.output {
-                Some(output) => output.evaluate(&scope, unit.input.clone().unwrap_or_default())?,
+                Some(output) => output.evaluate(&scope, input.cloned().unwrap_or_default())?,
                 None => default_output(unit),
             };
             let mut outcome = if is_forced { Outcome::default() } else { outcome.clone() };
@@ -149,6 +150,11 @@ impl<'c> Mocks<'c> {
     }
 }
 
+/// The input that a task's code would get. The unit of an inline step has none.
+pub(super) fn task_input<'r>(run: &'r Run, key: &str, unit: &'r Unit) -> Option<&'r Payload> {
+    if is_inline(unit) { run.state().tables.added_step(key)?.input.as_ref() } else { unit.input.as_ref() }
+}
+
 /// The default output, which is `{}`, or null for an inline step.
 fn default_output(unit: &Unit) -> Payload {
     if is_inline(unit) { Payload::null() } else { Payload::from(Value::map::<&str>([])) }
@@ -171,7 +177,7 @@ impl World<'_> {
         let key = &offer.key;
         if let Some(unit) = self.runs[at.0].unit(key).cloned() {
             if let Some(Work::Task(queue)) = &unit.work {
-                let input = unit.input.as_ref().map_or(Value::Null, Payload::value);
+                let input = task_input(&self.runs[at.0].run, key, &unit).map_or(Value::Null, Payload::value);
                 self.calls.entry(queue.task.clone()).or_default().push(input);
                 self.trace.add_dispatch(|| Dispatch {
                     at,
