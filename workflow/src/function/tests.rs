@@ -147,6 +147,9 @@ fn operator_retries_resolves_or_fails_a_broken_function() {
         run.add("main.pay@1", PAY).succeed("main.pay@1", "1").update(FunctionEntry::Restart).fail("main.@1", "BUG");
         run
     };
+    let retry = Redrive { steps: None, action: RedriveAction::Retry, output: None };
+    let (_, preview) = crate::working::preview(broken().run, 0, retry).unwrap();
+    assert_eq!(preview.effects[0].message, "retries the code of `main`");
     assert_eq!(broken().redrive(RedriveAction::Retry).scheduled(), ["main.@1"]);
     assert_eq!(broken().redrive(RedriveAction::Resolve).output(), "9");
     assert_eq!(broken().redrive(RedriveAction::Fail).scheduled(), ["compensate:main.pay@1"]);

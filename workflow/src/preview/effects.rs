@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::command::idempotency::DispatchedUnits;
 use crate::decide::{Action, Role};
+use crate::function::{is_activation, step_name};
 use crate::key::{self, COMPENSATE};
 use crate::state::Status;
 use crate::working::{Event, Facts, Recorded, StepScheduled};
@@ -50,7 +51,7 @@ impl Effects {
     }
 
     fn add_compensation(&mut self, facts: &Facts<'_>, key: &str) {
-        let id = key::last_segment(key).id;
+        let id = step_name(key);
         let with = receiver(facts.compensation(key).map(Action::of_undo));
         let is_sure = facts.unit(key).is_none_or(|unit| !unit.unknown);
         let doubt = if is_sure { "" } else { ", because it may have taken effect" };
@@ -65,7 +66,12 @@ impl Effects {
         if is_compensation && is_later {
             return;
         }
-        let name = format!("{}`{}`", if is_compensation { "the compensation of " } else { "" }, step.id);
+        let id = step_name(path);
+        let name = match key {
+            _ if is_compensation => format!("the compensation of `{id}`"),
+            key if is_activation(key) => format!("the code of `{id}`"),
+            _ => format!("`{id}`"),
+        };
         // A loop needs no effect of its own, because its elements or iterations are reported.
         let is_loop = matches!(facts.role(path), Role::For | Role::Repeat) && facts.unit(key).is_some_and(|u| u.opened);
         let waits = facts.unit(key).is_some_and(|unit| matches!(unit.status, Status::Waiting | Status::Open));
@@ -92,7 +98,7 @@ impl Effects {
             Event::StepCancelled(_) => ("cancel", format!("cancels {name}")),
             _ => return,
         };
-        self.push(kind, Some(&step.id), message);
+        self.push(kind, Some(id), message);
     }
 
     fn push(&mut self, kind: &'static str, step: Option<&str>, message: String) {
@@ -116,5 +122,6 @@ fn receiver(action: Option<Action<'_>>) -> String {
         Some(Action::Signal(signal)) => ("signal", &signal.name),
         None => return String::new(),
     };
-    name.constant().and_then(|name| name.as_str()).map_or_else(String::new, |name| format!(" with {kind} `{name}`"))
+    let name = name.constant().and_then(|name| name.as_str()).filter(|name| !name.is_empty());
+    name.map_or_else(String::new, |name| format!(" with {kind} `{name}`"))
 }
