@@ -216,3 +216,22 @@ test("a late step that looks like a renamed one does not run", async () => {
   assert.deepEqual(live.entries, []);
   assert.match(live.failure.errorMessage, /recorded step main.pay@1/);
 });
+
+for (const [kind, operation] of Object.entries({
+  step: (ctx, name, cents, options) => ctx.step(name, body, cents, options),
+  scope: (ctx, name, cents, options) => ctx.scope(name, () => ctx.step("pay", body, cents), options),
+})) {
+  test(`a late ${kind} that has run does not run again with a new name and input`, async () => {
+    const code = (name, cents, was) => (_, ctx) =>
+      ctx.now().then(() => operation(ctx, name, cents, { ...late, was }).then(() => ctx.now()));
+    const records = (await record(code("fee", 1))).filter(({ step }) => parentOf(step) === "main");
+    const { failure, entries } = await replay(code("surcharge", 2), records);
+    assert.deepEqual([failure?.errorCode, entries], ["FUNCTION_DIVERGED", []]);
+    assert.match(failure.errorMessage, /main.surcharge@1 .* recorded step main.fee@1/);
+    assert.equal(JSON.parse(records[1].spec).late, "now@1");
+
+    assert.equal((await replay(code("surcharge", 2, "fee"), records)).entries[0].action, "return");
+    const elsewhere = await replay((_, ctx) => operation(ctx, "audit", 2, late), records);
+    assert.equal(JSON.parse(elsewhere.entries[0].spec).late, "");
+  });
+}

@@ -31,7 +31,7 @@ export function omission(missing: StepRecord, added: Step | undefined): string {
 
 export function duplication(late: Step, recorded: string): string {
   return (
-    `the late step ${late.toString()} has the kind, target and input of the recorded step ${recorded}. ` +
-    'Declare a renamed step with "was", or give a new one another input.'
+    `the late step ${late.toString()} has the kind and target of the recorded step ${recorded}, ` +
+    'and its input or position. Declare a renamed step with "was". Put a new one after the recorded step.'
   );
 }

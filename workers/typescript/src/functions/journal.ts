@@ -55,10 +55,17 @@ export class Journal {
     return true;
   }
 
-  /** An unrequested effect that a new step may be, under another name, key or scope. */
-  duplicateOf(spec: Spec): string | undefined {
-    if (!["inline", "task", "workflow", "signal"].includes(spec.kind)) return undefined;
-    return [...this.#required].find((key) => !differingField(spec, specOf(this.#records.get(key)!)));
+  /** An unrequested step that a new one may be: an effect with the same input, or a late step in the same place. */
+  duplicateOf(key: string, spec: Spec): string | undefined {
+    const isEffect = ["inline", "task", "workflow", "signal"].includes(spec.kind);
+    if (!isEffect && !["scope", "race", "repeat"].includes(spec.kind)) return undefined;
+    return [...this.#required].find((other) => {
+      const recorded = specOf(this.#records.get(other)!);
+      const field = differingField(spec, recorded);
+      if (field === "kind" || field === "target") return false;
+      if (isEffect && !field) return true;
+      return spec.late !== undefined && spec.late === recorded.late && parentOf(key) === parentOf(other);
+    });
   }
 
   take(key: string): StepRecord | undefined {

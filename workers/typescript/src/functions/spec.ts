@@ -11,6 +11,8 @@ export interface Spec {
   source?: string;
   excerpt?: string;
   ms?: number;
+  /** For `late: "run"`: the last segment of the key that its scope requested before it. */
+  late?: string;
   [setting: string]: unknown;
 }
 
