@@ -6,6 +6,7 @@ import { type Context, execute, type ExecuteOptions, type TaskDefinition } from 
 
 export { DevNode, type DevNodeOptions } from "./dev-node.js";
 export { retryAfterMsOf } from "./errors.js";
+export { runCase, type TestCase, type TestCaseOptions } from "./functions/test-case.js";
 
 /** The result of `run` for a handler that has deferred its task. */
 export class Deferred {

@@ -6,6 +6,7 @@ import { attempt, messageOf, OrbitError } from "./errors.js";
 import { Failover } from "./failover.js";
 import type { FunctionContext } from "./functions/context.js";
 import { contractsOf, type FunctionDefinition, type FunctionOptions } from "./functions/definition.js";
+import { installGuards, noteCodeFile } from "./functions/guards.js";
 import { FunctionHost } from "./functions/host.js";
 import { inspection } from "./functions/inspection.js";
 import { checkName } from "./functions/spec.js";
@@ -39,6 +40,11 @@ export interface WorkerOptions extends ConnectionOptions, ExecuteOptions {
    * worker stops. Defaults to 30,000; `Infinity` turns it off, as needed for breakpoints.
    */
   maxTurnMs?: number;
+  /**
+   * Suspends a function that uses a clock, random number or socket outside a step. This wraps `Date`, `Math.random`,
+   * `fetch` and others for the whole process. Defaults to false.
+   */
+  guardGlobals?: boolean;
 }
 
 export interface RunOptions {
@@ -94,6 +100,7 @@ export class Worker {
       maxIdleFunctions: checkInteger("maxIdleFunctions", maxIdleFunctions, 0, 10_000),
       maxTurnMs: checkInteger("maxTurnMs", Math.min(maxTurnMs, MAX_TIMER_MS), 100, MAX_TIMER_MS),
     };
+    if (options.guardGlobals) installGuards();
     const logger = options.logger ?? STDERR_LOGGER;
     // A logger that throws must not cost a slot.
     this.#logger = {
@@ -131,6 +138,7 @@ export class Worker {
       throw new TypeError("uses takes definitions and references, such as the results of worker.task and signalRef");
     }
     options.retired?.forEach(checkName);
+    noteCodeFile();
     const definition = { ...options, kind: "function", name, handler } as const;
     const keys = contractsOf(definition).map(({ taskName, contractVersion }) => `${taskName}@${contractVersion}`);
     const taken = keys.find((key) => this.#functions.has(key));

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { readFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { connect, createServer } from "node:net";
 import { join, resolve } from "node:path";
 import { pipeline } from "node:stream";
@@ -37,6 +37,27 @@ test("a worker that is killed in each step repeats no finished one, and check ru
   // Only the interrupted step runs again, with the same key.
   const ledger = readFileSync(join(cwd, "ledger"), "utf8").trim().split("\n");
   assert.deepEqual([ledger.map((line) => line[0]).join(""), new Set(ledger).size], ["112233", 3]);
+});
+
+test("a worker that is killed before and after each commit repeats no finished step", async () => {
+  await node.client.deploy(run([cli, "export", program]).stdout);
+  const execution = await node.client.start("process");
+  await execution.signal("go");
+  const calls = [];
+  // Each pair of processes advances the function by one update.
+  for (let kills = 0, finished = []; !finished.includes("main"); kills++) {
+    assert.ok(kills < 40, "the function does not advance");
+    writeFileSync(join(cwd, "ledger"), "");
+    assert.equal(run([program], { KILL_AT: kills % 2 ? "after commit" : "before commit" }).signal, "SIGKILL");
+    for (const line of readFileSync(join(cwd, "ledger"), "utf8").match(/.+/g) ?? []) {
+      assert.ok(!finished.includes(line.split(" ")[1]), `a finished step ran again: ${line}`);
+      calls.push(line);
+    }
+    finished = (await eventsOf(execution, "StepSucceeded")).map(({ step }) => step);
+  }
+  assert.equal(await execution.result(), 4);
+  // Each body loses its output once, before the commit, and runs again with the same key.
+  assert.deepEqual([calls.map((line) => line[0]).join(""), new Set(calls).size], ["112233", 3]);
 });
 
 test("a loop that never yields is suspended", async (t) => {

@@ -1,5 +1,7 @@
 // A worker process whose function charges three times and then waits. The environment selects its faults.
 import { appendFileSync } from "node:fs";
+import { Activation } from "../dist/src/functions/activation.js";
+import { FunctionHost } from "../dist/src/functions/host.js";
 import { signalRef, Worker } from "../dist/src/index.js";
 import { logger, version } from "./support.js";
 
@@ -7,8 +9,20 @@ const { ORBIT_ADDRESSES, KILL_AT, FIRST_CENTS = 1, SPIN } = process.env;
 const worker = new Worker(ORBIT_ADDRESSES, { logger, sessionFile: "session", maxTurnMs: SPIN ? 200 : undefined });
 const go = signalRef("go");
 
-function charge(cents, { idempotencyKey }) {
-  appendFileSync("ledger", `${cents} ${idempotencyKey}\n`);
+/** Kills the process when a method is called with the first update that has entries. */
+function killIn(prototype, method) {
+  const original = prototype[method];
+  prototype[method] = function (...args) {
+    if (args.some(({ entries }) => entries?.length > 0)) process.kill(process.pid, "SIGKILL");
+    return original.apply(this, args);
+  };
+}
+
+if (KILL_AT === "before commit") killIn(FunctionHost.prototype, "request");
+if (KILL_AT === "after commit") killIn(Activation.prototype, "onResponse");
+
+function charge(cents, { stepId, idempotencyKey }) {
+  appendFileSync("ledger", `${cents} ${stepId} ${idempotencyKey}\n`);
   if (cents === Number(KILL_AT)) process.kill(process.pid, "SIGKILL");
 }
 

@@ -10,13 +10,17 @@ import { deferred } from "../wait.js";
 import { check } from "./check.js";
 import type { FunctionDefinition } from "./definition.js";
 import { sourceOf } from "./document.js";
+import { installGuards } from "./guards.js";
 import { inspection } from "./inspection.js";
+import { serveTests } from "./test-worker.js";
 
 const USAGE = `Usage: orbit-functions export MODULE
        orbit-functions check MODULE [OPTIONS]
+       orbit-functions test MODULE
 
 export prints the workflow documents of the durable functions that a module defines.
 check replays their open executions against that code, and exits with 1 if one is incompatible.
+test runs that code for Orbit: orbit test CASES --worker "orbit-functions test MODULE".
 The module is loaded, but its workers do not run and its clients send nothing.
 
   --addresses HOST:PORT,...  gRPC addresses; defaults to ORBIT_ADDRESSES, or else 127.0.0.1:7401
@@ -26,6 +30,19 @@ The module is loaded, but its workers do not run and its clients send nothing.
 
 const TEXT = { type: "string" } as const;
 const CONNECTION = { addresses: TEXT, "token-file": TEXT, ca: TEXT, "client-cert": TEXT, "client-key": TEXT };
+
+const print = process.stdout.write.bind(process.stdout);
+
+/** Sends the module's output to standard error. Some loggers write to the descriptor of the stream. */
+function divertOutput(): void {
+  Object.assign(process.stdout, { write: process.stderr.write.bind(process.stderr), fd: process.stderr.fd });
+}
+
+function explainLoadError(cause: unknown): never {
+  if ((cause as { code?: string } | null)?.code !== "ERR_UNKNOWN_FILE_EXTENSION") throw cause;
+  const fix = 'name the compiled file, use Node.js 22.18 or later, or set NODE_OPTIONS="--import tsx"';
+  throw new Error(`${messageOf(cause)}; ${fix}`, { cause });
+}
 
 function connect(flags: { [Name in keyof typeof CONNECTION]?: string } & { tls?: boolean }): Client {
   const files = [flags.ca, flags["client-cert"], flags["client-key"]];
@@ -39,19 +56,21 @@ function connect(flags: { [Name in keyof typeof CONNECTION]?: string } & { tls?:
 async function load(path: string): Promise<Map<string, FunctionDefinition>> {
   const [functions, halted] = [new Map<string, FunctionDefinition>(), deferred()];
   inspection.current = { functions, halt: () => new Promise(() => halted.resolve()) };
-  await Promise.race([import(pathToFileURL(path).href), halted.promise]);
+  divertOutput();
+  installGuards();
+  containUncaughtErrors();
+  await Promise.race([import(pathToFileURL(path).href).catch(explainLoadError), halted.promise]);
   if (functions.size > 0) return functions;
   throw new Error(`${path} defines no function; call worker.function when it loads, before any request`);
 }
 
 async function printVerdicts(client: Client, path: string): Promise<number> {
   const counts = { compatible: 0, incompatible: 0, unchecked: 0 };
-  containUncaughtErrors();
   for await (const { executionId, status, reason } of check(client, await load(path))) {
     counts[status]++;
-    if (reason) console.log(`${executionId}: ${status}: ${reason}`);
+    if (reason) print(`${executionId}: ${status}: ${reason}\n`);
   }
-  console.log(`${counts.compatible} compatible, ${counts.incompatible} incompatible, ${counts.unchecked} unchecked`);
+  print(`${counts.compatible} compatible, ${counts.incompatible} incompatible, ${counts.unchecked} unchecked\n`);
   return counts.incompatible > 0 ? 1 : 0;
 }
 
@@ -60,7 +79,8 @@ async function main(): Promise<number> {
   const { values, positionals } = parseArgs({ options, allowPositionals: true });
   const [command, path = ""] = positionals.length === 2 ? positionals : [];
   if (values.help) console.log(USAGE);
-  else if (command === "export") process.stdout.write(sourceOf((await load(path)).values()));
+  else if (command === "export") print(sourceOf((await load(path)).values()));
+  else if (command === "test") await serveTests(await load(path), print);
   // Only a client that exists before the module is loaded can send requests.
   else if (command === "check") return printVerdicts(connect(values), path);
   else throw new Error(`name a command and one module\n\n${USAGE}`);
@@ -75,4 +95,4 @@ void main()
     return 2;
   })
   // The module may have opened connections, which would keep the process alive.
-  .then((code) => process.stdout.write("", () => process.exit(code)));
+  .then((code) => print("", () => process.exit(code)));

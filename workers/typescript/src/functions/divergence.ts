@@ -5,7 +5,9 @@ import { sourceLine } from "./source-line.js";
 import type { Spec } from "./spec.js";
 import type { Step } from "./step.js";
 
-const CAUSES = "If the code is unchanged, it reads a clock, a random number or other state outside a step.";
+const CAUSES =
+  "If the code is unchanged, it reads a clock, a random number or other state outside a step; " +
+  "`orbit-functions check` looks for that call.";
 
 /** The difference between a step that the code is requesting and its record, if there is one. */
 export function mismatch(key: string, spec: Spec, recorded: Spec): string | undefined {

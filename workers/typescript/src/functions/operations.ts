@@ -7,6 +7,7 @@ import { scope } from "../scope.js";
 import { checkInput, type Handler } from "../task.js";
 import type { Duration, FunctionContext, IdentityOptions, Iteration, StepOptions, WaitOptions } from "./context.js";
 import type { SignalRef, Target } from "./definition.js";
+import { noteRequest } from "./guards.js";
 import type { Replay, StepRequest } from "./replay.js";
 import { sourceLine } from "./source-line.js";
 import { checkName, digestOf, durationMs, excerptOf, hash, oneOf, settingsOf, type Spec, targetSpec } from "./spec.js";
@@ -38,7 +39,7 @@ export class Operations implements FunctionContext {
   get log(): Logger {
     const replay = this.#replay;
     const writer = (level: keyof Logger) => (message: string) => {
-      if (!replay.isRepeatedTurn || scope.getStore()?.ctx) replay.options.logger[level](replay.label(message));
+      if (!replay.isRepeatedTurn || scope.getStore()?.ctx) replay.log(level, message);
     };
     return { info: writer("info"), warn: writer("warn") };
   }
@@ -53,7 +54,7 @@ export class Operations implements FunctionContext {
       const spec = { kind: "inline", digest, excerpt: digest && excerptOf(input) };
       return {
         spec,
-        payload: isStored ? input : undefined,
+        payload: isStored || this.#replay.options.sendsInlineInputs ? input : undefined,
         inline: { body: body as Handler<unknown, unknown>, input },
       };
     });
@@ -170,6 +171,7 @@ export class Operations implements FunctionContext {
     }
     try {
       this.#checkName(name);
+      noteRequest(replay, name);
       if (parent.block.open.size >= MAX_OPEN_STEPS) {
         throw new RangeError(`a scope has at most ${MAX_OPEN_STEPS} open steps; await some before you add more`);
       }

@@ -32,6 +32,8 @@ export interface ReplayOptions {
   logger: Logger;
   stackTraces?: boolean;
   parkAfterMs: number;
+  /** The mocks of a test need the input of every inline step. */
+  sendsInlineInputs?: boolean;
 }
 
 export interface StepRequest {
@@ -69,6 +71,10 @@ export class Replay {
 
   get hasEnded(): boolean {
     return this.#turn > 0 && !this.root.block;
+  }
+
+  get isInTurn(): boolean {
+    return this.#inTurn;
   }
 
   get hasTurn(): boolean {
@@ -206,12 +212,14 @@ export class Replay {
     this.#stop("FUNCTION_INVALID", message);
   }
 
-  label(message: string): string {
-    return `function ${this.definition.name} of ${this.invocation.executionId}: ${message}`;
+  log(level: keyof Logger, message: string): void {
+    const line = `function ${this.definition.name} of ${this.invocation.executionId}: ${message}`;
+    // The logger is not function code, so it may read the clock.
+    scope.run({ ...scope.getStore(), code: undefined }, () => this.options.logger[level](line));
   }
 
   warn(message: string): void {
-    this.options.logger.warn(this.label(message));
+    this.log("warn", message);
   }
 
   async #main(): Promise<unknown> {

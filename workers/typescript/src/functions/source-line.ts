@@ -1,21 +1,37 @@
 // Finds the line of the application's code that requests a step.
+import { basename, dirname, sep } from "node:path";
 
 const MAX_CACHED_NAMES = 1_000;
+const MAX_NAME_CHARS = 120;
 const FRAMES = 16;
+const FRAME = /^\s*at (?:async )?(?:[^/\\\n]*? \()?(.+):(\d+):\d+\)?$/gm;
+const SDK = dirname(__dirname) + sep;
 const caches = new WeakMap<object, Map<string, string>>();
 
-/** The nearest caller outside the SDK, such as `order.js:12`. */
-export function sourceLine(): string {
-  const limit = Error.stackTraceLimit;
-  Reflect.set(Error, "stackTraceLimit", FRAMES);
-  const frames = String(new Error().stack).split("\n");
+interface Frame {
+  file: string;
+  /** Such as `order.js:12`. */
+  line: string;
+}
+
+/** The callers of a running function, nearest first. It parses the text, to which Node.js applies source maps. */
+export function stackFrames(callee: (...args: never[]) => unknown, count: number): Frame[] {
+  const [limit, trace] = [Error.stackTraceLimit, { stack: "" }];
+  Reflect.set(Error, "stackTraceLimit", count);
+  Error.captureStackTrace(trace, callee);
   Reflect.set(Error, "stackTraceLimit", limit);
-  for (const frame of frames) {
-    if (frame.includes(__dirname) || frame.includes("node:")) continue;
-    const line = /([^/\\( ]{1,120}:\d+):\d+\)?$/u.exec(frame)?.[1];
-    if (line) return line;
-  }
-  return "an unknown line";
+  return [...String(trace.stack).matchAll(FRAME)].map(([, file = "", number]) => {
+    return { file, line: `${[...basename(file)].slice(-MAX_NAME_CHARS).join("")}:${number}` };
+  });
+}
+
+/** The nearest caller outside the SDK and Node.js. */
+export function applicationFrame(): Frame | undefined {
+  return stackFrames(applicationFrame, FRAMES).find(({ file }) => !file.includes(SDK) && !file.startsWith("node:"));
+}
+
+export function sourceLine(): string {
+  return applicationFrame()?.line ?? "an unknown line";
 }
 
 /** The line at which a function first used this name. Stack traces are too slow to take one for every step. */

@@ -1,0 +1,2 @@
+// A logger of the application.
+export const format = (message) => `${new Date().toISOString()} ${Math.random()} ${message}`;

@@ -1,0 +1,34 @@
+// Functions for `orbit test`.
+import assert from "node:assert/strict";
+import { writeSync } from "node:fs";
+import { Failure, signalRef, taskRef, Worker } from "../../dist/src/index.js";
+
+const version = "1.0.0";
+const worker = new Worker("127.0.0.1:1");
+const [refund, quit] = [taskRef("refund", { version }), signalRef("quit")];
+const body = () => assert.fail("no body runs in a test");
+
+worker.function("outer", { version }, async (_, ctx) => {
+  let cents = 0;
+  await ctx.scope("quote", async () => void (cents = await ctx.step("price", body)));
+  return ctx.step("pay", body, cents);
+});
+
+worker.function("trial", { version, uses: [refund, quit] }, async ({ cents }, ctx) => {
+  const { winner } = await ctx.race("period", {
+    over: () => ctx.sleep("wait", "30d"),
+    quit: () => ctx.waitForSignal("wait", quit),
+  });
+  if (winner === "quit") throw new Failure("QUIT");
+  const paid = await ctx.step("pay", body, cents, { compensate: refund });
+  await ctx.step("activate", body);
+  return { paid, day: (await ctx.now()).toISOString().slice(0, 10) };
+});
+
+worker.function("noisy", { version }, () => {
+  console.log("through the console");
+  writeSync(process.stdout.fd, "through the descriptor\n");
+  return Date.now();
+});
+
+await worker.run();

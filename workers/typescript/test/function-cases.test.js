@@ -1,0 +1,49 @@
+import assert from "node:assert/strict";
+import { symlinkSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { runCase } from "../dist/src/testing.js";
+import { tempDir } from "./support.js";
+
+const trial = new URL("cases/trial.js", import.meta.url);
+
+test("a case sleeps for 30 days, and its mocks get the exact inputs of inline steps", async () => {
+  const cents = 2n ** 60n + 1n;
+  await runCase(trial, {
+    input: { cents },
+    mocks: { "trial.pay": { output: "${input}" } },
+    expect: { status: "completed", output: { paid: cents, day: "1970-01-31" }, calls: { refund: 0 } },
+  });
+});
+
+test("a failed step compensates the one before it", async () => {
+  await runCase(trial, {
+    input: { cents: 5 },
+    mocks: { "trial.activate": { error: { code: "NO_SEAT" } } },
+    expect: { status: "failed", error: "NO_SEAT", calls: { "trial.pay": 1, refund: 1 } },
+  });
+});
+
+test("a wrong expectation rejects with the report, also for a path that needs quotes", async () => {
+  const path = join(tempDir(), `it's a "trial".js`);
+  symlinkSync(trial, path);
+  const quitting = { workflow: "trial", signals: [{ at: "1d", name: "quit" }], expect: { status: "completed" } };
+  await assert.rejects(runCase(path, quitting), /QUIT/);
+});
+
+test("the replayed run finds a scope that changes an outer variable", async () => {
+  const outer = { workflow: "outer", mocks: { "outer.price": { output: 5 } }, expect: { status: "completed" } };
+  await assert.rejects(runCase(trial, outer), /pay/);
+});
+
+test("a clock is reported with its line, and the module's output does not disturb the protocol", async () => {
+  await assert.rejects(
+    runCase(trial, { workflow: "noisy", expect: { status: "completed" } }),
+    /calls Date.now\(\) at trial.js:\d+.*through the console\nthrough the descriptor/s,
+  );
+});
+
+test("a missing module or binary is named", async () => {
+  await assert.rejects(runCase("missing.js", { expect: { status: "completed" } }), /Cannot find module .*missing.js/);
+  await assert.rejects(runCase(trial, {}, { binary: join(tempDir(), "orbit") }), /set ORBIT_BIN/);
+});

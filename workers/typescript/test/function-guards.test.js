@@ -1,0 +1,47 @@
+import assert from "node:assert/strict";
+import { randomUUID } from "node:crypto";
+import { connect } from "node:net";
+import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { stamp } from "./cases/helpers.js";
+import { format } from "./cases/logger.js";
+import { eventOf, sharedNode } from "./function-support.js";
+import { version } from "./support.js";
+
+const node = sharedNode();
+const misuses = [
+  ["Date.now()", "await ctx.now", () => Date.now()],
+  ["new Date()", "await ctx.now", () => new Date()],
+  ["performance.now()", "await ctx.now", () => performance.now()],
+  ["Math.random()", "ctx.random", () => [1].map(Math.random)],
+  ["crypto.randomUUID()", "ctx.uuid", () => randomUUID()],
+  ["crypto.randomUUID()", "ctx.uuid", () => crypto.randomUUID()],
+  ["setTimeout()", "ctx.sleep", () => sleep(1)],
+  ["fetch()", "ctx.step", () => fetch(`http://${node.httpAddress}`)],
+  ["net.connect()", "ctx.step", () => void connect(Number(node.address.split(":")[1]), "127.0.0.1").destroy()],
+];
+
+test("a guarded call names itself, its line and its replacement, and cannot be caught", async (t) => {
+  const worker = node.worker({ guardGlobals: true });
+  const careless = (index) => Promise.allSettled([Promise.resolve().then(misuses[index][2])]).then(() => null);
+  await node.client.deploy(worker.function("careless", { version }, careless));
+  const imported = await node.start(t, worker, worker.function("imported", { version }, stamp));
+  assert.match((await eventOf(imported, "StepSuspended")).error.message, /Date.now\(\) at helpers.js:3,/);
+  for (const [index, [call, replacement]] of misuses.entries()) {
+    const { error } = await eventOf(await node.client.start("careless", index), "StepSuspended");
+    const parts = /calls (.+) at function-guards.test.js:\d+, outside a step; use (.+)\(/.exec(error.message);
+    assert.deepEqual([error.code, parts?.[1], parts?.[2]], ["FUNCTION_INVALID", call, replacement]);
+  }
+});
+
+test("bodies, loggers and given dates are not reported", async (t) => {
+  const worker = node.worker({ guardGlobals: true, logger: { info: () => Date.now(), warn() {} } });
+  const careful = worker.function("careful", { version }, async (_, ctx) => {
+    ctx.log.info(format("starting"));
+    await ctx.step("read", () => [new Date(), Math.random(), randomUUID()]);
+    await ctx.sleepUntil("wait", new Date(0));
+    const now = await ctx.now();
+    assert.ok(now instanceof Date && now.constructor === Date);
+  });
+  await eventOf(await node.start(t, worker, careful), "WorkflowCompleted");
+});
