@@ -21,8 +21,29 @@ interface AttemptOptions extends ExecuteOptions {
   warn: (message: string) => void;
 }
 
+const OWNER = Symbol("attempt");
+
+/** A field of a context that is computed when it is read. It can be spread and replaced like any other. */
+function accessor(name: keyof Context, read: (attempt: Attempt) => unknown): [string, PropertyDescriptor] {
+  function get(this: { [OWNER]: Attempt }): unknown {
+    return read(this[OWNER]);
+  }
+  function set(this: object, value: unknown): void {
+    Object.defineProperty(this, name, { value, writable: true, enumerable: true, configurable: true });
+  }
+  return [name, { get, set, enumerable: true, configurable: true }];
+}
+
 /** One delivery of a task: its context, its cancellation and its uncaught errors. */
 export class Attempt {
+  /** Signals are costly and rarely read. All contexts share these getters, so that V8 gives them one shape. */
+  static readonly #ACCESSORS = [
+    accessor("lastDetails", ({ task }) => task.lastHeartbeatDetails && decode(task.lastHeartbeatDetails)),
+    accessor("cancelReason", (attempt) => attempt.#cancelReason),
+    accessor("signal", (attempt) => attempt.#cancel.signal),
+    accessor("shuttingDown", (attempt) => attempt.#shutdown.signal),
+  ];
+
   readonly ctx: Context;
   readonly #cancel = new AbortController();
   readonly #shutdown = new AbortController();
@@ -43,8 +64,7 @@ export class Attempt {
   /** Runs the handler after `predecessor`, unless the attempt is cancelled first. */
   async run(definition: TaskDefinition, predecessor?: Promise<unknown>): Promise<Outcome> {
     if (predecessor) await Promise.race([predecessor, this.#cancelled.promise]);
-    const { signal } = this.ctx;
-    if (signal.aborted) return report(signal.reason, signal, this.options);
+    if (this.#cancelReason) return report(this.ctx.signal.reason, this.ctx.signal, this.options);
     const handler = this.inScope(() => execute(definition, this.task.input, this.ctx, this.options));
     // A callback that threw may have been the one to settle the handler's promise.
     const outcome = await Promise.race([handler, this.#uncaught.promise.then(() => within(CLEANUP_MS, handler))]);
@@ -79,8 +99,7 @@ export class Attempt {
 
   #context(): Context {
     const { task } = this;
-    const cancelReason = (): CancelReason | undefined => this.#cancelReason;
-    return {
+    const fields: Omit<Context, "signal"> = {
       task: task.taskName,
       executionId: task.executionId,
       run: task.run,
@@ -92,15 +111,10 @@ export class Attempt {
       redelivery: task.redelivery,
       traceparent: task.traceparent,
       deadline: task.deadlineMs === undefined ? undefined : new Date(Number(task.deadlineMs)),
-      get lastDetails() {
-        return task.lastHeartbeatDetails && decode(task.lastHeartbeatDetails);
-      },
-      get cancelReason() {
-        return cancelReason();
-      },
-      signal: this.#cancel.signal,
-      shuttingDown: this.#shutdown.signal,
       heartbeat: (value) => this.options.heartbeat(value === undefined ? undefined : encode(value)),
     };
+    Object.defineProperty(fields, OWNER, { value: this });
+    for (const [name, descriptor] of Attempt.#ACCESSORS) Object.defineProperty(fields, name, descriptor);
+    return fields as Context;
   }
 }

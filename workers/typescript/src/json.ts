@@ -7,6 +7,8 @@ import { isError, typeOf } from "./errors.js";
 const PREFIX = randomUUID();
 const PREFIXED_INTEGER = new RegExp(`"${PREFIX}(-?\\d+)"`, "g");
 const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
+/** Matches before every unsafe integer, but not in most ids that are strings of digits. */
+const LONG_NUMBER = /(?:^|[\s:,[])-?\d{16}/;
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
@@ -23,7 +25,7 @@ export function textOf(bytes: Uint8Array): string {
 export function parse(json: string): unknown {
   const text = json || "null";
   const rounded: unknown = JSON.parse(text);
-  if (!/\d{16}/.test(text)) return rounded;
+  if (!LONG_NUMBER.test(text)) return rounded;
   const quoted = text.replace(STRING_OR_NUMBER, (token) =>
     /^-?\d+$/.test(token) && !Number.isSafeInteger(Number(token)) ? `"${PREFIX}${token}"` : token,
   );
@@ -39,7 +41,8 @@ export function encode(value: unknown): Uint8Array {
 
 /** Like `encode`, to text. */
 export function stringify(value: unknown): string {
-  return JSON.stringify(value ?? null, replacer).replace(PREFIXED_INTEGER, "$1");
+  const json = JSON.stringify(value ?? null, replacer);
+  return json.includes(PREFIX) ? json.replace(PREFIXED_INTEGER, "$1") : json;
 }
 
 function replacer(this: Record<string, unknown>, key: string, value: unknown): unknown {

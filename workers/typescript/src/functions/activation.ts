@@ -190,7 +190,9 @@ export class Activation implements Runnable {
     }
     if (canPark) this.host.markIdle(this);
     else this.host.markBusy(this);
-    const slots = canPark || (isIdle && !this.host.isFull) ? 0 : Math.max(1, this.#bodies.size);
+    // Code that has ended needs no slot for its last commit.
+    const isDone = replay.hasEnded && this.#bodies.size === 0;
+    const slots = canPark || ((isIdle || isDone) && !this.host.isFull) ? 0 : Math.max(1, this.#bodies.size);
     if (slots !== this.#occupiedSlots) this.host.send({ type: "occupy", token: this.task.token, slots });
     this.#occupiedSlots = slots;
     if (!this.#update && (replay.hasEnded || replay.open.waiting > replay.open.running.size)) this.#poll(replay);

@@ -1,5 +1,5 @@
 // Translates the options and the input of an operation into the spec that the engine records.
-import { createHash } from "node:crypto";
+import crypto from "node:crypto";
 import { parse } from "../json.js";
 import type { Compensation } from "./context.js";
 import type { Target } from "./definition.js";
@@ -98,7 +98,8 @@ export function checkName(name: unknown): void {
 
 /** The first 32 hex digits of the SHA-256. */
 export function hash(text: string): string {
-  return createHash("sha256").update(text).digest("hex").slice(0, 32);
+  // Node.js has the faster `hash` since 20.12.
+  return (crypto.hash?.("sha256", text) ?? crypto.createHash("sha256").update(text).digest("hex")).slice(0, 32);
 }
 
 /** A hash of JSON that ignores the order of properties. Histories record it, so it must never change. */
