@@ -76,7 +76,8 @@ export async function execute(
 ): Promise<Outcome> {
   const handle = (options.interceptors ?? []).reduceRight<(input: unknown) => Promise<unknown>>(
     (next, interceptor) => async (input) => (interceptor.task ? interceptor.task(input, ctx, next) : next(input)),
-    async (input) => task.handler(task.input ? await checkInput(() => validate(task.input, input, "input")) : input, ctx),
+    async (input) =>
+      task.handler(task.input ? await checkInput(() => validate(task.input, input, "input")) : input, ctx),
   );
   let output: unknown;
   try {

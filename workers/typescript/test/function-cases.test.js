@@ -7,12 +7,19 @@ import { tempDir } from "./support.js";
 
 const trial = new URL("cases/trial.js", import.meta.url);
 
-test("a case sleeps for 30 days, and its mocks get the exact inputs of inline steps", async () => {
-  const cents = 2n ** 60n + 1n;
+test("a case sleeps for 30 days, and large integers keep their digits", async () => {
+  const paid = 2n ** 60n + 1n;
   await runCase(trial, {
-    input: { cents },
+    mocks: { "trial.pay": { output: paid } },
+    expect: { status: "completed", output: { paid, day: "1970-01-31" }, calls: { refund: 0 } },
+  });
+});
+
+test("mocks get the inputs of inline steps", async () => {
+  await runCase(trial, {
+    input: { cents: 5 },
     mocks: { "trial.pay": { output: "${input}" } },
-    expect: { status: "completed", output: { paid: cents, day: "1970-01-31" }, calls: { refund: 0 } },
+    expect: { status: "completed", inputs: { "trial.pay": [5], "trial.activate": [5] } },
   });
 });
 
@@ -33,7 +40,7 @@ test("a wrong expectation rejects with the report, also for a path that needs qu
 
 test("the replayed run finds a scope that changes an outer variable", async () => {
   const outer = { workflow: "outer", mocks: { "outer.price": { output: 5 } }, expect: { status: "completed" } };
-  await assert.rejects(runCase(trial, outer), /pay/);
+  await assert.rejects(runCase(trial, outer), /a replay of the code .*main.pay@1/);
 });
 
 test("a clock is reported with its line, and the module's output does not disturb the protocol", async () => {

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { spawnSync } from "node:child_process";
+import { execFileSync, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 import { connect, createServer } from "node:net";
@@ -8,7 +8,7 @@ import { pipeline } from "node:stream";
 import { test } from "node:test";
 import { Client, signalRef, Worker } from "../dist/src/index.js";
 import { Bank, eventOf, eventsOf, sharedNode } from "./function-support.js";
-import { deferred, launch, logger, serve, startNode, tempDir, version } from "./support.js";
+import { deferred, launch, logger, orbit, serve, startNode, tempDir, version } from "./support.js";
 
 const node = sharedNode();
 const go = signalRef("go");
@@ -58,6 +58,26 @@ test("a worker that is killed before and after each commit repeats no finished s
   assert.equal(await execution.result(), 4);
   // Each body loses its output once, before the commit, and runs again with the same key.
   assert.deepEqual([calls.map((line) => line[0]).join(""), new Set(calls).size], ["112233", 3]);
+});
+
+test("a rerun keeps earlier results and random values, and check replays it", async (t) => {
+  await node.client.deploy(run([cli, "export", program]).stdout);
+  const worker = launch(process.execPath, [program], optionsWith());
+  t.after(() => worker.stop("SIGTERM"));
+  const origin = await node.client.start("process");
+  await origin.signal("go");
+  await origin.result();
+  writeFileSync(join(cwd, "ledger"), "");
+  const flags = ["--from=main.round@1", "--id=again", `--address=http://${node.httpAddress}`];
+  execFileSync(orbit, ["rerun", origin.id, ...flags]);
+  const rerun = node.client.execution("again");
+  await eventOf(rerun, "StepAdded", "main.round@1#2.wait@1");
+
+  assert.equal(run([cli, "check", program]).stdout, "1 compatible, 0 incompatible, 0 unchecked\n");
+  assert.match(run([cli, "check", program], { FIRST_CENTS: 9 }).stdout, /^again: incompatible: .* main.pay@1/);
+  await rerun.signal("go");
+  assert.equal(await rerun.result(), 4);
+  assert.deepEqual(readFileSync(join(cwd, "ledger"), "utf8").match(/^\d/gm), ["2", "3"]);
 });
 
 test("a loop that never yields is suspended", async (t) => {

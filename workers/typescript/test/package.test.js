@@ -25,6 +25,7 @@ test("the README's examples and a CommonJS program type-check and run with the p
   exec(resolve("node_modules/.bin/tsc"), ...flags, ...examples.map(([, name]) => name));
   exec(process.execPath, "double.test.mjs");
   exec(process.execPath, "workflow.test.mjs");
+  exec(process.execPath, "greet.test.mjs");
   const worker = launch(process.execPath, ["worker.mjs"], options);
   t.after(() => worker.stop());
   assert.equal(exec(process.execPath, "start.mjs"), "charged 4500");

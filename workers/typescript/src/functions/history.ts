@@ -62,19 +62,21 @@ export class FunctionHistory {
     return [...open.values()];
   }
 
-  /** The first activation has the input and the seed. A migration can change the version of a later one. */
+  /** The first activation has the input and the seed, but in a rerun no queue. A migration can change the version. */
   #onActivation(path: string, { queue, input, idempotency_key: seed }: StepEvent): void {
-    const first = this.#functions.get(path) ?? { path, input: stringify(input), seed: String(seed) };
-    if (queue) this.#functions.set(path, { ...first, contract: `${queue.task}@${queue.version}` });
+    const first = this.#functions.get(path) ?? { path, contract: "", input: stringify(input), seed: String(seed) };
+    this.#functions.set(path, queue ? { ...first, contract: `${queue.task}@${queue.version}` } : first);
   }
 
-  #onResult(step: string, { seq, timestamp_ms: finishedAtMs, output, error }: StepEvent): void {
+  #onResult(step: string, { seq, timestamp_ms: timestampMs, output, error }: StepEvent): void {
     this.#closed.add(step);
     const unknown = this.#inFlight.delete(step) || this.#unknown.has(step);
     const isIteration = iterationOf(step) > 0 && !error;
     const spec = this.#steps.get(isIteration ? parentOf(step) : step)?.spec;
     if (!spec) return;
     if (isIteration) this.#lastIterations.set(parentOf(step), step);
+    // A rerun keeps the clock readings of its origin.
+    const finishedAtMs = (JSON.parse(spec) as { kept_at_ms?: number }).kept_at_ms ?? timestampMs;
     const value = error ? error.details : output;
     const payload = value === undefined ? undefined : stringify(value);
     const failure = error && { code: error.code, message: error.message, unknown };

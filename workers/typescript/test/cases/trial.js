@@ -21,7 +21,7 @@ worker.function("trial", { version, uses: [refund, quit] }, async ({ cents }, ct
   });
   if (winner === "quit") throw new Failure("QUIT");
   const paid = await ctx.step("pay", body, cents, { compensate: refund });
-  await ctx.step("activate", body);
+  await ctx.step("activate", body, paid);
   return { paid, day: (await ctx.now()).toISOString().slice(0, 10) };
 });
 
