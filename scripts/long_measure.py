@@ -1,4 +1,4 @@
-"""Shared parts of the suites `speed` and `peers`, which compare Orbit with something else in the same run."""
+"""Shared parts of the suites `speed`, `peers` and `functions`, which compare measurements of the same run."""
 
 import argparse
 import json

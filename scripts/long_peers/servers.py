@@ -8,7 +8,7 @@ from argparse import Namespace
 from pathlib import Path
 
 from orbit_nodes.measured import Run, connect, require, until
-from orbit_nodes.process import free_ports, spawn
+from orbit_nodes.process import Process, free_ports, spawn
 
 HOST = "127.0.0.1"
 DURABILITY = {
@@ -54,13 +54,19 @@ def until_accepted(server: subprocess.Popen[bytes], port: int, path: str, body: 
 def restate(run: Run, programs: Namespace, nodes: int) -> str:
     """Starts the servers and the services, and returns the addresses of the ingresses, separated by commas."""
     services, *ports = free_ports(1 + 3 * nodes)
-    peers, admins, ingresses = ports[::3], ports[1::3], ports[2::3]
     start_server(run, programs.restate_workload, f"{HOST}:{services}")
+    return restate_servers(run, programs.restate, services, ports)[1]
+
+
+def restate_servers(run: Run, program: Path, services: int, ports: list[int]) -> tuple[list[Process], str]:
+    """Starts a server for every three ports, and deploys the services that listen on the port `services`."""
+    peers, admins, ingresses = ports[::3], ports[1::3], ports[2::3]
+    nodes = len(peers)
     listen = "--listen-mode=tcp", f"--bind-ip={HOST}", f"--advertised-host={HOST}"
     servers = [
         start_server(
             run,
-            programs.restate,
+            program,
             *listen,
             f"--bind-port={peers[index]}",
             f"--node-name=node-{index}",
@@ -79,7 +85,7 @@ def restate(run: Run, programs: Namespace, nodes: int) -> str:
     # Calls go to random partitions. This many make it likely that all 24 have a leader before the warm-up.
     for call in range(100):
         until_accepted(servers[call % nodes], ingresses[call % nodes], "/Task/echo", {})
-    return ",".join(f"{HOST}:{port}" for port in ingresses)
+    return servers, ",".join(f"{HOST}:{port}" for port in ingresses)
 
 
 def temporal(run: Run, programs: Namespace, _nodes: int) -> str:

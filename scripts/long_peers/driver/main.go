@@ -1,4 +1,4 @@
-// Command driver puts Restate or Temporal under the closed-loop load of `orbit bench`, and prints a JSON report.
+// Command driver puts a system under the closed-loop load of `orbit bench`, and prints a JSON report.
 package main
 
 import (
@@ -31,16 +31,18 @@ type executor func(ctx context.Context, id string, input payload) (payload, erro
 type sample struct{ began, ended time.Time }
 
 func main() {
-	connectors := map[string]func(address, workflow string) (executor, error){"restate": restate, "temporal": temporal}
-	system := flag.String("system", "", "restate or temporal")
+	connectors := map[string]func(address, workflow string) (executor, error){
+		"orbit": orbit, "restate": restate, "temporal": temporal,
+	}
+	system := flag.String("system", "", "orbit, restate or temporal")
 	address := flag.String("address", "", "HOST:PORT of the server; for Restate, a list separated by commas")
-	workflow := flag.String("workflow", "RemoteSteps", "RemoteSteps or LocalSteps")
+	workflow := flag.String("workflow", "RemoteSteps", "name of the workflow")
 	callers := flag.Int("callers", 1, "concurrent executions")
 	warmUp := flag.Duration("warm-up", 2*time.Second, "time before the measurement")
 	period := flag.Duration("time", 8*time.Second, "duration of the measurement")
 	flag.Parse()
 	if connectors[*system] == nil || *address == "" {
-		log.Fatal("give --address, and restate or temporal as --system")
+		log.Fatal("give --address, and orbit, restate or temporal as --system")
 	}
 	execute, err := connectors[*system](*address, *workflow)
 	if err != nil {
@@ -102,6 +104,7 @@ func report(samples []sample, from, to time.Time) error {
 	slices.Sort(latenciesMs)
 	percentile := func(percent int) float64 { return latenciesMs[len(latenciesMs)*percent/100] }
 	return json.NewEncoder(os.Stdout).Encode(map[string]any{
+		"executions":       len(samples),
 		"executions_per_s": executions / to.Sub(from).Seconds(),
 		"execution_ms":     map[string]float64{"p50": percentile(50), "p99": percentile(99)},
 	})

@@ -1,0 +1,1 @@
+"""The benchmark of durable functions. Run it with ci/long/functions."""
