@@ -19,3 +19,6 @@ nice -n 19 go -C scripts/long_peers/driver build -buildvcs=false -o "$cache/driv
 orbit="$(realpath -e "${ORBIT_BIN:-$CARGO_TARGET_DIR/production/orbit}")"
 # shellcheck disable=SC2034 # The caller uses it.
 programs=(--orbit "$orbit" --driver "$cache/driver" --restate "$restate")
+# Restate's server asks GitHub for its latest release at every start, so the servers get only a loopback interface.
+# shellcheck disable=SC2034
+offline=(unshare --map-root-user --net sh -c 'ip link set lo up && exec "$@"' sh)
