@@ -25,7 +25,7 @@ pub use crate::footprint::{Footprint, FootprintBudget};
 pub use crate::migration::{MigrationCheck, MigrationFinding};
 pub use crate::preview::{Effect, Preview};
 pub use crate::released::internal::*;
-pub use crate::rerun::*;
+pub use crate::rerun::RerunPlan;
 pub use crate::retry_after::with_retry_after;
 pub use crate::rfc3339::parse_rfc3339_ms;
 pub use crate::size_limit::SizeLimit;

@@ -31,6 +31,7 @@ pub use crate::function::{ACTIVATION_SUFFIX, awaited_signal, awaits, function_of
 pub use crate::migration::{Migration, check_next_run, check_next_version};
 pub use crate::preview::preview;
 pub use crate::replay::replayer::{EventDifference, ReplayError, replay_migrated};
+pub use crate::rerun::plan_rerun;
 pub use crate::state::difference::RowDifference;
 pub use crate::state::row_kind::working::RowKind;
 pub use crate::state::rows::{ReadRows, RowChange};

@@ -16,6 +16,8 @@ use crate::event::{Recorded, Seq};
 use crate::internal::{BacktestDifference, DefinitionExtras, HasPayloads, KeyedWait, MigrationCheck, Preview};
 use crate::key::{self, Key};
 use crate::replay::{Error, Replayed};
+use crate::rerun::RerunPlan;
+use crate::state::Execution;
 use crate::state::RowChange;
 use crate::value::Payload;
 use crate::working::{self, CommandError, StartRun};
@@ -151,6 +153,16 @@ pub fn check_next_run(ended: &Run, definition: &Arc<Definition>) -> Result<(), S
 
 pub fn backtest(new: &Arc<Definition>, id: &str, history: &[Recorded]) -> Result<Vec<BacktestDifference>, String> {
     working::backtest(&loaded(Arc::clone(new)), id, &working_history(history))
+}
+
+pub fn plan_rerun(
+    origin: &Execution,
+    old: &Arc<Definition>,
+    new: &Arc<Definition>,
+    from: &str,
+) -> Result<RerunPlan, String> {
+    let [old, new] = [old, new].map(|definition| loaded(Arc::clone(definition)));
+    working::plan_rerun(&origin.clone().into(), &old, &new, from)
 }
 
 pub fn preview<C: Command>(run: Run, now_ms: u64, command: C) -> Result<(C::Answer, Preview), CommandError> {
