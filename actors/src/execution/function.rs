@@ -211,7 +211,7 @@ fn read_results(state: &RunState, function: &str, response: &mut pb::UpdateFunct
         if bytes >= RESPONSE_BYTES_MAX {
             return;
         }
-        let step = encode_step(key, Some(unit));
+        let step = encode_step(state, key, Some(unit));
         (bytes, response.cursor) = (bytes + step.encoded_len(), step.seq);
         response.steps.push(step);
     }
@@ -226,13 +226,13 @@ fn read_journal(state: &RunState, function: &str, after: &str, response: &mut pb
             return;
         }
         let spec = Some(Bytes::copy_from_slice(step.spec.as_bytes()));
-        let step = pb::FunctionStep { spec, ..encode_step(&step.key, step.result) };
+        let step = pb::FunctionStep { spec, ..encode_step(state, &step.key, step.result) };
         bytes += step.encoded_len();
         response.steps.push(step);
     }
 }
 
-fn encode_step(key: &str, result: Option<&Unit>) -> pb::FunctionStep {
+fn encode_step(state: &RunState, key: &str, result: Option<&Unit>) -> pb::FunctionStep {
     let open = pb::FunctionStep { step: key.to_owned(), ..Default::default() };
     let Some(unit) = result else { return open };
     let error = unit.error.as_ref().filter(|_| unit.status == Status::Failed);
@@ -243,7 +243,7 @@ fn encode_step(key: &str, result: Option<&Unit>) -> pb::FunctionStep {
         payload: payload.map(|payload| Bytes::copy_from_slice(payload.as_str().as_bytes())),
         error_code: error.map(|error| error.code.clone()),
         error_message: error.map(|error| error.message.clone()).unwrap_or_default(),
-        unknown: unit.unknown,
+        unknown: state.has_unknown_outcome(key, unit),
         ..open
     }
 }

@@ -94,14 +94,14 @@ impl Coroutine {
             "input": call.and_then(|unit| unit.input.as_ref()).map_or("null", Payload::as_str),
         });
         let journal = state.journal(function, state.newest_cursor(function), "");
-        let steps: Vec<_> = journal.map(|step| encode_step(&step.key, Some(step.spec), step.result)).collect();
+        let steps: Vec<_> = journal.map(|step| encode_step(run, &step.key, Some(step.spec), step.result)).collect();
         self.request(&json!({"type": "start", "id": self.id, "task": task, "steps": steps}))
     }
 
     /// Delivers the results after `cursor`.
     pub(super) fn resume(&mut self, run: &Run, function: &str, cursor: Seq) -> Result<CodeResult, String> {
         let results = run.state().results_after(function, cursor);
-        let steps: Vec<_> = results.map(|(key, unit)| encode_step(key, None, Some(unit))).collect();
+        let steps: Vec<_> = results.map(|(key, unit)| encode_step(run, key, None, Some(unit))).collect();
         self.request(&json!({"type": "results", "id": self.id, "steps": steps}))
     }
 
@@ -144,7 +144,7 @@ impl Entry {
     }
 }
 
-fn encode_step(key: &str, spec: Option<&str>, result: Option<&Unit>) -> Json {
+fn encode_step(run: &Run, key: &str, spec: Option<&str>, result: Option<&Unit>) -> Json {
     let error = result.filter(|unit| unit.status == Status::Failed).and_then(|unit| unit.error.as_ref());
     let payload = error.map_or(result.and_then(|unit| unit.output.as_ref()), |error| error.details.as_ref());
     let mut step = json!({
@@ -155,7 +155,7 @@ fn encode_step(key: &str, spec: Option<&str>, result: Option<&Unit>) -> Json {
         "payload": payload.map(Payload::as_str),
         "error_code": error.map(|error| &error.code),
         "error_message": error.map(|error| &error.message),
-        "unknown": result.map(|unit| unit.unknown),
+        "unknown": result.map(|unit| run.state().has_unknown_outcome(key, unit)),
     });
     if let Some(fields) = step.as_object_mut() {
         fields.retain(|_, value| !value.is_null());

@@ -70,6 +70,17 @@ impl RunState {
         })
     }
 
+    /// True if a failed step may have taken effect or, for a scope, if a step in it has an unknown outcome.
+    #[must_use]
+    pub fn has_unknown_outcome(&self, key: &str, unit: &Unit) -> bool {
+        let is_unknown = |key: &str, unit: &Unit| {
+            unit.status != Status::Succeeded
+                && (unit.unknown || self.tables.compiled_step(key).is_some_and(|step| step.spec.kept_unknown))
+        };
+        unit.status == Status::Failed
+            && (is_unknown(key, unit) || unit.opened && self.units.under(key).any(|(key, unit)| is_unknown(key, unit)))
+    }
+
     fn result_at(&self, key: &str, cursor: Seq) -> Option<&Unit> {
         self.unit(key).filter(|unit| unit.status != Status::Cancelled && unit.done.is_some_and(|done| done <= cursor))
     }

@@ -67,6 +67,8 @@ pub(crate) struct StepSpec {
     late: String,
     /// The time of a `value` in the origin of a rerun.
     pub kept_at_ms: Option<u64>,
+    /// True for a failed scope whose outcome was unknown in the origin of a rerun.
+    pub kept_unknown: bool,
     execution: Option<String>,
     pub key: Option<String>,
     ms: Option<u64>,
@@ -167,6 +169,7 @@ impl StepSpec {
             ("heartbeat_timeout_ms", self.heartbeat_timeout_ms.is_some(), is_task),
             ("deadline_ms", self.deadline_ms.is_some(), acts || waits || self.kind.is_block()),
             ("kept_at_ms", self.kept_at_ms.is_some(), false),
+            ("kept_unknown", self.kept_unknown, false),
             ("retry", self.retry.is_some(), acts),
             ("suspend", self.suspend, acts || waits),
             ("compensate", self.compensate.is_some(), acts || is(AddedKind::Scope)),

@@ -53,6 +53,10 @@ fn adding(origin: &RunState, kept: &KeptUnit<'_>) -> Option<(Seq, Event)> {
     if origin.tables.added_kind(&kept.source) == Some(AddedKind::Value) {
         spec.insert("kept_at_ms".to_owned(), kept.unit.finished_at_ms.into());
     }
+    spec.remove("kept_unknown");
+    if kept.extent == Extent::Whole && kept.unit.opened && origin.has_unknown_outcome(&kept.source, kept.unit) {
+        spec.insert("kept_unknown".to_owned(), true.into());
+    }
     let spec = Payload::parse(&serde_json::Value::from(spec).to_string()).ok()?;
     Some((row.seq, StepAdded { step: new_key(&kept.source), spec, input: row.input.clone() }.into()))
 }

@@ -91,3 +91,26 @@ fn backtest_trusts_the_code_and_judges_the_document() {
         assert_eq!(Vec::from_iter(found.iter().map(|it| &it.message)), [message]);
     }
 }
+
+#[test]
+fn unknown_outcome_passes_through_scopes_and_reruns() {
+    for (kind, scope) in [("scope", "main.s@1"), ("race", "main.s@1"), ("repeat", "main.s@1#1")] {
+        for is_dispatched in [false, true] {
+            let (mut run, pay) = (activated(), format!("{scope}.pay@1"));
+            run.add("main.s@1", &format!(r#"{{"kind":"{kind}"}}"#)).add(&pay, TASK);
+            let token = is_dispatched.then(|| run.dispatch(&pay));
+            run.update(FunctionEntry::Fail(scope.into(), failure()));
+            token
+                .iter()
+                .for_each(|token| _ = run.run.handle(0, Uncertain { token, reason: UncertainReason::WorkerLost }));
+            let again = run.call("main.z@1", TASK).returns("main", "1").rerun(MAIN, "z").unwrap();
+            for state in [run.run.state(), again.run.state()] {
+                assert_eq!(
+                    state.has_unknown_outcome("main.s@1", state.unit("main.s@1").unwrap()),
+                    is_dispatched,
+                    "{kind}"
+                );
+            }
+        }
+    }
+}
