@@ -3,8 +3,9 @@
 use std::collections::HashSet;
 
 use super::{Extent, KeptUnit, with_ancestors};
-use crate::event::Seq;
+use crate::event::{CloseReason, Seq};
 use crate::function::rows::name_of;
+use crate::function::spec::AddedKind;
 use crate::function::{function_of, is_added};
 use crate::key::{self, ROOT};
 use crate::migration::keeps_contract;
@@ -41,12 +42,24 @@ pub(super) fn find_added<'a>(
         [key, ..] => return Err(format!("several steps have the name `{from}`; give a key, such as `{key}`")),
     };
     let id = document_step(key);
+    if let Some(scope) = key::chain(key).filter(|at| is_added(at) && has_lost(origin, at)).last().map(key::parent) {
+        let from = if is_added(scope) { scope } else { id };
+        return Err(format!("`{from}` ended without `{key}`, and would do so again; rerun from `{from}`"));
+    }
     let mut around = new.step_named(id).into_iter().flat_map(|step| with_ancestors(new, step).skip(1));
     // The steps after the function would repeat in all elements and iterations.
     match around.find(|step| step.for_each.is_some() || step.repeat.is_some()) {
         Some(block) => Err(format!("`{key}` is inside the loop `{}`; rerun from `{id}`", block.id)),
         None => Ok(Some(key)),
     }
+}
+
+/// True if the scope around a step has returned, or its race was decided, before the step had a result.
+fn has_lost(origin: &RunState, step: &str) -> bool {
+    let (scope, done) = (key::parent(step), origin.unit(step).and_then(|unit| unit.done));
+    let is_race = origin.tables.added_kind(scope) == Some(AddedKind::Race);
+    let closing = origin.closing(scope).filter(|closing| done.is_none_or(|done| closing.seq < done));
+    closing.is_some_and(|it| it.reason == CloseReason::Done || is_race && it.reason == CloseReason::Failed)
 }
 
 /// Refuses to repeat an added step that may still be in effect, unless it is `chosen`, follows the result of that, or
@@ -71,7 +84,13 @@ pub(super) fn check_repeats(
             && !key::chain(key).any(|at| origin.undos.get(at).is_some_and(|it| it.outcome == Some(UndoOutcome::Done)))
     });
     in_effect.min_by_key(|key| added_seq(origin, key)).map_or(Ok(()), |key| {
-        Err(format!("`{key}` may have taken effect and cannot be kept; to repeat it, rerun from `{key}` or earlier"))
+        let done = origin.unit(key).and_then(|unit| unit.done).unwrap_or(Seq::MAX);
+        // Of two concurrent steps, neither stands for the other.
+        let from = match chosen.is_some_and(|chosen| done < added_seq(origin, chosen)) {
+            true => format!("`{key}` or earlier"),
+            false => format!("`{}`, or from a step that finished before it began", document_step(key)),
+        };
+        Err(format!("`{key}` may have taken effect and cannot be kept; to repeat it, rerun from {from}"))
     })
 }
 

@@ -114,3 +114,12 @@ fn unknown_outcome_passes_through_scopes_and_reruns() {
         }
     }
 }
+
+#[test]
+fn rerun_from_the_loser_of_a_race_names_the_race() {
+    let mut origin = activated();
+    origin.add("main.r@1", r#"{"kind":"race"}"#).add("main.r@1.wait@1", r#"{"kind":"await","target":"go"}"#);
+    origin.call("main.r@1.fast@1", TASK).returns("main", "1");
+    assert!(origin.rerun(MAIN, "wait").err().unwrap().ends_with("rerun from `main.r@1`"));
+    assert!(origin.rerun(MAIN, "main.r@1").unwrap().journal().is_empty());
+}
