@@ -17,6 +17,7 @@ use super::ancestry::{Place, step_name};
 use super::ledger::{Effect, Undo};
 use super::world::World;
 use crate::state::RunStatus;
+pub(super) use function_error::unstable_replay;
 use restart::Restarts;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Deserialize)]

@@ -24,6 +24,7 @@ pub(super) fn compare(case: &Case, mut world: World<'_>) -> Report {
     let (mut events, mut simulated_ms) = (0, world.now_ms);
     let mut notes = world.mocks.notes();
     notes.extend(std::mem::take(&mut world.next_versions.notes));
+    notes.extend(world.inline_name_notes());
     notes.extend(world.topics.notes());
     notes.append(&mut world.notes);
     let unsent = world.triggers.iter().map(|(index, _)| world.script[*index].name());

@@ -1,5 +1,6 @@
 //! Runs the activations of a case in its function workers. The code takes no simulated time.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::Checks;
@@ -8,6 +9,7 @@ use super::report::Difference;
 use super::simulated_run::{Cause, Offer, RunIndex};
 use super::world::{Action, World};
 use crate::command::{DispatchTask, Fail, Token};
+use crate::document::nearest;
 use crate::event::{Queue, Seq};
 use crate::key::{self, Key};
 use crate::state::{Unit, Work};
@@ -41,7 +43,7 @@ impl World<'_> {
         let (name, version) = (queue.task.trim_end_matches(ACTIVATION_SUFFIX), queue.version.as_deref().unwrap_or(""));
         let Some(worker) = self.case.workers.iter().find(|worker| worker.serves(name, version)).cloned() else {
             let expected = format!("a --worker that serves {name} {version}, or a mock of `{}`", queue.task);
-            return self.stop(Difference::new(format!("the function {name}"), expected, "neither"));
+            return self.stop(Difference::new(format!("the function {name}"), expected, "no such worker or mock"));
         };
         let dispatch = DispatchTask { unit: &offer.key, worker_id: "worker", worker_session: "session", nonce: [0; 8] };
         let Ok(token) = self.send_to_run(at, dispatch) else { return };
@@ -94,6 +96,21 @@ impl World<'_> {
             Err(error) => drop(self.send_to_run(at, Fail { token, error, unknown: false })),
         }
         self.effects(at);
+    }
+
+    /// Notes about inline steps that the case may have misspelled. No document lists their names.
+    pub(super) fn inline_name_notes(&self) -> impl Iterator<Item = String> {
+        let is_inline = |task: &str| {
+            let function = task.rsplit_once('.').map_or("", |(function, _)| function);
+            self.definitions.iter().any(|it| it.extras.functions.contains_key(function) && !it.tasks.contains_key(task))
+        };
+        let named: BTreeSet<_> = self.case.mocks.keys().chain(self.case.expect.calls.keys()).collect();
+        named.into_iter().filter(move |task| is_inline(task) && !self.calls.contains_key(*task)).filter_map(|task| {
+            match nearest(task, self.calls.keys().map(String::as_str)) {
+                Some(meant) => Some(format!("no step {task} ran; did you mean {meant}?")),
+                None => self.case.mocks.contains_key(task).then(|| format!("the mock of {task} was not used")),
+            }
+        })
     }
 
     /// Runs the case again, but replays the code from the top at every result. Returns the first difference.

@@ -23,3 +23,16 @@ pub(super) fn check<'w>(world: &'w World<'_>) -> impl Iterator<Item = Violation<
         })
     })
 }
+
+/// A violation if the code takes another course when it is replayed.
+pub(in crate::case) fn unstable_replay<'w>(world: &'w World<'_>) -> Option<Violation<'w>> {
+    let difference = world.replay_difference()?;
+    Some(Violation {
+        check: Check::FunctionError,
+        is_error: true,
+        place: (RunIndex(0), key::ROOT),
+        code: None,
+        message: format!("{} differs: expected {}, got {}", difference.what, difference.expected, difference.came),
+        help: "Take time and random values from `ctx`, and return what a scope produces.".to_owned(),
+    })
+}

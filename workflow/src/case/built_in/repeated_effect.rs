@@ -1,12 +1,16 @@
 //! Work ran again under a new idempotency key, so its receiver cannot recognise the repetition.
 
+use std::cell::OnceCell;
 use std::collections::HashMap;
 
 use super::conditions::{follows_failure, is_outcome_ignored};
+use super::restart::{failed_tasks, without_failures};
 use super::{Check, Restarts, Violation, help, is_left_behind};
 use crate::case::ancestry::{is_in_event_handler, step_name};
 use crate::case::ledger::Effect;
+use crate::case::simulated_run::RunIndex;
 use crate::case::world::World;
+use crate::function::is_added;
 use crate::key::{self, Segment};
 
 const UNDER_NEW_KEY: &str = "under a new idempotency key";
@@ -14,11 +18,12 @@ const UNDER_NEW_KEY: &str = "under a new idempotency key";
 pub(super) fn check<'w>(world: &'w World<'_>, standing: &[&Effect<'w>], restarts: &Restarts<'w>) -> Vec<Violation<'w>> {
     let (mut by_position, mut unknown_by_request) = (HashMap::new(), HashMap::<_, &Effect<'w>>::new());
     let (mut by_origin, mut by_request, mut by_step) = (HashMap::new(), HashMap::new(), HashMap::new());
-    let mut found = Vec::new();
+    let (mut found, flawless) = (Vec::new(), OnceCell::new());
     for &effect in standing {
         let (top, position) = (world.top_run(effect.place.0), position(world, effect));
-        // Elements and signals are separate requests, even if their inputs are equal.
-        let separate = position.iter().filter(|(_, id, element, _)| element.is_some() || key::is_handler(id));
+        // Elements, signals and steps with a key are separate requests, even if their inputs are equal.
+        let separate =
+            position.iter().filter(|(_, id, element, _)| element.is_some() || key::is_handler(id) || id.contains("@k"));
         let origin: Vec<_> = separate.map(|(_, id, element, _)| (*id, *element)).collect();
         let execution = world.runs[top.0].run.execution_id();
         let (request, step) = ((execution, origin, effect.request()), (execution, step_name(effect.place.1)));
@@ -30,7 +35,11 @@ pub(super) fn check<'w>(world: &'w World<'_>, standing: &[&Effect<'w>], restarts
         let stays = |first: &&Effect<'w>| is_left_behind(world, first);
         let starts_over = |first: &&Effect<'w>| restarts.lie_between(world, first, effect) && stays(first);
         let equal = by_request.get(&(execution, effect.request())).copied().filter(stays);
-        let replaced = || equal.filter(|first| is_resent_by_fallback(world, first, effect));
+        let replaced = || {
+            equal.filter(|first| {
+                is_resent_by_fallback(world, first, effect) || is_resent_by_code(world, &flawless, first, effect)
+            })
+        };
         let repeats = |how: &str| format!("and `{}` repeats it {how}", world.label(effect.place));
         if let Some(first) = retried.or(resent).filter(stays) {
             let mut violation = Violation::of(Check::RepeatedEffect, world, first, &repeats(UNDER_NEW_KEY));
@@ -68,6 +77,33 @@ fn is_resent_by_fallback(world: &World<'_>, first: &Effect<'_>, second: &Effect<
     let branch = second.scopes.iter().take_while(|scope| !first.scopes.contains(scope)).last();
     ended_before(first, second)
         && branch.is_some_and(|&(at, path)| key::step_of(path) == path && follows_failure(world, (at, path)))
+}
+
+/// True if the code of a function causes `first` in any case, but `second` only because a task has failed. `flawless`
+/// caches the case without its failures.
+fn is_resent_by_code<'c>(
+    world: &World<'c>,
+    flawless: &OnceCell<Option<World<'c>>>,
+    first: &Effect<'_>,
+    second: &Effect<'_>,
+) -> bool {
+    if !world.callers(second.place).any(|(_, key)| is_added(key)) || !ended_before(first, second) {
+        return false;
+    }
+    let simulate = || {
+        let tasks = Some(Vec::from_iter(failed_tasks(world))).filter(|tasks| !tasks.is_empty())?;
+        let (other, _) = without_failures(world, RunIndex(0), &tasks)?;
+        other.runs.iter().all(|it| it.run.state().is_over()).then_some(other)
+    };
+    flawless.get_or_init(simulate).as_ref().is_some_and(|other| {
+        let occurs = |&Effect { place: (at, key), .. }: &Effect<'_>| {
+            let run = &world.runs[at.0].run;
+            let same =
+                other.executions.get(run.execution_id()).and_then(|it| it.get(run.state().head.run as usize - 1));
+            same.is_some_and(|same| other.runs[same.0].unit(key).is_some())
+        };
+        occurs(first) && !occurs(second)
+    })
 }
 
 fn handle_different_signals<'w>(world: &'w World<'_>, first: &Effect<'w>, second: &Effect<'w>) -> bool {

@@ -58,7 +58,7 @@ impl<'w> Restarts<'w> {
 }
 
 /// The tasks that failed or were stopped, for example by a deadline.
-fn failed_tasks<'w>(world: &'w World<'_>) -> impl Iterator<Item = Place<'w>> {
+pub(super) fn failed_tasks<'w>(world: &'w World<'_>) -> impl Iterator<Item = Place<'w>> {
     world.runs.iter().enumerate().flat_map(|(index, simulated)| {
         let keys = simulated.history.iter().filter_map(|recorded| match &recorded.event {
             Event::StepFailed(_) | Event::StepCancelled(_) | Event::StepClosing(_) => recorded.event.step(),

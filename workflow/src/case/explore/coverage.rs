@@ -26,6 +26,7 @@ pub(super) struct Coverage {
     pub(super) sampled: BTreeSet<String>,
     /// The tasks whose default output made a run useless.
     pub(super) unmocked: BTreeSet<String>,
+    has_run_code: bool,
     pub(super) has_many_unknowns: bool,
 }
 
@@ -35,7 +36,7 @@ impl Coverage {
     }
 
     pub(super) fn of(world: &World<'_>) -> Self {
-        let mut coverage = Self::default();
+        let mut coverage = Self { has_run_code: !world.case.workers.is_empty(), ..Self::default() };
         let needs_operator = world.runs.iter().any(|it| it.is_paused() || it.run.state().head.attention > 0);
         for run in world.runs.iter().map(|simulated| &simulated.run) {
             let (definition, state) = (run.definition(), run.state());
@@ -59,6 +60,7 @@ impl Coverage {
         self.hanging.extend(other.hanging);
         self.sampled.extend(other.sampled);
         self.unmocked.extend(other.unmocked);
+        self.has_run_code |= other.has_run_code;
         self.has_many_unknowns |= other.has_many_unknowns;
         if let Some((count, reason)) = other.aborted {
             self.aborted.get_or_insert((0, reason)).0 += count;
@@ -89,6 +91,14 @@ impl Coverage {
         }
         let mut unreached: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
         for (document, definition) in definitions.iter().enumerate() {
+            // A worker also generates the documents of unrelated functions.
+            if self.has_run_code
+                && document > 0
+                && definitions.iter().all(|it| !it.workflows.contains_key(&definition.name))
+                && definition.steps.len() == 1
+            {
+                continue;
+            }
             for (id, step) in &definition.by_id {
                 let has_unit = !matches!(definition.step(*step).kind, Kind::ContinueAsNew { .. });
                 if has_unit && !self.reached.contains(&(document, *step)) {
@@ -104,6 +114,10 @@ impl Coverage {
         gaps.extend(
             self.aborted.iter().map(|(count, why)| format!("{}, stopped because {why}", counted(*count, "run"))),
         );
+        if self.has_run_code {
+            gaps.push("error codes that a function tests for, unless a case mocks them".to_owned());
+            gaps.extend((depth > 1).then(|| "replays of a function after more than 1 deviation".to_owned()));
+        }
         if self.has_many_unknowns {
             gaps.push(format!("some combinations of more than {COMBINED_MAX} unknown outcomes in one run"));
         }

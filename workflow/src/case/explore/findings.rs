@@ -88,7 +88,9 @@ impl Candidate {
         let parsed = parse_cases(&text, base.definitions).unwrap_or_default();
         let case = parsed.into_iter().next().map(|case| with_workers(case, &base.workers));
         let report = case.map(|case| run_case(&case, base.definitions, Checks::Expectations));
-        if let Some(report) = report.filter(|it| it.differences.iter().any(|it| it.what.starts_with(finding.check))) {
+        if let Some(report) = report.filter(|it| {
+            it.differences.iter().any(|it| it.what.starts_with(finding.check) || finding.check == "function_error")
+        }) {
             let is_routine = |line: &str| {
                 ["StepAdded", "StepScheduled", "Timer", "Retry"].iter().any(|it| line.starts_with(it))
                     || line.starts_with("StepDispatched compensate:")

@@ -39,6 +39,10 @@ pub(super) fn judge(base: &Base<'_>, path: &[Arc<Deviation>], detail: Detail) ->
     let mut verdict = Verdict { coverage: Coverage::of(&world), ..Verdict::default() };
     let effects = ledger::effects(&case, &world);
     let mut violations = built_in::check(&world, &effects);
+    // A replay at every result is quadratic, and most runs have more than one deviation.
+    if path.len() <= 1 {
+        violations.extend(built_in::unstable_replay(&world));
+    }
     violations.retain(|violation| !is_intended(base, violation));
     let blamed = violations.iter().filter_map(|violation| missing_mock(base, &world, violation));
     let rejected = rejected_defaults(&world).filter(|_| !base.expected.contains("OUTPUT_CONTRACT_VIOLATION"));
@@ -81,7 +85,7 @@ pub(super) fn rejected_defaults<'w>(world: &'w World<'_>) -> impl Iterator<Item 
 
 /// The task whose default output has probably caused an expression error.
 fn missing_mock<'w>(base: &Base<'_>, world: &'w World<'_>, violation: &Violation<'_>) -> Option<&'w str> {
-    if violation.check == Check::FunctionError {
+    if violation.check == Check::FunctionError && violation.code.is_some() {
         let mut read = default_outputs(world).filter(|it| it.at == violation.place.0 && is_added(&it.key));
         return read.find(|dispatch| !base.unmocked.contains(&dispatch.task)).map(|dispatch| dispatch.task.as_str());
     }

@@ -95,7 +95,8 @@ impl Explore {
         };
         let (mut results, mut errors) = (Results::default(), Vec::new());
         for pair in self.pairs(&workers, &mut results, &mut errors) {
-            let mut document = Document { file: pair.document.display().to_string(), ..Document::default() };
+            let file = if pair.document.exists() { &pair.document } else { &pair.cases };
+            let mut document = Document { file: file.display().to_string(), ..Document::default() };
             match explore_pair(&pair, &workers, &options, &mut document.faults) {
                 Ok(exploration) if exploration.cases.is_empty() => continue,
                 Ok(exploration) => document.exploration = Some(exploration),
