@@ -57,7 +57,7 @@ impl Files {
             }
             Ok(Err(faults)) if self.documents.contains_key(path) || may_be_workflow(path) => {
                 faults.list().iter().for_each(|fault| tracing::error!("{file}:{}", wording::fault(fault)));
-                tracing::error!("{file}: not deployed; the last valid version stays in use");
+                tracing::error!("{file}: not deployed; any earlier version stays in use");
             }
             Ok(Err(_)) => {}
             Err(error) => tracing::error!("{error}"),
