@@ -245,5 +245,5 @@ fn has_always(step: &Step) -> bool {
 fn is_work(kept: &KeptUnit<'_>) -> bool {
     kept.extent == Extent::Whole
         && kept.unit.status != Status::Skipped
-        && !matches!(kept.step.kind, Kind::Compute(_) | Kind::Steps(_) | Kind::Fail { .. })
+        && (is_added(&kept.source) || !matches!(kept.step.kind, Kind::Compute(_) | Kind::Steps(_) | Kind::Fail { .. }))
 }
