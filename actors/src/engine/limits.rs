@@ -13,6 +13,7 @@ use orbit_wire::api as pb;
 use orbit_wire::engine::LimitRecord;
 use orbit_wire::node::question;
 use prost::Message;
+use workflow::internal::working::ACTIVATION_SUFFIX;
 
 use super::EngineCore;
 use super::definitions::check_writable;
@@ -223,9 +224,12 @@ fn override_warning(record: &LimitRecord) -> Option<String> {
 
 /// A warning about a limit that applies to no registered workflow.
 async fn unused_warning(limit: &Limit, definitions: &Definitions) -> Result<Option<String>> {
-    let is_used = if limit.record.task.is_some() {
+    let is_used = if let Some(pattern) = &limit.record.task {
         definitions.catch_up().await?;
-        definitions.any_version(|summary| summary.used_tasks().any(|task| limit.applies_to(Target::Task(task)))).await?
+        // Only the code knows the names of a function's inline steps.
+        let function = pattern.rsplit_once('.').map(|(name, _)| format!("{name}{ACTIVATION_SUFFIX}"));
+        let matches = |task: &str| limit.applies_to(Target::Task(task)) || function.as_deref() == Some(task);
+        definitions.any_version(|summary| summary.used_tasks().any(matches)).await?
     } else {
         definitions.names().await?.iter().any(|name| limit.applies_to(Target::Workflow(name)))
     };
