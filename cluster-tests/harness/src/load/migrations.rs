@@ -8,9 +8,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
-use orbit_cluster_tests::Event;
 use orbit_cluster_tests::ledger::Start;
 use orbit_cluster_tests::migration::{self, AnnotatedRun, Requested};
+use orbit_cluster_tests::{Event, History};
 use rand::Rng;
 use rand::rngs::SmallRng;
 use serde_json::{Value, json};
@@ -65,8 +65,7 @@ pub async fn run(shared: Arc<Shared>, rng: SmallRng) {
     documents.extend(TARGETS.iter().map(|version| [DOCUMENT, ADDED_STEP].concat().replace("VERSION", version)));
     let source = documents.join("---");
     RetryingClient::of(&shared, 0).deploy(&source).await;
-    let compiled = compile_documents(&source, Format::Yaml).unwrap_or_else(|faults| panic!("{faults}"));
-    let definitions = compiled.into_iter().map(|one| (one.compiled.hash.clone(), one.into_definition())).collect();
+    let definitions = Definitions::compile(&source);
     let client =
         |home| Migrator { shared: &shared, client: RetryingClient::of(&shared, home), definitions: &definitions };
     tokio::join!(client(1).singles(rng), client(2).batches());
@@ -75,8 +74,7 @@ pub async fn run(shared: Arc<Shared>, rng: SmallRng) {
 struct Migrator<'a> {
     shared: &'a Arc<Shared>,
     client: RetryingClient,
-    /// The workflow's definitions by hash.
-    definitions: &'a BTreeMap<String, Arc<LoadedDefinition>>,
+    definitions: &'a Definitions,
 }
 
 impl Migrator<'_> {
@@ -161,16 +159,13 @@ impl Migrator<'_> {
         caller::follow(self.shared, &mut self.client, id).await;
         let mut runs = Vec::new();
         while let Some(history) = self.client.run(id, runs.len() as u64 + 1).await {
-            let path = format!("/v1/executions/{id}/history?limit=1&run={}", history.run);
-            let page = self.call(&Request::get("annotations", id, &path)).await;
-            let annotations = items(&page["annotations"]).iter().cloned().map(Event).collect();
-            runs.push(AnnotatedRun { history, annotations });
+            runs.push(annotate(&mut self.client, history).await);
         }
         for fault in migration::check(&runs, FIRST_VERSION, requested) {
             self.shared.surprise(fault.to_string());
         }
         for run in &runs {
-            if let Err(error) = self.replay(run) {
+            if let Err(error) = self.definitions.replay(run) {
                 self.shared.surprise(format!("I33 {id}: run {} does not replay: {error:?}", run.history.run));
             }
             let early = run.history.of_kind("StepSucceeded").find(|event| event.step() == "early");
@@ -179,11 +174,36 @@ impl Migrator<'_> {
             }
         }
     }
+}
 
-    fn replay(&self, AnnotatedRun { history, annotations }: &AnnotatedRun) -> Result<(), Box<dyn Error>> {
-        let definition = |of: &Event| self.definitions.get(of.text("definition_hash")).ok_or("an unknown definition");
+/// Reads the annotations of a run.
+#[doc(hidden)]
+pub async fn annotate(client: &mut RetryingClient, history: History) -> AnnotatedRun {
+    let (id, run) = (&history.execution_id, history.run);
+    let request = Request::get("annotations", id, &format!("/v1/executions/{id}/history?limit=1&run={run}"));
+    let page = client.call(&request).await;
+    assert!(page.status < 300, "{request:?}: {page:?}");
+    AnnotatedRun { history, annotations: items(&page.body["annotations"]).iter().cloned().map(Event).collect() }
+}
+
+/// Definitions by hash.
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct Definitions(BTreeMap<String, Arc<LoadedDefinition>>);
+
+impl Definitions {
+    /// Compiles a YAML stream, which must be valid.
+    #[must_use]
+    pub fn compile(source: &str) -> Self {
+        let compiled = compile_documents(source, Format::Yaml).unwrap_or_else(|faults| panic!("{faults}"));
+        Self(compiled.into_iter().map(|one| (one.compiled.hash.clone(), one.into_definition())).collect())
+    }
+
+    /// Fails unless the rules reproduce a run's history.
+    pub fn replay(&self, AnnotatedRun { history, annotations }: &AnnotatedRun) -> Result<(), Box<dyn Error>> {
+        let definition = |of: &Event| self.0.get(of.text("definition_hash")).ok_or("an unknown definition");
         let mut migrations = Vec::new();
-        for annotation in annotations {
+        for annotation in annotations.iter().filter(|it| it.kind() == "migration") {
             let revised = items(&annotation.0["revised_steps"]).iter().filter_map(Value::as_str);
             migrations.push(Migration {
                 seq: annotation.seq(),
