@@ -9,11 +9,14 @@ use serde_json::json;
 
 use crate::{Batch, Failure, check_failpoint, run_in_child};
 
-/// A batch with at least this many seeds must cover every pair of features.
+/// A batch with at least this many seeds must cover every required pair of features.
 const FULL_COVERAGE_SEEDS: u64 = 1_000;
 
 #[derive(clap::Args)]
 pub(crate) struct Arguments {
+    /// Makes all payments in durable functions.
+    #[arg(long)]
+    functions: bool,
     /// The first seed.
     #[arg(long, default_value_t = 1)]
     from: u64,
@@ -31,14 +34,16 @@ pub(crate) struct Arguments {
     figures: Option<PathBuf>,
 }
 
-pub(crate) fn run(Arguments { from, seeds, jobs, failpoint, figures }: Arguments) -> Result<bool, Failure> {
+pub(crate) fn run(Arguments { functions, from, seeds, jobs, failpoint, figures }: Arguments) -> Result<bool, Failure> {
     let plant = failpoint.as_deref();
     check_failpoint(plant)?;
-    let plans = (from..from + seeds).map(bank::plan).collect();
+    let plan = if functions { bank::function_plan } else { bank::plan };
+    let command = if functions { "bank --functions" } else { "bank" };
+    let plans = (from..from + seeds).map(plan).collect();
     let verdicts = Batch { plans, jobs, plant, ..Batch::of(0, 0) }.run()?;
     for verdict in verdicts.iter().filter(|verdict| verdict.outcome != Outcome::Valid) {
         let (seed, outcome) = (verdict.seed, verdict.outcome);
-        println!("seed {seed} is {outcome:?}; run it again with: orbit-sim bank --from {seed} --seeds 1");
+        println!("seed {seed} is {outcome:?}; run it again with: orbit-sim {command} --from {seed} --seeds 1");
         verdict.faults.iter().take(10).for_each(|fault| println!("    {fault}"));
     }
     let count = |outcome| verdicts.iter().filter(|verdict| verdict.outcome == outcome).count();
@@ -47,14 +52,14 @@ pub(crate) fn run(Arguments { from, seeds, jobs, failpoint, figures }: Arguments
     let Coverage { executions, restores, payments, pairs, .. } =
         verdicts.iter().fold(Coverage::default(), |sum, verdict| sum + &verdict.coverage);
     println!("{executions} executions, {restores} restores; payments: {}", json!(payments));
-    let possible = features::possible_pairs();
-    let missing: Vec<_> = possible.iter().filter(|pair| !pairs.contains_key(*pair)).collect();
+    let (possible, required) = (features::possible_pairs(&plan(from)), features::required_pairs(&plan(from)));
+    let missing: Vec<_> = required.iter().filter(|pair| !pairs.contains_key(*pair)).collect();
     println!("{} of {} pairs of features met in an order", pairs.len(), possible.len());
     let is_covered = missing.is_empty() || seeds < FULL_COVERAGE_SEEDS;
     if !is_covered {
         println!("these pairs never met: {}", json!(missing));
     }
-    let is_repeatable = verdicts.first() == Some(&run_in_child(&bank::plan(from), Stdio::piped(), plant)?);
+    let is_repeatable = verdicts.first() == Some(&run_in_child(&plan(from), Stdio::piped(), plant)?);
     if !is_repeatable {
         println!("two runs of seed {from} differ");
     }

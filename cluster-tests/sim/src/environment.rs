@@ -59,7 +59,7 @@ pub fn dial() -> Dial {
     Dial::new(|address| Box::pin(async move { Ok(Box::new(connect(address).await?) as Box<dyn Wire>) }))
 }
 
-async fn connect(address: String) -> io::Result<TcpStream> {
+pub(crate) async fn connect(address: String) -> io::Result<TcpStream> {
     let (host, port) = address.split_once(':').ok_or(io::ErrorKind::InvalidInput)?;
     let port: u16 = port.parse().map_err(|_| io::ErrorKind::InvalidInput)?;
     TcpStream::connect((host, port)).await

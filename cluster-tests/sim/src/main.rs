@@ -51,7 +51,7 @@ enum Command {
     },
     /// Prints the plan of a seed or a scenario.
     Show {
-        /// The seed, the name of the scenario, `bank-N` for a bank seed, or `scale-N` for the scale run on N nodes.
+        /// The seed, the name of the scenario, `bank-N` or `functions-N` for a bank seed, or `scale-N` for N nodes.
         name: String,
     },
     /// Runs many seeds.
@@ -106,7 +106,7 @@ enum Command {
     },
     /// Shrinks the faults and load of a failing seed, and prints the smallest plan that still fails.
     Shrink {
-        /// The seed, or `bank-N` for a bank seed.
+        /// The seed, or `bank-N` or `functions-N` for a bank seed.
         seed: String,
     },
 }
@@ -144,7 +144,8 @@ fn main() -> ExitCode {
 fn plan_named(name: &str) -> Result<Plan, Failure> {
     let scenario = ALL.iter().find(|(known, _)| *known == name).map(|(_, plan)| plan());
     let nodes = name.strip_prefix("scale-").and_then(|nodes| nodes.parse().ok()).filter(|nodes| *nodes >= 9);
-    let bank = name.strip_prefix("bank-").and_then(|seed| seed.parse().ok()).map(bank::plan);
+    let seed = |prefix: &str| name.strip_prefix(prefix)?.parse::<u64>().ok();
+    let bank = seed("bank-").map(bank::plan).or(seed("functions-").map(bank::function_plan));
     let plan = name.parse().ok().map(Plan::of).or(scenario).or(bank).or(nodes.map(at_scale));
     plan.ok_or_else(|| format!("{name} is neither a seed nor a scenario").into())
 }
@@ -295,6 +296,8 @@ const FAILPOINT_SEEDS: u64 = 20;
 const BANK_FAILPOINT_SEEDS: u64 = 1_000;
 
 fn check_failpoint(plant: Option<&str>) -> Result<(), Failure> {
+    // The function worker is part of the simulator, so every build has its failpoint.
+    let plant = plant.filter(|plant| *plant != bank::FUNCTION_FAILPOINT);
     if let Some(plant) = plant.filter(|plant| cfg!(not(feature = "planted")) || bugs().all(|bug| bug != *plant)) {
         return Err(format!("this build has no failpoint named {plant}").into());
     }

@@ -178,11 +178,19 @@ impl Audit {
             for root in evidence.executions.values().filter(|it| it.is_root()) {
                 audit.check_paid(root, &payments, evidence, document, skew_ms);
             }
+            evidence.executions.values().for_each(|execution| audit.check_entries_accepted(execution));
             if limit["when_full"] == "cancel_running" {
                 audit.check_newest_survives(evidence);
             }
         }
         audit
+    }
+
+    /// The function worker keeps to the protocol, so none of its entries is invalid.
+    fn check_entries_accepted(&mut self, execution: &Execution) {
+        let errors = execution.events("StepAttemptFailed").map(|event| &event.0["error"]);
+        let refusals = errors.filter(|error| error["code"] == "FUNCTION_INVALID");
+        self.faults.extend(refusals.map(|error| format!("{} refused an entry: {}", execution.id(), error["message"])));
     }
 
     /// I50: no two payments share a key.

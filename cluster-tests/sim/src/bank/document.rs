@@ -9,9 +9,12 @@ use rand::Rng;
 use rand::rngs::SmallRng;
 use serde_json::{Value, json};
 
+use super::execution::items;
 use super::features::Feature;
-use super::pick;
+use super::function::program;
 use super::worker::{Flaw, TASK_TIMEOUT_MS};
+use super::{has_functions, pick};
+use crate::Plan;
 
 /// The versions of each workflow. The second one corrects the amount of every charge.
 pub(super) const VERSIONS: [&str; 2] = ["1.0.0", "1.1.0"];
@@ -42,6 +45,8 @@ pub(super) struct Document {
     pub(super) signals: Vec<&'static str>,
     /// The number of runs of an execution.
     pub(super) rounds: u64,
+    /// True if durable functions make all payments.
+    pub(super) has_functions: bool,
     step_count: usize,
 }
 
@@ -56,10 +61,18 @@ struct Scope {
     /// The probability that a step has a compensation.
     refund_probability: f64,
     is_refundable: bool,
+    /// True if the steps will be translated into code.
+    is_in_function: bool,
 }
 
 impl Scope {
     fn inside(&self, feature: Feature) -> Self {
+        let feature = match feature {
+            Feature::FanOut if self.is_in_function => Feature::ConcurrentScopes,
+            Feature::Loop if self.is_in_function => Feature::Repeat,
+            Feature::Child if self.is_in_function => Feature::ChildOfFunction,
+            other => other,
+        };
         Self { features: [&self.features[..], &[feature]].concat(), ..self.clone() }
     }
 
@@ -89,8 +102,32 @@ impl Scope {
     }
 }
 
+/// Everything that a function of this workflow may use.
+fn uses(workflow: &Value) -> Value {
+    let names = |section: &str| workflow[section].as_object().into_iter().flatten().map(|(name, _)| name);
+    let signals = |name: &str| names("signals").filter(|it| *it == name).collect::<Vec<_>>();
+    let [tasks, workflows] = ["tasks", "workflows"].map(|section| names(section).collect::<Vec<_>>());
+    json!({
+        "tasks": tasks, "workflows": workflows, "sends": ["note"],
+        "signals": signals("approval"), "keyed_signals": signals("verdict"),
+    })
+}
+
+/// Gives a function that is alone in a block the `for`, `repeat` or `retry` of that block.
+fn without_block_around_function(mut step: Value) -> Value {
+    if let [only] = &items(&step["steps"]).to_vec()[..]
+        && only.get("function").is_some()
+        && ["for", "repeat", "retry"].iter().all(|field| only.get(field).is_none())
+        && let Some(fields) = step.as_object_mut()
+    {
+        fields.remove("steps");
+        fields.extend(["function", "input"].map(|field| (field.to_owned(), only[field].clone())));
+    }
+    step
+}
+
 impl Document {
-    pub(super) fn any(name: &str, rng: &mut SmallRng) -> Self {
+    pub(super) fn any(name: &str, plan: &Plan, rng: &mut SmallRng) -> Self {
         let mut document = Self { name: name.to_owned(), rounds: pick(rng, &[1, 1, 1, 1, 2]), ..Self::default() };
         let scope = Scope {
             template: "round-${input.round}".to_owned(),
@@ -98,9 +135,15 @@ impl Document {
             features: Vec::new(),
             refund_probability: pick(rng, &[0.0, 0.0, 0.5, 1.0, 1.0]),
             is_refundable: true,
+            is_in_function: false,
         };
+        document.has_functions = has_functions(plan);
+        if document.has_functions {
+            document.add_refund_workflow(rng);
+        }
+        let is_one_function = document.has_functions && rng.random();
         let mut root = json!({"name": name});
-        let mut steps = document.block(&scope, rng);
+        let mut steps = document.block(&Scope { is_in_function: is_one_function, ..scope.clone() }, rng);
         if rng.random_ratio(1, 3) {
             let template = "invoice-${event.number}".to_owned();
             let handler = document.block(&Scope { template, ..scope.inside(Feature::EventHandler) }, rng);
@@ -108,8 +151,12 @@ impl Document {
             document.signals.push("invoice");
             steps.push(json!({"id": "open", "sleep": rng.random_range(1_000..3_000) / document.rounds}));
         }
+        if is_one_function {
+            steps = vec![document.function(&steps, &scope, rng)];
+            steps[0]["input"]["continues"] = json!(format!("${{input.round < {}}}", document.rounds));
+        }
         document.steps = steps.iter().filter_map(|step| Some(step["id"].as_str()?.to_owned())).collect();
-        if document.rounds > 1 {
+        if document.rounds > 1 && !is_one_function {
             let next = json!({"input": {"order": format!("${{{ORDER}}}"), "round": 2}});
             let after = &document.steps;
             steps.push(json!({"id": "next", "after": after, "when": "input.round == 1", "continue_as_new": next}));
@@ -136,7 +183,14 @@ impl Document {
         let children = self.workflows.iter().filter_map(|child| child["name"].as_str());
         workflow["workflows"] = children.map(|child| (child, json!({"version": "VERSION"}))).collect();
         workflow["version"] = json!("VERSION");
-        workflow["attributes"] = json!({"order": {"type": "string", "value": ORDER}});
+        if workflow.get("attributes").is_none() {
+            workflow["attributes"] = json!({"order": {"type": "string", "value": ORDER}});
+        }
+        if self.has_functions {
+            let function = json!({"version": pick(rng, &["1.0.0", "VERSION"]), "uses": uses(&workflow)});
+            workflow["functions"][&self.name] = function;
+            workflow["signals"]["note"] = json!({});
+        }
         workflow["cancel_grace"] = json!(pick(rng, &[50, 500]));
         workflow["result"] = json!("${execution.id}");
         match rng.random_range(0..8) {
@@ -145,6 +199,26 @@ impl Document {
             _ => {}
         }
         self.workflows.push(workflow);
+    }
+
+    /// A compensation that is a function.
+    fn add_refund_workflow(&mut self, rng: &mut SmallRng) {
+        let input = json!({"order": "${input.input.order}", "undone": "${input}", "code": program::refund()});
+        let workflow = json!({
+            "name": format!("{}-refund", self.name),
+            "attributes": {"order": {"type": "string", "value": "input.input.order"}},
+            "steps": [{"id": "main", "function": self.name, "input": input}],
+        });
+        self.add_workflow(workflow, rng);
+    }
+
+    /// A step whose function does the work of `steps`. Sometimes the second version changes its input.
+    fn function(&self, steps: &[Value], scope: &Scope, rng: &mut SmallRng) -> Value {
+        let input = json!({
+            "order": format!("${{{ORDER}}}"), "path": scope.template, "price_list": pick(rng, &["", "", "VERSION"]),
+            "code": program::translate(steps, &self.name, rng),
+        });
+        json!({"id": "main", "function": self.name, "input": input})
     }
 
     /// Steps with at least one payment. Most of them wait for their predecessor.
@@ -165,12 +239,16 @@ impl Document {
             if step.get("steps").is_none() && step.get("await").is_none() && rng.random_ratio(1, 8) {
                 step["on_failure"] = json!("suspend");
             }
-            steps.push(step);
+            steps.push(without_block_around_function(step));
         }
         steps
     }
 
     fn paying_step(&mut self, id: &str, scope: &Scope, rng: &mut SmallRng) -> Value {
+        if self.has_functions && !scope.is_in_function && rng.random_ratio(1, 4) {
+            let steps = self.block(&Scope { is_in_function: true, ..scope.clone() }, rng);
+            return self.function(&steps, scope, rng);
+        }
         match rng.random_range(0..10) {
             _ if scope.features.len() >= DEPTH_MAX => self.charge(id, scope, rng),
             0..3 => self.child(id, scope, rng),
@@ -186,7 +264,7 @@ impl Document {
                 json!({"repeat": {"until": "iteration == 2"}, "steps": steps})
             }
             // Each attempt of a block charges anew, so a correct document refunds all of them.
-            5 => {
+            choice if choice == 5 || choice == 6 && scope.is_in_function => {
                 let steps = self.block(&Scope { refund_probability: 1.0, ..scope.inside(Feature::RetriedBlock) }, rng);
                 json!({"retry": {"max_attempts": 2, "initial_delay": 100}, "steps": steps})
             }
@@ -204,6 +282,10 @@ impl Document {
         let features = if scope.features.is_empty() { vec![Feature::TopLevel] } else { scope.features.clone() };
         let payment = Payment { is_refundable: has_refund && scope.is_refundable, features };
         self.payments.extend(scope.paths.iter().map(|path| (format!("{path}/{id}"), payment.clone())));
+        if self.has_functions && !scope.is_in_function {
+            step["id"] = json!(id);
+            return self.function(&[step], scope, rng);
+        }
         step
     }
 
@@ -213,6 +295,7 @@ impl Document {
             template: "${input.path}".to_owned(),
             paths: scope.paths.iter().map(|path| format!("{path}/{id}")).collect(),
             is_refundable: has_refund && scope.is_refundable,
+            is_in_function: false,
             ..scope.inside(Feature::Child)
         };
         let steps = self.block(&inner, rng);

@@ -1,10 +1,11 @@
 //! Executions as the API shows them.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use orbit_cluster_tests::History;
 use orbit_cluster_tests::history::Event;
 use serde_json::Value;
+use workflow::internal::working::{function_of, is_activation};
 
 /// An execution's id and order. An id that is reused belongs to another order.
 pub(super) type Identity = (String, String);
@@ -48,6 +49,12 @@ impl Execution {
         ["RUNNING", "PAUSED", "CONTINUED"].contains(&self.status())
     }
 
+    pub(super) fn has_open_function(&self) -> bool {
+        let units = &self.state["units"];
+        let mut functions = units.as_object().into_iter().flatten().filter_map(|(key, _)| function_of(key));
+        functions.any(|key| units.get(key).is_some_and(|unit| unit["finished_at_ms"].is_null()))
+    }
+
     pub(super) fn is_root(&self) -> bool {
         root_id(self.id()) == self.id()
     }
@@ -59,6 +66,19 @@ impl Execution {
     /// The idempotency keys that a unit has had.
     pub(super) fn keys(&self, unit: &str) -> BTreeSet<&str> {
         self.events("StepScheduled").filter(|it| it.step() == unit).map(|it| it.text("idempotency_key")).collect()
+    }
+
+    /// For each function, the events of its run from its first to its last one.
+    pub(super) fn function_lifetimes(&self) -> Vec<&[Event]> {
+        let mut lifetimes = BTreeMap::new();
+        for run in &self.runs {
+            for (position, event) in run.events.iter().enumerate() {
+                let Some(function) = function_of(event.step().trim_start_matches("compensate:")) else { continue };
+                let (first, events) = lifetimes.entry((run.run, function)).or_insert((position, &run.events[..0]));
+                *events = &run.events[*first..=position];
+            }
+        }
+        lifetimes.into_values().map(|(_, events)| events).collect()
     }
 
     /// The creation time of the first run.
@@ -75,6 +95,11 @@ pub(super) fn root_id(id: &str) -> &str {
 /// True if `id` is that of `ancestor` or of one of its descendants.
 pub(super) fn is_within(id: &str, ancestor: &str) -> bool {
     id.strip_prefix(ancestor).is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
+}
+
+/// True for a step that a function has added, and for its compensation and timers.
+pub(super) fn is_added(unit: &str) -> bool {
+    function_of(unit).is_some() && !is_activation(unit)
 }
 
 pub(super) fn text(value: &Value) -> &str {

@@ -3,8 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use orbit_cluster_tests::history::Event;
+use workflow::internal::working::is_activation;
 
-use super::execution::Execution;
+use super::execution::{Execution, is_added, text};
+use super::has_functions;
 use super::ledger::Bank;
 use super::shop::Shop;
 use crate::Plan;
@@ -33,6 +35,12 @@ features! {
     LateResult RepeatedMessage MessageBurst
     // The cluster
     NodeFailure NetworkFault ReplicaMove ClockFault MixedVersions Restore
+    // Only with functions: their code
+    Function WholeWorkflow RefundFunction InlineStep ChainedStep TaskCall ChildOfFunction ConcurrentScopes Repeat
+    SentSignal LostRace ScopeDeadline CancelledScope EmptyOutput LargestOutput OversizedOutput PagedJournal
+    // Their workers and operators
+    Replay Parking Restart WorkerCrash StaleHolder StaleUpdate RepeatedUpdate Bug Divergence RetriedActivation
+    ResolvedActivation FailedActivation RerunFromAddedStep
 }
 
 impl Feature {
@@ -60,6 +68,34 @@ impl Feature {
             "StepSuspended" => Self::Suspension,
             "StepAttemptFailed" if event.0["error"]["code"] == "TIMEOUT" => Self::LateResult,
             _ => return None,
+        })
+    }
+
+    /// Like [`Self::of_event`], but a wait or compensation counts only inside a function.
+    fn of_function_event(event: &Event) -> Option<Self> {
+        let (step, fields) = (event.step(), &event.0);
+        Some(match (event.kind(), text(&fields["error"]["code"])) {
+            ("StepAttemptFailed", "BUG") => Self::Bug,
+            ("StepAttemptFailed", "FUNCTION_DIVERGED") => Self::Divergence,
+            ("WorkflowRedriven", _) if fields["steps"][0].as_str().is_some_and(is_activation) => {
+                match event.text("action") {
+                    "resolve" => Self::ResolvedActivation,
+                    "fail" => Self::FailedActivation,
+                    _ => Self::RetriedActivation,
+                }
+            }
+            (kind, _) if kind.starts_with("Workflow") => return Self::of_event(event),
+            _ if !is_added(step) => return None,
+            ("StepAdded", _) if step.starts_with("main.charge@") => Self::WholeWorkflow,
+            ("StepScheduled", _) if step.starts_with("compensate:") => Self::Compensation,
+            ("StepScheduled", _) if fields["queue"]["version"] == "1.0.0" => Self::TaskCall,
+            ("StepSucceeded", _) if fields["output"]["winner"] == "timer" => Self::LostRace,
+            ("StepFailed", "DEADLINE_EXCEEDED") => Self::ScopeDeadline,
+            ("StepFailed", "STEP_CANCELLED") => Self::CancelledScope,
+            ("StepSucceeded", _) if step.contains(".send@") => Self::SentSignal,
+            ("StepSucceeded", _) if step.contains(".approval@") => Self::Signal,
+            ("StepSucceeded", _) if step.contains(".verdict@") => Self::CorrelationKey,
+            _ => return Self::of_event(event),
         })
     }
 
@@ -95,24 +131,36 @@ fn pairs(features: &BTreeSet<Feature>) -> impl Iterator<Item = String> {
 
 /// The names of all pairs that can meet in an order.
 #[must_use]
-pub fn possible_pairs() -> Vec<String> {
-    pairs(&ALL.iter().copied().collect()).collect()
+pub fn possible_pairs(plan: &Plan) -> Vec<String> {
+    pairs(&ALL.iter().copied().filter(|it| *it < Feature::Function || has_functions(plan)).collect()).collect()
 }
 
-/// The faults and the restore during an execution's life. The fault phase began at `began_ms`.
-fn cluster_features(execution: &Execution, plan: &Plan, began_ms: u64) -> Vec<Feature> {
-    let overlaps = |from_ms: u64, to_ms: u64| {
-        execution.created_at_ms() <= began_ms + to_ms.min(plan.trouble_ms)
-            && began_ms + from_ms <= execution.number("finished_at_ms")
-    };
+/// The pairs that a long batch must cover. With functions, these are the pairs of a function and each other feature.
+#[must_use]
+pub fn required_pairs(plan: &Plan) -> Vec<String> {
+    let is_required = |pair: &String| !has_functions(plan) || pair.split(" + ").any(|name| name == "Function");
+    possible_pairs(plan).into_iter().filter(is_required).collect()
+}
+
+/// The faults and the restore between two times. The fault phase began at `began_ms`.
+fn cluster_features([first_ms, last_ms]: [u64; 2], plan: &Plan, began_ms: u64) -> Vec<Feature> {
+    let overlaps =
+        |from_ms: u64, to_ms: u64| first_ms <= began_ms + to_ms.min(plan.trouble_ms) && began_ms + from_ms <= last_ms;
     let faults = plan.faults.iter().filter(|fault| overlaps(fault.at_ms, fault.at_ms + fault.for_ms));
     let restore = (plan.backups.is_some() && overlaps(plan.trouble_ms, plan.trouble_ms)).then_some(Feature::Restore);
     faults.filter_map(|fault| Feature::of_fault(&fault.what)).chain(restore).collect()
 }
 
+/// The faults and the restore while a function of this execution was open.
+fn interruptions(execution: &Execution, plan: &Plan, began_ms: u64) -> Vec<Feature> {
+    let times = |events: &[Event]| [events.first(), events.last()].map(|event| event.map_or(0, Event::at_ms));
+    execution.function_lifetimes().into_iter().flat_map(|it| cluster_features(times(it), plan, began_ms)).collect()
+}
+
 /// Counts the orders in which each pair met.
 pub(crate) fn covered_pairs(bank: &Bank, shops: &[Shop], plan: &Plan, began_ms: u64) -> BTreeMap<String, u64> {
     let mut counts = BTreeMap::new();
+    let of_event = if has_functions(plan) { Feature::of_function_event } else { Feature::of_event };
     for shop in shops {
         for order in shop.evidence.executions.values().map(Execution::order).collect::<BTreeSet<_>>() {
             let charges = bank.entries.values().flat_map(|entry| &entry.charges).filter(|call| call.order == order);
@@ -121,12 +169,18 @@ pub(crate) fn covered_pairs(bank: &Bank, shops: &[Shop], plan: &Plan, began_ms: 
             if features.is_empty() {
                 continue;
             }
+            features.extend(has_functions(plan).then_some(Feature::Function));
             features.extend(Feature::of_limit(shop));
             features.extend(shop.features.get(order).into_iter().flatten());
             features.extend(bank.features.iter().filter(|(of, _)| of == order).map(|(_, feature)| feature));
             for execution in shop.evidence.executions.values().filter(|it| it.order() == order) {
-                features.extend(execution.runs.iter().flat_map(|run| &run.events).filter_map(Feature::of_event));
-                features.extend(cluster_features(execution, plan, began_ms));
+                features.extend(execution.runs.iter().flat_map(|run| &run.events).filter_map(of_event));
+                if has_functions(plan) {
+                    features.extend(interruptions(execution, plan, began_ms));
+                } else {
+                    let lifetime = [execution.created_at_ms(), execution.number("finished_at_ms")];
+                    features.extend(cluster_features(lifetime, plan, began_ms));
+                }
             }
             if features.contains(&Feature::Backfill) {
                 features.remove(&Feature::Schedule);

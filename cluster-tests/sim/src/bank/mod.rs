@@ -11,6 +11,7 @@
 //!
 //! - `document`: random workflows and the payments that they owe;
 //! - `ledger`: the bank, and `worker`: the workers that call it;
+//! - `function`: the durable functions that make the payments of a [`function_plan`];
 //! - `shop`: the clients of one document, and `operator`: its operator;
 //! - `execution`: executions as the API shows them;
 //! - `audit`: the invariants I50–I54;
@@ -28,6 +29,7 @@ pub(crate) mod audit;
 mod document;
 mod execution;
 pub mod features;
+mod function;
 pub(crate) mod ledger;
 mod operator;
 pub(crate) mod shop;
@@ -35,6 +37,8 @@ pub(crate) mod worker;
 
 /// The failpoints that only this family of seeds detects.
 pub const FAILPOINTS: [&str; 3] = ["child-restarted", "handler-key-by-position", "order-by-arrival"];
+/// A failpoint of the function worker: it runs changed code without comparing it with the journal.
+pub const FUNCTION_FAILPOINT: &str = "divergence-ignored";
 
 const NODES: usize = 3;
 const SHOPS: u64 = 6;
@@ -47,6 +51,9 @@ pub struct BankPlan {
     pub shops: Vec<u64>,
     /// With backups, the cluster is lost at the end of the fault phase. This is the minimum age of the restore point.
     pub lost_ms: u64,
+    /// If true, durable functions make all payments.
+    #[serde(default)]
+    pub functions: bool,
 }
 
 /// Generates the bank plan for a seed.
@@ -74,9 +81,21 @@ pub fn plan(seed: u64) -> Plan {
         trouble_ms,
         backups,
         faults: faults(trouble_ms, rng),
-        bank: Some(BankPlan { shops: (0..SHOPS).collect(), lost_ms: rng.random_range(0..1_000) }),
+        bank: Some(BankPlan { shops: (0..SHOPS).collect(), lost_ms: rng.random_range(0..1_000), functions: false }),
         ..Plan::default()
     }
+}
+
+/// Like [`plan`], but durable functions make all payments.
+#[must_use]
+pub fn function_plan(seed: u64) -> Plan {
+    let mut plan = plan(seed);
+    plan.bank = plan.bank.map(|bank| BankPlan { functions: true, ..bank });
+    plan
+}
+
+fn has_functions(plan: &Plan) -> bool {
+    plan.bank.as_ref().is_some_and(|bank| bank.functions)
 }
 
 fn faults(trouble_ms: u64, rng: &mut SmallRng) -> Vec<ScheduledFault> {

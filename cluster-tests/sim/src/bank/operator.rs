@@ -6,10 +6,12 @@ use rand::Rng;
 use rand::seq::IndexedRandom;
 use serde_json::{Value, json};
 use tokio::time::sleep;
+use workflow::internal::working::is_activation;
 
 use super::document::VERSIONS;
-use super::execution::{Execution, is_within, text};
+use super::execution::{Execution, is_added, is_within, text};
 use super::features::Feature;
+use super::function::BUG_AT_END;
 use super::pick;
 use super::shop::{Repeatable, Shop, post};
 use crate::machine::lock;
@@ -47,7 +49,9 @@ impl Shop {
             return;
         }
         let action = pick(&mut self.rng, actions(target));
-        if self.act(action, target, &all).await {
+        let misses_functions =
+            self.document.has_functions && target.is_open() && !self.state(target.id()).await.has_open_function();
+        if self.act(action, target, &all).await && !misses_functions {
             self.cover(target.order(), action);
             if self.rng.random_ratio(1, 6) {
                 self.act(action, target, &all).await;
@@ -112,14 +116,20 @@ impl Shop {
         self.record(Repeatable::Redrive(target.clone(), body)).await
     }
 
-    /// Resolves a failed notification, or a failed charge that the bank has booked.
+    /// Resolves a failed notification, or a failed charge that the bank has booked. Resolves or fails an activation.
     async fn resolve(&mut self, target: &Execution) -> bool {
         let state = self.state(target.id()).await;
         let Some(unit) = self.any_unit(&state, &["SUSPENDED", "FAILED"]) else { return false };
         let Some(history) = self.client().run(target.id(), state.number("run")).await else { return false };
+        if is_activation(&unit) {
+            let failure = history.of_kind("StepAttemptFailed").filter(|event| event.step() == unit).last();
+            let is_done = failure.is_some_and(|event| event.0["error"]["code"] == BUG_AT_END);
+            let body = json!({"steps": [unit], "action": if is_done { "resolve" } else { "fail" }});
+            return self.record(Repeatable::Redrive(target.clone(), body)).await && is_done;
+        }
         let Some(first) = history.of_kind("StepScheduled").find(|event| event.step() == unit) else { return false };
         let key = text(&state.state["units"][&unit]["idempotency_key"]);
-        let is_done = first.0["queue"]["task"] == "notify" || lock(&self.bank).is_paid(key);
+        let is_done = text(&first.0["queue"]["task"]).ends_with("notify") || lock(&self.bank).is_paid(key);
         is_done && self.record(Repeatable::Redrive(target.clone(), json!({"steps": [unit], "action": "resolve"}))).await
     }
 
@@ -145,6 +155,14 @@ impl Shop {
         let id = format!("{}{RERUN}{}", target.id(), self.next_serial());
         let mut body = self.any_version();
         body["from_step"] = json!(pick(&mut self.rng, &self.document.steps));
+        if self.document.has_functions && self.rng.random_ratio(2, 3) {
+            let state = self.state(target.id()).await;
+            let units = state.state["units"].as_object().into_iter().flatten().map(|(key, _)| key);
+            let added: Vec<_> = units.filter(|key| is_added(key) && !key.contains(':')).collect();
+            if let Some(step) = added.choose(&mut self.rng) {
+                body["from_step"] = json!(step);
+            }
+        }
         body["new_execution_id"] = json!(id);
         self.record(Repeatable::Rerun(target.clone(), body)).await
     }
@@ -158,6 +176,9 @@ impl Shop {
                 return false;
             }
             self.evidence.note(target, &response.body);
+        }
+        if is_added(text(&body["from_step"])) {
+            self.cover(target.order(), Feature::RerunFromAddedStep);
         }
         true
     }

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use orbit_cluster_tests::History;
 use orbit_harness::Request;
+use orbit_harness::load::migrations::{Definitions, annotate};
 use orbit_harness::load::{Response, RetryingClient, Shared};
 use rand::rngs::SmallRng;
 use rand::seq::{IndexedRandom, SliceRandom};
@@ -23,6 +24,7 @@ use super::execution::{Execution, Identity, items, text};
 use super::features::Feature;
 use super::ledger::Bank;
 use super::pick;
+use crate::Plan;
 use crate::environment::BEGAN_MS;
 
 const WEBHOOK_SECRET: &str = "the secret of a simulated webhook";
@@ -53,6 +55,8 @@ pub(crate) struct Shop {
     /// The name of its workflow, limit and webhook, and the prefix of its ids.
     pub(super) name: String,
     pub(super) document: Document,
+    /// With functions, the definitions against which every run is replayed.
+    definitions: Option<Definitions>,
     /// The settings of its limit, or null.
     pub(super) limit: Value,
     pub(super) evidence: Evidence,
@@ -101,9 +105,9 @@ fn rfc3339(time_ms: u64) -> String {
 }
 
 impl Shop {
-    pub(crate) fn new(seed: u64, number: u64, shared: &Arc<Shared>, bank: &Arc<Mutex<Bank>>) -> Self {
-        let (name, mut rng) = (name(number), SmallRng::seed_from_u64(seed ^ ((number + 1) << 32)));
-        let document = Document::any(&name, &mut rng);
+    pub(crate) fn new(plan: &Plan, number: u64, shared: &Arc<Shared>, bank: &Arc<Mutex<Bank>>) -> Self {
+        let (name, mut rng) = (name(number), SmallRng::seed_from_u64(plan.seed ^ ((number + 1) << 32)));
+        let document = Document::any(&name, plan, &mut rng);
         let when_full = pick(&mut rng, &["queue", "skip", "cancel_running", "cancel_running"]);
         let limit = match rng.random_range(0..6) {
             0 => json!({"task": format!("{name}.charge"), "key": "input.order", "concurrency": 1}),
@@ -112,6 +116,7 @@ impl Shop {
         };
         Self {
             script: script(&document, &mut rng),
+            definitions: document.has_functions.then(|| Definitions::compile(&document.text())),
             name,
             document,
             limit,
@@ -293,6 +298,12 @@ impl Shop {
     pub(super) async fn archive(&mut self, mut execution: Execution) {
         for run in 1..=execution.number("run") {
             let history = self.client().run(execution.id(), run).await;
+            if let Some((definitions, history)) = self.definitions.as_ref().zip(history.as_ref()) {
+                let annotated = annotate(&mut RetryingClient::of(&self.shared, 0), history.clone()).await;
+                if let Err(error) = definitions.replay(&annotated) {
+                    self.shared.surprise(format!("{}: run {run} does not replay: {error:?}", execution.id()));
+                }
+            }
             execution.runs.extend(history);
             let explanation = self.get(&format!("executions/{}/explanation?run={run}", execution.id())).await;
             let units = items(&explanation["uncertain_effects"]).iter();

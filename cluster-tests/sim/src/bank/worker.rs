@@ -13,18 +13,20 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use super::document::VERSIONS;
 use super::execution::text;
 use super::features::Feature;
 use super::ledger::{Bank, Call};
-use super::{pick, shop};
+use super::{function, has_functions, pick, shop};
 use crate::Plan;
 use crate::environment::dial;
 use crate::machine::lock;
 
 pub(super) const TASK_TIMEOUT_MS: u64 = 400;
+/// A partition can drop a worker's HTTP request. The worker gives up before the client blames the node.
+pub(super) const CALL_TIME_MAX: Duration = Duration::from_secs(25);
 const WORK: Duration = Duration::from_millis(40);
 /// The duration of a task whose result comes after both its attempts have timed out.
 const LATE_WORK: Duration = Duration::from_millis(3 * TASK_TIMEOUT_MS);
@@ -55,7 +57,8 @@ impl Flaw {
 /// Starts the workers, which run until the set is dropped.
 pub(crate) fn start(shared: &Arc<Shared>, bank: &Arc<Mutex<Bank>>, plan: &Plan) -> JoinSet<()> {
     let shops = plan.bank.iter().flat_map(|bank| &bank.shops);
-    let charges: Vec<_> = shops.map(|number| format!("{}.charge", shop::name(*number))).collect();
+    let shops: Vec<_> = shops.map(|number| shop::name(*number)).collect();
+    let charges: Vec<_> = shops.iter().map(|shop| format!("{shop}.charge")).collect();
     let tasks = charges.iter().map(String::as_str).chain(["refund", "notify"]);
     let tasks: Vec<_> = tasks.map(|task| (task, "1.0.0")).collect();
     let worker = |number: usize| {
@@ -68,10 +71,28 @@ pub(crate) fn start(shared: &Arc<Shared>, bank: &Arc<Mutex<Bank>>, plan: &Plan) 
         let worker = worker.ignores_cancel(|job| job.input["flaw"].get("late").is_some());
         worker.stream(notebook, watch::Sender::new(nodes).subscribe())
     };
-    (0..plan.workers).map(worker).collect()
+    let mut workers: JoinSet<()> = (0..plan.workers).map(worker).collect();
+    for number in (1..=plan.workers as u64).filter(|_| has_functions(plan)) {
+        let seed = plan.seed ^ (number << 48);
+        workers.spawn(function::stream::run(Arc::clone(shared), Arc::clone(bank), shops.clone(), seed));
+    }
+    workers
 }
 
-fn perform(shared: &Arc<Shared>, bank: &mut Bank, job: &Job) -> Behaviour {
+/// Gives the compensation of a function's step the input that a document would compute.
+fn with_document_input(job: &Job) -> Job {
+    let Some(undone) = job.input.get("input") else { return job.clone() };
+    let mut input = json!({"order": undone["order"], "path": undone["path"], "flaw": undone["undo_flaw"]});
+    if undone["is_child"] == true {
+        input["child"] = job.input["output"].clone();
+    } else if job.task_name.ends_with("refund") {
+        input["key"] = job.input["idempotency_key"].clone();
+    }
+    Job { input, ..job.clone() }
+}
+
+pub(super) fn perform(shared: &Arc<Shared>, bank: &mut Bank, job: &Job) -> Behaviour {
+    let job = &with_document_input(job);
     let flaw = Flaw::deserialize(&job.input["flaw"]);
     let was_refused = matches!(flaw, Ok(Flaw::Refuses(_) | Flaw::Busy(_)));
     let call = Call {
@@ -93,7 +114,7 @@ fn perform(shared: &Arc<Shared>, bank: &mut Bank, job: &Job) -> Behaviour {
         Ok(Flaw::Late(first)) if *count <= first => LATE_WORK,
         Ok(Flaw::Defers) => {
             bank.features.push((call.order.clone(), Feature::CompletionToken));
-            tokio::spawn(defer(RetryingClient::of(shared, *count as usize), job.token.clone()));
+            tokio::spawn(timeout(CALL_TIME_MAX, defer(RetryingClient::of(shared, *count as usize), job.token.clone())));
             LATE_WORK
         }
         _ => WORK,

@@ -43,7 +43,7 @@ pub(super) struct Market {
 pub(super) async fn judge(state: Arc<RunState>, plan: Plan) -> turmoil::Result {
     state.settle().await;
     let numbers = plan.bank.iter().flat_map(|bank| &bank.shops);
-    let mut shops: Vec<_> = numbers.map(|number| Shop::new(plan.seed, *number, &state.shared, &state.bank)).collect();
+    let mut shops: Vec<_> = numbers.map(|number| Shop::new(&plan, *number, &state.shared, &state.bank)).collect();
     join_all(shops.iter_mut().map(Shop::prepare)).await;
     if plan.backups.is_some() {
         restore::wait_for_last_point(&state.store).await.map_or(Ok(()), Err)?;
