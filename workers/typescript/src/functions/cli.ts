@@ -1,6 +1,7 @@
 #!/usr/bin/env node
 // The orbit-functions command.
-import { readFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
+import { Socket } from "node:net";
 import { pathToFileURL } from "node:url";
 import { parseArgs } from "node:util";
 import { Client } from "../client.js";
@@ -31,7 +32,14 @@ The module is loaded, but its workers do not run and its clients send nothing.
 const TEXT = { type: "string" } as const;
 const CONNECTION = { addresses: TEXT, "token-file": TEXT, ca: TEXT, "client-cert": TEXT, "client-key": TEXT };
 
-const print = process.stdout.write.bind(process.stdout);
+const print: typeof printToFile =
+  process.stdout instanceof Socket ? process.stdout.write.bind(process.stdout) : printToFile;
+
+/** The stream of a file would follow the descriptor that `divertOutput` sets. */
+function printToFile(text: string, onWritten?: () => void): void {
+  writeFileSync(1, text);
+  onWritten?.();
+}
 
 /** Sends the module's output to standard error. Some loggers write to the descriptor of the stream. */
 function divertOutput(): void {
