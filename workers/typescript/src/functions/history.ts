@@ -3,6 +3,8 @@ import type { HistoryEvent } from "../execution.js";
 import { stringify } from "../json.js";
 import { iterationOf, parentOf, type StepRecord } from "./protocol.js";
 
+const ATTEMPT_END = /^Step(Succeeded|Failed|Cancelled|Suspended|AttemptFailed|AttemptUncertain)$/;
+
 export interface RecordedFunction {
   path: string;
   /** `name()@version`. */
@@ -15,6 +17,7 @@ export interface RecordedFunction {
 interface StepEvent extends HistoryEvent {
   step?: string;
   steps?: string[];
+  spec?: { kept_unknown?: boolean };
   queue?: { task: string; version: string };
   error?: { code: string; message: string; details?: unknown };
 }
@@ -30,13 +33,10 @@ export class FunctionHistory {
 
   add(event: StepEvent): void {
     const { step = "", type } = event;
+    this.#trackOutcome(step, event);
     if (type === "StepAdded") this.#steps.set(step, { step, spec: stringify(event.spec), seq: 0 });
     else if (type === "StepScheduled" && /\.@\d+$/.test(step)) this.#onActivation(parentOf(step), event);
-    else if (type === "StepDispatched") this.#inFlight.add(step);
-    else if (type === "StepAttemptFailed" || type === "StepAttemptUncertain") {
-      this.#inFlight.delete(step);
-      if (event.unknown || type === "StepAttemptUncertain") this.#unknown.add(step);
-    } else if (type === "StepSucceeded" || type === "StepFailed") this.#onResult(step, event);
+    else if (type === "StepSucceeded" || type === "StepFailed") this.#onResult(step, event);
     else if (type === "StepClosing" || type === "StepCancelled") this.#closed.add(step);
     else if (type === "WorkflowRedriven") {
       for (const key of event.steps ?? []) {
@@ -53,13 +53,27 @@ export class FunctionHistory {
       const isClosed = this.#closed.has(path) || this.#closed.has(path.replace(/~\d+$/, ""));
       if (!isClosed) open.set(path, { ...recorded, records: [] });
     }
+    const unknown = new Set<string>();
+    for (const step of this.#unknown) for (let key = step; key; key = parentOf(key)) unknown.add(key);
     for (const record of this.#steps.values()) {
+      if (record.error) record.error.unknown = unknown.has(record.step);
       let scope = parentOf(record.step);
       if (iterationOf(record.step) && this.#lastIterations.get(scope) !== record.step) continue;
       while (scope && !open.has(scope) && !this.#steps.get(scope)?.seq) scope = parentOf(scope);
       open.get(scope)?.records.push(record);
     }
     return [...open.values()];
+  }
+
+  /** Follows the engine: an attempt in doubt, or a stop in flight, makes a step unknown until it succeeds. */
+  #trackOutcome(step: string, { type, child, signal, spec, unknown }: StepEvent): void {
+    if (type === "StepDispatched" || (type === "StepScheduled" && (child || signal))) this.#inFlight.add(step);
+    else if (type === "StepAdded" && spec?.kept_unknown) this.#unknown.add(step);
+    else if (ATTEMPT_END.test(type)) {
+      const isStopped = this.#inFlight.delete(step) && (type === "StepFailed" || type === "StepCancelled");
+      if (type === "StepSucceeded") this.#unknown.delete(step);
+      else if (isStopped || unknown || type === "StepAttemptUncertain") this.#unknown.add(step);
+    }
   }
 
   /** The first activation has the input and the seed, but in a rerun no queue. A migration can change the version. */
@@ -70,7 +84,6 @@ export class FunctionHistory {
 
   #onResult(step: string, { seq, timestamp_ms: timestampMs, output, error }: StepEvent): void {
     this.#closed.add(step);
-    const unknown = this.#inFlight.delete(step) || this.#unknown.has(step);
     const isIteration = iterationOf(step) > 0 && !error;
     const spec = this.#steps.get(isIteration ? parentOf(step) : step)?.spec;
     if (!spec) return;
@@ -79,7 +92,7 @@ export class FunctionHistory {
     const finishedAtMs = (JSON.parse(spec) as { kept_at_ms?: number }).kept_at_ms ?? timestampMs;
     const value = error ? error.details : output;
     const payload = value === undefined ? undefined : stringify(value);
-    const failure = error && { code: error.code, message: error.message, unknown };
+    const failure = error && { code: error.code, message: error.message, unknown: false };
     this.#steps.set(step, { step, spec, seq, finishedAtMs, payload, error: failure });
   }
 }

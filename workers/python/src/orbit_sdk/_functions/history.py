@@ -6,6 +6,16 @@ from typing import Any
 
 from .. import _json
 from .._gen import worker_pb2 as pb
+from .journal import blocks_around
+
+ATTEMPT_ENDS = {
+    "StepSucceeded",
+    "StepFailed",
+    "StepCancelled",
+    "StepSuspended",
+    "StepAttemptFailed",
+    "StepAttemptUncertain",
+}
 
 
 class History:
@@ -15,18 +25,18 @@ class History:
         self._specs: defaultdict[str, dict[str, Any]] = defaultdict(dict)
         self._results: dict[str, pb.FunctionStep] = {}
         self._unknown: set[str] = set()
+        self._in_flight: set[str] = set()
 
     def apply(self, event: dict[str, Any]) -> None:
         kind, key = event["type"], event.get("step", "")
         scope, _, segment = key.rpartition(".")
+        self._track_outcome(kind, key, event)
         if kind == "StepAdded":
             self._specs[scope][key] = event["spec"]
         elif kind == "StepScheduled" and segment.startswith("@"):
             self._activate(scope, event)
         elif kind == "StepClosing":
             self._open.discard(key)
-        elif kind == "StepAttemptUncertain" or (kind == "StepAttemptFailed" and event.get("unknown")):
-            self._unknown.add(key)
         elif kind == "StepSucceeded" or (kind == "StepFailed" and "#" not in segment):
             self._resolve(key, event)
         elif kind == "WorkflowRedriven":
@@ -34,8 +44,25 @@ class History:
                 self._results.pop(step, None)
 
     def open_functions(self) -> Iterator[tuple[pb.Task, list[pb.FunctionStep]]]:
+        unknown = self._unknown.union(*map(blocks_around, self._unknown))
+        for key, result in self._results.items():
+            result.unknown = result.HasField("error_code") and key in unknown
         for path in sorted(self._open):
             yield self._tasks[path], list(self._journal(path))
+
+    def _track_outcome(self, kind: str, key: str, event: dict[str, Any]) -> None:
+        """Follows the engine: an attempt in doubt, or a stop in flight, makes a step unknown until it succeeds."""
+        if kind == "StepDispatched" or (kind == "StepScheduled" and (event.get("child") or event.get("signal"))):
+            self._in_flight.add(key)
+        elif kind == "StepAdded" and event["spec"].get("kept_unknown"):
+            self._unknown.add(key)
+        elif kind in ATTEMPT_ENDS:
+            is_stopped = kind in ("StepFailed", "StepCancelled") and key in self._in_flight
+            self._in_flight.discard(key)
+            if kind == "StepSucceeded":
+                self._unknown.discard(key)
+            elif is_stopped or kind == "StepAttemptUncertain" or event.get("unknown"):
+                self._unknown.add(key)
 
     def _activate(self, path: str, event: dict[str, Any]) -> None:
         if path not in self._tasks:
@@ -53,7 +80,6 @@ class History:
             payload=_json.encode(error.get("details") if error else event.get("output")),
             error_code=error.get("code"),
             error_message=error.get("message"),
-            unknown=key in self._unknown,
         )
 
     def _journal(self, scope: str) -> Iterator[pb.FunctionStep]:
