@@ -12,7 +12,7 @@ from functools import partial
 from uuid import uuid4
 
 import pytest
-from orbit_sdk import StepFailed, Task, Worker
+from orbit_sdk import Signal, StepFailed, Task, Worker
 from orbit_sdk._functions import context
 from orbit_sdk._gen import worker_pb2 as pb
 
@@ -268,6 +268,25 @@ def test_skip_applies_only_to_runs_that_have_passed_the_step():
 def test_open_retired_step_is_cancelled():
     run = Run(program(lambda ctx: ctx.step("old", echo, 1)))
     assert run.activate(program(lambda ctx: ctx.now()), retired=["old"]).open() == ["main.now@1"]
+
+
+@pytest.mark.parametrize(
+    ("error_code", "options", "diverges"),
+    [
+        (None, {}, True),
+        (None, {"late": "run"}, True),
+        (None, {"was": "new"}, False),
+        (None, {"correlation_key": 2}, False),
+        ("TIMEOUT", {}, False),
+    ],
+)
+def test_later_wait_for_the_signal_of_a_retired_wait(error_code, options, diverges):
+    go, key = Signal("go", keyed=True), {"correlation_key": 1}
+    old = program(lambda ctx: ctx.wait_for_signal("old", go, **key))
+    new = program(lambda ctx: ctx.now(), lambda ctx: ctx.wait_for_signal("new", go, **key | options))
+    run = Run(program()).activate(old, uses=[go]).resolve("main.old@1", error_code=error_code)
+    run.activate(new, uses=[go], retired=["old"]).resolve("main.now@1").activate(new, uses=[go], retired=["old"])
+    assert (bool(run.replay.failure), run.open()) == (diverges, [] if diverges else ["main.new@1"])
 
 
 def test_log_is_silent_in_a_replay(caplog):

@@ -6,6 +6,7 @@ import { parentOf } from "../dist/src/functions/protocol.js";
 import { Replay } from "../dist/src/functions/replay.js";
 import { runTurn } from "../dist/src/functions/scheduler.js";
 import { digestOf, hash } from "../dist/src/functions/spec.js";
+import { signalRef } from "../dist/src/index.js";
 import { deferred, logger } from "./support.js";
 
 const invocation = { executionId: "e", run: 1, path: "main", input: "null", seed: "seed", maxPayloadBytes: 1_000 };
@@ -235,3 +236,32 @@ for (const [kind, operation] of Object.entries({
     assert.equal(JSON.parse(elsewhere.entries[0].spec).late, "");
   });
 }
+
+test("a new wait diverges if a retired step may have consumed its signal", async () => {
+  const go = signalRef("go", { keyed: true });
+  const wait = (name, options) => (_, ctx) => ctx.waitForSignal(name, go, { correlationKey: 1, ...options });
+  const [[old], [now]] = [await record(wait("old")), await record((_, ctx) => ctx.now())];
+  const [race, later] = [
+    { ...old, spec: '{"kind":"race"}' },
+    { ...now, seq: 2 },
+  ];
+  const afterNow = (_, ctx) => ctx.now().then(() => wait("new")(_, ctx));
+  const failureOf = async (handler, ...records) =>
+    (await settle(new Replay({ name: "f", handler, retired: ["old"] }, invocation, records, { logger }))).failure;
+
+  for (const failure of [
+    await failureOf(wait("new"), { ...old, seq: 0 }),
+    await failureOf(wait("new"), old),
+    await failureOf(wait("new"), race),
+    await failureOf(wait("new", late), old, later),
+    await failureOf(afterNow, old, later),
+  ]) {
+    assert.equal(failure?.errorCode, "FUNCTION_DIVERGED");
+    assert.match(failure.errorMessage, /retired step main.old@1 .* "was"/);
+  }
+  assert.ifError(await failureOf(wait("new"), { ...old, error: { code: "TIMEOUT" } }));
+  assert.ifError(await failureOf(wait("new", { was: "new" }), old));
+  assert.ifError(await failureOf(wait("new", { correlationKey: 2 }), old));
+  assert.ifError(await failureOf(wait("new", { late: "skip" }), old, later));
+  assert.ifError(await failureOf(afterNow, race, later));
+});

@@ -37,3 +37,10 @@ export function duplication(late: Step, recorded: string): string {
     'and its input or position. Declare a renamed step with "was". Put a new one after the recorded step.'
   );
 }
+
+export function lostSignal(wait: Step, retired: string): string {
+  return (
+    `the retired step ${retired} may consume, or have consumed, the signal for the new step ${wait.toString()}. ` +
+    'Declare a replacement with "was" instead of "retired". Give a wait for a further signal its own name as "was".'
+  );
+}

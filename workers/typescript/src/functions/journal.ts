@@ -1,6 +1,8 @@
 import { iterationOf, parentOf, type StepRecord } from "./protocol.js";
 import type { Spec } from "./spec.js";
 
+const BLOCKS = ["scope", "race", "repeat"];
+
 export function specOf(record: StepRecord): Spec {
   return JSON.parse(record.spec ?? "{}") as Spec;
 }
@@ -13,6 +15,8 @@ export function differingField(spec: Spec, recorded: Spec): "kind" | "target" | 
 export class Journal {
   /** Open retired steps that cannot be left alone: an inline step has no body, and a wait would consume a signal. */
   readonly orphans: string[] = [];
+  /** Retired steps that are open or have succeeded, and may have consumed a signal. */
+  readonly retiredWaits = new Map<string, Spec>();
   readonly #records = new Map<string, StepRecord>();
   /** The keys that the code must request before anything new starts. */
   readonly #required = new Set<string>();
@@ -21,10 +25,15 @@ export class Journal {
 
   constructor(path: string, records: readonly StepRecord[], retired: readonly string[] = []) {
     const isRetired = (segment: string): boolean => retired.includes(segment.slice(0, segment.indexOf("@")));
+    const newest = records.reduce((last, { seq }) => Math.max(last, seq), 1);
     for (const record of records) {
       const { step } = record;
       if (retired.length > 0 && step.slice(path.length).split(".").some(isRetired)) {
-        if (!record.seq && ["inline", "await"].includes(specOf(record).kind)) this.orphans.push(step);
+        const spec = specOf(record);
+        if (!record.seq && ["inline", "await"].includes(spec.kind)) this.orphans.push(step);
+        // The journal hides the waits in a finished block, so that counts until the run has gone on.
+        const mayWait = spec.kind === "await" || (BLOCKS.includes(spec.kind) && record.seq === newest);
+        if (mayWait && !record.error) this.retiredWaits.set(step, spec);
         continue;
       }
       this.#records.set(step, record);
@@ -58,7 +67,7 @@ export class Journal {
   /** An unrequested step that a new one may be: an effect with the same input, or a late step in the same place. */
   duplicateOf(key: string, spec: Spec): string | undefined {
     const isEffect = ["inline", "task", "workflow", "signal"].includes(spec.kind);
-    if (!isEffect && !["scope", "race", "repeat"].includes(spec.kind)) return undefined;
+    if (!isEffect && !BLOCKS.includes(spec.kind)) return undefined;
     return [...this.#required].find((other) => {
       const recorded = specOf(this.#records.get(other)!);
       const field = differingField(spec, recorded);
@@ -66,6 +75,11 @@ export class Journal {
       if (isEffect && !field) return true;
       return spec.late !== undefined && spec.late === recorded.late && parentOf(key) === parentOf(other);
     });
+  }
+
+  /** A retired step that may have a new wait's signal. Later results prove nothing, as new code can cause them. */
+  retiredConsumerOf(wait: Spec): string | undefined {
+    return [...this.retiredWaits].find(([, spec]) => spec.kind !== "await" || !differingField(wait, spec))?.[0];
   }
 
   take(key: string): StepRecord | undefined {

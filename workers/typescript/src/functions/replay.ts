@@ -13,7 +13,7 @@ import { checkInput, report } from "../task.js";
 import { declaredFailure, describe } from "../thrown.js";
 import { type IdentityOptions, StepFailed } from "./context.js";
 import type { FunctionDefinition } from "./definition.js";
-import { duplication, mismatch, omission } from "./divergence.js";
+import { duplication, lostSignal, mismatch, omission } from "./divergence.js";
 import { Journal, specOf } from "./journal.js";
 import { OpenSteps } from "./open-steps.js";
 import { Operations } from "./operations.js";
@@ -98,12 +98,13 @@ export class Replay {
     this.#inTurn = false;
     if (this.failure || this.hasTurn) return;
     if (!this.journal.isReplayed) return this.#releaseLateSteps();
-    for (const { entry } of this.#withheld.splice(0)) this.entries.push(entry);
+    for (const { entry, step } of this.#withheld.splice(0)) this.#release(step, entry);
     if (!this.hasEnded && this.open.waiting === 0) this.invalid(`the code waits for ${USE_A_STEP}`);
   }
 
   receive(result: StepRecord): void {
     if (!this.journal.isReplayed) this.journal.update(result);
+    if (result.error) this.journal.retiredWaits.delete(result.step);
     const step = this.open.get(result.step);
     if (!step || step.hasResult) return;
     step.hasResult = true;
@@ -143,6 +144,7 @@ export class Replay {
       spec.source = this.journal.isReplayed ? cachedSourceLine(this.definition, name) : sourceLine();
       step.isNew = true;
       step.maySkip = options.late === "skip";
+      if (spec.kind === "await" && !options.was) step.retiredConsumer = this.journal.retiredConsumerOf(spec);
       this.#emit(step, { action: "add", step: key, spec: JSON.stringify(spec), payload });
     }
     const { kind, ms } = recorded ?? spec;
@@ -258,6 +260,11 @@ export class Replay {
     this.#withheld.push({ entry, step });
   }
 
+  #release(step: Step, entry: Entry): void {
+    if (step.retiredConsumer) this.#stop("FUNCTION_DIVERGED", lostSignal(step, step.retiredConsumer));
+    else this.entries.push(entry);
+  }
+
   /** The code is blocked before the end of the journal. Only a late step can explain that. */
   #releaseLateSteps(): void {
     // A late block must first replay its own steps, or a renamed one would run again.
@@ -278,7 +285,7 @@ export class Replay {
         this.open.leave(step);
         const spec = JSON.stringify({ kind: "value", digest: SKIPPED, source: step.spec.source });
         this.entries.push({ action: "add", step: step.key, spec });
-      } else this.entries.push(entry);
+      } else this.#release(step, entry);
     }
   }
 

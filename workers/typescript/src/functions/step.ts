@@ -19,6 +19,8 @@ export class Step {
   isNew: boolean;
   /** It is new, and is skipped if the run has passed it. */
   maySkip = false;
+  /** It is a new wait, and this retired step may have its signal. */
+  retiredConsumer?: string;
   isSkipped = false;
   isCancelled = false;
   isLongSleep = false;

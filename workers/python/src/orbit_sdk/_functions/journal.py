@@ -8,6 +8,7 @@ from typing import Any
 from .. import _json
 from .._gen import worker_pb2 as pb
 from .loop import Scope
+from .retired_waits import RetiredWaits
 from .step import Request
 
 # The digest of the `value` step that records a skipped late step.
@@ -67,11 +68,16 @@ class Journal:
         self.finished_iterations: dict[str, int] = {}
         # Open retired steps that need the removed code, or that would consume a signal.
         self.to_cancel: list[str] = []
+        self.retired_waits, steps = RetiredWaits(), list(steps)
+        newest = max((step.seq for step in steps), default=0)
         for step in steps:
             spec = _json.parse(step.spec)
             if retired and any(name_of(segment) in retired for segment in step.step[len(path) :].split(".")):
                 if not step.seq and spec["kind"] not in ("task", "workflow", "signal"):
                     self.to_cancel.append(step.step)
+                # The journal hides the waits in a finished block, so that counts until the run has gone on.
+                if spec["kind"] == "await" or (spec["kind"] in BLOCKS and 0 < step.seq == newest):
+                    self.retired_waits.add(step, spec)
                 continue
             self.unrequested[step.step] = spec
             if step.seq:

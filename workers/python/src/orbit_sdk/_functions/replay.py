@@ -76,6 +76,8 @@ class Replay:
             heapq.heappush(self._results, (result.seq, result.step, result))
         elif result.step in self.journal.unrequested:
             self.journal.results[result.step] = result
+        else:
+            self.journal.retired_waits.update(result)
 
     def advance(self) -> None:
         """Delivers results until the code needs one that has not arrived."""
@@ -206,7 +208,9 @@ class Replay:
             self._begin(request, recorded)
 
     def _add(self, request: Request) -> None:
-        if request.kind != "iteration":
+        if message := self.journal.retired_waits.describe_conflict(request):
+            self.fail(message, "FUNCTION_DIVERGED")
+        elif request.kind != "iteration":
             entry = pb.FunctionEntry(action="add", step=request.key, spec=_json.encode(request.spec))
             is_local = request.kind == "repeat" or (request.kind == "inline" and not self.is_mocked)
             if request.input != b"null" and (not is_local or "compensate" in request.spec):
