@@ -16,6 +16,7 @@ import type { ConnectionOptions, Logger, Metric } from "./options.js";
 import { Runner } from "./runner.js";
 import type { Schema } from "./schema.js";
 import { containUncaughtErrors } from "./scope.js";
+import { LAST_OUTPUT_BYTES } from "./session/last-output.js";
 import type { Command, SessionConfig, SessionEvent, TokenReply } from "./session/messages.js";
 import type { ExecuteOptions, Handler, TaskDefinition } from "./task.js";
 import { checkToken } from "./token.js";
@@ -170,7 +171,8 @@ export class Worker {
 
     const contracts = [...this.#tasks.values()].map((task) => ({ taskName: task.name, contractVersion: task.version }));
     contracts.push(...[...new Set(this.#functions.values())].flatMap(contractsOf));
-    const limits = { ...this.#functionLimits, progress: new Int32Array(new SharedArrayBuffer(8)) };
+    const lastOutput = new SharedArrayBuffer(LAST_OUTPUT_BYTES);
+    const limits = { ...this.#functionLimits, lastOutput, progress: new Int32Array(new SharedArrayBuffer(8)) };
     const workerData: SessionConfig = { ...this.#config, contracts, watchdog: limits };
     const thread = new Thread(join(__dirname, "session/thread.js"), { workerData, execArgv: [] });
     const send = (command: Command | Command[]): void => thread.postMessage(command);

@@ -152,7 +152,13 @@ export class Activation implements Runnable {
     const isCurrent = replay.open.running.delete(step) && !step.hasResult && !step.isCancelled;
     const isNext = this.#state === "running" && replay.journal.isReplayed && replay.entries.length === 0;
     const fits = "output" in outcome && outcome.output.length <= this.task.maxPayloadBytes;
-    if (!(isCurrent && isNext && fits && replay.open.isAlone(step))) {
+    if (!(
+      isCurrent &&
+      isNext &&
+      fits &&
+      replay.open.isAlone(step) &&
+      this.host.lastOutput.save(token, outcome.output)
+    )) {
       return this.host.send({ type: "result", token, outcome });
     }
     const payload = textOf(outcome.output);

@@ -1,6 +1,7 @@
 import type { Task } from "../gen/orbit/worker/v1/worker_pb.js";
 import { type Outcome, sdkFailure } from "../outcome.js";
 import type { Runner } from "../runner.js";
+import { LastOutput } from "../session/last-output.js";
 import type { Command } from "../session/messages.js";
 import type { CancelReason } from "../task.js";
 import { Activation } from "./activation.js";
@@ -19,6 +20,7 @@ interface HostOptions extends ReplayOptions {
   functions: ReadonlyMap<string, FunctionDefinition>;
   maxIdleFunctions: number;
   progress: Int32Array;
+  lastOutput: SharedArrayBuffer;
   runner: Runner;
   post: (commands: Command[]) => void;
 }
@@ -26,6 +28,7 @@ interface HostOptions extends ReplayOptions {
 /** The activations of a worker. It shares the slots among them, parks idle ones and batches their commands. */
 export class FunctionHost {
   isStopping = false;
+  readonly lastOutput: LastOutput;
   /** Keyed by the tokens of activations and of running inline steps. */
   readonly #owners = new Map<string, Activation>();
   readonly #requests = new Map<number, [Activation, UpdateRequest]>();
@@ -39,6 +42,7 @@ export class FunctionHost {
   #lastRequestId = 0;
 
   constructor(readonly options: HostOptions) {
+    this.lastOutput = new LastOutput(options.lastOutput);
     options.runner.onSlotFree = () => this.#wakeSlotWaiters();
     this.#scheduler = new Scheduler(options.progress, () => {
       if (this.#commands.length > 0) options.post(this.#commands.splice(0));

@@ -12,6 +12,7 @@ import { deferred, within } from "../wait.js";
 import { Batch } from "./batch.js";
 import { FunctionUpdates } from "./function-updates.js";
 import { HeldTasks } from "./held-tasks.js";
+import { LastOutput } from "./last-output.js";
 import type { Command, Emit, SessionConfig } from "./messages.js";
 import { RemoteToken } from "./remote-token.js";
 import { loadSessionId, saveSessionId } from "./session-file.js";
@@ -193,6 +194,8 @@ export class Session implements StreamListener {
     this.#stuckMessage = errorMessage;
     // The logger and the console both need the blocked thread.
     attempt(() => writeSync(2, `WARN orbit: ${errorMessage}\n`));
+    const last = new LastOutput(this.config.watchdog!.lastOutput).read();
+    this.#held.finish(last.token, { output: last.output });
     this.#held.finish(token, { errorCode: "FUNCTION_INVALID", errorMessage, retryable: false, unknown: false });
     this.handle({ type: "stop", graceMs: STUCK_GRACE_MS });
   }

@@ -5,6 +5,7 @@ const CHECKS = 10;
 
 export interface WatchdogConfig {
   progress: Int32Array;
+  lastOutput: SharedArrayBuffer;
   maxTurnMs: number;
 }
 
