@@ -227,6 +227,69 @@ async def test_rerun_repeats_no_earlier_step(app, check, function_node):
     assert app.bank.calls == app.bank.charges == [1, 2, 3, 3]
 
 
+async def test_unknown_outcome_passes_through_blocks_check_and_reruns(app, check, function_node):
+    started = asyncio.Event()
+
+    def fail(unknown):
+        raise Failure("DOWN", unknown=unknown)
+
+    async def hang():
+        started.set()
+        await asyncio.Event().wait()
+
+    async def code(_, ctx):
+        def pay(unknown=True):
+            return ctx.step("pay", fail, unknown, retry=ONCE)
+
+        async def abandon():
+            asyncio.create_task(ctx.step("hang", hang))
+            await ctx.step("started", started.wait)
+            await pay(False)
+
+        blocks = [ctx.scope("known", lambda: pay(False)), ctx.scope("scope", pay), ctx.scope("abandon", abandon)]
+        blocks += [ctx.race("race", pay()), ctx.repeat("repeat", True, pay)]
+        unknown = [error.unknown for error in await asyncio.gather(*blocks, return_exceptions=True)]
+        await ctx.publish("unknown", unknown)
+        await ctx.wait_for_signal("go", GO)
+        return unknown
+
+    async def finish(execution):
+        await event(execution, "StepAdded", "main.go@1")
+        assert await check(code) == (0, "1 passed, 0 failed, 0 unchecked\n")
+        await execution.signal("go")
+        assert await result(execution) == [False, True, True, True, True]
+
+    async with app.serve(code, GO):
+        await finish(origin := await app.start())
+        address = f"http://{function_node.http_address}"
+        rerun = orbit("rerun", origin.id, "--from", "main.go@1", id=app.name, address=address)
+        assert rerun.returncode == 0, rerun.stderr
+        await finish(app.client.execution(app.name))
+
+
+@pytest.mark.parametrize("in_race", [False, True])
+async def test_replacement_of_a_retired_wait_suspends(app, check, in_race):
+    def release(name, **options):
+        async def code(_, ctx):
+            if in_race:
+                return (await ctx.race(name, ctx.wait_for_signal("go", GO), **options)).value
+            return await ctx.wait_for_signal(name, GO, **options)
+
+        return code
+
+    async with app.serve(release("old"), GO):
+        await event(execution := await app.start(), "StepAdded", "main.old@1" + ".go@1" * in_race)
+    status, output = await check(release("new"), retired=["old"])
+    assert status == 1 and "the retired step main.old@1" in output
+    await execution.signal("go", 7)
+    await event(execution, "StepSucceeded", "main.old@1")
+    async with app.serve(release("new"), GO, retired=["old"]):
+        assert (await event(execution, "StepSuspended"))["error"]["code"] == "FUNCTION_DIVERGED"
+    async with app.serve(release("new", was="old"), GO):
+        await execution.redrive()
+        assert await execution.result() == 7
+
+
 async def test_cancel_compensates_although_the_code_is_broken(app):
     async def broken(_, ctx):
         raise KeyError("bug")

@@ -288,3 +288,16 @@ async def test_http_task_and_node_restart(sandbox):
         await asyncio.to_thread(lambda: node.start("dev", **settings).ready())
         assert await result(execution) == [204, 1, 2]
     assert (requests, app.bank.charges) == (["/rate"], [1, 2])
+
+
+async def test_limit_on_an_inline_step_gives_no_warning(app):
+    async def code(_, ctx):
+        await ctx.step("pay", app.bank.charge, 1)
+
+    async def warnings(function):
+        settings = api.LimitSettings(task=f"{function}.pay", concurrency=1)
+        return (await app.client.stub.SetLimit(api.SetLimitRequest(name=function, settings=settings))).warnings
+
+    await app.client.deploy(app.worker().function(app.name)(code))
+    assert await warnings(f"{app.name}_other")
+    assert not await warnings(app.name)

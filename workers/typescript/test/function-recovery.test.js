@@ -1,12 +1,13 @@
 import assert from "node:assert/strict";
 import { execFileSync, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { readFileSync, writeFileSync } from "node:fs";
+import { closeSync, openSync, readFileSync, writeFileSync } from "node:fs";
 import { connect, createServer } from "node:net";
 import { join, resolve } from "node:path";
 import { pipeline } from "node:stream";
 import { test } from "node:test";
-import { Client, signalRef, Worker } from "../dist/src/index.js";
+import { check } from "../dist/src/functions/check.js";
+import { Client, Failure, signalRef, Worker } from "../dist/src/index.js";
 import { Bank, eventOf, eventsOf, sharedNode } from "./function-support.js";
 import { deferred, launch, logger, orbit, serve, startNode, tempDir, version } from "./support.js";
 
@@ -80,12 +81,58 @@ test("a rerun keeps earlier results and random values, and check replays it", as
   assert.deepEqual(readFileSync(join(cwd, "ledger"), "utf8").match(/^\d/gm), ["2", "3"]);
 });
 
-test("a loop that never yields is suspended", async (t) => {
+test("a loop that never yields is suspended, and the step before it keeps its result", async (t) => {
   await node.client.deploy(run([cli, "export", program]).stdout);
   const worker = launch(process.execPath, [program], { ...optionsWith({ SPIN: 1 }), stdio: "ignore" });
   t.after(() => worker.stop());
-  const { error } = await eventOf(await node.client.start("process"), "StepSuspended");
+  const execution = await node.client.start("process");
+  const { error } = await eventOf(execution, "StepSuspended");
   assert.match(error.message, /process\(\) ran for 200 ms without waiting for a step/);
+  await eventOf(execution, "StepSucceeded", "main.pay@1");
+});
+
+test("export and check write to a file as to a pipe", () => {
+  for (const command of ["export", "check"]) {
+    const [args, path] = [[cli, command, resolve("test/cases/trial.js")], join(cwd, command)];
+    const file = openSync(path, "w");
+    execFileSync(process.execPath, args, { ...optionsWith(), stdio: ["ignore", file, "pipe"] });
+    closeSync(file);
+    assert.equal(readFileSync(path, "utf8"), run(args).stdout);
+  }
+});
+
+test("an unknown outcome passes through blocks, check and reruns", async (t) => {
+  const [worker, started] = [node.worker(), deferred()];
+  const fail = (unknown) => started.promise.then(() => Promise.reject(new Failure("DOWN", { unknown })));
+  const hang = (_, { signal }) => {
+    started.resolve();
+    return once(signal, "abort").then(() => signal.throwIfAborted());
+  };
+  const definition = worker.function("doubt", { version, uses: [go] }, async (_, ctx) => {
+    const pay = (unknown = true) => ctx.step("pay", fail, unknown, { retry: { maxAttempts: 1 } });
+    const results = await Promise.allSettled([
+      ctx.scope("known", () => pay(false)),
+      ctx.scope("scope", pay),
+      ctx.scope("abandon", () => Promise.all([ctx.step("hang", hang), pay(false)])),
+      ctx.race("race", { pay }),
+      ctx.repeat("repeat", true, pay),
+    ]);
+    const unknown = results.map(({ reason }) => reason.unknown);
+    await ctx.publish("unknown", unknown);
+    await ctx.waitForSignal("wait", go);
+    return unknown;
+  });
+  const finish = async (execution) => {
+    await eventOf(execution, "StepAdded", "main.wait@1");
+    const { value } = await check(node.client, new Map([[`doubt()@${version}`, definition]])).next();
+    assert.deepEqual(value, { executionId: execution.id, status: "compatible" });
+    await execution.signal("go");
+    assert.deepEqual(await execution.result(), [false, true, true, true, true]);
+  };
+  const origin = await node.start(t, worker, definition);
+  await finish(origin);
+  execFileSync(orbit, ["rerun", origin.id, "--from=main.wait@1", "--id=kept", `--address=http://${node.httpAddress}`]);
+  await finish(node.client.execution("kept"));
 });
 
 /** Runs code on a new worker that replays after each wait. Returns the function that stops it. */

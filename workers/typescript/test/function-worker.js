@@ -27,8 +27,8 @@ function charge(cents, { stepId, idempotencyKey }) {
 }
 
 worker.function("process", { version, uses: [go] }, async (_, ctx) => {
-  while (SPIN) await null;
   await ctx.step("pay", charge, Number(FIRST_CENTS));
+  while (SPIN) await null;
   await ctx.publish("receipt", [await ctx.now(), ctx.uuid("id")]);
   return ctx.repeat("round", 2, async (cents) => {
     await ctx.step("pay", charge, cents);
