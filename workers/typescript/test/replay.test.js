@@ -255,6 +255,7 @@ test("a new wait diverges if a retired step may have consumed its signal", async
     await failureOf(wait("new"), race),
     await failureOf(wait("new", late), old, later),
     await failureOf(afterNow, old, later),
+    await failureOf(afterNow, race, later),
   ]) {
     assert.equal(failure?.errorCode, "FUNCTION_DIVERGED");
     assert.match(failure.errorMessage, /retired step main.old@1 .* "was"/);
@@ -263,5 +264,4 @@ test("a new wait diverges if a retired step may have consumed its signal", async
   assert.ifError(await failureOf(wait("new", { was: "new" }), old));
   assert.ifError(await failureOf(wait("new", { correlationKey: 2 }), old));
   assert.ifError(await failureOf(wait("new", { late: "skip" }), old, later));
-  assert.ifError(await failureOf(afterNow, race, later));
 });

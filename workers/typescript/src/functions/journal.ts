@@ -25,14 +25,13 @@ export class Journal {
 
   constructor(path: string, records: readonly StepRecord[], retired: readonly string[] = []) {
     const isRetired = (segment: string): boolean => retired.includes(segment.slice(0, segment.indexOf("@")));
-    const newest = records.reduce((last, { seq }) => Math.max(last, seq), 1);
     for (const record of records) {
       const { step } = record;
       if (retired.length > 0 && step.slice(path.length).split(".").some(isRetired)) {
         const spec = specOf(record);
         if (!record.seq && ["inline", "await"].includes(spec.kind)) this.orphans.push(step);
-        // The journal hides the waits in a finished block, so that counts until the run has gone on.
-        const mayWait = spec.kind === "await" || (BLOCKS.includes(spec.kind) && record.seq === newest);
+        // The journal hides the waits in a finished block.
+        const mayWait = spec.kind === "await" || (BLOCKS.includes(spec.kind) && record.seq > 0);
         if (mayWait && !record.error) this.retiredWaits.set(step, spec);
         continue;
       }

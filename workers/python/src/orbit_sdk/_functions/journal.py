@@ -68,15 +68,14 @@ class Journal:
         self.finished_iterations: dict[str, int] = {}
         # Open retired steps that need the removed code, or that would consume a signal.
         self.to_cancel: list[str] = []
-        self.retired_waits, steps = RetiredWaits(), list(steps)
-        newest = max((step.seq for step in steps), default=0)
+        self.retired_waits = RetiredWaits()
         for step in steps:
             spec = _json.parse(step.spec)
             if retired and any(name_of(segment) in retired for segment in step.step[len(path) :].split(".")):
                 if not step.seq and spec["kind"] not in ("task", "workflow", "signal"):
                     self.to_cancel.append(step.step)
-                # The journal hides the waits in a finished block, so that counts until the run has gone on.
-                if spec["kind"] == "await" or (spec["kind"] in BLOCKS and 0 < step.seq == newest):
+                # The journal hides the waits in a finished block.
+                if spec["kind"] == "await" or (spec["kind"] in BLOCKS and step.seq):
                     self.retired_waits.add(step, spec)
                 continue
             self.unrequested[step.step] = spec
