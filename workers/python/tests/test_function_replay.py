@@ -265,6 +265,12 @@ def test_skip_applies_only_to_runs_that_have_passed_the_step():
     assert run.resolve("main.new@1").resolve("main.rest@1").activate(code).output == [None, None]
 
 
+def test_run_inside_a_retired_scope_diverges_and_nothing_is_stopped():
+    run = Run(program(lambda ctx: ctx.scope("old", ctx.now)))
+    replay = run.activate(program(lambda ctx: ctx.now()), retired=["old"]).replay
+    assert replay.failure.code == "FUNCTION_DIVERGED" and "main.old@1.now@1" in run.open()
+
+
 def test_open_retired_step_is_cancelled():
     run = Run(program(lambda ctx: ctx.step("old", echo, 1)))
     assert run.activate(program(lambda ctx: ctx.now()), retired=["old"]).open() == ["main.now@1"]

@@ -265,3 +265,18 @@ test("a new wait diverges if a retired step may have consumed its signal", async
   assert.ifError(await failureOf(wait("new", { correlationKey: 2 }), old));
   assert.ifError(await failureOf(wait("new", { late: "skip" }), old, later));
 });
+
+test("a run inside a retired scope diverges, and nothing is stopped", async () => {
+  const definition = { name: "f", handler: (_, ctx) => ctx.now(), retired: ["old"] };
+  const records = [{ step: "main.old@1", spec: '{"kind":"scope"}', seq: 0 }];
+  const { failure, entries } = await settle(new Replay(definition, invocation, records, { logger }));
+  assert.deepEqual([failure?.errorCode, entries], ["FUNCTION_DIVERGED", []]);
+});
+
+test("a lowered payload limit applies only to new steps", async () => {
+  const handler = (_, ctx) => ctx.publish("text", "x".repeat(500));
+  const lowered = { ...invocation, maxPayloadBytes: 100 };
+  const run = (records) => settle(new Replay({ name: "f", handler }, lowered, records, { logger }));
+  assert.ifError((await run(await record(handler))).failure);
+  assert.match((await run([])).failure.errorMessage, /its input has 502 bytes/);
+});

@@ -17,6 +17,8 @@ export class Journal {
   readonly orphans: string[] = [];
   /** Retired steps that are open or have succeeded, and may have consumed a signal. */
   readonly retiredWaits = new Map<string, Spec>();
+  /** Stopping such a block would compensate the steps that it has finished. */
+  readonly openRetiredBlock?: string;
   readonly #records = new Map<string, StepRecord>();
   /** The keys that the code must request before anything new starts. */
   readonly #required = new Set<string>();
@@ -30,6 +32,7 @@ export class Journal {
       if (retired.length > 0 && step.slice(path.length).split(".").some(isRetired)) {
         const spec = specOf(record);
         if (!record.seq && ["inline", "await"].includes(spec.kind)) this.orphans.push(step);
+        if (!record.seq && BLOCKS.includes(spec.kind)) this.openRetiredBlock ??= step;
         // The journal hides the waits in a finished block.
         const mayWait = spec.kind === "await" || (BLOCKS.includes(spec.kind) && record.seq > 0);
         if (mayWait && !record.error) this.retiredWaits.set(step, spec);

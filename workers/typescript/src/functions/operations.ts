@@ -49,7 +49,7 @@ export class Operations implements FunctionContext {
       checkBody(body);
       // Only a compensation needs the input outside this process.
       const isStored = options?.compensate !== undefined;
-      const input = this.#replay.payload("input", value, isStored ? undefined : Infinity);
+      const input = this.#replay.payload("input", value, Infinity);
       const digest = digestOf(input);
       const spec = { kind: "inline", digest, excerpt: digest && excerptOf(input) };
       return {
@@ -91,7 +91,7 @@ export class Operations implements FunctionContext {
 
   sendSignal(name: string, signal: SignalRef, execution: string, value: unknown, options?: IdentityOptions): Handle {
     return this.#add(name, options, () => {
-      const payload = this.#replay.payload("payload", value);
+      const payload = this.#replay.payload("payload", value, Infinity);
       const digest = digestOf(`[${JSON.stringify(String(execution))},${payload}]`);
       return { spec: { kind: "signal", target: nameOf(signal), execution, digest }, payload };
     });
@@ -195,7 +195,7 @@ export class Operations implements FunctionContext {
   }
 
   #withInput(spec: Spec, input: unknown): StepRequest {
-    const payload = this.#replay.payload("input", input);
+    const payload = this.#replay.payload("input", input, Infinity);
     return { spec: { ...spec, digest: digestOf(payload) }, payload };
   }
 

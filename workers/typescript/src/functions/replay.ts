@@ -96,6 +96,8 @@ export class Replay {
 
   endTurn(): void {
     this.#inTurn = false;
+    const block = this.journal.openRetiredBlock;
+    if (block) this.#stop("FUNCTION_DIVERGED", `the retired step ${block} is still open; keep its code until it ends`);
     if (this.failure || this.hasTurn) return;
     if (!this.journal.isReplayed) return this.#releaseLateSteps();
     for (const { entry, step } of this.#withheld.splice(0)) this.#release(step, entry);
@@ -142,6 +144,8 @@ export class Replay {
       if (difference) this.#stop("FUNCTION_DIVERGED", difference);
     } else {
       spec.source = this.journal.isReplayed ? cachedSourceLine(this.definition, name) : sourceLine();
+      // The limit may have been higher when a step was recorded.
+      if (payload) this.#withinLimit("input", payload);
       step.isNew = true;
       step.maySkip = options.late === "skip";
       if (spec.kind === "await" && !options.was) step.retiredConsumer = this.journal.retiredConsumerOf(spec);
@@ -205,6 +209,10 @@ export class Replay {
     } catch (cause) {
       throw new TypeError(`its ${what} is not JSON: ${messageOf(cause)}`, { cause });
     }
+    return this.#withinLimit(what, json, limit);
+  }
+
+  #withinLimit(what: string, json: string, limit = this.invocation.maxPayloadBytes): string {
     const bytes = Buffer.byteLength(json);
     if (bytes <= limit) return json;
     throw new RangeError(`its ${what} has ${bytes} bytes and the limit is ${limit}; pass a reference instead`);

@@ -68,11 +68,15 @@ class Journal:
         self.finished_iterations: dict[str, int] = {}
         # Open retired steps that need the removed code, or that would consume a signal.
         self.to_cancel: list[str] = []
+        # Stopping such a block would compensate the steps that it has finished.
+        self.open_retired_block: str | None = None
         self.retired_waits = RetiredWaits()
         for step in steps:
             spec = _json.parse(step.spec)
             if retired and any(name_of(segment) in retired for segment in step.step[len(path) :].split(".")):
-                if not step.seq and spec["kind"] not in ("task", "workflow", "signal"):
+                if not step.seq and spec["kind"] in BLOCKS:
+                    self.open_retired_block = self.open_retired_block or step.step
+                elif not step.seq and spec["kind"] not in ("task", "workflow", "signal"):
                     self.to_cancel.append(step.step)
                 # The journal hides the waits in a finished block.
                 if spec["kind"] == "await" or (spec["kind"] in BLOCKS and step.seq):

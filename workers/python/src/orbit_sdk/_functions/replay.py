@@ -55,6 +55,8 @@ class Replay:
             (pb.FunctionEntry(action="cancel", step=key), None) for key in self.journal.to_cancel
         ]
         self._skippable: list[Request] = []
+        if block := self.journal.open_retired_block:
+            self.fail(f"the retired step {block} is still open; keep its code until it ends", "FUNCTION_DIVERGED")
 
     @property
     def is_replaying(self) -> bool:
