@@ -5,7 +5,7 @@
 use super::spec::AddedKind;
 use crate::decide::iteration_key;
 use crate::event::Seq;
-use crate::key::Key;
+use crate::key::{self, Key};
 use crate::state::{Status, Unit};
 use crate::working::RunState;
 
@@ -71,11 +71,18 @@ impl RunState {
     }
 
     /// True if a failed step may have taken effect or, for a scope, if a step in it has an unknown outcome.
+    /// A failed child always counts, because its error does not say how far it got.
     #[must_use]
     pub fn has_unknown_outcome(&self, key: &str, unit: &Unit) -> bool {
         let is_unknown = |key: &str, unit: &Unit| {
             unit.status != Status::Succeeded
-                && (unit.unknown || self.tables.compiled_step(key).is_some_and(|step| step.spec.kept_unknown))
+                && (unit.unknown
+                    || self.tables.compiled_step(key).is_some_and(|step| {
+                        step.spec.kept_unknown
+                            || step.spec.kind == AddedKind::Workflow
+                                && unit.status == Status::Failed
+                                && !key::is_undo(key)
+                    }))
         };
         unit.status == Status::Failed
             && (is_unknown(key, unit) || unit.opened && self.units.under(key).any(|(key, unit)| is_unknown(key, unit)))

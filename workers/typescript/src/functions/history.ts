@@ -89,7 +89,8 @@ export class FunctionHistory {
     if (!spec) return;
     if (isIteration) this.#lastIterations.set(parentOf(step), step);
     // A rerun keeps the clock readings of its origin.
-    const finishedAtMs = (JSON.parse(spec) as { kept_at_ms?: number }).kept_at_ms ?? timestampMs;
+    const { kind, kept_at_ms: finishedAtMs = timestampMs } = JSON.parse(spec) as { kind: string; kept_at_ms?: number };
+    if (error && kind === "workflow") this.#unknown.add(step);
     const value = error ? error.details : output;
     const payload = value === undefined ? undefined : stringify(value);
     const failure = error && { code: error.code, message: error.message, unknown: false };

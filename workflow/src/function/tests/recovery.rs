@@ -3,6 +3,7 @@
 use super::*;
 use crate::backtest::backtest;
 use crate::backtest::fixture::start;
+use crate::command::DeliveryResult;
 use crate::internal::Rerun;
 use crate::rerun::plan_rerun;
 
@@ -122,4 +123,14 @@ fn rerun_from_the_loser_of_a_race_names_the_race() {
     origin.call("main.r@1.fast@1", TASK).returns("main", "1");
     assert!(origin.rerun(MAIN, "wait").err().unwrap().ends_with("rerun from `main.r@1`"));
     assert!(origin.rerun(MAIN, "main.r@1").unwrap().journal().is_empty());
+}
+
+#[test]
+fn failed_child_may_have_taken_effect() {
+    let body = edited(MAIN, "signals: [go]}}}", "workflows: [c]}}}\nworkflows: {c: {version: 1.0.0}}");
+    let (mut run, unit) = (TestRun::start(&body), "main.c@1");
+    run.dispatch("main.@1");
+    run.add(unit, r#"{"kind":"workflow","target":"c"}"#);
+    run.handle(DeliveryResult { unit, attempt: 1, result: Err(failure()) });
+    assert!(run.run.state().has_unknown_outcome(unit, run.run.state().unit(unit).unwrap()));
 }

@@ -58,10 +58,13 @@ class History:
             self._unknown.add(key)
         elif kind in ATTEMPT_ENDS:
             is_stopped = kind in ("StepFailed", "StepCancelled") and key in self._in_flight
+            is_child = self._specs.get(key.rpartition(".")[0], {}).get(key, {}).get("kind") == "workflow"
             self._in_flight.discard(key)
             if kind == "StepSucceeded":
                 self._unknown.discard(key)
             elif is_stopped or kind == "StepAttemptUncertain" or event.get("unknown"):
+                self._unknown.add(key)
+            if is_child and kind == "StepFailed":
                 self._unknown.add(key)
 
     def _activate(self, path: str, event: dict[str, Any]) -> None:
