@@ -27,12 +27,12 @@ impl Walk<'_> {
             return next(closing_with_output(path, CloseReason::Done, Some(unit.output.clone().unwrap_or_default())));
         }
         let has_news = || unit.done < Some(row.last_result) || self.tables.ready_inline_steps(path).next().is_some();
+        let is_migrated = || unit.work != self.activation_queue(path).map(Work::Task);
         match unit.status {
-            Status::Succeeded if !has_news() => Ok(()),
+            Status::Succeeded if !has_news() && !is_migrated() => Ok(()),
             Status::Succeeded | Status::Cancelled => self.activate(path, row.activation + 1),
             Status::Failing => Ok(()),
-            // A migration has changed the function's version.
-            _ if unit.work != self.activation_queue(path).map(Work::Task) => next(StepCancelled { step: key }),
+            _ if is_migrated() => next(StepCancelled { step: key }),
             _ => Ok(()),
         }
     }

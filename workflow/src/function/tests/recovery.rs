@@ -134,3 +134,12 @@ fn failed_child_may_have_taken_effect() {
     run.handle(DeliveryResult { unit, attempt: 1, result: Err(failure()) });
     assert!(run.run.state().has_unknown_outcome(unit, run.run.state().unit(unit).unwrap()));
 }
+
+#[test]
+fn migration_wakes_a_parked_function() {
+    let mut run = activated();
+    run.add("main.wait@1", r#"{"kind":"await","target":"go"}"#).update(FunctionEntry::Park(0));
+    let definition = definition(&edited(MAIN, "f: {version: 1", "f: {version: 2"));
+    run.handle(Migrate { definition, drop_compensations: false, recovery: None });
+    assert_eq!(run.scheduled(), ["main.@2"]);
+}
