@@ -125,7 +125,9 @@ impl StepSpec {
             require(is_call && undo.compensate.is_none() && undo.deadline_ms.is_none(), || {
                 "a compensation is a task or a workflow, without a deadline or a compensation".into()
             })?;
-            require(!undo.is_built_in(), || "a built-in task cannot read the input of a compensation".into())?;
+            require(!undo.is_built_in(), || {
+                "a built-in task cannot read the input of a compensation; wrap it in a workflow".into()
+            })?;
             undo.check(uses)?;
         }
         Ok(spec)

@@ -109,7 +109,7 @@ impl<'a> Update<'a> {
         if let Some(recorded) = self.facts.tables.compiled_step(step).map(|compiled| &compiled.spec) {
             let is_same =
                 (recorded.kind, &recorded.target, &recorded.digest) == (spec.kind, &spec.target, &spec.digest);
-            let message = || format!("{step} was recorded at {}, and differs at {}", recorded.source, spec.source);
+            let message = || format!("{step} was recorded at {:?}, and differs at {:?}", recorded.source, spec.source);
             return Ok((!is_same).then(|| self.suspend("FUNCTION_DIVERGED", message())));
         }
         let Some(unit) = self.open_scope(scope)? else { return Ok(None) };
