@@ -177,14 +177,13 @@ export class Worker {
     const thread = new Thread(join(__dirname, "session/thread.js"), { workerData, execArgv: [] });
     const send = (command: Command | Command[]): void => thread.postMessage(command);
     let nodes: Failover | undefined;
+    const { interceptors, stackTraces } = this.#options;
+    const shared = { slots: workerData.slots, stackTraces, logger: this.#logger, record: this.#record.bind(this) };
     const runner = new Runner({
+      ...shared,
       tasks: this.#tasks,
       busyKeys: this.#busyKeys,
-      slots: workerData.slots,
-      interceptors: this.#options.interceptors,
-      stackTraces: this.#options.stackTraces,
-      logger: this.#logger,
-      record: (metric) => this.#record(metric),
+      interceptors,
       requestToken: async (token, signal) => {
         signal.throwIfAborted();
         nodes ??= new Failover(workerData.addresses, this.#options, COMPLETION_TOKEN_RETRY_MS, []);
@@ -192,8 +191,7 @@ export class Worker {
       },
       send,
     });
-    const reporting = { logger: this.#logger, stackTraces: this.#options.stackTraces };
-    const host = new FunctionHost({ ...limits, ...reporting, functions: this.#functions, runner, post: send });
+    const host = new FunctionHost({ ...limits, ...shared, functions: this.#functions, runner, post: send });
     const stop = (): void => {
       send({ type: "stop", graceMs });
       runner.announceShutdown();

@@ -39,6 +39,7 @@ class Job:
     holds_slot: bool = True
     # An inline step of a function has its own handler. With `on_result`, the function reports the result.
     is_inline: bool = False
+    is_prefetched: bool = False
     handler: Handler | None = None
     on_result: Callable[[], None] | None = None
 
@@ -94,7 +95,7 @@ class Session:
         self._updates: dict[int, FunctionUpdate] = {}
         self._request_ids = itertools.count(1)
         self._running_inline = 0
-        self._is_saturated = False
+        self._offer_adjustment = 0
         self.running = 0
         self.stopping = False
 
@@ -147,12 +148,13 @@ class Session:
             return jobs
 
     def _accept(self, task: pb.Task) -> Job | None:
+        has_slot = self._stream.offered_slots > 0 or self.running - self._running_inline < self._slots
         self._stream.offered_slots = max(0, self._stream.offered_slots - 1)
         if task.token in self._jobs:
             self._stream.receipts.append(task.token)
             return None
         # An inline step may have taken a slot that was already offered. The task then waits in the executor.
-        if self.stopping or self._stream.closed or self.running - self._running_inline >= self._slots:
+        if self.stopping or self._stream.closed or not has_slot:
             return None  # The node requeues a task that gets no receipt.
         self._stream.receipts.append(task.token)
         self.running += 1
@@ -231,7 +233,7 @@ class Session:
                 job.holds_slot = False
                 self.running -= 1
                 self._running_inline -= job.is_inline
-                if self.free_slots > self._stream.offered_slots:
+                if self.free_slots + self._offer_adjustment > self._stream.offered_slots:
                     self._changed.notify_all()
 
     def forget(self, job: Job) -> None:
@@ -241,12 +243,13 @@ class Session:
             self._jobs.pop(job.task.token, None)
             self._stream.task_heartbeats.discard(job)
 
-    def set_saturated(self, is_saturated: bool) -> None:
-        """Stops offering slots while many inline steps wait for one."""
-        if is_saturated != self._is_saturated:
+    def adjust_offer(self, count: int) -> None:
+        """Offers this many slots more than are free. A negative count keeps slots for inline steps."""
+        if count != self._offer_adjustment:
             with self._changed:
-                self._is_saturated = is_saturated
-                self._changed.notify_all()
+                self._offer_adjustment = count
+                if self.free_slots + count > self._stream.offered_slots:
+                    self._changed.notify_all()
 
     def cancel_overdue(self) -> None:
         with self._changed:
@@ -280,7 +283,7 @@ class Session:
     def take_messages(self) -> list[pb.WorkerMessage]:
         with self._changed:
             stream, now = self._stream, self._clock()
-            slots = 0 if self.stopping or self._is_saturated else max(0, self.free_slots - stream.offered_slots)
+            slots = 0 if self.stopping else max(0, self.free_slots + self._offer_adjustment - stream.offered_slots)
             first = pb.WorkerMessage(slots=slots, receipts=stream.receipts)
             stream.offered_slots += slots
             stream.receipts.clear()

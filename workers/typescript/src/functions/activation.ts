@@ -13,6 +13,7 @@ import type { Runnable } from "./scheduler.js";
 import type { Step } from "./step.js";
 
 const POLL_MS = 20_000;
+const RETRY_POLL_MS = 500;
 const RESEND_WAIT_MS = 100;
 const MAX_DISPATCHES = 100;
 const MAX_UPDATE_BYTES = 1 << 20;
@@ -20,6 +21,7 @@ const LONG_REPLAY_STEPS = 1_000;
 
 export class Activation implements Runnable {
   readonly id: number;
+  slowestBodyMs?: number;
   #state: "loading" | "running" | "leaving" | "ended" = "loading";
   #replay?: Replay;
   readonly #journal: StepRecord[] = [];
@@ -41,7 +43,7 @@ export class Activation implements Runnable {
 
   constructor(
     private readonly host: FunctionHost,
-    private readonly definition: FunctionDefinition,
+    readonly definition: FunctionDefinition,
     readonly task: ActivationTask,
   ) {
     this.id = task.id;
@@ -73,8 +75,8 @@ export class Activation implements Runnable {
       this.#update = undefined;
       this.#replay?.entries.splice(0, response.applied);
       this.#isStalled = request.entries.length > 0 && response.applied === 0;
-    } else this.#polls[request.freeSlots > 0 ? "tasks" : "results"] = false;
-    for (const task of response.tasks) this.#runBody(task);
+    } else this.#polls[pollKind(request)] = false;
+    for (const task of response.tasks) this.#runBody(request, task);
     if (response.error !== undefined) {
       // The cause may be the output of an inline step. That step then fails, and the next attempt goes on.
       this.#fail({ errorCode: "FUNCTION_INVALID", errorMessage: response.error, retryable: true, unknown: false });
@@ -134,7 +136,7 @@ export class Activation implements Runnable {
     this.#needsSlots = hasReadySteps && (tasks.length > 0 || request.freeSlots === 0);
   }
 
-  #runBody(task: Omit<Task, "input">): void {
+  #runBody(request: UpdateRequest, task: Omit<Task, "input">): void {
     const { token } = task;
     const step = this.#replay?.open.get(task.stepId);
     if (!step?.inline) {
@@ -143,7 +145,7 @@ export class Activation implements Runnable {
     }
     this.#bodies.set(token, step);
     this.#replay?.open.running.add(step);
-    this.host.runBody(this, task, step.inline, (outcome) => this.#outcomes.push([token, step, outcome]));
+    this.host.runBody(this, request, task, step.inline, (outcome) => this.#outcomes.push([token, step, outcome]));
   }
 
   /** If no other result can come first, the code continues at once, and the output shares the next step's commit. */
@@ -182,9 +184,10 @@ export class Activation implements Runnable {
     if (count === 0) this.#needsSlots = false;
     if (replay.entries.length === 0 && !this.#needsSlots) return;
     const entries = firstEntries(replay.entries, Math.min(MAX_UPDATE_BYTES, this.task.maxPayloadBytes));
-    const freeSlots = this.#isStalled ? 0 : this.host.grantSlots(this, count);
+    const isPrefetch = count === 1 && !this.#isStalled && !replay.open.hasTimedBodies && this.host.mayPrefetch(this);
+    const freeSlots = isPrefetch ? 1 : this.host.grantSlots(this, this.#isStalled ? 0 : count);
     if (entries.length === 0 && freeSlots === 0) return;
-    this.#update = this.#request({ entries, freeSlots, only, waitMs: this.#isStalled ? POLL_MS : 0 });
+    this.#update = this.#request({ entries, freeSlots, isPrefetch, only, waitMs: this.#isStalled ? POLL_MS : 0 });
   }
 
   #waitOrPark(replay: Replay): void {
@@ -196,9 +199,9 @@ export class Activation implements Runnable {
     }
     if (canPark) this.host.markIdle(this);
     else this.host.markBusy(this);
-    // Code that has ended needs no slot for its last commit.
-    const isDone = replay.hasEnded && this.#bodies.size === 0;
-    const slots = canPark || ((isIdle || isDone) && !this.host.isFull) ? 0 : Math.max(1, this.#bodies.size);
+    // Neither the last commit nor a prefetch needs a slot.
+    const onlyCommits = (replay.hasEnded || this.#update?.isPrefetch) && this.#bodies.size === 0;
+    const slots = canPark || ((isIdle || onlyCommits) && !this.host.isFull) ? 0 : Math.max(1, this.#bodies.size);
     if (slots !== this.#occupiedSlots) this.host.send({ type: "occupy", token: this.task.token, slots });
     this.#occupiedSlots = slots;
     if (!this.#update && (replay.hasEnded || replay.open.waiting > replay.open.running.size)) this.#poll(replay);
@@ -208,9 +211,13 @@ export class Activation implements Runnable {
   #poll(replay: Replay): void {
     if (this.#polls.tasks) return;
     const { count, only } = this.#demand(replay);
-    const freeSlots = this.host.grantSlots(this, Math.min(1, count));
-    const kind = freeSlots > 0 ? "tasks" : "results";
-    if (!this.#polls[kind]) this.#request({ freeSlots, only, waitMs: POLL_MS });
+    // A timeout would run during that wait, so such a retry is found by short polls, and then gets a reserved slot.
+    const poll =
+      count > 0 && replay.open.hasTimedBodies && !this.#hasReadySteps
+        ? { freeSlots: 0, waitMs: RETRY_POLL_MS }
+        : { freeSlots: this.host.grantSlots(this, Math.min(1, count)), only, waitMs: POLL_MS };
+    const kind = pollKind(poll);
+    if (!this.#polls[kind]) this.#request(poll);
     this.#polls[kind] = true;
   }
 
@@ -241,6 +248,10 @@ export class Activation implements Runnable {
     }
     this.host.remove(this);
   }
+}
+
+function pollKind({ freeSlots, waitMs }: Pick<UpdateRequest, "freeSlots" | "waitMs">): "tasks" | "results" {
+  return freeSlots > 0 || waitMs === RETRY_POLL_MS ? "tasks" : "results";
 }
 
 /** The entries of the next update. The first is always included. */

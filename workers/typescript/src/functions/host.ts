@@ -5,6 +5,7 @@ import { LastOutput } from "../session/last-output.js";
 import type { Command } from "../session/messages.js";
 import type { CancelReason } from "../task.js";
 import { Activation } from "./activation.js";
+import { BodyTimes } from "./body-times.js";
 import type { FunctionDefinition } from "./definition.js";
 import type { ActivationTask, UpdateRequest, UpdateResponse } from "./protocol.js";
 import type { ReplayOptions } from "./replay.js";
@@ -14,10 +15,12 @@ import type { Step } from "./step.js";
 const SWEEP_MS = 1_000;
 /** Keeps the open polls within the limit of a stream. */
 const MAX_HELD = 15_000;
+const PREFETCHES_PER_SLOT = 8;
 
 interface HostOptions extends ReplayOptions {
   /** Keyed by `name()@version`. */
   functions: ReadonlyMap<string, FunctionDefinition>;
+  slots: number;
   maxIdleFunctions: number;
   progress: Int32Array;
   lastOutput: SharedArrayBuffer;
@@ -25,7 +28,12 @@ interface HostOptions extends ReplayOptions {
   post: (commands: Command[]) => void;
 }
 
-/** The activations of a worker. It shares the slots among them, parks idle ones and batches their commands. */
+/**
+ * The activations of a worker. It shares the slots among them, parks idle ones and batches their commands.
+ *
+ * An update reserves slots for the inline steps that it asks for. With quick bodies, the slots would then mostly wait
+ * for commits. Such a function *prefetches* its next step instead, and the body waits here for an unreserved slot.
+ */
 export class FunctionHost {
   isStopping = false;
   readonly lastOutput: LastOutput;
@@ -35,16 +43,22 @@ export class FunctionHost {
   /** The time since which each is idle, oldest first. */
   readonly #idle = new Map<Activation, number>();
   readonly #slotWaiters = new Set<Activation>();
+  readonly #bodyTimes = new BodyTimes();
+  /** Prefetched bodies that wait for a slot, by token. */
+  readonly #backlog = new Map<string, { start: () => void; finish: (outcome: Outcome) => void }>();
   readonly #commands: Command[] = [];
   readonly #scheduler: Scheduler;
   readonly #timer = setInterval(() => this.#parkIdle(), SWEEP_MS).unref();
   #reservedSlots = 0;
+  #prefetches = 0;
+  #extraOffers = 0;
   #lastRequestId = 0;
 
   constructor(readonly options: HostOptions) {
     this.lastOutput = new LastOutput(options.lastOutput);
     options.runner.onSlotFree = () => this.#wakeSlotWaiters();
     this.#scheduler = new Scheduler(options.progress, () => {
+      this.#updateOffer();
       if (this.#commands.length > 0) options.post(this.#commands.splice(0));
       this.#wakeSlotWaiters();
       this.#parkIdle();
@@ -60,9 +74,11 @@ export class FunctionHost {
     for (const response of responses) {
       const [activation, request] = this.#requests.get(response.id)!;
       this.#requests.delete(response.id);
-      if (request.waitMs === 0) this.#reservedSlots -= request.freeSlots;
+      if (request.isPrefetch) this.#prefetches--;
+      else if (request.waitMs === 0) this.#reservedSlots -= request.freeSlots;
       activation.onResponse(request, response);
     }
+    this.#startBacklog();
     for (const task of activations) {
       const { token, contract } = task;
       const definition = this.options.functions.get(contract);
@@ -74,6 +90,8 @@ export class FunctionHost {
   cancel(token: string, reason: CancelReason): void {
     if (reason === "shutdown") this.#owners.get(token)?.abandon();
     else this.#owners.get(token)?.onCancel(token);
+    this.#backlog.get(token)?.finish({ ...sdkFailure("STOPPED", "the step had not started"), unknown: false });
+    this.#backlog.delete(token);
   }
 
   announceShutdown(): void {
@@ -83,6 +101,7 @@ export class FunctionHost {
 
   close(): void {
     clearInterval(this.#timer);
+    this.#backlog.clear();
     for (const activation of this.#owners.values()) activation.abandon();
   }
 
@@ -95,10 +114,11 @@ export class FunctionHost {
     this.#commands.push(command);
   }
 
-  /** Numbers and sends a request. Unless it waits, its slots are reserved until the response. */
+  /** Numbers and sends a request. Unless it waits or prefetches, its slots are reserved until the response. */
   request(activation: Activation, request: UpdateRequest): UpdateRequest {
     request.id = ++this.#lastRequestId;
-    if (request.waitMs === 0) this.#reservedSlots += request.freeSlots;
+    if (request.isPrefetch) this.#prefetches++;
+    else if (request.waitMs === 0) this.#reservedSlots += request.freeSlots;
     this.#requests.set(request.id, [activation, request]);
     this.send({ type: "update", request });
     return request;
@@ -111,19 +131,32 @@ export class FunctionHost {
     return granted;
   }
 
+  mayPrefetch({ definition }: Activation): boolean {
+    // The backlog goes first, so it must run empty for the waiters.
+    if (this.#backlog.size > 0 && this.#slotWaiters.size > 0) return false;
+    const hasRoom = this.#prefetches + this.#backlog.size < PREFETCHES_PER_SLOT * this.options.slots;
+    return hasRoom && !this.isFull && this.#bodyTimes.areQuick(definition);
+  }
+
   runBody(
     owner: Activation,
+    request: UpdateRequest,
     task: Omit<Task, "input">,
     inline: NonNullable<Step["inline"]>,
     onOutcome: (outcome: Outcome) => void,
   ): void {
     const definition = { name: task.taskName, version: task.contractVersion, handler: inline.body };
     this.#owners.set(task.token, owner);
-    void this.options.runner.run(Object.assign(task, { input: Buffer.from(inline.input) }), definition, (outcome) => {
+    const [input, arrivedAt] = [Buffer.from(inline.input), performance.now()];
+    const finish = (outcome: Outcome): void => {
       this.#owners.delete(task.token);
+      owner.slowestBodyMs = Math.max(owner.slowestBodyMs ?? 0, performance.now() - arrivedAt);
       onOutcome(outcome);
       this.wake(owner);
-    });
+    };
+    const start = (): void => void this.options.runner.run(Object.assign(task, { input }), definition, finish);
+    if (request.isPrefetch) this.#backlog.set(task.token, { start, finish });
+    else start();
   }
 
   markIdle(activation: Activation): void {
@@ -135,7 +168,9 @@ export class FunctionHost {
   }
 
   remove(activation: Activation): void {
-    this.#owners.delete(activation.task.token);
+    const { task, definition, slowestBodyMs } = activation;
+    if (this.#owners.delete(task.token) && slowestBodyMs !== undefined)
+      this.#bodyTimes.record(definition, slowestBodyMs);
     this.#idle.delete(activation);
     this.#slotWaiters.delete(activation);
   }
@@ -144,7 +179,25 @@ export class FunctionHost {
     return Math.max(0, this.options.runner.freeSlots - this.#reservedSlots);
   }
 
+  /** A start that finds an offered slot saves a commit. An offer cannot be withdrawn, so it follows the demand. */
+  #updateOffer(): void {
+    const demand = this.#slotWaiters.size > 0 ? 0 : this.#prefetches - this.#backlog.size;
+    const slots =
+      demand > 0 && this.#bodyTimes.areAllQuick ? Math.min(2 * demand, PREFETCHES_PER_SLOT * this.options.slots) : 0;
+    if (slots !== this.#extraOffers) this.send({ type: "extraOffers", slots });
+    this.#extraOffers = slots;
+  }
+
+  #startBacklog(): void {
+    for (const [token, { start }] of this.#backlog) {
+      if (this.#freeSlots() === 0) return;
+      this.#backlog.delete(token);
+      start();
+    }
+  }
+
   #wakeSlotWaiters(): void {
+    this.#startBacklog();
     let free = this.#freeSlots();
     for (const activation of this.#slotWaiters) {
       if (free-- === 0) return;

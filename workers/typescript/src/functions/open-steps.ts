@@ -9,6 +9,7 @@ export class OpenSteps {
   #entered = 0;
   #inline = 0;
   #longSleeps = 0;
+  #timed = 0;
 
   /** The number of steps that can get a result without further code. */
   get waiting(): number {
@@ -18,6 +19,10 @@ export class OpenSteps {
   /** The number of inline steps that may need a dispatch. */
   get undispatched(): number {
     return this.#inline - this.running.size;
+  }
+
+  get hasTimedBodies(): boolean {
+    return this.#timed > 0;
   }
 
   get areLongSleeps(): boolean {
@@ -38,6 +43,7 @@ export class OpenSteps {
     step.parent?.block?.open.add(step);
     if (step.lateRoot) this.late.add(step);
     if (step.inline) this.#inline++;
+    if (step.isTimed) this.#timed++;
     if (step.isLongSleep) this.#longSleeps++;
   }
 
@@ -48,6 +54,7 @@ export class OpenSteps {
     this.late.delete(step);
     this.running.delete(step);
     if (step.inline) this.#inline--;
+    if (step.isTimed) this.#timed--;
     if (step.isLongSleep) this.#longSleeps--;
     step.inline = undefined;
   }

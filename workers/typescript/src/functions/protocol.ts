@@ -22,6 +22,8 @@ export interface UpdateRequest {
   cursor: number;
   entries: Entry[];
   freeSlots: number;
+  /** The worker has not reserved the slot. The node does not see this field. */
+  isPrefetch?: boolean;
   waitMs: number;
   only?: string[];
   journalAfter?: string;

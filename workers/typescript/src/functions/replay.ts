@@ -151,7 +151,8 @@ export class Replay {
       if (spec.kind === "await" && !options.was) step.retiredConsumer = this.journal.retiredConsumerOf(spec);
       this.#emit(step, { action: "add", step: key, spec: JSON.stringify(spec), payload });
     }
-    const { kind, ms } = recorded ?? spec;
+    const { kind, ms, timeout_ms, heartbeat_timeout_ms } = recorded ?? spec;
+    step.isTimed = kind === "inline" && (timeout_ms ?? heartbeat_timeout_ms) !== undefined;
     step.isLongSleep = ms !== undefined && ms - (kind === "sleep" ? 0 : Date.now()) > this.options.parkAfterMs;
     // A step in a new block cannot start before that block.
     if (options.late !== undefined && !parent.isNew) step.lateRoot = step;

@@ -24,6 +24,8 @@ export class Step {
   isSkipped = false;
   isCancelled = false;
   isLongSleep = false;
+  /** It is an inline step with a timeout that begins at its dispatch. */
+  isTimed = false;
   hasResult = false;
   /** The turn in which the code requested it. */
   turn = 0;

@@ -31,6 +31,7 @@ export type Command =
   | { type: "heartbeat"; token: string; details?: Uint8Array }
   | { type: "update"; request: UpdateRequest }
   | { type: "occupy"; token: string; slots: number }
+  | { type: "extraOffers"; slots: number }
   | { type: "release"; token: string }
   | { type: "stop"; graceMs: number };
 

@@ -51,6 +51,7 @@ export class Session implements StreamListener {
   #connecting = true;
   #reconnectTimer?: NodeJS.Timeout;
   #flushRequested = false;
+  #extraOffers = 0;
   /** The reason for a shutdown that the watchdog has started. */
   #stuckMessage?: string;
 
@@ -76,6 +77,7 @@ export class Session implements StreamListener {
     else if (command.type === "heartbeat") this.#held.heartbeat(command.token, command.details);
     else if (command.type === "update") this.#functions.send(command.request);
     else if (command.type === "occupy") this.#held.occupy(command.token, command.slots);
+    else if (command.type === "extraOffers") this.#setExtraOffers(command.slots);
     else if (command.type === "release") this.#held.release(command.token);
     else if (command.type === "token") this.#remoteToken.onReply(command);
     else if (this.#state === "running") {
@@ -200,13 +202,18 @@ export class Session implements StreamListener {
     this.handle({ type: "stop", graceMs: STUCK_GRACE_MS });
   }
 
+  /** A task could take such an offer, and time out while it waits for a real slot. */
+  #setExtraOffers(slots: number): void {
+    if (this.config.contracts.every(({ taskName }) => taskName.endsWith(ACTIVATION_SUFFIX))) this.#extraOffers = slots;
+  }
+
   #acceptsTasks(): boolean {
     // A task accepted now would be missing from the tokens of a pending hello.
     return this.#state === "running" && !this.#pending;
   }
 
   #freeSlots(): number {
-    return this.#acceptsTasks() ? this.config.slots - this.#held.occupiedSlots : 0;
+    return this.#acceptsTasks() ? this.config.slots + this.#extraOffers - this.#held.occupiedSlots : 0;
   }
 
   #requestFlush(): void {

@@ -22,6 +22,7 @@ if TYPE_CHECKING:
 log = logging.getLogger("orbit_sdk")
 
 WAIT_MS = 20_000
+RETRY_WAIT_MS = 500
 MAX_ENTRIES = 1000
 MAX_TASKS = 100
 # The size of a commit. The node would not apply more at once.
@@ -37,10 +38,11 @@ class Activation:
         self.replay: Replay | None = None
         self.active_at = time.monotonic()
         self.has_ended = False
+        self.slowest_body_seconds: float | None = None
         self._journal: list[pb.FunctionStep] = []
         self._cursor = 0
         self._update: pb.UpdateFunctionRequest | None = None
-        # The `free_slots` of each open poll.
+        # For each open poll, 1 if it looks for an inline step, and otherwise 0.
         self._polls: dict[int, int] = {}
         self._bodies = 0
         # Inline steps whose `complete` entry is not yet applied.
@@ -101,6 +103,7 @@ class Activation:
         replay, key, succeeded = self.replay, job.task.step_id, job.result.HasField("complete")
         self._bodies -= 1
         self.active_at = time.monotonic()
+        self.slowest_body_seconds = max(self.slowest_body_seconds or 0, self.active_at - job.arrived)
         is_live = not self.has_ended and not self._is_leaving
         if key in replay.invalid_bodies and not succeeded:
             self._session.forget(job)  # The step keeps its attempts for the corrected code.
@@ -137,7 +140,12 @@ class Activation:
         if self.replay and not (self._update or self.has_ended or self._is_leaving):
             slots = int(bool(self.replay.dispatchable()) and not self._expects_task and not self._session.stopping)
             if slots > max(self._polls.values(), default=-1):
-                self._polls[self._send(free_slots=slots, wait_ms=WAIT_MS).request_id] = slots
+                if slots and self.replay.timed_bodies and not self._has_ready_steps:
+                    # A timeout would run during the wait for a slot. Short polls find the retry, which reserves one.
+                    request = self._send(wait_ms=RETRY_WAIT_MS)
+                else:
+                    request = self._send(free_slots=slots, wait_ms=WAIT_MS)
+                self._polls[request.request_id] = slots
 
     def leave(self) -> None:
         assert self.replay
@@ -225,7 +233,7 @@ class Activation:
             entries.append(entry)
         wants_tasks = (entries or self._expects_task) and not self._is_stalled and not self._session.stopping
         wanted = min(len(replay.dispatchable()), MAX_TASKS) if wants_tasks else 0
-        slots = self._runner.reserve(self, wanted) if wanted else 0
+        slots = self._runner.slots.reserve(self, wanted) if wanted else 0
         if entries or slots:
             self._update = self._send(entries=entries, free_slots=slots, wait_ms=WAIT_MS if self._is_stalled else 0)
 

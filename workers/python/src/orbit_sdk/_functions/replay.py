@@ -41,6 +41,8 @@ class Replay:
         self.open: dict[str, Request] = {}
         # Open inline steps whose body is not running.
         self.undispatched: set[str] = set()
+        # Open inline steps with a timeout that begins at their dispatch.
+        self.timed_bodies: set[str] = set()
         # Steps that were garbage-collected without an await.
         self.discarded: list[Request] = []
         # Inline steps whose body has used the context.
@@ -230,6 +232,8 @@ class Replay:
         (self._long_sleeps if seconds > IDLE_SECONDS else self._expected).add(request.key)
         if spec["kind"] == "inline":
             self.undispatched.add(request.key)
+            if "timeout_ms" in spec or "heartbeat_timeout_ms" in spec:
+                self.timed_bodies.add(request.key)
 
     def _decide_skips(self) -> None:
         """A run has passed a new step if the code is blocked while recorded steps remain."""
@@ -276,7 +280,7 @@ class Replay:
 
     def _forget(self, request: Request) -> None:
         del self.open[request.key], request.scope.open_steps[request.key]
-        for keys in (self._expected, self._long_sleeps, self._late, self.undispatched):
+        for keys in (self._expected, self._long_sleeps, self._late, self.undispatched, self.timed_bodies):
             keys.discard(request.key)
         if request.inner and not request.inner.is_closed:
             self._close_scope(request.inner)

@@ -1,4 +1,4 @@
-"""Runs all activations of a worker in one thread, and shares the worker's slots among their inline steps."""
+"""Runs all activations of a worker in one thread."""
 
 import ctypes
 import queue
@@ -17,6 +17,7 @@ from .._session import Job, Session
 from . import replay
 from .activation import Activation
 from .definition import Function
+from .slots import Slots
 from .step import source_line
 
 MAX_IDLE = 1000
@@ -37,14 +38,15 @@ class Runner:
         functions: Mapping[tuple[str, str], Function[Any, Any]],
         session: Session,
         start_jobs: Callable[[list[Job]], None],
+        *,
+        has_tasks: bool,
     ) -> None:
         self._functions, self.session, self._start_jobs = functions, session, start_jobs
-        self._slots = self._unreserved = session.free_slots
+        self.slots = Slots(session, start_jobs, has_tasks=has_tasks)
         self._calls: queue.SimpleQueue[Callable[[], None] | None] = queue.SimpleQueue()
         self._activations: set[Activation] = set()
-        # Both are ordered with the longest wait first.
+        # Ordered with the longest wait first.
         self._idle: OrderedDict[Activation, None] = OrderedDict()
-        self._slot_waiters: OrderedDict[Activation, None] = OrderedDict()
         self._sweep_due = 0.0
         # The activation whose code is running, and its progress at the last tick.
         self._lock = threading.Lock()
@@ -63,6 +65,8 @@ class Runner:
                 self._post(activation, partial(self._activate, activation))
             else:
                 tasks.append(job)
+                if self._functions:
+                    self._count_task(job)
         self._start_jobs(tasks)
 
     def tick(self) -> None:
@@ -82,28 +86,22 @@ class Runner:
 
     def send(self, activation: Activation, request: pb.UpdateFunctionRequest) -> None:
         def respond(response: pb.UpdateFunctionResponse, jobs: list[Job]) -> None:
-            self._unreserved += 0 if request.wait_ms else request.free_slots
+            if request.free_slots and not request.wait_ms:
+                self.slots.release(activation, request.free_slots, jobs)
             activation.on_response(request, response, jobs)
 
         self.session.update_function(request, lambda *reply: self._post(activation, partial(respond, *reply)))
 
-    def reserve(self, activation: Activation, wanted: int) -> int:
-        """Reserves slots until the next update's response. Without any, the activation is flushed in its turn."""
-        if self._unreserved <= 0 or next(iter(self._slot_waiters), activation) is not activation:
-            self._slot_waiters[activation] = None
-            return 0
-        granted = min(wanted, self._unreserved)
-        self._unreserved -= granted
-        return granted
-
     def run_body(self, activation: Activation, job: Job) -> None:
         def finish() -> None:
-            self._unreserved += 1
+            self.slots.running.discard(job)
             activation.on_body_result(job)
 
-        self._unreserved -= 1
         job.on_result = partial(self._post, activation, finish)
-        self._start_jobs([job])
+        job.interrupt = partial(self._calls.put, partial(self.slots.stop_if_waiting, job))
+        self.slots.start(job)
+        if job.cancelled.is_set():
+            self.slots.stop_if_waiting(job)
 
     def run_code(self, activation: Activation, code: Callable[[], None]) -> None:
         """Runs the user's code under the watchdog. It must touch nothing but its own replay."""
@@ -115,6 +113,14 @@ class Runner:
                 if threading.current_thread() is not self._thread:
                     raise Replaced
                 self._running = None
+
+    def _count_task(self, job: Job) -> None:
+        def finish() -> None:
+            self.session.report(job)
+            self._calls.put(partial(self.slots.running.discard, job))
+
+        job.on_result = finish
+        self._calls.put(partial(self.slots.running.add, job))
 
     def _start_thread(self) -> None:
         self._thread = threading.Thread(target=self._work, name="orbit-functions", daemon=True)
@@ -152,6 +158,7 @@ class Runner:
             call()
             if activation.has_ended and activation in self._activations:
                 self._activations.remove(activation)
+                self.slots.record_end(activation)
                 if activation.replay:
                     self.run_code(activation, activation.replay.close)
         except BaseException as error:  # noqa: BLE001 - even SystemExit in a subtask fails only the activation.
@@ -173,11 +180,12 @@ class Runner:
             activation.start()
 
     def _grant_slots(self) -> None:
-        while self._slot_waiters and self._unreserved > 0:
-            waiter = next(iter(self._slot_waiters))
+        self.slots.start_backlog()
+        while self.slots.waiters and self.slots.free > 0:
+            waiter = next(iter(self.slots.waiters))
             self._apply(waiter, waiter.flush)
-            del self._slot_waiters[waiter]
-        self.session.set_saturated(len(self._slot_waiters) > self._slots)
+            del self.slots.waiters[waiter]
+        self.slots.update_offer()
 
     def _sweep(self) -> None:
         """Parks idle functions, and watches the others for results such as the timeout of a stuck body."""
