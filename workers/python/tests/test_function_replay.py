@@ -214,7 +214,7 @@ def test_late_step_in_a_late_scope_does_not_release_a_renamed_step():
         return program(lambda ctx: ctx.scope("new", lambda: body(ctx), late="run"), lambda ctx: ctx.now())
 
     async def changed(ctx):
-        await asyncio.gather(ctx.step("audit", echo, 2, late="run"), ctx.step("charge", echo, 1))
+        await asyncio.gather(ctx.step("audit", echo, 2, late="run", before=["pay"]), ctx.step("charge", echo, 1))
 
     run = Run(program(lambda ctx: ctx.now())).activate(code(lambda ctx: ctx.step("pay", echo, 1)))
     run.resolve("main.now@1").resolve("main.new@1.pay@1").activate(code(changed))
@@ -240,21 +240,34 @@ def test_late_step_that_looks_like_a_renamed_one_does_not_run():
     ],
 )
 @pytest.mark.parametrize("previous", ["", "now@1"])
-def test_late_step_with_a_new_name_and_input_does_not_run_again(late, previous):
+def test_late_step_with_a_new_name_input_and_position_does_not_run_again(late, previous):
     before = [lambda ctx: ctx.now()] if previous else []
     run = Run(program(*before, partial(late, "pay"), lambda ctx: ctx.sleep("rest", 1)))
     if previous:
         run.resolve("main.now@1").advance()
     recorded = set(run.resolve("main.pay@1").steps)
-    assert set(run.activate(program(*before, partial(late, "charge"))).steps) == recorded
+    assert set(run.activate(program(partial(late, "charge"), *before)).steps) == recorded
     assert run.replay.failure.code == "FUNCTION_DIVERGED" and "main.pay@1" in run.replay.failure.message
-    assert json.loads(run.steps["main.pay@1"].spec)["late"] == previous
 
 
-def test_late_step_in_another_position_runs():
-    old = [lambda ctx: ctx.now(), lambda ctx: ctx.step("pay", echo, 1, late="run")]
-    run = Run(program(*old)).resolve("main.now@1").advance().resolve("main.pay@1")
-    assert run.activate(program(lambda ctx: ctx.step("tip", echo, 2, late="run"), *old)).open() == ["main.tip@1"]
+@pytest.mark.parametrize(
+    "old",
+    [
+        lambda ctx: ctx.step("pay", echo, 1),
+        lambda ctx: ctx.call("pay", Task("bank"), 1, late="run"),
+        lambda ctx: ctx.scope("pay", lambda: ctx.step("inner", echo, 1)),
+    ],
+)
+def test_late_step_runs_only_before_the_steps_that_it_names(old):
+    def insert(before):
+        code = program(lambda ctx: ctx.step("tip", echo, 2, late="run", before=before), old)
+        return run.activate(code, uses=[Task("bank")])
+
+    run = Run(program()).activate(program(old), uses=[Task("bank")]).resolve("main.pay@1")
+    assert 'all of ["pay"]' in insert(["main", "other"]).replay.failure.message
+    assert "a list of step names" in insert("pay").replay.failure.message
+    assert not run.open()
+    assert insert(["pay"]).resolve("main.tip@1", b"2").advance().output == [2, None]
 
 
 def test_skip_applies_only_to_runs_that_have_passed_the_step():

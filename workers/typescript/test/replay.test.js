@@ -203,7 +203,10 @@ for (const [kind, block] of Object.entries(lateBlocks)) {
     assert.deepEqual([renamed.failure?.errorCode, renamed.entries], ["FUNCTION_DIVERGED", []]);
     assert.match(renamed.failure.errorMessage, /does not request \S+pay@1/);
 
-    const renameAndInsert = code((ctx) => Promise.all([ctx.step("audit", body, 1, late), ctx.step("charge", body)]));
+    const inserted = { ...late, before: ["pay"] };
+    const renameAndInsert = code((ctx) =>
+      Promise.all([ctx.step("audit", body, 1, inserted), ctx.step("charge", body)]),
+    );
     const live = await replay(renameAndInsert, records);
     assert.equal(live.entries.length, 1);
     live.receive({ step: live.entries[0].step, seq: 3 });
@@ -213,7 +216,7 @@ for (const [kind, block] of Object.entries(lateBlocks)) {
 
 test("a late step that looks like a renamed one does not run", async () => {
   const records = await record((_, ctx) => ctx.step("pay", body, 1));
-  const live = await replay((_, ctx) => ctx.step("charge", body, 1, late), records);
+  const live = await replay((_, ctx) => ctx.step("charge", body, 2, late), records);
   assert.deepEqual(live.entries, []);
   assert.match(live.failure.errorMessage, /recorded step main.pay@1/);
 });
@@ -222,18 +225,21 @@ for (const [kind, operation] of Object.entries({
   step: (ctx, name, cents, options) => ctx.step(name, body, cents, options),
   scope: (ctx, name, cents, options) => ctx.scope(name, () => ctx.step("pay", body, cents), options),
 })) {
-  test(`a late ${kind} that has run does not run again with a new name and input`, async () => {
+  test(`a late ${kind} that has run does not run again with a new name, input and position`, async () => {
     const code = (name, cents, was) => (_, ctx) =>
       ctx.now().then(() => operation(ctx, name, cents, { ...late, was }).then(() => ctx.now()));
     const records = (await record(code("fee", 1))).filter(({ step }) => parentOf(step) === "main");
     const { failure, entries } = await replay(code("surcharge", 2), records);
     assert.deepEqual([failure?.errorCode, entries], ["FUNCTION_DIVERGED", []]);
     assert.match(failure.errorMessage, /main.surcharge@1 .* recorded step main.fee@1/);
-    assert.equal(JSON.parse(records[1].spec).late, "now@1");
 
     assert.equal((await replay(code("surcharge", 2, "fee"), records)).entries[0].action, "return");
-    const elsewhere = await replay((_, ctx) => operation(ctx, "audit", 2, late), records);
-    assert.equal(JSON.parse(elsewhere.entries[0].spec).late, "");
+    const first = (before) => replay((_, ctx) => operation(ctx, "audit", 2, { ...late, before }), records);
+    for (const before of [undefined, ["main", "other"]]) {
+      assert.match((await first(before)).failure.errorMessage, /all of \["fee"\]/);
+    }
+    assert.match((await first("fee")).failure.errorMessage, /a list of step names/);
+    assert.equal((await first(["fee"])).entries[0].step, "main.audit@1");
   });
 }
 

@@ -17,6 +17,8 @@ export interface IdentityOptions<L extends Late = Late> {
   key?: string | number | bigint;
   /** Marks a new step, and says what runs do that have already passed it. */
   late?: L;
+  /** With `late`: the names of later steps and blocks that the code still has, and that this one does not replace. */
+  before?: readonly string[];
   /** The step's former name. A step that is recorded under it is accepted with any input. */
   was?: string;
 }

@@ -1,5 +1,5 @@
 // Describes how the code differs from the journal.
-import { differingField, specOf } from "./journal.js";
+import { differingField, nameOf, specOf } from "./journal.js";
 import type { StepRecord } from "./protocol.js";
 import { sourceLine } from "./source-line.js";
 import type { Spec } from "./spec.js";
@@ -31,10 +31,11 @@ export function omission(missing: StepRecord, added: Step | undefined): string {
   );
 }
 
-export function duplication(late: Step, recorded: string): string {
+export function duplication(late: Step, originals: string[]): string {
+  const names = JSON.stringify([...new Set(originals.map(nameOf))]);
   return (
-    `the late step ${late.toString()} has the kind and target of the recorded step ${recorded}, ` +
-    'and its input or position. Declare a renamed step with "was". Put a new one after the recorded step.'
+    `the late step ${late.toString()} could repeat the recorded step ${originals[0]}. If it replaces a step, ` +
+    `declare that with "was". If the code still has all of ${names}, add them to "before", beside "late".`
   );
 }
 

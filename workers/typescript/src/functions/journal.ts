@@ -1,7 +1,13 @@
 import { iterationOf, parentOf, type StepRecord } from "./protocol.js";
 import type { Spec } from "./spec.js";
+import type { Step } from "./step.js";
 
 const BLOCKS = ["scope", "race", "repeat"];
+const EFFECTS_AND_BLOCKS = ["inline", "task", "workflow", "signal", ...BLOCKS];
+
+export function nameOf(key: string): string {
+  return key.slice(key.lastIndexOf(".") + 1, key.lastIndexOf("@"));
+}
 
 export function specOf(record: StepRecord): Spec {
   return JSON.parse(record.spec ?? "{}") as Spec;
@@ -66,16 +72,20 @@ export class Journal {
     return true;
   }
 
-  /** An unrequested step that a new one may be: an effect with the same input, or a late step in the same place. */
-  duplicateOf(key: string, spec: Spec): string | undefined {
-    const isEffect = ["inline", "task", "workflow", "signal"].includes(spec.kind);
-    if (!isEffect && !BLOCKS.includes(spec.kind)) return undefined;
-    return [...this.#required].find((other) => {
-      const recorded = specOf(this.#records.get(other)!);
-      const field = differingField(spec, recorded);
-      if (field === "kind" || field === "target") return false;
-      if (isEffect && !field) return true;
-      return spec.late !== undefined && spec.late === recorded.late && parentOf(key) === parentOf(other);
+  /** The unrequested steps that a late one could repeat, apart from those that its author has ruled out. */
+  possibleOriginals({ key, spec, lateRoot }: Step): string[] {
+    if (!EFFECTS_AND_BLOCKS.includes(spec.kind)) return [];
+    const isAround = (block: string): boolean => key.startsWith(`${block}.`) || key.startsWith(`${block}#`);
+    return [...this.#required].filter((other) => {
+      for (let listed = other; listed && !isAround(listed); listed = parentOf(listed)) {
+        if (lateRoot?.before?.includes(nameOf(listed))) return false;
+      }
+      const { kind, target, late } = specOf(this.#records.get(other)!);
+      // The journal hides the steps in a finished block.
+      if (BLOCKS.includes(kind) || iterationOf(other)) return true;
+      return (
+        EFFECTS_AND_BLOCKS.includes(kind) && (late !== undefined || (kind === spec.kind && target === spec.target))
+      );
     });
   }
 

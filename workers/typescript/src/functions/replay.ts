@@ -132,8 +132,8 @@ export class Replay {
   request(parent: Step, name: string, { spec, payload, inline }: StepRequest, options: IdentityOptions = {}): Step {
     const { key, isFormer } = this.#identify(parent, name, options);
     const step = new Step(key, spec, parent);
-    if (options.late === "run") spec.late = parent.lastRequested.slice(parent.key.length + 1);
-    parent.lastRequested = key;
+    if (options.late === "run") spec.late = "run";
+    step.before = options.before;
     const record = this.journal.take(key);
     const recorded = record && specOf(record);
     if (recorded) {
@@ -287,8 +287,8 @@ export class Replay {
     for (const { entry, step } of late) {
       step.isSkipped ||= step.parent!.isSkipped || step.parent!.parent?.isSkipped === true;
       if (step.isSkipped) continue;
-      const recorded = entry.action === "add" && !step.maySkip && this.journal.duplicateOf(step.key, step.spec);
-      if (recorded) return this.#stop("FUNCTION_DIVERGED", duplication(step, recorded));
+      const originals = entry.action === "add" && !step.maySkip ? this.journal.possibleOriginals(step) : [];
+      if (originals.length > 0) return this.#stop("FUNCTION_DIVERGED", duplication(step, originals));
       if (entry.action === "add" && step.maySkip) {
         step.isSkipped = true;
         this.open.leave(step);

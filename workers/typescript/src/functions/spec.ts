@@ -11,7 +11,7 @@ export interface Spec {
   source?: string;
   excerpt?: string;
   ms?: number;
-  /** For `late: "run"`: the last segment of the key that its scope requested before it. */
+  /** Marks a step with `late: "run"`. */
   late?: string;
   [setting: string]: unknown;
 }
@@ -35,6 +35,7 @@ const RETRY: Record<string, Conversion> = {
 const OPTIONS: Record<string, Conversion | null> = {
   key: null,
   late: null,
+  before: null,
   was: null,
   timeout: ["timeout_ms", durationMs],
   queueTimeout: ["queue_timeout_ms", durationMs],

@@ -199,6 +199,7 @@ class FunctionContext:
         """Builds a request, which the caller completes. An exception of either suspends the function."""
         scope, spec = self._replay.current_scope(), {"kind": kind, "source": source_line()}
         request = Request(scope, name, spec=spec, late=options.get("late"), was=options.get("was"))
+        request.before = options.get("before") or ()
         try:
             self._check_names(request)
             request.user_key = None if options.get("key") is None else key_text(options["key"])
@@ -218,6 +219,9 @@ class FunctionContext:
                 raise ValueError(f"the name {name} is retired")
         if request.late not in (None, "run", "skip"):
             raise ValueError(f'late is "run" or "skip"; got {request.late!r}')
+        is_list = isinstance(request.before, list | tuple)
+        if request.before and not (request.late and is_list and all(map(NAME.fullmatch, request.before))):
+            raise ValueError("before is a list of step names, and needs late")
 
 
 class _ReplayLogger(logging.LoggerAdapter[logging.Logger]):

@@ -2,7 +2,7 @@
 
 import hashlib
 import json
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from typing import Any
 
 from .. import _json
@@ -53,10 +53,12 @@ def difference(request: Request, recorded: dict[str, Any]) -> str | None:
     return None
 
 
-def _has_position(late: Request, key: str, recorded: dict[str, Any]) -> bool:
-    """True if the recorded step is a late one of the same kind and target, which follows the same step."""
-    is_late_sibling = "late" in recorded and key.rpartition(".")[0] == late.scope.key
-    return is_late_sibling and all(recorded.get(field) == late.spec.get(field) for field in ("kind", "target", "late"))
+def _could_repeat(late: Request, key: str, recorded: dict[str, Any]) -> bool:
+    # The journal hides the steps in a finished block.
+    if recorded.get("kind") in BLOCKS or key.rpartition("#")[2].isdigit():
+        return True
+    is_alike = all(recorded.get(field) == late.spec.get(field) for field in ("kind", "target"))
+    return recorded.get("kind") in EFFECTS and (is_alike or "late" in recorded)
 
 
 class Journal:
@@ -105,20 +107,24 @@ class Journal:
             request.key, request.accepts_recorded = former_key, True
             scope.count(was if request.user_key is None else f"{was}@{former}")
 
-    def describe_duplicate(self, late: Request) -> str | None:
+    def describe_duplicate(self, late: Request, before: Sequence[str]) -> str | None:
         """The message for a late step that may be a recorded one with another name, key, scope or input."""
         if late.kind not in EFFECTS + BLOCKS:
             return None
-        for key, recorded in self.unrequested.items():
-            if late.kind in EFFECTS and not difference(late, recorded):
-                shared = "input"
-            elif _has_position(late, key, recorded):
-                shared = "position"
-            else:
-                continue
-            advice = f"declare a renamed step with was=…, or give a new one another {shared}"
-            return f"the late {late} has the kind, target and {shared} of the recorded step {key}; {advice}"
-        return None
+        around = blocks_around(late.key)
+        originals = [
+            key
+            for key, recorded in self.unrequested.items()
+            if _could_repeat(late, key, recorded)
+            and not any(name_of(listed) in before for listed in [key, *blocks_around(key)] if listed not in around)
+        ]
+        if not originals:
+            return None
+        names = json.dumps(sorted(set(map(name_of, originals))))
+        return (
+            f"the late {late} could repeat the recorded step {originals[0]}; if it replaces a step, declare that with "
+            f"was=…; if the code still has all of {names}, add them to before=[…], beside late"
+        )
 
     def drop_below(self, key: str) -> None:
         for below in [below for below in self.unrequested if key in blocks_around(below)]:

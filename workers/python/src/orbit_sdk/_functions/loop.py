@@ -39,8 +39,6 @@ class Scope:
         # The source line of each step that was created but not yet awaited.
         self.unawaited: dict[str, str] = {}
         self.counts: dict[str, int] = {}
-        # The last segment of the key that was requested last.
-        self.last_requested = ""
 
     def count(self, name: str) -> int:
         self.counts[name] = self.counts.get(name, 0) + 1

@@ -160,8 +160,7 @@ class Replay:
         key = request.key
         self.open[key], request.scope.open_steps[key] = request, None
         if request.late == "run":
-            request.spec["late"] = request.scope.last_requested
-        request.scope.last_requested = key.rpartition(".")[2]
+            request.spec["late"] = "run"
         if request.late_root:
             self._late.add(key)
         if (recorded := self.journal.unrequested.pop(key, None)) is not None:
@@ -196,7 +195,8 @@ class Replay:
         released = [entry for entry, root in self._held if root not in blocked]
         for entry in released:
             late = self.open.get(entry.step) if entry.action == "add" else None
-            if late and (message := self.journal.describe_duplicate(late)):
+            root = self.open.get(late.late_root or "") if late else None
+            if late and (message := self.journal.describe_duplicate(late, (root or late).before)):
                 self.fail(message, "FUNCTION_DIVERGED")
                 return
         self.outbox.extend(released)
