@@ -43,7 +43,8 @@ export interface WorkerOptions extends ConnectionOptions, ExecuteOptions {
   maxTurnMs?: number;
   /**
    * Suspends a function that uses a clock, random number or socket outside a step. This wraps `Date`, `Math.random`,
-   * `fetch` and others for the whole process. Defaults to false.
+   * `fetch` and others once the worker has a function. By default, only the JavaScript functions that request steps
+   * are checked. `true` checks their whole files, and `false` wraps nothing.
    */
   guardGlobals?: boolean;
 }
@@ -101,7 +102,6 @@ export class Worker {
       maxIdleFunctions: checkInteger("maxIdleFunctions", maxIdleFunctions, 0, 10_000),
       maxTurnMs: checkInteger("maxTurnMs", Math.min(maxTurnMs, MAX_TIMER_MS), 100, MAX_TIMER_MS),
     };
-    if (options.guardGlobals) installGuards();
     const logger = options.logger ?? STDERR_LOGGER;
     // A logger that throws must not cost a slot.
     this.#logger = {
@@ -139,6 +139,7 @@ export class Worker {
       throw new TypeError("uses takes definitions and references, such as the results of worker.task and signalRef");
     }
     options.retired?.forEach(checkName);
+    if (this.#options.guardGlobals !== false) installGuards();
     noteCodeFile();
     const definition = { ...options, kind: "function", name, handler } as const;
     const keys = contractsOf(definition).map(({ taskName, contractVersion }) => `${taskName}@${contractVersion}`);
@@ -177,7 +178,8 @@ export class Worker {
     const thread = new Thread(join(__dirname, "session/thread.js"), { workerData, execArgv: [] });
     const send = (command: Command | Command[]): void => thread.postMessage(command);
     let nodes: Failover | undefined;
-    const { interceptors, stackTraces } = this.#options;
+    const { interceptors, stackTraces, guardGlobals } = this.#options;
+    const guards = guardGlobals ? "strict" : guardGlobals === false ? "off" : "default";
     const shared = { slots: workerData.slots, stackTraces, logger: this.#logger, record: this.#record.bind(this) };
     const runner = new Runner({
       ...shared,
@@ -191,7 +193,7 @@ export class Worker {
       },
       send,
     });
-    const host = new FunctionHost({ ...limits, ...shared, functions: this.#functions, runner, post: send });
+    const host = new FunctionHost({ ...limits, ...shared, guards, functions: this.#functions, runner, post: send });
     const stop = (): void => {
       send({ type: "stop", graceMs });
       runner.announceShutdown();

@@ -45,3 +45,25 @@ test("bodies, loggers and given dates are not reported", async (t) => {
   });
   await eventOf(await node.start(t, worker, careful), "WorkflowCompleted");
 });
+
+const stamped = async (_, ctx) => ctx.publish("time", Date.now());
+
+test("by default, code that requests steps is guarded, but a logger in its file is not", async (t) => {
+  const worker = node.worker();
+  const log = (message) => `${new Date().toISOString()} ${message}`;
+  const logging = worker.function("logging", { version }, async (_, ctx) => {
+    log("starting");
+    log(await ctx.step("read", () => Date.now()));
+  });
+  await node.client.deploy(worker.function("stamped", { version }, stamped));
+  await eventOf(await node.start(t, worker, logging), "WorkflowCompleted");
+  for (const id of ["first", "second"]) {
+    const { error } = await eventOf(await node.client.start("stamped", null, { id }), "StepSuspended");
+    assert.match(error.message, /Date.now\(\) at function-guards.test.js:\d+, outside a step/);
+  }
+});
+
+test("a worker can turn the guards off", async (t) => {
+  const worker = node.worker({ guardGlobals: false });
+  await eventOf(await node.start(t, worker, worker.function("unguarded", { version }, stamped)), "WorkflowCompleted");
+});

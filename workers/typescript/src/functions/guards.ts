@@ -1,7 +1,8 @@
 // Reports a clock, random number, timer or socket that a function's code uses outside a step.
 //
-// Only a direct call from a file with function code counts: one that defines a function or requests a step.
-// Loggers and other libraries may therefore read the clock.
+// Only a direct call from function code counts, so that loggers and other libraries may read the clock. By default, a
+// worker takes that to be the JavaScript functions that request a step, which is safe in a bundle. Strict guards take
+// the whole files that define a function or request a step.
 import crypto from "node:crypto";
 import http from "node:http";
 import https from "node:https";
@@ -11,15 +12,16 @@ import timers from "node:timers/promises";
 import tls from "node:tls";
 import { scope } from "../scope.js";
 import type { Replay } from "./replay.js";
-import { applicationFrame, stackFrames } from "./source-line.js";
+import { applicationFrame, callingFunctions, stackFrames } from "./source-line.js";
 
 const MAX_NOTED_NAMES = 10_000;
 const NOW = "await ctx.now()";
 const STEP = "ctx.step(name, body)";
 
-const codeFiles = new Set<string>();
+/** The files and the JavaScript functions that have function code. */
+const codePlaces = new Set<string>();
 const notedNames = new Set<string>();
-/** The first guarded call from each other file. It becomes an error if that file then requests a step. */
+/** The first guarded call from each other place. It becomes an error if that place then requests a step. */
 const earlierCalls = new WeakMap<Replay, Map<string, string>>();
 let isInstalled = false;
 
@@ -39,7 +41,7 @@ export function installGuards(): void {
   guard(https, "https.", ["get", "request"], STEP);
   guard(net, "net.", ["connect", "createConnection"], STEP);
   guard(tls, "tls.", ["connect"], STEP);
-  globalThis.Date = Date.prototype.constructor = new Proxy(Date, {
+  const guardedDate = new Proxy(Date, {
     apply(target) {
       checkCall("Date()", NOW);
       return target();
@@ -49,6 +51,7 @@ export function installGuards(): void {
       return Reflect.construct(target, args, subclass) as object;
     },
   });
+  if (Reflect.set(Date.prototype, "constructor", guardedDate)) globalThis.Date = guardedDate;
   syncBuiltinESMExports();
 }
 
@@ -56,18 +59,21 @@ export function installGuards(): void {
 export function noteCodeFile(): string | undefined {
   const file = isInstalled ? applicationFrame()?.file : undefined;
   if (!file || file.includes("node_modules")) return undefined;
-  codeFiles.add(file);
+  codePlaces.add(file);
   return file;
 }
 
-/** Notes the file that requests a step, once for each name, because stack traces are slow. */
+/** Notes the place that requests a step, once for each name, because stack traces are slow. */
 export function noteRequest(replay: Replay, name: string): void {
   if (!isInstalled) return;
   const key = `${replay.definition.name}@${replay.definition.version}.${name}`;
   if (notedNames.has(key) || notedNames.size === MAX_NOTED_NAMES) return;
   notedNames.add(key);
   const file = noteCodeFile();
-  const message = file && earlierCalls.get(replay)?.get(file);
+  if (!file) return;
+  const [caller = file] = callingFunctions(noteRequest);
+  if (!caller.startsWith("node:")) codePlaces.add(caller);
+  const message = earlierCalls.get(replay)?.get(replay.options.guards === "default" ? caller : file);
   if (message) replay.invalid(message);
 }
 
@@ -84,16 +90,17 @@ function guard(owner: object, prefix: string, names: string[], replacement: stri
 
 function checkCall(call: string, replacement: string): void {
   const replay = scope.getStore()?.code?.replay as Replay | undefined;
-  if (!replay?.isInTurn) return;
+  if (!replay?.isInTurn || replay.options.guards === "off") return;
   // The first frame is the trap of the proxy. A native frame, as in `array.map(Math.random)`, may follow.
   const [, caller] = stackFrames(checkCall, 3);
-  if (!caller) return;
+  const place = replay.options.guards === "default" ? callingFunctions(checkCall, 3)[0] : caller?.file;
+  if (!caller || !place) return;
   const message = `the code calls ${call} at ${caller.line}, outside a step; use ${replacement}`;
-  if (codeFiles.has(caller.file)) {
+  if (codePlaces.has(place)) {
     replay.invalid(message);
     // The call must not have its effect.
     throw new Error(message);
   }
   const calls = earlierCalls.get(replay) ?? new Map<string, string>();
-  if (!calls.has(caller.file)) earlierCalls.set(replay, calls.set(caller.file, message));
+  if (!calls.has(place)) earlierCalls.set(replay, calls.set(place, message));
 }

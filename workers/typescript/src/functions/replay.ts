@@ -32,6 +32,8 @@ export interface ReplayOptions {
   logger: Logger;
   stackTraces?: boolean;
   parkAfterMs: number;
+  /** Without it, installed guards are strict. */
+  guards?: "off" | "default" | "strict";
   /** The mocks of a test need the input of every inline step. */
   sendsInlineInputs?: boolean;
 }

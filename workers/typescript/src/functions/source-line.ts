@@ -30,6 +30,21 @@ export function applicationFrame(): Frame | undefined {
   return stackFrames(applicationFrame, FRAMES).find(({ file }) => !file.includes(SDK) && !file.startsWith("node:"));
 }
 
+/** The position at which each calling JavaScript function begins, nearest first, without those of the SDK. */
+export function callingFunctions(callee: (...args: never[]) => unknown, count = FRAMES): string[] {
+  const [limit, prepare] = [Error.stackTraceLimit, Reflect.get(Error, "prepareStackTrace")];
+  const trace: { stack?: NodeJS.CallSite[] } = {};
+  Reflect.set(Error, "stackTraceLimit", count);
+  Reflect.set(Error, "prepareStackTrace", (_: Error, sites: NodeJS.CallSite[]) => sites);
+  Error.captureStackTrace(trace, callee);
+  const sites = Array.isArray(trace.stack) ? trace.stack : [];
+  Reflect.set(Error, "prepareStackTrace", prepare);
+  Reflect.set(Error, "stackTraceLimit", limit);
+  return sites
+    .filter((site) => site.getFileName()?.includes(SDK) === false)
+    .map((site) => `${site.getFileName()}:${site.getEnclosingLineNumber()}:${site.getEnclosingColumnNumber()}`);
+}
+
 export function sourceLine(): string {
   return applicationFrame()?.line ?? "an unknown line";
 }
