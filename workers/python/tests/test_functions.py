@@ -19,6 +19,7 @@ from orbit_sdk import (
     Signal,
     StepFailed,
     api,
+    events,
 )
 from orbit_sdk._session import Session
 from pydantic import BaseModel
@@ -115,10 +116,12 @@ async def test_large_updates_and_journals_are_split(app, caplog):
     async with app.serve(code, GO):
         execution = await app.start()
         assert await execution.query("ready", wait=100)
-    async with app.serve(code, GO):
+    seen = []
+    async with app.serve(code, GO, worker=app.worker(on_event=seen.append)):
         await execution.signal("go", 1)
         assert await execution.result() == 1
     assert "use ctx.repeat" in caplog.text
+    assert any(isinstance(it, events.FunctionReplayed) and it.steps > 1015 for it in seen)
 
 
 async def test_steps_are_retried_and_their_failures_can_be_caught(app):

@@ -34,6 +34,7 @@ export interface Logger {
 export type Metric =
   | { type: "slots"; busy: number; total: number }
   | { type: "task"; task: string; durationMs: number; errorCode?: string }
+  | { type: "replay"; function: string; steps: number }
   | { type: "connected"; address: string; reconnect: boolean };
 
 /** Node.js fires a timer with a longer delay immediately. */

@@ -224,7 +224,7 @@ class Worker:
     def _supervise(self, loop: asyncio.AbstractEventLoop, grace: float) -> None:
         session = self._session
         executor = Executor(self._handlers, session, loop, self._emit, self.__completion_tokens)
-        runner = Runner(self._functions, session, executor.start, has_tasks=bool(self._handlers))
+        runner = Runner(self._functions, session, executor.start, self._emit, has_tasks=bool(self._handlers))
         connection = Connection(self._transport, self._hello(), session, self._session_file, runner.start, self._emit)
         connection.start()
         try:

@@ -37,4 +37,12 @@ class TaskFinished:
     error_code: str | None
 
 
-Event = Connected | Disconnected | TaskStarted | TaskFinished
+@dataclass(frozen=True)
+class FunctionReplayed:
+    """A durable function ran again from the top, against this many recorded steps."""
+
+    function: str
+    steps: int
+
+
+Event = Connected | Disconnected | TaskStarted | TaskFinished | FunctionReplayed

@@ -12,6 +12,7 @@ from .. import _messages
 from .._errors import Failure
 from .._gen import worker_pb2 as pb
 from .._session import Job
+from ..events import FunctionReplayed
 from . import context
 from .definition import Function
 from .replay import Replay
@@ -178,6 +179,8 @@ class Activation:
 
     def _begin(self) -> None:
         task, steps, self._journal = self.job.task, self._journal, []
+        if steps:
+            self._runner.emit(FunctionReplayed(self._function.name, len(steps)))
         if len(steps) > LONG_REPLAY_STEPS:
             message = "%s of execution %s replays %d steps; use ctx.repeat for long loops"
             log.warning(message, task.task_name, task.execution_id, len(steps))

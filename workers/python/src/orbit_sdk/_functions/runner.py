@@ -14,6 +14,7 @@ from .. import _failures
 from .._errors import Failure
 from .._gen import worker_pb2 as pb
 from .._session import Job, Session
+from ..events import Event
 from . import replay
 from .activation import Activation
 from .definition import Function
@@ -38,10 +39,11 @@ class Runner:
         functions: Mapping[tuple[str, str], Function[Any, Any]],
         session: Session,
         start_jobs: Callable[[list[Job]], None],
+        emit: Callable[[Event], None],
         *,
         has_tasks: bool,
     ) -> None:
-        self._functions, self.session, self._start_jobs = functions, session, start_jobs
+        self._functions, self.session, self._start_jobs, self.emit = functions, session, start_jobs, emit
         self.slots = Slots(session, start_jobs, has_tasks=has_tasks)
         self._calls: queue.SimpleQueue[Callable[[], None] | None] = queue.SimpleQueue()
         self._activations: set[Activation] = set()
