@@ -141,6 +141,9 @@ func (s *session) finished(d *delivery, r result, duration time.Duration) {
 		}
 		s.Logger.LogAttrs(s.ctx, slog.LevelError, "orbit: task failed", attrs...)
 	}
+	if code == "INVALID_OUTPUT" || code == "OUTPUT_TOO_LARGE" {
+		s.logRefusal(d, code+": "+r.failure.Message)
+	}
 	if s.Hooks.TaskFinished != nil {
 		s.Hooks.TaskFinished(d.task, duration, code)
 	}
@@ -152,7 +155,11 @@ func (s *session) queueResult(d *delivery) {
 	if st == nil {
 		return
 	}
-	*d.result = d.result.within(st.limits) // Another node may have lower limits.
+	fitted := d.result.within(st.limits) // Another node may have lower limits.
+	if fitted.failure != d.result.failure {
+		s.logRefusal(d, fitted.failure.Code+": "+fitted.failure.Message)
+	}
+	*d.result = fitted
 	if (d.result.failure != nil || d.result.deferred) && d.task.Details() != nil {
 		s.queueTaskHeartbeat(d)
 	}
@@ -205,9 +212,19 @@ func (s *session) acknowledged(ack *workerpb.Ack) {
 		d.result.failure.Code = "TASK_FAILED"
 		s.queueResult(d)
 	default:
-		if !ack.Accepted {
-			s.Logger.Info("orbit: result not accepted", "task", d.task.Name, "code", code, "reason", ack.GetReason())
+		reason := ack.GetReason()
+		if reason == "PAYLOAD_TOO_LARGE" || reason == "OUTPUT_CONTRACT_VIOLATION" {
+			s.logRefusal(d, reason)
+		} else if code != "" && failure == nil && !d.result.deferred {
+			s.logRefusal(d, code+": "+reason)
+		} else if !ack.Accepted {
+			s.Logger.Info("orbit: result not accepted", "task", d.task.Name, "code", code, "reason", reason)
 		}
 		delete(s.held, d.token)
 	}
+}
+
+func (s *session) logRefusal(d *delivery, reason string) {
+	attrs := append(d.task.logAttrs(), slog.String("reason", reason))
+	s.Logger.LogAttrs(s.ctx, slog.LevelWarn, "orbit: output refused", attrs...)
 }

@@ -82,3 +82,17 @@ def test_warnings_and_the_reason_for_resending_are_logged_once(session, job, cap
     session.receive(pb.NodeMessage(warning="DISK_FULL", acks=[refusal, refusal]))
     assert [message.split(": ")[-1] for message in caplog.messages] == ["DISK_FULL", "no space"]
     assert session.tokens() == ["t"]
+
+
+@pytest.mark.parametrize(
+    ("size", "reason", "codes"),
+    [
+        (1, "too late", []),
+        (1, "OUTPUT_CONTRACT_VIOLATION", ["OUTPUT_CONTRACT_VIOLATION"]),
+        (1001, "", ["OUTPUT_TOO_LARGE"]),
+    ],
+)
+def test_a_refused_output_is_a_warning(session, job, caplog, size, reason, codes):
+    session.finish(job, pb.Result(complete=pb.CompleteRequest(token="t", output=b"1" * size)))
+    session.receive(pb.NodeMessage(acks=[pb.Ack(token="t", accepted=not reason, reason=reason)]))
+    assert [it.message.split(": ")[1] for it in caplog.records if it.levelname == "WARNING"] == codes

@@ -49,8 +49,10 @@ function replacer(this: Record<string, unknown>, key: string, value: unknown): u
   if (typeof value === "bigint") return `${PREFIX}${value}`;
   // The value has passed through toJSON, which turns an invalid date into null.
   const kind = value === null && types.isDate(this[key]) ? "an invalid Date" : unsupportedKind(value);
-  if (kind) throw new TypeError(`${key ? `"${key}"` : "the value"} is ${kind}, which JSON cannot represent`);
-  return value;
+  if (!kind) return value;
+  const isBinary = ArrayBuffer.isView(value) || types.isAnyArrayBuffer(value) || value instanceof Blob;
+  const advice = isBinary ? "; encode binary data as base64 text, or store it elsewhere and pass a reference" : "";
+  throw new TypeError(`${key ? `"${key}"` : "the value"} is ${kind}, which JSON cannot represent${advice}`);
 }
 
 function unsupportedKind(value: unknown): string | undefined {

@@ -40,6 +40,7 @@ test("objects whose content JSON would lose are refused", async () => {
   ]) {
     await assert.rejects(run(returning(value), null), { code: "INVALID_OUTPUT", message: /"value" is / });
   }
+  for (const value of binary) await assert.rejects(run(returning(value), null), { message: /as base64/ });
 });
 
 test("objects that JSON represents are accepted", async () => {

@@ -46,3 +46,17 @@ test("the reason for resending is logged once", (t) => {
   for (const ack of [refusal, refusal]) held.acknowledge(ack);
   assert.deepEqual(logs, ["resending a result of task: no space"]);
 });
+
+test("a refused output is a warning, and a late one is not", () => {
+  const warnings = [];
+  const held = new HeldTasks(
+    ({ level, message }) => level === "warn" && warnings.push(message),
+    () => {},
+  );
+  for (const reason of ["too late", "OUTPUT_CONTRACT_VIOLATION"]) {
+    held.start({ ...task, executionId: "e", stepId: "s" });
+    held.finish("token", { output: new Uint8Array() });
+    held.acknowledge({ token: "token", reason });
+  }
+  assert.deepEqual(warnings, ["the output of task (execution e, step s) was refused: OUTPUT_CONTRACT_VIOLATION"]);
+});

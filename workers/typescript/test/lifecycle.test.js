@@ -36,7 +36,9 @@ test("the welcome's limit applies, and a warning is logged", async (t) => {
   const node = await start(t, (input) => input, options, { maxPayloadBytes: 5n });
   node.send({ warning: "DISK_FULL", tasks: [mockTask("a", "too long")] });
   assert.equal((await node.next("result")).errorCode, "OUTPUT_TOO_LARGE");
-  assert.deepEqual(warnings, ["the node warns: DISK_FULL"]);
+  await node.stopWorker();
+  assert.equal(warnings[0], "the node warns: DISK_FULL");
+  assert.match(warnings[1], /was refused: OUTPUT_TOO_LARGE: the output has 10 bytes/);
 });
 
 test("attempts with one idempotency key run in order, and a cancelled one never starts", async (t) => {

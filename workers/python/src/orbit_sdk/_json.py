@@ -31,6 +31,8 @@ log = logging.getLogger("orbit_sdk")
 # Converts a parsed JSON value. The second argument is its path, which a ValueError names.
 Decoder = Callable[[Any, str], Any]
 
+_BINARY_ADVICE = "; encode binary data as base64 text, or store it elsewhere and pass a reference"
+
 _ABSENT = object()
 
 _NAMES = {
@@ -65,7 +67,8 @@ def _plain(value: Any) -> Any:
     try:
         from pydantic_core import to_jsonable_python
     except ImportError:
-        raise TypeError(f"{type(value).__name__} is not JSON serialisable") from None
+        advice = _BINARY_ADVICE if isinstance(value, bytes | bytearray | memoryview) else ""
+        raise TypeError(f"{type(value).__name__} is not JSON serialisable{advice}") from None
     plain = to_jsonable_python(value, by_alias=True)
     if hasattr(value, "model_dump") and "ser_json_inf_nan" not in getattr(value, "model_config", ()):
         _reject_lost_floats(value.model_dump(by_alias=True, warnings=False), plain)
@@ -94,6 +97,11 @@ def encode(value: Any) -> bytes:
         text = _ENCODER.encode(value)
     except TypeError:
         text = _ENCODER.encode(_with_text_keys(value))
+    except ValueError as error:
+        # pydantic writes bytes as text if they are UTF-8. The type of its error depends on where they are.
+        if re.search("(invalid|incomplete) utf-8|memoryview", str(error)):
+            raise ValueError(f"{error}{_BINARY_ADVICE}") from error
+        raise
     if _CONVERTED_KEY.search(text):
         json.loads(text, object_pairs_hook=_unique)
     return text.encode()

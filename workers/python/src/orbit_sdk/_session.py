@@ -47,6 +47,10 @@ class Job:
     def deadline(self) -> float:
         return self.arrived + self.task.timeout_ms / 1000 if self.task.HasField("timeout_ms") else math.inf
 
+    def log_refusal(self, reason: str) -> None:
+        message = "the output of %s (execution %s, step %s) was refused: %s"
+        log.warning(message, self.task.task_name, self.task.execution_id, self.task.step_id, reason)
+
     def cancel(self, reason: CancelReason) -> None:
         # The node repeats cancels. A second interrupt would abort the handler's clean-up.
         if not self.cancelled.is_set() and self.result is None:
@@ -192,7 +196,9 @@ class Session:
                 log.warning("resending the result of %s: %s", job.task.task_name, ack.reason)
             self._stream.results_due[job] = self._clock() + job.backoff.next_delay()
             return
-        if not ack.accepted:
+        if ack.reason in ("PAYLOAD_TOO_LARGE", "OUTPUT_CONTRACT_VIOLATION"):
+            job.log_refusal(ack.reason)
+        elif not ack.accepted:
             level = logging.WARNING if ack.error_code else logging.INFO
             log.log(level, "the result of %s was not accepted: %s", job.task.task_name, ack.reason or ack.error_code)
         # Other codes, even PAYLOAD_TOO_LARGE, can concern the whole commit and must not fail the task.
@@ -215,6 +221,8 @@ class Session:
         """Frees the job's slot and queues its result. Returns the error code, if any."""
         with self._changed:
             job.result = _messages.fit(result, self._stream.limits)
+            if (fail := job.result.fail).error_code in ("INVALID_OUTPUT", "OUTPUT_TOO_LARGE"):
+                job.log_refusal(f"{fail.error_code}: {fail.error_message}")
             self.free_slot(job)
             if job.on_result:
                 job.on_result()

@@ -45,13 +45,14 @@ export class Batch {
     return fits;
   }
 
-  result(token: string, outcome: Outcome): void {
+  result(token: string, outcome: Outcome, onTooLarge?: (message: string) => void): void {
     if ("deferred" in outcome) return this.#add(token.length, { result: { case: "defer", value: { token } } });
     if ("output" in outcome) {
       const { output } = outcome;
       const limit = this.#maxPayload(token.length);
       if (output.length > limit) {
         const message = `the output has ${output.length} bytes and the limit is ${limit}; return a reference instead`;
+        onTooLarge?.(message);
         return this.result(token, sdkFailure("OUTPUT_TOO_LARGE", message));
       }
       return this.#add(token.length + output.length, { result: { case: "complete", value: { token, output } } });

@@ -7,6 +7,7 @@ import type { Batch } from "./batch.js";
 import type { Emit } from "./messages.js";
 
 export const RETRYABLE_ACKS = new Set(["NO_LEADER", "OVERLOADED", "OUTCOME_UNKNOWN"]);
+const OUTPUT_REFUSALS = new Set(["PAYLOAD_TOO_LARGE", "OUTPUT_CONTRACT_VIOLATION"]);
 const MAX_THROTTLE_MS = 1_000;
 /** The node's timer starts earlier than ours, so its cancel can arrive just before the local timeout. */
 const TIMEOUT_SLACK_MS = 250;
@@ -14,6 +15,7 @@ const TIMEOUT_SLACK_MS = 250;
 interface HeldTask {
   readonly token: string;
   readonly name: string;
+  readonly origin: string;
   readonly throttleMs: number;
   readonly timeoutAt: number;
   readonly activationId?: number;
@@ -60,10 +62,11 @@ export class HeldTasks {
   }
 
   hold(task: Task, slots: number, activationId?: number): void {
-    const { token, timeoutMs } = task;
+    const { token, timeoutMs, taskName: name } = task;
+    const origin = `execution ${task.executionId}, step ${task.stepId}`;
     const throttleMs = Math.min(MAX_THROTTLE_MS, Number(task.heartbeatTimeoutMs ?? Infinity) / 4);
     const timeoutAt = performance.now() + Number(timeoutMs ?? Infinity);
-    const held: HeldTask = { token, name: task.taskName, throttleMs, timeoutAt, activationId, slots, retries: 0 };
+    const held: HeldTask = { token, name, origin, throttleMs, timeoutAt, activationId, slots, retries: 0 };
     this.#tasks.set(token, held);
     this.running++;
     this.occupiedSlots += slots;
@@ -127,6 +130,9 @@ export class HeldTasks {
     if (!held || held.outcome) return;
     this.#stop(held);
     held.outcome = outcome;
+    if ("errorCode" in outcome && outcome.errorCode === "INVALID_OUTPUT") {
+      this.#logRefusal(held, `INVALID_OUTPUT: ${outcome.errorMessage}`);
+    }
     this.#markDue(held);
   }
 
@@ -142,7 +148,8 @@ export class HeldTasks {
       held.timer = setTimeout(() => this.#markDue(held), backoffMs(++held.retries));
       return;
     }
-    if (!accepted) {
+    if (OUTPUT_REFUSALS.has(reason)) this.#logRefusal(held, reason);
+    else if (!accepted) {
       const message = `the node did not accept a result of ${held.name}: ${reason || errorCode}`;
       this.emit({ type: "log", level: errorCode ? "warn" : "info", message });
     }
@@ -164,16 +171,21 @@ export class HeldTasks {
   }
 
   drainInto(batch: Batch): void {
-    for (const { token, name, heartbeat, outcome } of this.#due) {
+    for (const held of this.#due) {
+      const { token, name, heartbeat, outcome } = held;
       // Only a retry needs the checkpoint.
       const completed = outcome && "output" in outcome;
       if (heartbeat && !completed && !batch.taskHeartbeat(token, heartbeat.details)) {
         heartbeat.details = undefined;
         this.emit({ type: "log", level: "warn", message: `dropped heartbeat details of ${name}: too large` });
       }
-      if (outcome) batch.result(token, outcome);
+      if (outcome) batch.result(token, outcome, (message) => this.#logRefusal(held, `OUTPUT_TOO_LARGE: ${message}`));
     }
     this.#due.clear();
+  }
+
+  #logRefusal({ name, origin }: HeldTask, reason: string): void {
+    this.emit({ type: "log", level: "warn", message: `the output of ${name} (${origin}) was refused: ${reason}` });
   }
 
   #stop(held: HeldTask): void {

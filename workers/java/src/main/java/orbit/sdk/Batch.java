@@ -46,9 +46,11 @@ final class Batch {
         return fits;
     }
 
-    void result(Result result) {
+    /** Returns the result as it is sent, within the limits. */
+    Result result(Result result) {
         Result fitted = result.hasFail() ? fitFailure(result.getFail()) : fitOutput(result);
         reserve(fitted.getSerializedSize()).addResults(fitted);
+        return fitted;
     }
 
     List<WorkerMessage> messages() {

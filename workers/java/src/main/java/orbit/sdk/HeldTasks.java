@@ -25,6 +25,7 @@ import orbit.worker.v1.Worker.TaskHeartbeatRequest;
 
 /** Tasks from their arrival until their result is acknowledged. They outlive any stream. */
 final class HeldTasks {
+    private static final Set<String> OUTPUT_REFUSALS = Set.of("PAYLOAD_TOO_LARGE", "OUTPUT_CONTRACT_VIOLATION");
     private static final Set<String> RETRYABLE_ACKS = Set.of("NO_LEADER", "OVERLOADED", "OUTCOME_UNKNOWN");
     private static final long MAX_THROTTLE_MS = 1_000;
     /** The node's timer starts earlier, so its cancel can arrive shortly before the local timeout. */
@@ -48,6 +49,7 @@ final class HeldTasks {
         final String key;
         final String token;
         final String name;
+        final String origin;
         final long throttleMs;
         final Cancellation cancellation = new Cancellation();
         final Backoff backoff = new Backoff();
@@ -71,9 +73,14 @@ final class HeldTasks {
             key = task.getIdempotencyKey().isEmpty() ? task.getToken() : task.getIdempotencyKey();
             token = task.getToken();
             name = task.getTaskName();
+            origin = "execution " + task.getExecutionId() + ", step " + task.getStepId();
             throttleMs = task.hasHeartbeatTimeoutMs()
                     ? Math.min(MAX_THROTTLE_MS, task.getHeartbeatTimeoutMs() / 4)
                     : MAX_THROTTLE_MS;
+        }
+
+        void logRefusal(String reason) {
+            Log.warn("the output of " + name + " (" + origin + ") was refused: " + reason);
         }
 
         ByteString checkpoint() {
@@ -158,6 +165,8 @@ final class HeldTasks {
         }
         if (ack.hasErrorCode()) {
             Log.warn("the node refused a result of " + held.name + ": " + ack.getErrorCode() + ": " + ack.getReason());
+        } else if (OUTPUT_REFUSALS.contains(ack.getReason())) {
+            held.logRefusal(ack.getReason());
         } else if (!ack.getAccepted()) {
             Log.info("the node did not use a result of " + held.name + ": " + ack.getReason());
         }
@@ -189,7 +198,10 @@ final class HeldTasks {
                 Log.warn("dropped heartbeat details of " + held.name + ": too large");
             }
             if (held.result != null) {
-                batch.result(held.result);
+                Result sent = batch.result(held.result);
+                if (held.result.hasComplete() && sent.hasFail()) {
+                    held.logRefusal("OUTPUT_TOO_LARGE: " + sent.getFail().getErrorMessage());
+                }
             }
         }
         due.clear();
@@ -288,6 +300,9 @@ final class HeldTasks {
         running--;
         markDue(held);
         String errorCode = result.hasFail() ? result.getFail().getErrorCode() : null;
+        if ("INVALID_OUTPUT".equals(errorCode)) {
+            held.logRefusal("INVALID_OUTPUT: " + result.getFail().getErrorMessage());
+        }
         config.measure(metrics -> metrics.taskFinished(held.name, Duration.ofNanos(nanos), errorCode));
         config.measure(metrics -> metrics.slots(running, config.slots()));
     }

@@ -55,13 +55,14 @@ class HeldTasksTest {
     }
 
     @Test
-    void theReasonForResendingIsLoggedOnce() throws Exception {
+    void theReasonsForResendingAndRefusingAreLoggedOnce() throws Exception {
         Map<TaskContract, TaskDefinition<?>> tasks =
                 Map.of(WorkerConfig.contract("one", "1"), new TaskDefinition<>(Void.class, (input, ctx) -> 1));
         var config = new WorkerConfig(null, "test", 1, null, null, OPTIONS, new Metrics() {}, tasks);
         var task = Task.newBuilder().setToken("t").setTaskName("one").setContractVersion("1");
         var refusal = Ack.newBuilder().setToken("t").setErrorCode("OVERLOADED").setReason("no space");
-        var acks = List.of(refusal, refusal);
+        task.setExecutionId("e").setStepId("s");
+        var acks = List.of(refusal, refusal, Ack.newBuilder().setToken("t").setReason("PAYLOAD_TOO_LARGE"));
         var finished = new CompletableFuture<Void>();
         var loop = new EventLoop(finished::completeExceptionally);
         var logged = new ArrayList<String>();
@@ -73,7 +74,8 @@ class HeldTasksTest {
             logger.setFilter(entry -> !logged.add(entry.getMessage()));
             CompletableFuture.runAsync(() -> acks.forEach(ack -> held.acknowledge(ack.build())), loop)
                     .get();
-            assertEquals(List.of("resending a result of one: no space"), logged);
+            String refused = "the output of one (execution e, step s) was refused: PAYLOAD_TOO_LARGE";
+            assertEquals(List.of("resending a result of one: no space", refused), logged);
         } finally {
             logger.setFilter(null);
             loop.close();

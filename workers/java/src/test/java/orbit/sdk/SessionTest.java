@@ -113,6 +113,7 @@ class SessionTest {
             deliver(task("a", "a"));
             assertEquals("OUTPUT_TOO_LARGE", node.results.take().getFail().getErrorCode());
             assertTrue(logged.contains("the node warns: disk full"));
+            assertTrue(logged.toString().contains("was refused: OUTPUT_TOO_LARGE"));
         } finally {
             logger.setFilter(null);
         }
