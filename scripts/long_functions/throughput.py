@@ -26,8 +26,8 @@ class System(NamedTuple):
     worker: Process
 
 
-def orbit(run: Run, **options: int) -> System:
-    worker = Worker(run, **options)
+def orbit(run: Run) -> System:
+    worker = Worker(run)
     return System("orbit", worker.node.http, worker.node.process, worker.process)
 
 
@@ -58,11 +58,7 @@ def measure(options: Namespace, start: Callable[[Run], System]) -> Figures:
 
 def compare(options: Namespace) -> Figures:
     """The medians of the rounds. CPU times are per execution."""
-    systems: dict[str, Callable[[Run], System]] = {
-        "orbit": orbit,
-        "restate": partial(restate, options),
-        f"orbit, {CALLERS} slots": partial(orbit, slots=CALLERS),
-    }
+    systems: dict[str, Callable[[Run], System]] = {"orbit": orbit, "restate": partial(restate, options)}
     rounds = [{name: measure(options, start) for name, start in systems.items()} for _ in range(options.rounds)]
     for one in rounds:
         for row in one.values():
