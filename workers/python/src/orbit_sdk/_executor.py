@@ -159,19 +159,21 @@ class Executor:
             task.add_done_callback(self._tasks.discard)
 
     def _run(self, job: Job, handler: Handler) -> None:
-        context = self._context(job)
+        job.started, context = time.monotonic(), self._context(job)
         if isinstance(outcome := handler.call(job.task.input, context), Output | Failure):
             self._finish(job, outcome)
         else:
             self._schedule([(job, partial(handler.resume, outcome, context))], contextvars.copy_context())
 
     async def _run_async(self, job: Job, start: Start) -> None:
+        job.started = job.started or time.monotonic()
         # Set here, because a task that is cancelled before its first step would report nothing.
         if task := asyncio.current_task():
             job.interrupt = partial(self._loop.call_soon_threadsafe, task.cancel)
         self._finish(job, await start())
 
     def _finish(self, job: Job, outcome: Outcome) -> None:
+        job.seconds = time.monotonic() - job.started if job.started else 0
         with self._lock:
             self._free_slots += 1
             waiting = self._waiting.pop(key := _key(job))

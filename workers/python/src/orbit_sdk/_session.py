@@ -36,6 +36,9 @@ class Job:
     replaced: bool = False
     delay_reason: str = ""
     backoff: Backoff = field(default_factory=lambda: Backoff(0.4))
+    # The start and the duration of the handler, without its waits for a slot or a thread.
+    started: float | None = None
+    seconds: float = 0
     holds_slot: bool = True
     # An inline step of a function has its own handler. With `on_result`, the function reports the result.
     is_inline: bool = False

@@ -3,7 +3,7 @@ import type { FunctionDefinition } from "./definition.js";
 const QUICK_MS = 50;
 const SMOOTHING = 16;
 
-/** For each function, a moving average of the slowest body of its activations, including the wait for a slot. */
+/** For each function, a moving average of the slowest body of its activations. */
 export class BodyTimes {
   readonly #averagesMs = new Map<FunctionDefinition, number>();
 

@@ -149,14 +149,18 @@ export class FunctionHost {
   ): void {
     const definition = { name: task.taskName, version: task.contractVersion, handler: inline.body };
     this.#owners.set(task.token, owner);
-    const [input, arrivedAt] = [Buffer.from(inline.input), performance.now()];
     const finish = (outcome: Outcome): void => {
       this.#owners.delete(task.token);
-      owner.slowestBodyMs = Math.max(owner.slowestBodyMs ?? 0, performance.now() - arrivedAt);
       onOutcome(outcome);
       this.wake(owner);
     };
-    const start = (): void => void this.options.runner.run(Object.assign(task, { input }), definition, finish);
+    const start = (): void => {
+      const startedAt = performance.now();
+      void this.options.runner.run(Object.assign(task, { input: Buffer.from(inline.input) }), definition, (outcome) => {
+        owner.slowestBodyMs = Math.max(owner.slowestBodyMs ?? 0, performance.now() - startedAt);
+        finish(outcome);
+      });
+    };
     if (request.isPrefetch) this.#backlog.set(task.token, { start, finish });
     else start();
   }

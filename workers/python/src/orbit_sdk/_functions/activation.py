@@ -104,7 +104,7 @@ class Activation:
         replay, key, succeeded = self.replay, job.task.step_id, job.result.HasField("complete")
         self._bodies -= 1
         self.active_at = time.monotonic()
-        self.slowest_body_seconds = max(self.slowest_body_seconds or 0, self.active_at - job.arrived)
+        self.slowest_body_seconds = max(self.slowest_body_seconds or 0, job.seconds)
         is_live = not self.has_ended and not self._is_leaving
         if key in replay.invalid_bodies and not succeeded:
             self._session.forget(job)  # The step keeps its attempts for the corrected code.

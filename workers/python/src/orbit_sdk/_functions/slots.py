@@ -32,7 +32,7 @@ class Slots:
         self._backlog: deque[Job] = deque()
         self._reserved = 0
         self._prefetching: set[Activation] = set()
-        # For each function, a moving average of the slowest body of its activations, including the wait for a slot.
+        # For each function, a moving average of the slowest body of its activations.
         self._body_seconds: dict[str, float] = {}
 
     @property
