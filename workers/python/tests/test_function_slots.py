@@ -6,6 +6,7 @@ from contextlib import asynccontextmanager
 import pytest
 from function_support import event, result
 from orbit_sdk import Failure, Signal, Worker
+from orbit_sdk._session import Session
 
 GO = Signal("go")
 
@@ -51,10 +52,19 @@ async def blocked_worker(app, inputs):
 
 async def test_bounded_number_of_quick_steps_wait_and_a_cancelled_one_never_starts(app, monkeypatch):
     monkeypatch.setattr("orbit_sdk._functions.slots.QUICK_SECONDS", 3600)
+    stopped, loop, report = asyncio.Event(), asyncio.get_running_loop(), Session.report
+
+    # Without a compensation, the run ends before the worker has the cancel.
+    def watch(session, job):
+        if job.is_inline and job.result.fail.error_code == "STOPPED":
+            loop.call_soon_threadsafe(stopped.set)
+        report(session, job)
+
+    monkeypatch.setattr(Session, "report", watch)
     async with blocked_worker(app, [{}] * 9) as (executions, dispatched):
         assert dispatched == [True] * 8 + [False]
-        await executions[0].cancel()
-        await event(executions.pop(0), "WorkflowCancelled")
+        await executions.pop(0).cancel()
+        await stopped.wait()
     assert len(app.bank.calls) == 8
 
 

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { BodyTimes } from "../dist/src/functions/body-times.js";
+import { FunctionHost } from "../dist/src/functions/host.js";
 import { Failure, signalRef } from "../dist/src/index.js";
 import { eventOf, eventsOf, sharedNode } from "./function-support.js";
 import { deferred, serve, version } from "./support.js";
@@ -37,9 +38,13 @@ async function blockedWorker(t, name, inputs) {
 test("a bounded number of quick steps wait in the worker, and a cancelled one never starts", async (t) => {
   const { all, dispatched, ran, gate } = await blockedWorker(t, "quick", Array(9).fill({}));
   assert.deepEqual([dispatched, ran], [[...Array(8).fill(true), false], []]);
-  const cancelled = all.shift();
-  await cancelled.cancel();
-  await assert.rejects(cancelled.result(), { status: "CANCELLED" });
+  // Without a compensation, the run ends before the worker has the cancel.
+  const [stopped, { send }] = [deferred(), FunctionHost.prototype];
+  t.mock.method(FunctionHost.prototype, "send", function (command) {
+    if (command.outcome?.errorCode === "STOPPED") stopped.resolve();
+    send.call(this, command);
+  });
+  await Promise.all([all.shift().cancel(), stopped.promise]);
   gate.resolve();
   for (const execution of all) await execution.result();
   assert.deepEqual(ran.sort(), all.map(({ id }) => id).sort());
