@@ -91,6 +91,12 @@ pub(crate) const SAFE_RECOVERY: u32 = 5;
 const DOCUMENT_DISPATCH_ORDER: u32 = 5;
 /// The first format with durable functions.
 pub(crate) const FUNCTIONS: u32 = 5;
+/// The format that introduces replies to signals.
+pub(crate) const REPLIES: u32 = 5;
+/// The format that introduces corrected inputs, and attempts that an operator ends.
+pub(crate) const CORRECTIONS: u32 = 5;
+/// The format that introduces debouncing, patterns and timeouts for workflow limits.
+pub(crate) const DEBOUNCE: u32 = 5;
 /// The first format whose schemas may have an older draft, look-around or numbers beyond 2^53.
 const SCHEMA_FEATURES: u32 = 5;
 /// The first format in which a run may receive the signals of the run before it in several commits.
@@ -227,7 +233,8 @@ pub(crate) fn check_definition(document: &CompiledDocument, cluster: Option<&[u8
     let dispatch_order = extras.dispatch_order_field().map(|field| (field, DOCUMENT_DISPATCH_ORDER));
     let schema = extras.newer_schema_feature.map(|feature| (feature, SCHEMA_FEATURES));
     let functions = (!extras.functions.is_empty()).then_some(("`functions`", FUNCTIONS));
-    let newest = functions.or(schema).or(dispatch_order).or(callbacks).or(next_version).or(on_failure).or(calendar);
+    let newest = functions.or(extras.has_replies.then_some(("`reply_to`", REPLIES)));
+    let newest = newest.or(schema).or(dispatch_order).or(callbacks).or(next_version).or(on_failure).or(calendar);
     let newest = newest.or(used.map(|extension| (extension, EXPRESSION_EXTENSIONS)));
     let Some((extension, needed)) = newest.filter(|(_, needed)| format < *needed) else {
         return Ok(());

@@ -28,6 +28,7 @@ pub(crate) mod next_run;
 pub(crate) mod pause;
 pub(crate) mod recovery;
 mod redrive;
+pub(crate) mod redrive_options;
 mod references;
 mod result;
 pub(crate) mod run;

@@ -31,6 +31,7 @@ use crate::working::Event;
 mod attempts;
 mod block;
 mod close;
+pub(crate) mod correction;
 pub(crate) mod correlation;
 mod events;
 pub(crate) mod facts;

@@ -162,6 +162,9 @@ list::events! {
         /// The output. A `for` has none, because its output is assembled from its elements.
         #![serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "json::present")]
         output: Option<Payload>,
+    } + {
+        /// The wait or event handler whose signals get the output as their reply.
+        reply_to: Key,
     }
     /// An attempt failed.
     StepAttemptFailed {
@@ -340,6 +343,8 @@ list::events! {
     } + {
         /// The attempt of the parent's unit that continues this child.
         parent_attempt: u32,
+        /// The corrected input of the run.
+        input: Payload,
     }
     /// The run completed successfully.
     WorkflowCompleted {

@@ -52,6 +52,7 @@ mod pattern;
 mod preview;
 mod released;
 pub mod replay;
+mod reply;
 mod rerun;
 mod retry_after;
 mod rfc3339;

@@ -130,7 +130,8 @@ impl<'a> Checker<'a> {
         }
         match self.old.state.head.status {
             RunStatus::Running => {}
-            RunStatus::Failed | RunStatus::TimedOut if matches!(self.recovery, Some(Recovery::Redrive(_))) => {}
+            RunStatus::Failed | RunStatus::TimedOut
+                if matches!(self.recovery, Some(Recovery::Redrive(_) | Recovery::RedriveWith(..))) => {}
             _ if matches!(self.recovery, Some(Recovery::ByParent(_))) => {}
             RunStatus::Failed | RunStatus::TimedOut => {
                 self.found.refuse("the execution has finished; redrive it with the version instead");

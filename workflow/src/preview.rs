@@ -124,7 +124,7 @@ impl Command for AssumedEnd {
         let unit = unit.ok_or(Refusal::NotInFlight)?;
         let attempt = unit.attempt;
         if key::is_undo(&step) {
-            context.emit(StepSucceeded { step, attempt, output: Some(Payload::null()) });
+            context.emit(StepSucceeded { step, attempt, output: Some(Payload::null()), reply_to: None });
         } else if matches!(unit.work, Some(Work::Child(_))) {
             let error = TaskError::permanent("CHILD_CANCELLED", "");
             let unknown = TaskError::leaves_outcome_unknown(&error.code);

@@ -2,6 +2,7 @@
 //!
 //! - `select`: chooses the units to keep
 //! - `compatibility`: checks them against another version
+//! - `correction`: checks them against another input
 //! - `function`: checks the steps of durable functions
 //! - `events`: writes them as events
 //!
@@ -18,6 +19,7 @@ use crate::value::Payload;
 use crate::working::{Event, LoadedDefinition, RunState, function_of};
 
 mod compatibility;
+pub(crate) mod correction;
 mod events;
 mod function;
 mod select;
@@ -55,6 +57,8 @@ struct KeptUnit<'a> {
     extent: Extent,
     /// For a function, the key of its first activation.
     activation: Option<Key>,
+    /// Replaces the input of that activation.
+    function_input: Option<Payload>,
 }
 
 /// The part of a unit that is kept.
@@ -78,6 +82,16 @@ pub fn plan_rerun(
     new: &LoadedDefinition,
     from_step: &str,
 ) -> Result<RerunPlan, String> {
+    plan_edited(origin, old, new, from_step, |_| Ok(()))
+}
+
+fn plan_edited(
+    origin: &RunState,
+    old: &LoadedDefinition,
+    new: &LoadedDefinition,
+    from_step: &str,
+    edit: impl FnOnce(&mut [KeptUnit<'_>]) -> Result<(), String>,
+) -> Result<RerunPlan, String> {
     if !origin.is_over() {
         return Err("the execution has not finished; wait for it, or migrate it".to_owned());
     }
@@ -85,7 +99,8 @@ pub fn plan_rerun(
     let from = find_step(new, chosen.map_or(from_step, function::document_step))?;
     let kept = select::select(origin, old, new, from, chosen)?;
     function::check_version(origin, &kept, [old, new])?;
-    let kept = compatibility::adapt(kept, old, new)?;
+    let mut kept = compatibility::adapt(kept, old, new)?;
+    edit(&mut kept)?;
     let repeated = repeated_units(origin, &kept);
     let versions = [old, new].into_iter().filter_map(|it| Some((it, it.step_named(&from.id)?)));
     let requested = versions.flat_map(|(definition, from)| select::requested(definition, from, chosen)).collect();

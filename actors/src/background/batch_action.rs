@@ -162,9 +162,7 @@ async fn apply_with_retries(
 async fn redrive_warnings(router: &Arc<Router>, command: &Command, id: &str) -> Result<Vec<String>> {
     let (redrive, target) = match command {
         Command::Redrive(redrive) => (redrive, None),
-        Command::Migrate(Migrate { redrive: Some(redrive), definition, .. }) => {
-            (redrive, Some(definition.hash.clone()))
-        }
+        Command::Migrate(migrate @ Migrate { redrive: Some(redrive), .. }) => (redrive, Some(migrate)),
         _ => return Ok(Vec::new()),
     };
     let shard = router.shard(id);
@@ -212,12 +210,12 @@ async fn migration(router: &Router, target: &BatchMigrate, redrive: Option<Redri
     let definition = router.definitions.resolve_target(&target.workflow, &target.version).await?;
     let BatchMigrate { at_next_run, drop_compensations, update_queued_tasks, .. } = *target;
     Ok(Command::Migrate(Migrate {
-        definition,
         at_next_run,
         drop_compensations,
         update_queued_tasks,
         redrive,
         skips_superseded: true,
+        ..Migrate::to(definition)
     }))
 }
 

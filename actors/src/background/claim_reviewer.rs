@@ -119,7 +119,8 @@ impl Reviewer {
         }
         for limit in new.iter().filter(|limit| limit.record.workflow.is_some()) {
             for status in [Status::Running, Status::Paused] {
-                let range = KeyRange::prefix(&search_index::status_prefix(status, limit.record.workflow.as_deref()));
+                let prefix = search_index::status_prefix(status, limit.record.workflow.as_deref());
+                let range = KeyRange::prefix(prefix.strip_suffix(b"*\0").unwrap_or(&prefix));
                 self.review(range, |key, _| Some(claims::whole_execution(&search_index::execution_of(key)?.into())))
                     .await?;
             }

@@ -100,7 +100,7 @@ impl EngineCore {
         if request.execution_ids.is_some() || request.note.is_some() || !request.query.conditions.is_empty() {
             shard.require_format(format::BATCH_OPTIONS)?;
         }
-        if request.query.problem_kinds() == [ProblemKind::Stalled] {
+        if matches!(request.query.problem_kinds(), [ProblemKind::Stalled | ProblemKind::LongAttempt]) {
             shard.require_format(format::STALLED_FILTER)?;
         }
         let updates_tasks = request.migration.as_ref().is_some_and(|target| target.update_queued_tasks);

@@ -71,7 +71,7 @@ impl EngineCore {
     /// # Errors
     /// `NOT_FOUND`, `NOT_REDRIVABLE`, `INVALID_REQUEST`.
     pub async fn redrive(&self, request: Redrive) -> Result<ExecutionState> {
-        self.redrive_as(&request, None, &|_| false).await?;
+        self.redrive_as(&request, None, Default::default(), &|_| false).await?;
         self.show(&request.execution_id, None).await
     }
 

@@ -69,6 +69,10 @@ impl EngineCore {
             let needed = match limit.record {
                 LimitRecord { fair: true, .. } => format::FAIR_DISPATCH,
                 LimitRecord { key_per_run: true, .. } => format::LIMIT_KEYS,
+                LimitRecord { quiet_period_ms: Some(_), .. } | LimitRecord { queue_timeout_ms: Some(_), .. } => {
+                    format::DEBOUNCE
+                }
+                _ if limit.record.workflow().ends_with('*') => format::DEBOUNCE,
                 _ => format::LIMITS,
             };
             format::require(needed, cluster.as_deref())?;
@@ -151,8 +155,11 @@ fn find<'c>(catalog: &'c Catalog, name: &str, scope: &Scope<'_>) -> Result<Optio
 fn next_record(new: LimitRecord, old: Option<&LimitRecord>, revision: u64, now_ms: u64) -> LimitRecord {
     let kept = old
         .filter(|old| (&old.task, &old.workflow, &old.key, old.fair) == (&new.task, &new.workflow, &new.key, new.fair));
-    let values = (&new.capacity, &new.overrides, new.when_full, new.key_per_run);
-    if let Some(same) = kept.filter(|old| (&old.capacity, &old.overrides, old.when_full, old.key_per_run) == values) {
+    // A debounce has another place in the order of acquisition.
+    let kept = kept.filter(|old| old.quiet_period_ms.is_some() == new.quiet_period_ms.is_some());
+    let settings =
+        |it: &LimitRecord| LimitRecord { id: 0, revision: 0, created_at_ms: 0, updated_at_ms: 0, ..it.clone() };
+    if let Some(same) = kept.filter(|old| settings(old) == new) {
         return same.clone();
     }
     let (id, created_at_ms) = (kept.map_or(revision, |old| old.id), old.map_or(now_ms, |old| old.created_at_ms));

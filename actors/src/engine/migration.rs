@@ -2,9 +2,11 @@
 
 use bytes::Bytes;
 use orbit_wire::api as pb;
+use workflow::internal::working::RedriveOptions;
 use workflow::value::Payload;
 
 use super::EngineCore;
+use super::redrive::refusal_of;
 use crate::api::Redrive;
 use crate::error::{Code, Error, Result};
 use crate::execution::request::Migrate;
@@ -75,14 +77,18 @@ impl EngineCore {
         may_read: &(impl Fn(&str) -> bool + Sync),
     ) -> Result<Result<pb::PreviewCommandResponse, pb::MigrateExecutionResponse>> {
         let (id, shard, redrive) = (&request.execution_id, self.shard(&request.execution_id)?, redrive_of(request)?);
-        let (mut outcome, migrate) = match &request.version {
-            None => (Ok(shard.preview(id, PreviewAction::Redrive(redrive.clone())).await?), None),
-            Some(version) => {
-                let migrate =
-                    self.migration_to(id, version, request.drop_compensations(), Some(redrive.clone())).await?;
-                (shard.preview_migration(id, &migrate).await?, Some(migrate))
-            }
+        let options = RedriveOptions {
+            input: payload(request.input.as_ref())?,
+            change_compensations: request.change_compensations(),
+            end_attempt: request.end_attempt(),
         };
+        let target = request.version.as_deref().map(|version| (version, request.drop_compensations()));
+        let migrate = self.extended_redrive(&redrive, target, options).await?;
+        let mut outcome = match &migrate {
+            None => Ok(shard.preview(id, PreviewAction::Redrive(redrive.clone())).await?),
+            Some(migrate) => shard.preview_migration(id, migrate).await?,
+        };
+        outcome.as_ref().err().filter(|_| target.is_none()).map_or(Ok(()), refusal_of)?;
         if let Ok(preview) = &mut outcome {
             let record = shard.run_record(id, None).await?;
             let report = self.redrive_report(&redrive, &record, migrate.as_ref(), may_read).await?;
@@ -111,7 +117,7 @@ fn redrive_of(request: &pb::PreviewCommandRequest) -> Result<Redrive> {
     })
 }
 
-fn payload(json: Option<&Bytes>) -> Result<Option<Payload>> {
+pub(super) fn payload(json: Option<&Bytes>) -> Result<Option<Payload>> {
     let parse = |json: &Bytes| {
         let parsed = std::str::from_utf8(json).ok().and_then(|text| Payload::parse(text).ok());
         parsed.ok_or_else(|| Error::new(Code::InvalidRequest, "a payload is not valid JSON"))

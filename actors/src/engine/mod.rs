@@ -50,6 +50,7 @@ pub(crate) mod query_change;
 mod redrive;
 pub(crate) mod released_events;
 mod replica_manager;
+mod reply;
 mod rerun;
 mod rerun_chain;
 mod rerun_report;

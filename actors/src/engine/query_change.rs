@@ -14,7 +14,7 @@ use crate::routing::query::{Query, QueryResult};
 use crate::routing::wait::WaitCondition;
 
 /// Minimum time between two evaluations for one request. A busy execution commits far more often.
-const INTERVAL_MIN: Duration = Duration::from_millis(25);
+pub(super) const INTERVAL_MIN: Duration = Duration::from_millis(25);
 
 /// The result of a query that waited for a change.
 #[derive(Debug, Serialize)]

@@ -2,15 +2,17 @@
 
 use orbit_wire::api as pb;
 use orbit_wire::engine::{RunRecord, Successor};
+use workflow::internal::working::RedriveOptions;
 
 use super::EngineCore;
 use super::batches::MigrationTarget;
 use super::rerun_chain::RerunChain;
 use crate::api::Redrive;
-use crate::error::Result;
+use crate::error::{Code, Error, Result};
 use crate::execution::Request;
 use crate::execution::request::Migrate;
 use crate::failure::superseded;
+use crate::format;
 use crate::routing::migration::RecoveryReport;
 
 impl EngineCore {
@@ -20,17 +22,17 @@ impl EngineCore {
         &self,
         redrive: &Redrive,
         target: Option<&MigrationTarget>,
+        options: RedriveOptions,
         may_read: &(impl Fn(&str) -> bool + Sync),
     ) -> Result<(RecoveryReport, Option<pb::MigrateExecutionResponse>)> {
         let (id, request) = (&redrive.execution_id, Request::redrive(redrive)?);
         let shard = self.shard(id)?;
-        let migrate = match target {
-            Some(to) => Some(self.migration_to(id, &to.version, to.drop_compensations, Some(redrive.clone())).await?),
-            None => None,
-        };
+        let target = target.map(|to| (&*to.version, to.drop_compensations));
+        let migrate = self.extended_redrive(redrive, target, options).await?;
         let record = shard.run_record(id, None).await?;
         let mut report = self.redrive_report(redrive, &record, migrate.as_ref(), may_read).await?;
         let migrated = match migrate {
+            Some(migrate) if migrate.keeps_version => refusal_of(&shard.migrate(id, migrate).await?).map(|()| None)?,
             Some(migrate) => Some(shard.migrate(id, migrate).await?),
             None => shard.request(id, request).await.map(|_| None)?,
         };
@@ -42,6 +44,34 @@ impl EngineCore {
         Ok((report, migrated))
     }
 
+    /// The request for a redrive that has options or a target: a version, and whether it may drop compensations.
+    pub(super) async fn extended_redrive(
+        &self,
+        redrive: &Redrive,
+        target: Option<(&str, bool)>,
+        options: RedriveOptions,
+    ) -> Result<Option<Migrate>> {
+        let (id, shard) = (&redrive.execution_id, self.shard(&redrive.execution_id)?);
+        if options.end_attempt && redrive.steps.is_none() {
+            return Err(Error::new(Code::InvalidRequest, "`end_attempt` needs `steps`"));
+        }
+        self.check_options(id, &options)?;
+        let (version, drop_compensations) = match target {
+            Some((version, drop_compensations)) => (version.to_owned(), drop_compensations),
+            None if options.is_empty() => return Ok(None),
+            None => (shard.run_record(id, None).await?.version, false),
+        };
+        let migrate = self.migration_to(id, &version, drop_compensations, Some(redrive.clone())).await?;
+        Ok(Some(Migrate { options, keeps_version: target.is_none(), ..migrate }))
+    }
+
+    pub(super) fn check_options(&self, id: &str, options: &RedriveOptions) -> Result<()> {
+        if options.change_compensations && options.input.is_none() {
+            return Err(Error::new(Code::InvalidRequest, "`change_compensations` needs `input`"));
+        }
+        if options.is_empty() { Ok(()) } else { self.shard(id)?.require_format(format::CORRECTIONS) }
+    }
+
     pub(super) async fn redrive_report(
         &self,
         redrive: &Redrive,
@@ -49,8 +79,8 @@ impl EngineCore {
         migrate: Option<&Migrate>,
         may_read: &(impl Fn(&str) -> bool + Sync),
     ) -> Result<RecoveryReport> {
-        let (id, target) = (&redrive.execution_id, migrate.map(|migrate| migrate.definition.hash.clone()));
-        let mut report = self.router()?.redrive_report(redrive, record, target, may_read).await;
+        let id = &redrive.execution_id;
+        let mut report = self.router()?.redrive_report(redrive, record, migrate, may_read).await;
         if let Some(next) = &record.successor {
             let chain = self.rerun_chain(id, record, id).await?;
             self.report_redriven(&chain, &mut report).await?;
@@ -82,4 +112,9 @@ impl EngineCore {
         let link = Successor { execution_id: id.to_owned(), is_redriven: true, ..Successor::default() };
         self.set_successor(&chain.last, chain.next.as_ref(), Some(link), None).await
     }
+}
+
+/// Turns the obstacles of a redrive that keeps its version into an error.
+pub(super) fn refusal_of(response: &pb::MigrateExecutionResponse) -> Result<()> {
+    response.obstacles.first().map_or(Ok(()), |first| Err(Error::new(Code::NotRedrivable, first.message.clone())))
 }

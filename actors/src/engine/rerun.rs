@@ -2,9 +2,11 @@
 
 use orbit_wire::api as pb;
 use orbit_wire::engine::{RerunOrigin, RunRecord, Successor};
+use workflow::internal::working::RedriveOptions;
 use workflow::key::child_key_seed;
 
 use super::EngineCore;
+use super::migration::payload;
 use super::rerun_chain::RerunChain;
 use crate::api::StartExecution;
 use crate::error::{Code, Error, Result};
@@ -54,6 +56,7 @@ impl EngineCore {
         // A deleted rerun may have had the same id, and its keys must not be used again.
         let has_seed = is_linked && !follows_gap && !chain.has_gap;
         let key_seed = self.rerun_key_seed(origin_id, &record, has_seed, &mut warnings).await?;
+        let key_seed = key_seed.map(|seed| if request.input.is_some() { seed_with(seed, &input) } else { seed });
         // After a gap in the chain, only the new execution's results are known to be in effect.
         let has_compensations =
             definition.steps.iter().any(|step| step.compensate.is_some()) || !definition.extras.functions.is_empty();
@@ -122,7 +125,11 @@ impl EngineCore {
         definition_hash: &str,
     ) -> Result<RerunSource> {
         let (id, from_step) = (chain.owner.clone(), request.from_step.clone());
-        let plan = PlanRerun { id, new_id: new_id.to_owned(), definition_hash: definition_hash.to_owned(), from_step };
+        let (input, change_compensations) = (payload(request.input.as_ref())?, request.change_compensations);
+        let options = RedriveOptions { input, change_compensations, end_attempt: false };
+        self.check_options(&id, &options)?;
+        let (new_id, definition_hash) = (new_id.to_owned(), definition_hash.to_owned());
+        let plan = PlanRerun { id, new_id, definition_hash, from_step, options };
         let Error { code, message, .. } = match self.shard(&chain.owner)?.read(plan).await {
             planned if chain.owner == request.execution_id => return planned,
             Ok(source) if source.run == 1 => return Ok(source),
@@ -172,6 +179,11 @@ impl EngineCore {
             _ => Err(unexpected_response()),
         }
     }
+}
+
+/// Another input makes other requests, which must not share their keys after a restore.
+fn seed_with(seed: u64, input: &workflow::value::Payload) -> u64 {
+    child_key_seed(&format!("{seed}:{}", hex::encode(crate::storage::payloads::digest(input))), 0)
 }
 
 fn chain_warning(id: &str, chain: &RerunChain, new_id: &str) -> Option<String> {

@@ -102,7 +102,7 @@ impl ExecutionActorState {
             Continuation::Output(output) => self.answer_parent(parent, Ok(output), commit),
             Continuation::Redrive(definition, _) => {
                 commit.claims.ancestor_permits = start.ancestor_permits;
-                self.apply_migration(redrive(definition, parent.attempt), commit)?;
+                self.apply_migration(redrive(definition, parent.attempt), false, commit)?;
             }
         }
         Ok(true)

@@ -28,7 +28,8 @@ pub(crate) const RESTORED_FAILURE: &str = "the lost cluster may have succeeded w
 
 impl Migrate {
     pub(crate) fn command(&self) -> Result<working::Migrate> {
-        let redrive = self.redrive.as_ref().map(redrive_command).transpose()?.map(Recovery::Redrive);
+        let redrive = self.redrive.as_ref().map(redrive_command).transpose()?;
+        let redrive = redrive.map(|redrive| Recovery::RedriveWith(redrive, self.options.clone()));
         let recovery = redrive.or(self.update_queued_tasks.then_some(Recovery::QueuedTasks));
         let definition = Arc::clone(&self.definition);
         Ok(working::Migrate { definition, drop_compensations: self.drop_compensations, recovery })
@@ -101,6 +102,9 @@ impl ExecutionActorState {
         }
         let loaded = self.loaded.as_mut().ok_or_else(|| not_found(&self.id))?;
         let LoadedRun { run, notes, .. } = loaded;
+        if request.keeps_version && run.definition().hash != request.definition.hash {
+            return Err(Error::new(Code::NotRedrivable, "the execution has just been migrated; check it, then retry"));
+        }
         let mut response = request.precheck(&self.context, run, notes.annotations.len(), notes.next_version.as_deref());
         if !response.obstacles.is_empty() {
             return Ok(response);
@@ -110,7 +114,7 @@ impl ExecutionActorState {
             notes.choose_next_version(is_other.then(|| response.version.clone()));
             return Ok(response);
         }
-        add_findings(&mut response, &self.apply_migration(request.command()?, commit)?);
+        add_findings(&mut response, &self.apply_migration(request.command()?, !request.keeps_version, commit)?);
         Ok(response)
     }
 
@@ -118,11 +122,11 @@ impl ExecutionActorState {
     pub(super) fn apply_migration(
         &mut self,
         command: working::Migrate,
+        clears_next_version: bool,
         commit: &mut CommitBatch,
     ) -> Result<MigrationCheck> {
         let run = &self.loaded.as_ref().ok_or_else(|| not_found(&self.id))?.run;
         let (old, seq, now_ms) = (Arc::clone(run.definition()), run.state().head.seq, self.context.group.now_ms());
-        let is_by_operator = !matches!(command.recovery, Some(Recovery::ByParent(_)));
         let (check, events) = self.apply_command(commit, now_ms, command)?;
         let LoadedRun { run, notes, .. } = self.loaded.as_mut().ok_or_else(|| not_found(&self.id))?;
         if old.hash != run.definition().hash {
@@ -132,7 +136,7 @@ impl ExecutionActorState {
                 migration(&old, run.definition(), check.revised_steps.iter().cloned().collect()),
             );
         }
-        if is_by_operator && check.obstacles.is_empty() {
+        if clears_next_version && check.obstacles.is_empty() {
             notes.choose_next_version(None);
         }
         self.record_events(commit, events);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use prost::Message as _;
 use workflow::command::{self, HeartbeatAnswer, Token};
 use workflow::event::{RedriveAction, TaskError, UncertainReason};
-use workflow::internal::working::{Event, LoadedDefinition};
+use workflow::internal::working::{Event, LoadedDefinition, RedriveOptions};
 use workflow::key::Key;
 use workflow::value::Payload;
 
@@ -69,6 +69,9 @@ pub(crate) struct Migrate {
     pub(crate) redrive: Option<api::Redrive>,
     /// If true, a superseded execution refuses the redrive.
     pub(crate) skips_superseded: bool,
+    pub(crate) options: RedriveOptions,
+    /// True if only the redrive is wanted, with its options. The run must then still have `definition`.
+    pub(crate) keeps_version: bool,
 }
 
 impl Migrate {
@@ -81,6 +84,8 @@ impl Migrate {
             update_queued_tasks: false,
             redrive: None,
             skips_superseded: false,
+            options: RedriveOptions::default(),
+            keeps_version: false,
         }
     }
 }
@@ -170,7 +175,10 @@ impl Request {
             Self::Signal(signal) => {
                 signal.payload.len() + signal.start.as_ref().map_or(0, |start| start.request.input.len())
             }
-            Self::Migrate(migrate) => migrate.redrive.as_ref().map_or(0, |redrive| optional(&redrive.output)),
+            Self::Migrate(migrate) => {
+                migrate.redrive.as_ref().map_or(0, |redrive| optional(&redrive.output))
+                    + optional(&migrate.options.input)
+            }
             Self::Rerun(rerun) => rerun.start.request.input.len() + rerun.kept.iter().map(Event::weight).sum::<usize>(),
             Self::UpdateFunction(update) => update.request.encoded_len(),
             Self::SignalByKey(signal) => signal.payload.len(),

@@ -71,7 +71,7 @@ events! {
     }
     7 StepSkipped { 1 step, 2 reason }
     8 StepDispatched { 1 step, 2 attempt, 3 token, 4 worker_id, 5 worker_session, 6 deadline_ms }
-    9 StepSucceeded { 1 step, 2 attempt, 3 output }
+    9 StepSucceeded { 1 step, 2 attempt, 3 output, 4 reply_to }
     10 StepAttemptFailed { 1 step, 2 attempt, 3 error, 4 unknown }
     11 StepAttemptUncertain { 1 step, 2 attempt, 3 reason }
     12 RetryScheduled { 1 step, 2 next_attempt, 3 delay_ms, 4 fire_at_ms }
@@ -93,7 +93,7 @@ events! {
     28 HandlerFinished { 1 step, 2 result, 3 error }
     29 WorkflowPaused {}
     30 WorkflowResumed { 1 waited_ms }
-    31 WorkflowRedriven { 1 steps, 2 action, 3 output, 4 parent_attempt }
+    31 WorkflowRedriven { 1 steps, 2 action, 3 output, 4 parent_attempt, 5 input }
     32 WorkflowCompleted { 1 output, 2 unconsumed_signals }
     33 WorkflowFailed { 1 error, 2 compensation, 3 unconsumed_signals }
     34 WorkflowCancelled { 1 compensation, 2 unconsumed_signals }

@@ -43,12 +43,11 @@ impl Limit {
     }
 
     pub(crate) fn applies_to(&self, target: Target<'_>) -> bool {
-        match target {
-            Target::Workflow(name) => self.record.workflow.as_deref() == Some(name),
-            Target::Task(name) => self.record.task.as_deref().is_some_and(|pattern| {
-                pattern.strip_suffix('*').map_or(pattern == name, |prefix| name.starts_with(prefix))
-            }),
-        }
+        let (pattern, name) = match target {
+            Target::Workflow(name) => (&self.record.workflow, name),
+            Target::Task(name) => (&self.record.task, name),
+        };
+        pattern.as_deref().is_some_and(|it| it.strip_suffix('*').map_or(it == name, |prefix| name.starts_with(prefix)))
     }
 
     /// The values that apply to a key, with its override.
@@ -83,10 +82,11 @@ impl Limit {
 
     /// The sort key for the order in which permits are acquired. Narrow limits come first, so that work waiting for its
     /// own key holds no permit that work with other keys needs. The relative order of two limits never changes, which
-    /// rules out deadlocks.
+    /// rules out deadlocks. A debounce precedes all others, because it must see each execution as it arrives.
     fn order(&self) -> impl Ord + '_ {
-        let prefix = self.record.task.as_deref().and_then(|task| task.strip_suffix('*'));
-        (self.record.key.is_none(), prefix.map(|prefix| Reverse(prefix.len())), &self.name)
+        let record = &self.record;
+        let prefix = record.task.as_ref().or(record.workflow.as_ref()).and_then(|it| it.strip_suffix('*'));
+        (record.quiet_period_ms.is_none(), record.key.is_none(), prefix.map(|prefix| Reverse(prefix.len())), &self.name)
     }
 }
 
@@ -109,6 +109,7 @@ impl Catalog {
         let effect = self.matching(Target::Workflow(workflow)).find_map(|limit| match limit.record.when_full() {
             WhenFull::Skip => Some("is cancelled at once"),
             WhenFull::CancelRunning => Some("cancels the oldest execution with the same key"),
+            WhenFull::Debounce => Some("replaces the waiting execution with the same key, and can be replaced"),
             _ => None,
         })?;
         Some(format!("{subject} counts as a new start: if the limit of its workflow is full, it {effect}"))

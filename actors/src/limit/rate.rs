@@ -41,13 +41,23 @@ fn period_ms(text: &str) -> Option<u64> {
 
 /// The normalized text, which uses the largest unit that divides the period.
 pub(crate) fn rate_text(rate: &Rate) -> String {
-    let units = [("d", 86_400_000), ("h", 3_600_000), ("m", 60_000), ("s", 1_000)];
-    let (unit, unit_ms) = units.into_iter().find(|(_, ms)| rate.period_ms.is_multiple_of(*ms)).unwrap_or(("ms", 1));
-    match (rate.period_ms / unit_ms, unit) {
+    match in_largest_unit(rate.period_ms) {
         (1, "m") => format!("{}/min", rate.count),
-        (1, _) => format!("{}/{unit}", rate.count),
-        (number, _) => format!("{}/{number}{unit}", rate.count),
+        (1, unit) => format!("{}/{unit}", rate.count),
+        (number, unit) => format!("{}/{number}{unit}", rate.count),
     }
+}
+
+/// The normalized text of a duration.
+pub(crate) fn duration_text(ms: u64) -> String {
+    let (number, unit) = in_largest_unit(ms);
+    format!("{number}{unit}")
+}
+
+fn in_largest_unit(total_ms: u64) -> (u64, &'static str) {
+    let units = [("d", 86_400_000), ("h", 3_600_000), ("m", 60_000), ("s", 1_000)];
+    let (unit, unit_ms) = units.into_iter().find(|(_, ms)| total_ms.is_multiple_of(*ms)).unwrap_or(("ms", 1));
+    (total_ms / unit_ms, unit)
 }
 
 #[cfg(test)]

@@ -5,9 +5,10 @@ use std::collections::BTreeMap;
 use orbit_wire::api as pb;
 use orbit_wire::engine::{Capacity, LimitRecord, WhenFull};
 use workflow::expression::Expression;
+use workflow::expression::text::parse_duration_ms;
 
-use super::rate::parse_rate;
 pub(crate) use super::rate::rate_text;
+use super::rate::{duration_text, parse_rate};
 use super::{KEY_BYTES_MAX, Limit};
 use crate::error::{Code, Error, Result};
 
@@ -16,10 +17,15 @@ pub(crate) const NAME_RULE: &str = "1 to 100 characters of A-Z a-z 0-9 - _ . beg
 const OVERRIDES_MAX: usize = 1_000;
 /// Maximum concurrency and burst.
 const COUNT_MAX: u32 = 1_000_000;
+const DURATION_DAYS_MAX: u64 = 365;
 const QUOTED_BYTES_MAX: usize = 100;
 const EXECUTION_FIELDS: [&str; 7] = ["id", "run", "workflow", "version", "started_at", "scheduled_at", "parent_id"];
-const POLICIES: [(&str, WhenFull); 3] =
-    [("queue", WhenFull::Queue), ("skip", WhenFull::Skip), ("cancel_running", WhenFull::CancelRunning)];
+const POLICIES: [(&str, WhenFull); 4] = [
+    ("queue", WhenFull::Queue),
+    ("skip", WhenFull::Skip),
+    ("cancel_running", WhenFull::CancelRunning),
+    ("debounce", WhenFull::Debounce),
+];
 
 pub(crate) fn check_name(name: &str) -> Result<()> {
     if is_name(name) { Ok(()) } else { refused(format!("a limit name must have {NAME_RULE}")) }
@@ -37,7 +43,11 @@ pub(crate) fn parse(settings: &pb::LimitSettings) -> Result<LimitRecord> {
     }
     let values =
         pb::LimitOverride { concurrency: settings.concurrency, rate: settings.rate.clone(), burst: settings.burst };
-    let default = capacity(&values, &Capacity::default())?;
+    let timing = timing(settings)?;
+    let default = match timing.quiet_period_ms {
+        Some(_) if values == pb::LimitOverride::default() => Capacity::default(),
+        _ => capacity(&values, &Capacity::default())?,
+    };
     Ok(LimitRecord {
         task: task.map(str::to_owned),
         workflow: workflow.map(str::to_owned),
@@ -47,7 +57,38 @@ pub(crate) fn parse(settings: &pb::LimitSettings) -> Result<LimitRecord> {
         when_full: when_full(settings)?.into(),
         key_per_run: settings.key_per_run(),
         fair: settings.fair(),
-        ..LimitRecord::default()
+        ..timing
+    })
+}
+
+/// Reads the durations into an otherwise empty record.
+fn timing(settings: &pb::LimitSettings) -> Result<LimitRecord> {
+    let read = |field: &str, text| {
+        let Some(text) = given(text) else { return Ok(None) };
+        let ms = parse_duration_ms(&text.trim().to_ascii_lowercase());
+        match ms.filter(|ms| (1..=DURATION_DAYS_MAX * 86_400_000).contains(ms)) {
+            None => {
+                refused(format!("`{field}` is {}; expected a duration from 1ms to {DURATION_DAYS_MAX}d", quoted(text)))
+            }
+            ms => Ok(ms),
+        }
+    };
+    let quiet_period_ms = read("quiet_period", &settings.quiet_period)?;
+    let max_delay_ms = read("max_delay", &settings.max_delay)?;
+    let queue_timeout_ms = read("queue_timeout", &settings.queue_timeout)?;
+    let debounces = when_full(settings)? == WhenFull::Debounce;
+    refused(if debounces && quiet_period_ms.is_none() {
+        "debounce needs `quiet_period`"
+    } else if !debounces && quiet_period_ms.or(max_delay_ms).is_some() {
+        "`quiet_period` and `max_delay` need a workflow limit whose `when_full` is debounce"
+    } else if max_delay_ms.is_some() && max_delay_ms < quiet_period_ms {
+        "`max_delay` must be at least `quiet_period`"
+    } else if queue_timeout_ms.is_some() && given(&settings.task).is_some() {
+        "`queue_timeout` needs `workflow`; for a task, set it on the step"
+    } else if queue_timeout_ms.is_some() && queue_timeout_ms <= quiet_period_ms {
+        "`queue_timeout` must be longer than `quiet_period`"
+    } else {
+        return Ok(LimitRecord { quiet_period_ms, max_delay_ms, queue_timeout_ms, ..LimitRecord::default() });
     })
 }
 
@@ -66,6 +107,9 @@ pub(crate) fn view(limit: &Limit) -> pb::Limit {
         key: record.key.clone(),
         key_per_run: record.key_per_run.then_some(true),
         fair: record.fair.then_some(true),
+        quiet_period: record.quiet_period_ms.map(duration_text),
+        max_delay: record.max_delay_ms.map(duration_text),
+        queue_timeout: record.queue_timeout_ms.map(duration_text),
         concurrency,
         rate,
         burst,
@@ -89,15 +133,16 @@ pub(crate) fn is_name(text: &str) -> bool {
 }
 
 fn check_target(task: Option<&str>, workflow: Option<&str>) -> Result<()> {
+    let is_pattern = |text: &str| text == "*" || is_name(text.strip_suffix('*').unwrap_or(text));
     match (task, workflow) {
         (None, None) => refused("a limit needs `task` or `workflow`"),
         (Some(_), Some(_)) => refused("`task` cannot be combined with `workflow`; a task limit covers all workflows"),
-        (Some(task), None) if task != "*" && !is_name(task.strip_suffix('*').unwrap_or(task)) => refused(format!(
+        (Some(task), None) if !is_pattern(task) => refused(format!(
             "`task` is {}; expected a task name, or its beginning followed by *, such as payments.*",
             quoted(task)
         )),
-        (None, Some(name)) if !is_name(name) || name.bytes().any(|byte| byte.is_ascii_uppercase()) => {
-            refused(format!("`workflow` is {}; expected one workflow name, of a-z 0-9 - _ .", quoted(name)))
+        (None, Some(name)) if !is_pattern(name) || name.bytes().any(|byte| byte.is_ascii_uppercase()) => {
+            refused(format!("`workflow` is {}; expected a name of a-z 0-9 - _ . or a prefix and *", quoted(name)))
         }
         _ => Ok(()),
     }
@@ -158,7 +203,7 @@ fn when_full(settings: &pb::LimitSettings) -> Result<WhenFull> {
     let (text, is_task) = (given(&settings.when_full).unwrap_or("queue"), given(&settings.task).is_some());
     let normalized = text.replace('-', "_").to_ascii_lowercase();
     match POLICIES.iter().find(|(name, _)| *name == normalized).map(|(_, policy)| *policy) {
-        None => refused(format!("`when_full` is {}; expected queue, skip or cancel_running", quoted(text))),
+        None => refused(format!("`when_full` is {}; expected queue, skip, cancel_running or debounce", quoted(text))),
         Some(WhenFull::Queue) if is_task => Ok(WhenFull::Unspecified),
         Some(_) if is_task => refused("`when_full` applies only to workflow limits; tasks always queue"),
         Some(WhenFull::CancelRunning) if settings.concurrency.is_none() => {

@@ -85,6 +85,10 @@ impl Requests {
             PermitAction::Acquire
         };
         self.send(claim, &permit, action);
+        if let Some(Message { body: Some(Body::PermitRequest(request)), .. }) = self.messages.last_mut() {
+            let head = &work.run.state().head;
+            request.is_unstarted = work.format >= format::DEBOUNCE && head.run == 1 && head.started_at_ms.is_none();
+        }
         claim.permits.push(permit);
     }
 
@@ -172,6 +176,7 @@ pub(crate) fn request(claim: &Claim, permit: &ClaimedPermit, action: PermitActio
         ticket: permit.ticket,
         revision: claim.revision,
         key_error: permit.key_error.clone(),
+        is_unstarted: false,
     };
     Message {
         to: permit.key.as_ref().map(address).unwrap_or_default(),

@@ -22,7 +22,9 @@ use crate::limit::{Catalog, Limit, address};
 use crate::storage::permits::{self, Role};
 use crate::storage::table::{self, delete, put};
 
+mod debounce;
 mod fair;
+mod timeout;
 
 /// Minimum time between the commits that a rate causes. High rates get several permits per commit.
 const GRANT_INTERVAL_MS: u64 = 20;
@@ -88,6 +90,10 @@ impl<'a> OpenKey<'a> {
 
     pub(super) fn handle(&mut self, request: &PermitRequest, cluster_format: u32) -> Result<()> {
         let mut row = PermitRow { claimant: request.claimant.clone(), ticket: request.ticket, ..PermitRow::default() };
+        if request.is_unstarted {
+            row.is_unstarted = true;
+            self.state.oldest_unstarted_ms = self.state.oldest_unstarted_ms.min(since_ms(&row));
+        }
         if request.key_error.is_some() {
             self.state.key_error.clone_from(&request.key_error);
         }
@@ -132,7 +138,7 @@ impl<'a> OpenKey<'a> {
             self.respond(&row, Some(reason));
             return Ok(());
         }
-        if action == PermitAction::Acquire && matches!(self.policy(), WhenFull::Skip | WhenFull::CancelRunning) {
+        if action == PermitAction::Acquire && !matches!(self.policy(), WhenFull::Queue | WhenFull::Unspecified) {
             self.state.undecided.push(position(&row).into());
         }
         self.insert(Role::Waiter, row)
@@ -183,15 +189,22 @@ impl<'a> OpenKey<'a> {
         let count = self.grantable().min(grants_max);
         let is_fair = self.limit.is_some_and(|limit| limit.record.fair);
         let waiters = if is_fair { self.next_in_turn(count as usize)? } else { self.next_by_age(count)? };
-        let is_blocked = count > 0 && waiters.is_empty() && self.needs_barrier();
+        let is_blocked = count > 0 && waiters.is_empty() && (self.needs_barrier() || self.held_until_ms().is_some());
         for waiter in waiters {
             self.remove(Role::Waiter, &waiter)?;
             let holder = PermitRow { granted_at_ms: self.now_ms, reserves_token: self.bucket.is_some(), ..waiter };
             self.respond(&holder, None);
             self.insert(Role::Holder, holder)?;
         }
+        // Waiters to which the next commit grants a permit must not time out in this one.
+        if is_blocked || self.grantable() == 0 {
+            self.expire(grants_max as usize)?;
+        }
+        let expiry_ms = self.expiry_ms().filter(|_| self.state.waiting > 0);
+        let timers = [self.held_until_ms(), expiry_ms.map(|ms| ms.max(self.now_ms + GRANT_INTERVAL_MS))];
         let recheck_ms = self.needs_barrier().then_some(self.now_ms + BARRIER_RECHECK_MS);
-        self.state.due_ms = self.due_ms().filter(|_| !is_blocked).into_iter().chain(recheck_ms).min();
+        self.state.due_ms =
+            [self.due_ms().filter(|_| !is_blocked), recheck_ms].into_iter().chain(timers).flatten().min();
         Ok(())
     }
 
@@ -203,6 +216,7 @@ impl<'a> OpenKey<'a> {
             self.state.queue_start = position(first).into();
         }
         waiters.sort_by_key(|row| (row.claimant.as_ref().map(|own| own.priority), since_ms(row), row.arrival));
+        waiters.retain(|row| !self.is_held_back(row));
         waiters.truncate(count as usize);
         waiters.retain(|row| self.is_ordered(since_ms(row)));
         Ok(waiters)
@@ -242,6 +256,7 @@ impl<'a> OpenKey<'a> {
                 Ok(())
             }
             WhenFull::CancelRunning if self.concurrency > 0 => self.cancel_oldest(&positions),
+            WhenFull::Debounce => self.debounce(positions),
             _ => Ok(()),
         }
     }

@@ -8,7 +8,7 @@ use orbit_wire::api as pb;
 use orbit_wire::engine::RunRecord;
 use serde::{Deserialize, Serialize};
 use workflow::command::{Cancel, SendSignal};
-use workflow::internal::working::{LoadedDefinition, Run, RunCommand, preview};
+use workflow::internal::working::{LoadedDefinition, RedriveOptions, Run, RunCommand, preview};
 use workflow::internal::{Effect, MigrationFinding, Preview, StopFlag};
 use workflow::state::Execution;
 use workflow::value::Payload;
@@ -107,21 +107,29 @@ struct CheckMigration {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     update_queued_tasks: bool,
     redrive: Option<Redrive>,
+    #[serde(default, skip_serializing_if = "RedriveOptions::is_empty")]
+    options: RedriveOptions,
 }
 
 impl CheckMigration {
     fn new(id: &str, request: &Migrate) -> Self {
         let Migrate { definition, at_next_run, drop_compensations, update_queued_tasks, redrive, .. } = request.clone();
-        let definition_hash = definition.hash.clone();
-        Self { id: id.into(), definition_hash, at_next_run, drop_compensations, update_queued_tasks, redrive }
+        let (definition_hash, options) = (definition.hash.clone(), request.options.clone());
+        Self { id: id.into(), definition_hash, at_next_run, drop_compensations, update_queued_tasks, redrive, options }
     }
 
     async fn check(&self, replica: &LocalReplica) -> Result<(pb::MigrateExecutionResponse, Preview)> {
         let Self { at_next_run, drop_compensations, update_queued_tasks, .. } = *self;
         let definition = target_definition(replica, &self.definition_hash).await?;
-        let redrive = self.redrive.clone();
-        let request =
-            Migrate { at_next_run, drop_compensations, update_queued_tasks, redrive, ..Migrate::to(definition) };
+        let (redrive, options) = (self.redrive.clone(), self.options.clone());
+        let request = Migrate {
+            at_next_run,
+            drop_compensations,
+            update_queued_tasks,
+            redrive,
+            options,
+            ..Migrate::to(definition)
+        };
         let context = Arc::clone(&replica.local.context);
         let check = move |run: Run, record: &RunRecord, now_ms, stop: &StopFlag| {
             let (annotations, next_version) = (record.annotations.len(), record.next_version.as_deref());

@@ -46,6 +46,7 @@ mod reads;
 mod refresh;
 mod registrations;
 mod replicas;
+pub(crate) mod reply;
 mod results;
 mod schedules;
 mod shard_read;
@@ -73,6 +74,7 @@ pub(crate) fn read_registry() -> ReadRegistry {
     query::register(&mut registry);
     queues::register(&mut registry);
     reads::register(&mut registry);
+    reply::register(&mut registry);
     schedules::register(&mut registry);
     undelivered::register(&mut registry);
     watermarks::register(&mut registry);

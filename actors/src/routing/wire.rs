@@ -7,7 +7,7 @@ use orbit_wire::api::SignalByKeyRequest;
 use orbit_wire::{node as wire, worker};
 use workflow::command::{HeartbeatAnswer, Token};
 use workflow::event::{RedriveAction, TaskError, UncertainReason};
-use workflow::internal::working::{Event, LoadedDefinition, Recorded};
+use workflow::internal::working::{Event, LoadedDefinition, Recorded, RedriveOptions};
 use workflow::key::Key;
 use workflow::value::Payload;
 
@@ -233,6 +233,10 @@ fn encode_migrate(migrate: &Migrate) -> wire::Migrate {
         at_next_run: migrate.at_next_run,
         drop_compensations: migrate.drop_compensations,
         update_queued_tasks: migrate.update_queued_tasks,
+        input: migrate.options.input.as_ref().map(json),
+        change_compensations: migrate.options.change_compensations,
+        end_attempt: migrate.options.end_attempt,
+        keeps_version: migrate.keeps_version,
         redrive: migrate.redrive.as_ref().map(|redrive| wire::Redrive {
             skips_superseded: migrate.skips_superseded,
             has_steps: redrive.steps.is_some(),
@@ -244,7 +248,9 @@ fn encode_migrate(migrate: &Migrate) -> wire::Migrate {
 }
 
 fn decode_migrate(migrate: wire::Migrate, id: &str, definitions: &impl DefinitionLookup) -> Result<Migrate> {
-    let wire::Migrate { definition_hash, at_next_run, drop_compensations, update_queued_tasks, redrive } = migrate;
+    let wire::Migrate { definition_hash, at_next_run, drop_compensations, update_queued_tasks, redrive, .. } = migrate;
+    let wire::Migrate { input, change_compensations, end_attempt, keeps_version, .. } = migrate;
+    let options = RedriveOptions { input: input.as_ref().map(payload).transpose()?, change_compensations, end_attempt };
     let skips_superseded = redrive.as_ref().is_some_and(|redrive| redrive.skips_superseded);
     let output = redrive.as_ref().and_then(|redrive| redrive.output.as_ref()).map(payload).transpose()?;
     let redrive = redrive.map(|redrive| api::Redrive {
@@ -254,7 +260,16 @@ fn decode_migrate(migrate: wire::Migrate, id: &str, definitions: &impl Definitio
         output,
     });
     let definition = definitions.find(&definition_hash)?;
-    Ok(Migrate { definition, at_next_run, drop_compensations, update_queued_tasks, redrive, skips_superseded })
+    Ok(Migrate {
+        definition,
+        at_next_run,
+        drop_compensations,
+        update_queued_tasks,
+        redrive,
+        skips_superseded,
+        options,
+        keeps_version,
+    })
 }
 
 fn encode_rerun(rerun: &Rerun) -> wire::Rerun {

@@ -55,6 +55,11 @@ pub(crate) struct Change {
     pub(crate) new_execution_id: Option<String>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) dry_run: bool,
+    /// True if a redrive or rerun has corrected the input. The history has the value.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) with_input: bool,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) end_attempt: bool,
     pub(crate) signal: Option<String>,
     pub(crate) batch_id: Option<String>,
     pub(crate) schedule_id: Option<String>,
@@ -169,6 +174,8 @@ fn log(origin: &Origin<'_>, change: &Change, outcome: &str) {
         version = change.version.as_deref().map(cut),
         new_execution_id = change.new_execution_id.as_deref().map(cut),
         dry_run = change.dry_run.then_some(true),
+        with_input = change.with_input.then_some(true),
+        end_attempt = change.end_attempt.then_some(true),
         signal = change.signal.as_deref().map(cut),
         batch_id = change.batch_id.as_deref().map(cut),
         schedule_id = change.schedule_id.as_deref().map(cut),

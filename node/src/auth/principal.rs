@@ -15,6 +15,7 @@ pub(crate) enum Right {
     Cancel,
     Pause,
     Redrive,
+    Correct,
     Delete,
     Deploy,
     Inspect,
@@ -47,6 +48,7 @@ pub(crate) const CLIENT_RIGHTS: &[(&str, Right)] = &[
     ("migrate", Right::Migrate),
     ("limit", Right::Limit),
     ("webhook", Right::Webhook),
+    ("correct", Right::Correct),
 ];
 
 #[derive(Debug, PartialEq, Eq)]

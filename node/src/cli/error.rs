@@ -28,6 +28,8 @@ pub(crate) enum Error {
     NotCompleted { id: String, status: String, why: String },
     #[error("OUTCOME_UNKNOWN: {message}; the request may have been applied: {next}")]
     OutcomeUnknown { message: String, next: String },
+    #[error("NO_REPLY: {0}")]
+    NoReply(String),
     #[error("STILL_NULL: {query} of {id} was still null after {waited}; wait longer, or check `orbit show {id}`")]
     StillNull { query: String, id: String, waited: String },
     #[error("TOO_LARGE: {query} of {id} exceeds the 3 MiB response limit; declare a query that returns less")]

@@ -12,11 +12,17 @@ pub(crate) struct Settings {
     pub(crate) task: Option<String>,
     pub(crate) workflow: Option<String>,
     pub(crate) key: Option<String>,
-    /// This field and the next are omitted unless they are set, because an older node refuses them.
+    /// This field and the next four are omitted unless they are set, because an older node refuses them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) key_per_run: Option<bool>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) fair: Option<bool>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) quiet_period: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) max_delay: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) queue_timeout: Option<String>,
     pub(crate) when_full: Option<String>,
     pub(crate) overrides: BTreeMap<String, Capacity>,
     #[serde(flatten)]

@@ -4,6 +4,7 @@ use std::collections::{HashMap, HashSet};
 
 use super::function::author;
 use crate::command::child::is_replacement;
+use crate::command::redrive_options::is_ended_attempt;
 use crate::delay::START_TIMER;
 use crate::event::{RedriveAction, Seq, UncertainReason};
 use crate::key::{self, COMPENSATE, DEADLINE, GRACE, Key};
@@ -101,6 +102,8 @@ impl<'a> Recording<'a> {
     fn add(&mut self, recorded: &'a Recorded) -> Result<(), &'static str> {
         let event = &recorded.event;
         match event {
+            _ if is_ended_attempt(event) => return Err("an operator has ended one of its attempts"),
+            Event::WorkflowRedriven(redriven) if redriven.input.is_some() => return Err("its input was corrected"),
             Event::StepScheduled(scheduled) if is_replacement(scheduled, &self.state) => {}
             Event::StepScheduled(scheduled) => self.add_call(scheduled)?,
             Event::TimerStarted(timer) => self.add_timer(&timer.step, timer.fire_at_ms, recorded),

@@ -41,7 +41,7 @@ impl CommandContext<'_> {
         }
         match self.accept_output(key, unit, output) {
             Ok(output) => {
-                self.emit(StepSucceeded { step: key.clone(), attempt, output: Some(output) });
+                self.emit(StepSucceeded { step: key.clone(), attempt, output: Some(output), reply_to: None });
                 ResultAnswer::accepted()
             }
             Err(fault) if in_flight => {

@@ -3,6 +3,7 @@
 use super::next_run::NextDefinition;
 use super::{BATCH_BYTES_MAX, CommandContext};
 use crate::decide::Limits;
+use crate::state::InputRow;
 use crate::working::{Batch, Event, Facts, LoadedDefinition, Run, RunState, StepScheduled, WorkQueue};
 
 impl CommandContext<'_> {
@@ -31,6 +32,11 @@ impl CommandContext<'_> {
         if let Event::StepScheduled(StepScheduled { step, attempt: 2.., input: Some(_), .. }) = &event {
             // Drop the worker's checkpoint, because it belongs to the input that a migration has replaced.
             self.run.heartbeats.remove(&**step);
+        }
+        match &mut event {
+            Event::StepSucceeded(event) => event.reply_to = self.run.facts(self.now_ms).reply_target(&event.step),
+            Event::WorkflowRedriven(event) if event.input.is_some() => self.run.input_row = InputRow::Absent,
+            _ => {}
         }
         self.bytes += self.batch_bytes(&mut event);
         let recorded = self.run.state.append(self.now_ms, event);

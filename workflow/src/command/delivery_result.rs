@@ -79,7 +79,7 @@ impl Command for DeliveryResult<'_> {
             Ok(_) if context.state().closing(self.unit).is_some() => {
                 context.emit(StepAttemptUncertain { step, attempt, reason: UncertainReason::Stopped });
             }
-            Ok(output) => context.emit(StepSucceeded { step, attempt, output: Some(output) }),
+            Ok(output) => context.emit(StepSucceeded { step, attempt, output: Some(output), reply_to: None }),
         }
         Ok(())
     }

@@ -5,10 +5,13 @@ use std::sync::Arc;
 
 use super::recovery::{AffectedWork, Recovery, unnamed_units};
 use super::redrive::unsafe_retry;
+use super::redrive_options::RedriveOptions;
+use super::start::accept_input;
 use super::{Command, CommandContext, Refusal};
 use crate::decide::Corrections;
 use crate::migration::{Checker, MigrationCheck};
-use crate::working::{Event, LoadedDefinition, Run, WorkQueue};
+use crate::value::Payload;
+use crate::working::{Event, Facts, LoadedDefinition, Run, WorkQueue};
 
 /// Changes a run's definition, unless the answer has obstacles. The history does not show the change, so the caller
 /// must store it as a [`Migration`](crate::migration::Migration) with the batch.
@@ -29,11 +32,17 @@ struct Plan {
     /// The revised steps of all migrations.
     revised: BTreeSet<String>,
     events: Vec<Event>,
+    /// The corrected input, with its defaults.
+    input: Option<Payload>,
 }
 
 impl Migrate {
     fn plan(self, run: &Run, now_ms: u64) -> Result<Plan, Refusal> {
-        let Self { definition, drop_compensations, recovery } = self;
+        let Self { definition, drop_compensations, mut recovery } = self;
+        if let Some(Recovery::RedriveWith(_, RedriveOptions { input: Some(input), .. })) = &mut recovery {
+            *input = accept_input(&definition, run.rules(), input.clone()).map_err(Refusal::InvalidInput)?;
+        }
+        let options = recovery.as_ref().and_then(Recovery::options).cloned().unwrap_or_default();
         let mut check = MigrationCheck::default();
         if definition.hash != run.definition.hash {
             check = Checker::new(run, &definition).in_place(recovery.as_ref(), drop_compensations);
@@ -42,12 +51,16 @@ impl Migrate {
             return Ok(Plan { check, ..Plan::default() });
         }
         let revised = run.work_queue.revised_steps() | &check.revised_steps;
-        let facts = run.facts(now_ms).with_definition(&definition);
-        let events = recovery.map(|recovery| recovery.events(&facts, &revised)).transpose()?.unwrap_or_default();
-        if let Some(step) = unsafe_retry(&facts, &revised, &events) {
+        let facts = Facts { new_input: options.input.as_ref(), ..run.facts(now_ms).with_definition(&definition) };
+        let evaluated = facts.revised_steps(&revised);
+        let events = recovery.map(|recovery| recovery.events(&facts, &evaluated)).transpose()?.unwrap_or_default();
+        if let Some(step) = unsafe_retry(&facts, &evaluated, &events) {
             check.refuse_step(&step, "may have taken effect, and its input would change; resolve or fail it");
         }
-        Ok(Plan { check, revised, events })
+        if let Some(Err(reason)) = facts.new_input.map(|_| options.check_input(&facts, &events)) {
+            check.refuse(reason);
+        }
+        Ok(Plan { check, revised, events, input: options.input })
     }
 
     /// The earlier work that this command would affect. It runs no rules.
@@ -57,17 +70,18 @@ impl Migrate {
     pub fn affected_work(self, run: &Run, now_ms: u64) -> Result<AffectedWork, String> {
         let definition = Arc::clone(&self.definition);
         let named = match &self.recovery {
-            Some(Recovery::Redrive(redrive)) => redrive.steps.clone(),
+            Some(Recovery::Redrive(redrive) | Recovery::RedriveWith(redrive, _)) => redrive.steps.clone(),
             _ => None,
         };
-        let Plan { check, revised, events } = self.plan(run, now_ms).map_err(|refusal| match refusal {
+        let Plan { check, revised, events, input } = self.plan(run, now_ms).map_err(|refusal| match refusal {
             Refusal::NotRedrivable(reason) => reason.to_owned(),
             other => other.to_string(),
         })?;
         match check.obstacles.first() {
             Some(obstacle) => Err(format!("it cannot move to version {}: {}", definition.version, obstacle.message)),
             None => {
-                let facts = run.facts(now_ms).with_definition(&definition);
+                let facts = Facts { new_input: input.as_ref(), ..run.facts(now_ms).with_definition(&definition) };
+                let revised = facts.revised_steps(&revised);
                 let unnamed = named.map(|named| unnamed_units(&named, &events)).unwrap_or_default();
                 Ok(AffectedWork { unnamed, ..AffectedWork::of_events(&facts, run.keys.rules, &revised, &events) })
             }
@@ -80,7 +94,7 @@ impl Command for Migrate {
 
     fn decide(self, context: &mut CommandContext<'_>) -> Result<MigrationCheck, Refusal> {
         let definition = Arc::clone(&self.definition);
-        let Plan { check, revised, events } = self.plan(context.run, context.now_ms)?;
+        let Plan { check, revised, events, .. } = self.plan(context.run, context.now_ms)?;
         if check.obstacles.is_empty() {
             let facts = context.run.facts(context.now_ms).with_definition(&definition);
             context.run.work_queue = WorkQueue::of_everything(&facts, Corrections::Applied).with_revised_steps(revised);

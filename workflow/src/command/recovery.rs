@@ -4,6 +4,7 @@ use std::collections::{BTreeSet, HashSet};
 
 use super::idempotency::DispatchedUnits;
 use super::redrive::{by_first_event, opens_new_attempt, reopened, retried};
+use super::redrive_options::{RedriveOptions, input_warnings};
 use super::{Redrive, Refusal};
 use crate::decide::{Action, Role, step_name, violation};
 use crate::definition::Definition;
@@ -17,6 +18,8 @@ use crate::working::{Event, Facts, WorkflowRedriven, is_activation};
 pub enum Recovery {
     /// An operator's redrive. A `retry` includes the queued tasks that a migration has changed.
     Redrive(Redrive),
+    /// Such a redrive with further options.
+    RedriveWith(Redrive, RedriveOptions),
     /// Only those tasks.
     QueuedTasks,
     /// A child continues for this attempt of its parent's unit.
@@ -24,10 +27,14 @@ pub enum Recovery {
 }
 
 impl Recovery {
+    pub(crate) fn options(&self) -> Option<&RedriveOptions> {
+        if let Self::RedriveWith(_, options) = self { Some(options) } else { None }
+    }
+
     /// True if this unit is scheduled again in case it [is outdated](Facts::is_outdated_in_queue).
     pub(crate) fn selects_queued(&self, key: &Key) -> bool {
         match self {
-            Self::Redrive(Redrive { steps, action, .. }) => {
+            Self::Redrive(Redrive { steps, action, .. }) | Self::RedriveWith(Redrive { steps, action, .. }, _) => {
                 *action == RedriveAction::Retry && steps.as_ref().is_none_or(|steps| steps.contains(key))
             }
             Self::QueuedTasks => true,
@@ -52,6 +59,7 @@ impl Recovery {
                     Vec::new()
                 }
             }
+            Self::RedriveWith(redrive, options) => return options.events(redrive, facts, revised),
             Self::QueuedTasks => Vec::new(),
             Self::ByParent(attempt) => vec![continue_child(state, attempt)?],
         };
@@ -89,6 +97,8 @@ pub struct AffectedWork {
     pub unnamed: Vec<Key>,
     /// One message per task whose output contract the resolved output violates.
     pub violations: Vec<String>,
+    /// Warnings about what a corrected input does not reach.
+    pub uncorrected: Vec<String>,
 }
 
 /// A child whose unit runs again.
@@ -139,7 +149,8 @@ impl AffectedWork {
     }
 
     pub(super) fn of_events(facts: &Facts<'_>, rules: u32, revised: &BTreeSet<String>, events: &[Event]) -> Self {
-        let mut affected = Self { violations: contract_violations(facts, events), ..Self::default() };
+        let (violations, uncorrected) = (contract_violations(facts, events), input_warnings(facts, events));
+        let mut affected = Self { violations, uncorrected, ..Self::default() };
         let mut dispatched = DispatchedUnits::default();
         for key in retried(events) {
             let Some(unit) = facts.unit(key) else { continue };

@@ -29,12 +29,12 @@ impl Command for Redrive {
     type Answer = ();
 
     fn decide(self, context: &mut CommandContext<'_>) -> Result<(), Refusal> {
-        let revised = context.run.work_queue.revised_steps();
         let facts = context.run.facts(context.now_ms);
+        let revised = &facts.revised_steps(context.run.work_queue.revised_steps());
         let events = Recovery::Redrive(self).events(&facts, revised)?;
         if unsafe_retry(&facts, revised, &events).is_some() {
             return Err(Refusal::NotRedrivable(
-                "a step may have taken effect, and a migration has changed its input; resolve or fail it",
+                "a step may have taken effect, and a migration or correction has changed its input; resolve or fail it",
             ));
         }
         events.into_iter().for_each(|event| context.emit(event));
@@ -44,7 +44,7 @@ impl Command for Redrive {
 
 impl WorkflowRedriven {
     pub(crate) fn retry(steps: Vec<Key>) -> Self {
-        Self { steps, action: RedriveAction::Retry, output: None, parent_attempt: None }
+        Self { steps, action: RedriveAction::Retry, output: None, parent_attempt: None, input: None }
     }
 }
 
@@ -122,7 +122,7 @@ impl Redrive {
         let mut events = vec![retry.into()];
         if !by_hand.is_empty() {
             let output = resolved_output(self.action, self.output);
-            events.push(WorkflowRedriven { steps: by_hand, action: self.action, output, parent_attempt: None }.into());
+            events.push(WorkflowRedriven { action: self.action, output, ..WorkflowRedriven::retry(by_hand) }.into());
         }
         Ok(events)
     }
@@ -134,7 +134,8 @@ impl Redrive {
         let is_suspended = |key: &Key| state.unit(key).is_some_and(|unit| unit.status == Status::Suspended);
         if steps.is_empty() {
             return Err(Refusal::NotRedrivable(
-                "the execution is running and has no suspended step; to end a back-off, name its step",
+                "the execution is running and has no suspended step; to end a back-off, name its step; to end a \
+                 running attempt, also give `end_attempt`",
             ));
         }
         let (mut backing_off, mut steps): (Vec<Key>, Vec<Key>) = steps.into_iter().partition(|key| {
@@ -145,6 +146,12 @@ impl Redrive {
         }
         if !backing_off.is_empty() && state.head.paused {
             return Err(Refusal::NotRedrivable("the execution is paused; resume it to retry a step now"));
+        }
+        if let Some(key) = steps.iter().find(|key| state.unit(key).is_some_and(|unit| unit.token.is_some())) {
+            return Err(Refusal::NotRedrivable(match key::is_undo(key) || state.outermost_closing(key).is_none() {
+                true => "a named step is still running; to end it as an unknown outcome, give `end_attempt`",
+                false => "a named step is being stopped, and ends when its `cancel_grace` has passed",
+            }));
         }
         if !steps.iter().all(is_suspended) {
             return Err(Refusal::NotRedrivable(
@@ -164,12 +171,12 @@ impl Redrive {
         backing_off.retain(|key| seen.insert(key.clone()));
         let (action, output) = (self.action, resolved_output(self.action, self.output));
         let redriven =
-            (!steps.is_empty()).then(|| WorkflowRedriven { steps, action, output, parent_attempt: None }.into());
+            (!steps.is_empty()).then(|| WorkflowRedriven { action, output, ..WorkflowRedriven::retry(steps) }.into());
         Ok(redriven.into_iter().chain(backing_off.into_iter().map(|step| TimerFired { step }.into())).collect())
     }
 }
 
-fn resolved_output(action: RedriveAction, output: Option<Payload>) -> Option<Payload> {
+pub(super) fn resolved_output(action: RedriveAction, output: Option<Payload>) -> Option<Payload> {
     (action == RedriveAction::Resolve).then(|| output.unwrap_or_else(Payload::null))
 }
 

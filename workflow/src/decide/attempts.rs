@@ -2,7 +2,7 @@
 
 use super::block::violation;
 use super::scope::StepScope;
-use super::{Walk, WalkResult, next, step_name};
+use super::{Walk, WalkResult, next};
 use crate::definition::{Compensate, DurationSpec, Kind, Retry, SignalSpec, Step, Task, UndoAction};
 use crate::document::BUILT_IN_TASKS;
 use crate::event::{Child, Queue, SignalTarget, TaskError};
@@ -96,7 +96,7 @@ impl Walk<'_> {
                 unknown: true,
             }),
             Status::Uncertain => next(self.schedule_again(key, unit, unit.attempt, true)),
-            Status::Redriven if self.memo.revised_steps.contains(&step_name(key)) => {
+            Status::Redriven if self.is_revised(key) => {
                 self.schedule_revised(key, unit).map_or_else(|fault| Ok(Attempts::Failed(fault)), next)
             }
             Status::Redriven => next(self.schedule_again(key, unit, unit.attempt + 1, false)),
@@ -171,7 +171,7 @@ impl Walk<'_> {
     }
 
     fn call_input(&self, key: &str, template: &Template, scope: &StepScope<'_>) -> Result<Payload, TaskError> {
-        self.added_input(key).unwrap_or_else(|| self.payload(template, scope))
+        self.added_input(key).unwrap_or_else(|| self.payload(template, scope).map_err(self.naming("input", key)))
     }
 
     fn schedule_task(

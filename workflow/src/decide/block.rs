@@ -66,7 +66,7 @@ impl Walk<'_> {
     /// Evaluates the block's `result` in the current state.
     pub(super) fn result(&self, path: &str, block: &Block) -> Result<Payload, TaskError> {
         let output = match &block.result {
-            Some(result) => self.payload(result, &self.block_scope(path))?,
+            Some(result) => self.payload(result, &self.block_scope(path)).map_err(self.naming("result", path))?,
             None => Payload::null(),
         };
         if path == ROOT { self.accept_result(output) } else { Ok(output) }

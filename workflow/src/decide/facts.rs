@@ -35,6 +35,8 @@ pub struct Facts<'a> {
     pub limits: super::Limits,
     /// The run's rules version.
     pub rules: u32,
+    /// An input that is tried in place of the run's own.
+    pub(crate) new_input: Option<&'a Payload>,
 }
 
 /// The kind of unit that a key names.
@@ -68,6 +70,7 @@ impl<'a> Facts<'a> {
             now_ms,
             limits: super::Limits::default(),
             rules: crate::working::NEWEST_RULES,
+            new_input: None,
         }
     }
 

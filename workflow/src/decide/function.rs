@@ -50,7 +50,7 @@ impl Walk<'_> {
     pub(super) fn function_input(&self, key: &str) -> Result<Payload, TaskError> {
         let function = self.function(key).filter(|_| function_of(key).is_none());
         let Some((call, contract)) = function else { return Ok(Payload::null()) };
-        let input = self.payload(&call.input, &self.scope(key))?;
+        let input = self.payload(&call.input, &self.scope(key)).map_err(self.naming("input", key))?;
         let Some(contract) = &contract.signature.input else { return Ok(input) };
         let what = || format!("the input of {} for {key}", call.name);
         self.accept(contract, input).map_err(|faults| violation("INPUT_CONTRACT_VIOLATION", &what(), &faults))

@@ -46,6 +46,15 @@ impl Walk<'_> {
         Ok(payload)
     }
 
+    /// Adds the name of a value to an error about its size. Rules 1 keep their message, which a replay compares.
+    pub(super) fn naming<'k>(&self, value: &'k str, unit: &'k str) -> impl Fn(TaskError) -> TaskError + use<'k> {
+        let (rules, unit) = (self.rules, if unit.is_empty() { "the workflow" } else { unit });
+        move |error| match rules >= 2 && error.code == "PAYLOAD_TOO_LARGE" {
+            true => TaskError { message: format!("the {value} of {unit} is too large: {}", error.message), ..error },
+            false => error,
+        }
+    }
+
     /// A template's value as the text of a message.
     pub(super) fn message(&self, template: &Template, scope: &StepScope<'_>) -> Result<String, TaskError> {
         let mut payload = Payload::from(self.value(template, scope)?);

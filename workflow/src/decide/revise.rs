@@ -1,4 +1,4 @@
-//! Schedules a redriven unit whose call a migration has changed.
+//! Schedules a redriven unit whose call a migration or a corrected input has changed.
 //!
 //! A receiver may answer a known idempotency key from its cache, so a different request needs a new key. That in turn
 //! is safe only if the earlier request is known to have had no effect.
@@ -10,7 +10,7 @@ use crate::event::TaskError;
 use crate::key::{self, COMPENSATE, Key};
 use crate::state::{Status, Unit, Work};
 use crate::value::Payload;
-use crate::working::{Facts, StepScheduled};
+use crate::working::{Facts, StepScheduled, function_of};
 
 /// The id of the step of a unit, with the prefix of a compensation if the unit is one.
 pub(crate) fn step_name(key: &str) -> String {
@@ -39,7 +39,11 @@ impl Walk<'_> {
         Ok(event)
     }
 
-    fn evaluate_call(&self, key: &Key) -> Result<StepScheduled, TaskError> {
+    pub(super) fn is_revised(&self, key: &str) -> bool {
+        self.memo.revised_steps.contains(&step_name(key)) || function_of(key).is_none() && self.is_corrected()
+    }
+
+    pub(super) fn evaluate_call(&self, key: &Key) -> Result<StepScheduled, TaskError> {
         let missing = || TaskError::permanent("INTERNAL", "the definition lacks this step");
         if let Some(undone) = key.strip_prefix(COMPENSATE) {
             return self.schedule_undo(key, &Key::from(undone), self.compensation(undone).ok_or_else(missing)?);
@@ -51,13 +55,17 @@ impl Walk<'_> {
 impl Facts<'_> {
     /// The call of a unit according to this definition.
     fn revised_call(&self, key: &Key) -> Result<StepScheduled, TaskError> {
-        Walk { facts: *self, memo: &mut Memo::default(), corrections: Corrections::Applied, next_definition: None }
-            .evaluate_call(key)
+        self.with_walk(|walk| walk.evaluate_call(key))
+    }
+
+    pub(super) fn with_walk<T>(&self, evaluate: impl FnOnce(&Walk<'_>) -> T) -> T {
+        let memo = &mut Memo::default();
+        evaluate(&Walk { facts: *self, memo, corrections: Corrections::Applied, next_definition: None })
     }
 
     /// True if the unit may have taken effect, and evaluating it again would give a different request.
     pub(crate) fn revision_may_duplicate(&self, key: &Key) -> bool {
-        self.unit(key).is_some_and(|unit| unit.unknown) && self.is_request_revised(key)
+        self.unit(key).is_some_and(|unit| unit.unknown || unit.token.is_some()) && self.is_request_revised(key)
     }
 
     /// True if evaluating the unit again would give a different request.

@@ -165,7 +165,7 @@ impl<'a> StepScope<'a> {
             return Some(Operand::value(value));
         }
         match name {
-            "input" => Some(Operand::value(self.facts.state.head.input.as_ref().map(Payload::shared_value))),
+            "input" => Some(Operand::value(self.facts.input().map(Payload::shared_value))),
             "execution" => Some(Operand::view(ExecutionView { facts: self.facts })),
             "steps" => Some(Operand::view(StepsView {
                 context: Rc::clone(&self.context),

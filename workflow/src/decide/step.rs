@@ -197,7 +197,8 @@ impl Walk<'_> {
         match &step.kind {
             Kind::Task(_) | Kind::Workflow { .. } | Kind::Signal(_) => self.acting(key, step),
             Kind::Compute(expression) => {
-                let output = or_fail!(self, key, self.computed(expression, &self.scope(key)));
+                let output = self.computed(expression, &self.scope(key)).map_err(self.naming("output", key));
+                let output = or_fail!(self, key, output);
                 next(succeeded(key, 1, Some(output)))
             }
             Kind::Fail { code, message, details } => self.fail_step(key, code, message.as_ref(), details.as_ref()),
@@ -218,7 +219,8 @@ impl Walk<'_> {
     ) -> WalkResult {
         let scope = self.scope(key);
         let message = or_fail!(self, key, message.map(|message| self.message(message, &scope)).transpose());
-        let details = or_fail!(self, key, details.map(|details| self.payload(details, &scope)).transpose());
+        let details = details.map(|details| self.payload(details, &scope).map_err(self.naming("`details`", key)));
+        let details = or_fail!(self, key, details.transpose());
         let message = message.unwrap_or_default();
         self.unit_fails(key, &TaskError { code: code.to_owned(), message, retryable: false, details })
     }
@@ -279,7 +281,7 @@ impl Walk<'_> {
     }
 
     fn continue_as_new(&mut self, key: &Key, input: &Template) -> WalkResult {
-        let input = or_fail!(self, key, self.payload(input, &self.scope(key)));
+        let input = or_fail!(self, key, self.payload(input, &self.scope(key)).map_err(self.naming("input", key)));
         let input = or_fail!(self, key, self.next_input(input));
         next(closing_with_output(ROOT, CloseReason::Continued, Some(input)))
     }

@@ -28,6 +28,8 @@ pub struct DefinitionExtras {
     pub next_version: Option<String>,
     /// True if the document has the top-level `on_failure: suspend`.
     pub has_default_on_failure: bool,
+    /// True if a step has `reply_to`.
+    pub has_replies: bool,
     /// A feature of a schema that releases before 0.9.0 refuse.
     pub newer_schema_feature: Option<&'static str>,
     /// The declared durable functions, by name.
@@ -45,6 +47,8 @@ pub struct DefinitionExtras {
 pub(crate) struct StepExtras {
     /// The template of `await.key`.
     pub correlation_key: Option<Template>,
+    /// The `await` whose signal gets the output as its reply: its id, or its key if a function has added it.
+    pub reply_to: Option<String>,
     /// The function that adds the steps of this block.
     pub function: Option<FunctionCall>,
     /// True if the step has an `on_failure` of its own.

@@ -22,6 +22,7 @@ pub(super) mod members;
 pub(super) mod next_version;
 pub(super) mod numbers;
 mod progress;
+mod replies;
 pub(super) mod schemas;
 pub(super) mod scope;
 pub(super) mod shape;
@@ -126,7 +127,8 @@ pub(super) fn check<'a>(document: &'a Marked, report: &mut Report) -> Option<Che
     let json = document.to_json();
     let shapes = types::Shapes::default();
     numbers::check(&outline, &json, &shapes, report);
-    let uses = uses::check(&outline, &json, shapes, report);
+    let mut uses = uses::check(&outline, &json, shapes, report);
+    replies::check(&outline, &mut uses, report);
     let graph = graph::check(&outline, &uses, report);
     advice::check(&outline, &uses, report);
     ineffective::check(&outline, report);

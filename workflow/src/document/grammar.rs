@@ -225,6 +225,7 @@ pub(super) const STEP: &[Field] = &[
     may("fail", Shape::Object(FAIL)),
     may("continue_as_new", Shape::Object(&[must("input", Shape::Template), may("version", Shape::VersionOrLatest)])),
     may("function", Shape::Name(Form::Task)),
+    may("reply_to", Shape::Name(Form::Id)),
     may("when", Shape::Expression),
     may("after", Shape::List(&Shape::Name(Form::Id))),
     may("depends_on", Shape::List(&Shape::Name(Form::Id))),

@@ -104,7 +104,7 @@ events! {
     CompensationFailed { error }
     HandlerStarted { event, failure }
     HandlerFinished { result, error }
-    WorkflowRedriven { output }
+    WorkflowRedriven { output, input }
     WorkflowCompleted { output }
     WorkflowFailed { error }
     WorkflowContinuedAsNew { input }

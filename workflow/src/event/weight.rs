@@ -18,7 +18,7 @@ impl Event {
             Self::CompensationStarted(e) => e.steps.iter().map(|key| key.len()).sum(),
             Self::WorkflowCompleted(e) => e.output.len(),
             Self::WorkflowContinuedAsNew(e) => e.input.len(),
-            Self::WorkflowRedriven(e) => e.output.as_ref().map_or(0, Payload::len),
+            Self::WorkflowRedriven(e) => e.output.iter().chain(&e.input).map(Payload::len).sum(),
             Self::HandlerStarted(e) => e.event.as_ref().map_or(0, Payload::len),
             Self::HandlerFinished(e) => e.result.as_ref().map_or(0, Payload::len),
             Self::StepAttemptFailed(e) => e.error.weight(),

@@ -38,6 +38,7 @@ pub(crate) enum AddedKind {
     SleepUntil,
     Value,
     Publish,
+    Reply,
     ContinueAsNew,
     Scope,
     Race,
@@ -51,7 +52,7 @@ impl AddedKind {
 
     /// True if the step succeeds at once, with its input as its output.
     pub(crate) fn is_value(self) -> bool {
-        matches!(self, Self::Value | Self::Publish | Self::ContinueAsNew)
+        matches!(self, Self::Value | Self::Publish | Self::Reply | Self::ContinueAsNew)
     }
 }
 
@@ -146,6 +147,7 @@ impl StepSpec {
             AddedKind::Signal => ("sends", &uses.sends),
             AddedKind::Await if self.key.is_some() => ("keyed_signals", &uses.keyed_signals),
             AddedKind::Await => ("signals", &uses.signals),
+            AddedKind::Reply => return Ok(()),
             _ => return require(self.target.is_empty(), || "this kind of step has no `target`".into()),
         };
         require(names.contains(&self.target), || {
@@ -224,7 +226,8 @@ impl StepSpec {
             on_failure: vec![FailureRule { when: None, then }],
             compensate: self.compensate.as_deref().map(Self::compensation),
         };
-        let extras = StepExtras { correlation_key: self.key.as_deref().map(text), ..StepExtras::default() };
+        let reply_to = (self.kind == AddedKind::Reply).then(|| self.target.clone());
+        let extras = StepExtras { correlation_key: self.key.as_deref().map(text), reply_to, ..StepExtras::default() };
         CompiledStep { spec: self, step, extras }
     }
 
@@ -249,7 +252,7 @@ impl StepSpec {
             AddedKind::SleepUntil => Kind::SleepUntil(Template::literal(Value::from(ms))),
             AddedKind::Scope | AddedKind::Race | AddedKind::Repeat => Kind::Steps(Block::default()),
             // A value succeeds before its kind is looked at.
-            AddedKind::Sleep | AddedKind::Value | AddedKind::Publish | AddedKind::ContinueAsNew => {
+            AddedKind::Sleep | AddedKind::Value | AddedKind::Publish | AddedKind::Reply | AddedKind::ContinueAsNew => {
                 Kind::Sleep(DurationSpec::Fixed(ms))
             }
         }

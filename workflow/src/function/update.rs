@@ -126,7 +126,18 @@ impl<'a> Update<'a> {
         if spec.kind == AddedKind::ContinueAsNew {
             self.check_continuation(scope, added.input.clone().unwrap_or_default())?;
         }
+        if spec.kind == AddedKind::Reply {
+            self.check_reply(step, &spec.target)?;
+        }
         Ok(Some(added.clone().into()))
+    }
+
+    fn check_reply(&self, step: &str, wait: &str) -> Result<(), String> {
+        let spec = self.facts.tables.compiled_step(wait).map(|compiled| &compiled.spec);
+        let is_valid = spec.is_some_and(|spec| spec.kind == AddedKind::Await && spec.key.is_none())
+            && self.facts.unit(wait).is_some_and(|unit| unit.status == Status::Succeeded)
+            && key::chain(step).any(|scope| scope == key::parent(wait));
+        require(is_valid, || "a reply needs a finished wait without a key, in its scope or one around it".into())
     }
 
     fn check_continuation(&self, scope: &str, input: Payload) -> Result<(), String> {
@@ -195,7 +206,9 @@ impl<'a> Update<'a> {
             return Ok(Some(self.restart()));
         }
         require(self.has_pending_step(), || "the code waits, but no step is open".into())?;
-        Ok(Some(StepSucceeded { step: self.activation.clone(), attempt: self.attempt, output: None }.into()))
+        Ok(Some(
+            StepSucceeded { step: self.activation.clone(), attempt: self.attempt, output: None, reply_to: None }.into(),
+        ))
     }
 
     /// True if some step will get a result without the code.

@@ -14,6 +14,7 @@ pub use crate::command::idempotency::NEWEST_RULES;
 pub use crate::command::migrate::Migrate;
 pub use crate::command::pause::AdmitRedriven;
 pub use crate::command::recovery::{AffectedChild, AffectedWork, Recovery};
+pub use crate::command::redrive_options::RedriveOptions;
 pub use crate::command::run::{Batch, CommandError, Run, RunCommand};
 pub use crate::command::start::StartRun;
 pub use crate::decide::correlation::{keyed_wait, keyed_waits};
@@ -31,6 +32,8 @@ pub use crate::function::{ACTIVATION_SUFFIX, awaited_signal, awaits, function_of
 pub use crate::migration::{Migration, check_next_run, check_next_version};
 pub use crate::preview::preview;
 pub use crate::replay::replayer::{EventDifference, ReplayError, replay_migrated};
+pub use crate::reply::{ReplySearch, SearchEnd, Unanswered};
+pub use crate::rerun::correction::plan_corrected_rerun;
 pub use crate::rerun::plan_rerun;
 pub use crate::state::difference::RowDifference;
 pub use crate::state::row_kind::working::RowKind;

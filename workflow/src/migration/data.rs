@@ -1,6 +1,7 @@
 //! Checks recorded payloads against the contracts of the new definition.
 
 use super::Checker;
+use crate::command::recovery::Recovery;
 use crate::contract::{Contract, ValueFault};
 use crate::definition::{Definition, Kind, Step};
 use crate::event::Queue;
@@ -18,7 +19,8 @@ impl Checker<'_> {
         let Some(contract) = changed(self.old.definition.input.as_ref(), self.new.definition.input.as_ref()) else {
             return;
         };
-        let input = self.old.state.head.input.clone().unwrap_or_default();
+        let corrected = self.recovery.and_then(Recovery::options).and_then(|options| options.input.as_ref());
+        let input = corrected.or(self.old.input()).cloned().unwrap_or_default();
         if let Some(mismatch) =
             mismatch(&input, contract.with_rules(self.old.rules).accept_input(input.clone()), Defaults::Missing)
         {

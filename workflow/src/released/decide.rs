@@ -32,7 +32,17 @@ pub struct Facts<'a> {
 impl<'a> Facts<'a> {
     fn with(self, extras: &'a DefinitionExtras, tables: &'a NewerTables) -> working::Facts<'a> {
         let Self { definition, state, execution_id, now_ms, limits } = self;
-        working::Facts { definition, extras, state, tables, execution_id, now_ms, limits, rules: crate::decide::RULES }
+        working::Facts {
+            definition,
+            extras,
+            state,
+            tables,
+            execution_id,
+            now_ms,
+            limits,
+            rules: crate::decide::RULES,
+            new_input: None,
+        }
     }
 
     pub(super) fn as_working<T>(&self, read: impl FnOnce(working::Facts<'_>) -> T) -> T {

@@ -2,6 +2,7 @@
 
 use super::{Error, Replayed};
 use crate::command::child;
+use crate::command::redrive_options::is_ended_attempt;
 use crate::decide::{self, Corrections, Limits};
 use crate::definition::Definition;
 use crate::definition::extras::{DefinitionExtras, StepRef};
@@ -187,13 +188,17 @@ impl<'a> Replayer<'a> {
     {
         let Self { definition, extras, execution_id, rules, .. } = *self;
         let (tables, limits) = (&state.tables, Limits::default());
-        Facts { definition, extras, state, tables, execution_id, now_ms, limits, rules }
+        Facts { definition, extras, state, tables, execution_id, now_ms, limits, rules, new_input: None }
     }
 }
 
 /// Takes from the recorded event what depends on data outside the state: an idempotency key that derives from a seed or
-/// a signal (L11), and whether a redriven unit keeps its child, which needs a cluster format (L8).
+/// a signal (L11), and whether a redriven unit keeps its child, which needs a cluster format (L8). The rules do not
+/// set `reply_to` either.
 fn as_emitted(mut decided: Event, rules: u32, state: &RunState, recorded: &Recorded) -> Event {
+    if let (Event::StepSucceeded(decided), Event::StepSucceeded(recorded)) = (&mut decided, &recorded.event) {
+        decided.reply_to.clone_from(&recorded.reply_to);
+    }
     if let (Event::StepScheduled(decided), Event::StepScheduled(recorded)) = (&mut decided, &recorded.event) {
         let has_seed = state.head.parent.is_some() || state.head.schedule_id.is_some();
         let is_taken = match state.unit(&decided.step).and_then(|unit| unit.idempotency_key.as_ref()) {
@@ -221,7 +226,7 @@ fn follows(decided: Option<Event>, recorded: &Recorded) -> Result<bool, ReplayEr
     match decided {
         // Accept a command's event even if a decision is due, because it may come between two batches of one split
         // decision.
-        _ if is_command(event) => Ok(false),
+        _ if is_command(event) || is_ended_attempt(event) => Ok(false),
         None if may_be_command(event) => Ok(false),
         Some(decided) if same(&decided, event) => Ok(true),
         other => Err(differs(recorded.seq, other, Some(event.clone()))),

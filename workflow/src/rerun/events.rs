@@ -65,8 +65,8 @@ fn adding(origin: &RunState, kept: &KeptUnit<'_>) -> Option<(Seq, Event)> {
 fn activation(origin: &RunState, kept: &KeptUnit<'_>) -> Option<[Event; 2]> {
     let source = kept.activation.as_ref()?;
     let (step, unit) = (new_key(source), origin.unit(source)?);
-    let scheduled =
-        StepScheduled { input: unit.input.clone(), ..idempotency_key(&step, unit.idempotency_key.as_ref()?) };
+    let input = kept.function_input.clone().or_else(|| unit.input.clone());
+    let scheduled = StepScheduled { input, ..idempotency_key(&step, unit.idempotency_key.as_ref()?) };
     Some([scheduled.into(), StepCancelled { step }.into()])
 }
 
@@ -86,7 +86,8 @@ fn releases(origin: &Execution, units: &[KeptUnit<'_>]) -> Vec<(Seq, Event)> {
             .push((seq, CompensationStarted { step: step.clone(), reason, steps: steps.clone(), more: false }.into()));
         for undone in steps {
             let step = format!("{COMPENSATE}{undone}").into();
-            events.push((seq, StepSucceeded { step, attempt: 1, output: Some(Payload::null()) }.into()));
+            events
+                .push((seq, StepSucceeded { step, attempt: 1, output: Some(Payload::null()), reply_to: None }.into()));
         }
         events.push((seq, CompensationCompleted { step }.into()));
     }
@@ -127,7 +128,7 @@ fn outcome(step: Key, kept: &KeptUnit<'_>) -> Vec<Event> {
             }
             events.push(StepFailed { step, error, handled: unit.handled }.into());
         }
-        _ => events.push(StepSucceeded { step, attempt: 1, output: kept.output.clone() }.into()),
+        _ => events.push(StepSucceeded { step, attempt: 1, output: kept.output.clone(), reply_to: None }.into()),
     }
     events
 }

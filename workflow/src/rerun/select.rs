@@ -179,7 +179,15 @@ impl<'a> Selection<'a> {
         }
         let activation = node.first_activation(self.origin);
         let (source, output) = (node.key.clone(), node.unit.output.clone());
-        self.kept.push(KeptUnit { source, step: node.step, unit: node.unit, output, extent, activation });
+        self.kept.push(KeptUnit {
+            source,
+            step: node.step,
+            unit: node.unit,
+            output,
+            extent,
+            activation,
+            function_input: None,
+        });
         if self.kept.len() > EVENTS_MAX { Err(too_large()) } else { Ok(()) }
     }
 

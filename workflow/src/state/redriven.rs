@@ -15,6 +15,9 @@ impl Execution {
         if let Some((parent, attempt)) = self.head.parent.as_mut().zip(e.parent_attempt) {
             parent.attempt = attempt;
         }
+        if e.input.is_some() {
+            self.head.input.clone_from(&e.input);
+        }
         for key in &e.steps {
             match e.action {
                 RedriveAction::Resolve => {

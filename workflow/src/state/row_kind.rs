@@ -78,4 +78,6 @@ row_kinds! {
     OpenWait = 19,
     /// The step that has published a value.
     Published = 20,
+    /// The last correction of the input.
+    Correction = 21,
 }

@@ -5,6 +5,9 @@ use std::sync::Arc;
 
 use super::references::Writer;
 use super::{Execution, InputRow, RowError, Table};
+use crate::decide::correction::CORRECTED_INPUT;
+use crate::envelope::HasPayloads;
+use crate::event::Seq;
 use crate::function::rows::{AddedStep, FunctionRow, ResultLink};
 use crate::key::Key;
 use crate::working::{Event, ReadRows, Recorded, RowChange, RowDifference, RowKind};
@@ -58,7 +61,11 @@ newer_tables! {
     OpenWait => open_waits: Table<Key>,
     /// The newest `publish` step of each name.
     Published => published: Table<Key>,
+    /// The sequence number of the last redrive with an input.
+    Correction => corrections: Table<Seq>,
 }
+
+impl HasPayloads for Seq {}
 
 /// The state of one run.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -89,6 +96,9 @@ impl RunState {
     pub fn evolve(&mut self, recorded: &Recorded) {
         self.base.apply(recorded);
         self.evolve_functions(recorded);
+        if matches!(&recorded.event, Event::WorkflowRedriven(event) if event.input.is_some()) {
+            self.tables.corrections.insert(CORRECTED_INPUT.into(), recorded.seq);
+        }
     }
 
     /// Computes the state from a history.

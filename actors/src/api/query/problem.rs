@@ -12,6 +12,7 @@ pub(crate) enum ProblemKind {
     Suspended,
     NoWorker,
     Retrying,
+    LongAttempt,
     LongPause,
     RefusedMigration,
     CompensationFailed,
@@ -21,7 +22,7 @@ pub(crate) enum ProblemKind {
 
 impl ProblemKind {
     /// The kinds in the order of the API's groups. A new kind goes last, so that the others keep their positions.
-    pub(crate) const ALL: [Self; 11] = [
+    pub(crate) const ALL: [Self; 12] = [
         Self::InternalError,
         Self::Suspended,
         Self::NoWorker,
@@ -33,8 +34,9 @@ impl ProblemKind {
         Self::Stalled,
         Self::UncertainEffects,
         Self::TimeAhead,
+        Self::LongAttempt,
     ];
-    /// The kinds that an unfinished execution can have.
+    /// The kinds that an unfinished execution can have. A long attempt may be healthy, so a batch must name it.
     const STUCK: [Self; 8] = [
         Self::InternalError,
         Self::Stalled,
@@ -56,6 +58,7 @@ impl ProblemKind {
             Self::Suspended => "suspended",
             Self::NoWorker => "no_worker",
             Self::Retrying => "retrying",
+            Self::LongAttempt => "long_attempt",
             Self::LongPause => "long_pause",
             Self::RefusedMigration => "refused_migration",
             Self::CompensationFailed => "compensation_failed",
@@ -68,7 +71,7 @@ impl ProblemKind {
     pub(crate) fn statuses(self) -> &'static [&'static str] {
         match self {
             Self::InternalError | Self::Stalled => &["RUNNING", "PAUSED", "CONTINUED"],
-            Self::Suspended | Self::RefusedMigration | Self::TimeAhead => &["RUNNING", "PAUSED"],
+            Self::Suspended | Self::RefusedMigration | Self::TimeAhead | Self::LongAttempt => &["RUNNING", "PAUSED"],
             Self::NoWorker | Self::Retrying => &["RUNNING"],
             Self::LongPause => &["PAUSED"],
             Self::CompensationFailed | Self::UncertainEffects => &["FAILED", "TIMED_OUT", "CANCELLED"],

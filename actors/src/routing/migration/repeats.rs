@@ -9,7 +9,7 @@ use orbit_wire::api as pb;
 use orbit_wire::engine::{RunRecord, Successor};
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, timeout_at};
-use workflow::internal::working::{AffectedChild, AffectedWork, Migrate, Recovery, Run, is_child_of};
+use workflow::internal::working::{AffectedChild, AffectedWork, Migrate, Recovery, RedriveOptions, Run, is_child_of};
 use workflow::key::{Key, ROOT};
 use workflow::state::RunStatus;
 
@@ -53,7 +53,7 @@ pub(crate) struct Repeats {
     restart: Option<String>,
     /// The reason why a child neither continues nor starts again.
     refusal: Option<String>,
-    /// Further warnings, which name no step.
+    /// Further warnings, which name no unit.
     notes: Vec<String>,
     /// True if a child had earlier runs, whose work is not listed.
     has_earlier_runs: bool,
@@ -111,7 +111,8 @@ impl Repeats {
         if is_at_risk {
             affected.repeated.append(&mut affected.revised);
         }
-        let (id, state, mut found) = (run.execution_id(), run.state(), Self::new(run, affected));
+        let notes = std::mem::take(&mut affected.uncorrected);
+        let (id, state, mut found) = (run.execution_id(), run.state(), Self { notes, ..Self::new(run, affected) });
         if is_at_risk {
             found.notes.push(format!("{id} was restored from a backup; {RESTORED_FAILURE}"));
         }
@@ -174,6 +175,8 @@ pub(super) enum FindRepeats {
     Redrive {
         request: Redrive,
         definition_hash: Option<String>,
+        #[serde(default, skip_serializing_if = "RedriveOptions::is_empty")]
+        options: RedriveOptions,
     },
     Child(AffectedChild),
     /// All work of another execution of a rerun chain, but for these units. With `None`, but for its inherited ones.
@@ -190,7 +193,7 @@ impl ShardRead for FindRepeats {
     async fn run(&self, replica: &LocalReplica) -> Result<Repeats> {
         let context = &replica.local.context;
         let (id, target) = match self {
-            Self::Redrive { request, definition_hash: Some(hash) } => {
+            Self::Redrive { request, definition_hash: Some(hash), .. } => {
                 (&request.execution_id, Some(target_definition(replica, hash).await?))
             }
             Self::Redrive { request, .. } => (&request.execution_id, None),
@@ -205,9 +208,9 @@ impl ShardRead for FindRepeats {
                     .filter(|(key, unit)| except.as_ref().map_or(unit.work.is_some(), |keys| !keys.contains(*key)));
                 Ok(Repeats::new(&run, AffectedWork::of_units(&run.facts(replica.now_ms()), units.map(|(key, _)| key))))
             }
-            Self::Redrive { request, .. } => {
+            Self::Redrive { request, options, .. } => {
                 let definition = target.unwrap_or_else(|| Arc::clone(run.definition()));
-                let recovery = Some(Recovery::Redrive(redrive_command(request)?));
+                let recovery = Some(Recovery::RedriveWith(redrive_command(request)?, options.clone()));
                 let affected =
                     Migrate { definition, drop_compensations: true, recovery }.affected_work(&run, replica.now_ms());
                 let affected = affected.map_err(|reason| Error::new(Code::NotRedrivable, reason))?;
@@ -281,16 +284,19 @@ impl Router {
         self: &Arc<Self>,
         request: &Redrive,
         record: &RunRecord,
-        definition_hash: Option<String>,
+        migrate: Option<&crate::execution::request::Migrate>,
         may_read: &(impl Fn(&str) -> bool + Sync),
     ) -> RecoveryReport {
         let (id, mut report) = (&request.execution_id, RecoveryReport::default());
         let definition = self.definitions.by_hash(&record.definition_hash).ok().flatten();
         let may_repeat = definition.is_none_or(|it| AffectedWork::is_possible(&it)) || self.pause.is_restored();
-        if !may_repeat && request.steps.is_none() && request.action.as_deref() != Some("resolve") {
+        let definition_hash = migrate.map(|migrate| migrate.definition.hash.clone());
+        let options = migrate.map(|migrate| migrate.options.clone()).unwrap_or_default();
+        if !may_repeat && options.is_empty() && request.steps.is_none() && request.action.as_deref() != Some("resolve")
+        {
             return report;
         }
-        match self.shard(id).read(FindRepeats::Redrive { request: request.clone(), definition_hash }).await {
+        match self.shard(id).read(FindRepeats::Redrive { request: request.clone(), definition_hash, options }).await {
             Ok(mut found) => {
                 let (side_effects, is_readable) = (std::mem::take(&mut found.side_effects), may_read(&found.workflow));
                 report = self.report_repeats(id, found, may_read).await;

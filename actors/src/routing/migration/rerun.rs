@@ -6,7 +6,9 @@ use orbit_wire::engine::RunRecord;
 use serde::{Deserialize, Serialize};
 use workflow::command::Start;
 use workflow::event::Parent;
-use workflow::internal::working::{AffectedWork, Recorded, Run, StartRun, plan_rerun};
+use workflow::internal::working::{
+    AffectedWork, Recorded, RedriveOptions, Run, StartRun, plan_corrected_rerun, plan_rerun,
+};
 use workflow::key::{self, COMPENSATE};
 use workflow::state::Work;
 use workflow::value::Payload;
@@ -26,6 +28,8 @@ pub(crate) struct PlanRerun {
     pub(crate) new_id: String,
     pub(crate) definition_hash: String,
     pub(crate) from_step: String,
+    #[serde(default, skip_serializing_if = "RedriveOptions::is_empty")]
+    pub(crate) options: RedriveOptions,
 }
 
 /// The parts of a run that its rerun starts with.
@@ -67,17 +71,23 @@ impl ShardRead for PlanRerun {
                 let message = "the execution has not finished; wait for it, or migrate it";
                 return Err(Error::new(Code::ExecutionRunning, message));
             }
-            let plan = plan_rerun(run.state(), run.definition(), &definition, &self.from_step);
-            let plan = plan.map_err(|message| Error::new(Code::InvalidRequest, message))?;
             let head = &run.state().head;
-            let input = head.input.clone().unwrap_or_default();
+            let input = self.options.input.as_ref().or(head.input.as_ref()).cloned().unwrap_or_default();
             let start = StartRun::new(Start::with_input(input.clone()));
             // A run that has begun can have a start time in the future only if the clock was wrong.
             let is_due = head.started_at_ms.is_some() && head.schedule_id.is_none();
             let at_ms = head.scheduled_at_ms.map(|at_ms| if is_due { at_ms.min(replica.now_ms()) } else { at_ms });
             let rules = format::rules_of(replica.local.context.formats.current());
             let start = StartRun { at_ms, rules, is_rerun: true, ..start };
-            check_trial_start(Run::new(definition, &self.new_id).begin(replica.now_ms(), start))?;
+            let mut trial = Run::new(std::sync::Arc::clone(&definition), &self.new_id);
+            let begun = check_trial_start(trial.begin(replica.now_ms(), start));
+            let (from, is_allowed) = (&self.from_step, self.options.change_compensations);
+            let plan = match self.options.input.as_ref().and(trial.state().head.input.as_ref()) {
+                Some(input) => plan_corrected_rerun(&run, &definition, from, input, is_allowed),
+                None => plan_rerun(run.state(), run.definition(), &definition, from).map(|plan| (plan, Vec::new())),
+            };
+            let (plan, uncorrected) = plan.map_err(|message| Error::new(Code::InvalidRequest, message))?;
+            begun?;
             if plan.skips_ahead {
                 replica.local.context.formats.allows(format::SAFE_RECOVERY)?;
             }
@@ -91,7 +101,10 @@ impl ShardRead for PlanRerun {
                 repeats: Repeats::keeping(
                     &replica.local.context,
                     &run,
-                    AffectedWork::of_units(&run.facts(replica.now_ms()), &plan.repeated_units),
+                    AffectedWork {
+                        uncorrected,
+                        ..AffectedWork::of_units(&run.facts(replica.now_ms()), &plan.repeated_units)
+                    },
                 ),
             };
             let events = plan.events.into_iter().map(|event| WireEvent(Recorded { seq: 1, timestamp_ms: 0, event }));

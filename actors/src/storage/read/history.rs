@@ -185,7 +185,7 @@ pub(super) fn clear_payloads(event: &mut Event) {
         Event::StepAdded(event) => event.input = None,
         Event::StepScheduled(event) => event.input = None,
         Event::StepSucceeded(event) => event.output = None,
-        Event::WorkflowRedriven(event) => event.output = None,
+        Event::WorkflowRedriven(event) => (event.output, event.input) = (None, None),
         Event::StepAttemptFailed(event) => event.error.details = None,
         Event::StepFailed(event) => event.error.details = None,
         Event::StepSuspended(event) => event.error.details = None,

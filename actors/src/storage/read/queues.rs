@@ -122,7 +122,7 @@ fn count_ready(reader: &Reader<'_>, queue: Queue, now_ms: u64) -> Result<QueueBa
 }
 
 /// The units that workers hold, and true if there may be more. A deferred task has no worker.
-fn running_units(reader: &Reader<'_>) -> Result<(Vec<UnitRef>, bool)> {
+pub(super) fn running_units(reader: &Reader<'_>) -> Result<(Vec<UnitRef>, bool)> {
     let mut units = Vec::new();
     let scanned = reader.scan(&table::all_in_flight(), |_, row| {
         let row = table::decode::<HeldRow>("dispatches", row).ok().filter(|row| !row.is_deferred);

@@ -5,6 +5,7 @@ use orbit_actors::api::{ExecutionState, Redrive};
 use orbit_actors::internal::{MigrationTarget, RecoveryReport};
 use orbit_wire::api as pb;
 use serde::Deserialize;
+use workflow::internal::working::RedriveOptions;
 use workflow::value::Payload;
 
 use super::migrations;
@@ -60,7 +61,14 @@ const REDRIVE: Spec = Spec {
     grpc: &["/orbit.api.v1.OrbitService/RedriveExecution"],
     permission: Permission::Needs(Right::Redrive),
     audit: Some("redrive"),
-    errors: &[Code::NotFound, Code::NotRedrivable, Code::WorkflowNotFound, Code::NotMigratable, Code::ClusterFormat],
+    errors: &[
+        Code::InvalidInput,
+        Code::NotFound,
+        Code::NotRedrivable,
+        Code::WorkflowNotFound,
+        Code::NotMigratable,
+        Code::ClusterFormat,
+    ],
 };
 
 const DELETE: Spec = Spec {
@@ -170,7 +178,7 @@ async fn resume_grpc(service: Service, request: pb::ResumeExecutionRequest) -> R
 }
 
 pub(crate) async fn redrive(service: &Service, request: Redrive) -> Result<ExecutionState> {
-    Ok(redrive_on(service, request, None).await?.0)
+    Ok(redrive_on(service, request, None, RedriveOptions::default()).await?.0)
 }
 
 /// Redrives an execution, and migrates it in the same commit if there is a `target`.
@@ -178,15 +186,18 @@ async fn redrive_on(
     service: &Service,
     request: Redrive,
     target: Option<MigrationTarget>,
+    options: RedriveOptions,
 ) -> Result<(ExecutionState, RecoveryReport)> {
     let (id, version) = (&request.execution_id, target.as_ref().map(|target| target.version.clone()));
-    let mut change = Change { version, ..Change::of_execution(&REDRIVE, id) };
+    let (with_input, end_attempt) = (options.input.is_some(), options.end_attempt);
+    let mut change = Change { version, with_input, end_attempt, ..Change::of_execution(&REDRIVE, id) };
     let redrive = async {
         target.iter().try_for_each(|_| service.access().require(Right::Migrate))?;
+        options.input.iter().try_for_each(|input| check_correction(service, input))?;
         service.check_execution(id).await?;
         check_redrive(service, request.steps.as_deref(), request.output.as_ref())?;
         let may_read = |workflow: &str| service.access().allows(Right::Read) && service.sees(workflow);
-        let (report, migrated) = service.engine().redrive_as(&request, target.as_ref(), &may_read).await?;
+        let (report, migrated) = service.engine().redrive_as(&request, target.as_ref(), options, &may_read).await?;
         if let Some(response) = migrated {
             change.version = Some(response.version.clone());
             migrations::unless_refused(response)?;
@@ -196,6 +207,11 @@ async fn redrive_on(
     let result: Result<_> = redrive.await;
     let report = service.access().audit(&change, result)?;
     Ok((service.redacted(service.engine().show(id, None).await?), report))
+}
+
+pub(super) fn check_correction(service: &Service, input: &Payload) -> Result<()> {
+    service.access().require(Right::Correct)?;
+    service.check_payload("input", input)
 }
 
 pub(super) fn check_redrive(service: &Service, steps: Option<&[String]>, output: Option<&Payload>) -> Result<()> {
@@ -213,26 +229,40 @@ async fn redrive_http(service: Service, call: Call) -> Result<Response> {
         output: Option<Input>,
         version: Option<String>,
         drop_compensations: Option<bool>,
+        input: Option<Input>,
+        change_compensations: Option<bool>,
+        end_attempt: Option<bool>,
     }
-    let (Empty {}, Body { steps, action, output, version, drop_compensations }) = (call.query()?, call.json().await?);
+    let (Empty {}, body) = (call.query()?, call.json().await?);
+    let Body { steps, action, output, version, drop_compensations, input, change_compensations, end_attempt } = body;
+    let options = RedriveOptions {
+        input: input.map(|Input(input)| input),
+        change_compensations: change_compensations.unwrap_or_default(),
+        end_attempt: end_attempt.unwrap_or_default(),
+    };
     let target = migrations::redrive_target(version.as_deref(), drop_compensations.unwrap_or_default())?;
     let output = output.map(|Input(output)| output);
     let request = Redrive { execution_id: call.path("id").to_owned(), steps, action, output };
-    let (state, report) = redrive_on(&service, request, target).await?;
+    let (state, report) = redrive_on(&service, request, target, options).await?;
     response::ok(&FullState::new(&service, state, report).await?)
 }
 
 async fn redrive_grpc(service: Service, request: pb::RedriveExecutionRequest) -> Result<pb::ExecutionState> {
     let target = migrations::redrive_target(request.version.as_deref(), request.drop_compensations)?;
     let convert = |request: pb::RedriveExecutionRequest| {
-        Ok(Redrive {
+        let pb::RedriveExecutionRequest { change_compensations, end_attempt, .. } = request;
+        let input = request.input.as_ref().map(|input| grpc::payload("input", input, "null")).transpose()?;
+        let options = RedriveOptions { input: input.filter(|it| !it.is_null()), change_compensations, end_attempt };
+        let redrive = Redrive {
             output: request.output.as_ref().map(|output| grpc::payload("output", output, "null")).transpose()?,
             execution_id: request.execution_id,
             steps: grpc::list(request.steps, request.has_steps),
             action: request.action,
-        })
+        };
+        Ok((redrive, options))
     };
-    let (state, report) = redrive_on(&service, grpc::within_budget(request, convert).await?, target).await?;
+    let (request, options) = grpc::within_budget(request, convert).await?;
+    let (state, report) = redrive_on(&service, request, target, options).await?;
     state::full_message(FullState::new(&service, state, report).await?)
 }
 

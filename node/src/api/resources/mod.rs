@@ -27,6 +27,7 @@ mod placement;
 mod previews;
 mod problems;
 mod queues;
+mod replies;
 mod reruns;
 mod restore;
 pub(crate) mod runs;
@@ -63,6 +64,7 @@ pub(crate) fn all() -> Registry<Service> {
     caller::register(&mut registry);
     versions::register(&mut registry);
     migrations::register(&mut registry);
+    replies::register(&mut registry);
     reruns::register(&mut registry);
     previews::register(&mut registry);
     backtests::register(&mut registry);

@@ -20,6 +20,7 @@ const PREVIEW: Spec = Spec {
     permission: Permission::Needs(Right::Read),
     audit: Some("preview"),
     errors: &[
+        Code::InvalidInput,
         Code::InvalidSignal,
         Code::NotFound,
         Code::WorkflowNotFound,
@@ -27,6 +28,7 @@ const PREVIEW: Spec = Spec {
         Code::ExecutionFinished,
         Code::NotRedrivable,
         Code::NotMigratable,
+        Code::ClusterFormat,
     ],
 };
 
@@ -54,6 +56,7 @@ fn validated(service: &Service, mut request: pb::PreviewCommandRequest) -> Resul
     // Treat null as absent, because generated clients send it for an unset field. The exception is the payload of a
     // signal, where null is a valid value.
     request.output.take_if(|json| *json == "null");
+    request.input.take_if(|json| json.is_empty() || *json == "null");
     request.payload.take_if(|json| *json == "null" && request.action != "signal");
     let fields = [
         ("force", "cancel", request.force.is_some()),
@@ -62,6 +65,9 @@ fn validated(service: &Service, mut request: pb::PreviewCommandRequest) -> Resul
         ("output", "redrive", request.output.is_some()),
         ("version", "redrive", request.version.is_some()),
         ("drop_compensations", "redrive", request.drop_compensations.is_some()),
+        ("input", "redrive", request.input.is_some()),
+        ("change_compensations", "redrive", request.change_compensations.is_some()),
+        ("end_attempt", "redrive", request.end_attempt.is_some()),
         ("signal", "signal", request.signal.is_some()),
         ("payload", "signal", request.payload.is_some()),
     ];
@@ -73,7 +79,8 @@ fn validated(service: &Service, mut request: pb::PreviewCommandRequest) -> Resul
     if request.action == "signal" {
         validate::signal("signal", request.signal())?;
     }
-    for (field, json, default) in [("output", &mut request.output, "null"), ("payload", &mut request.payload, "{}")] {
+    let pb::PreviewCommandRequest { output, payload, input, .. } = &mut request;
+    for (field, json, default) in [("output", output, "null"), ("payload", payload, "{}"), ("input", input, "{}")] {
         let Some(json) = json else { continue };
         let payload = grpc::payload(field, json, default)?;
         service.check_payload(field, &payload)?;

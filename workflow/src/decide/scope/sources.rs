@@ -62,7 +62,7 @@ impl StepScope<'_> {
     /// share one text.
     pub(in crate::decide) fn serialize(&self, value: &Value) -> Payload {
         let output = self.context.reader.last_output.borrow();
-        let mut sources = self.facts.state.head.input.iter().chain(&*output);
+        let mut sources = self.facts.input().into_iter().chain(&*output);
         let source = sources.find(|source| source.len() > INLINE_BYTES_MAX && source.is_source_of(value));
         source.map_or_else(|| Payload::from(value), Payload::canonical)
     }
@@ -116,7 +116,7 @@ impl StepScope<'_> {
 
     fn payload_of(&self, variable: &str) -> Option<&Payload> {
         match variable {
-            "input" => self.facts.state.head.input.as_ref(),
+            "input" => self.facts.input(),
             "output" => self.facts.unit(self.key)?.output.as_ref(),
             _ => key::chain(self.key).find_map(|at| self.payload_at(at, variable)),
         }

@@ -27,6 +27,7 @@ pub(super) fn read(document: &Map<String, Json>, definition: &Definition) -> Def
         next_version: steps.find_map(|step| step["continue_as_new"]["version"].as_str()).map(str::to_owned),
         has_default_on_failure: document.get("on_failure").and_then(Json::as_str) == Some("suspend"),
         newer_schema_feature: definition.contracts().find_map(Contract::newer_feature),
+        has_replies: false,
         functions: Default::default(),
         priority: template(document, "priority").ok().flatten(),
         fairness_key: template(document, "fairness_key").ok().flatten(),
@@ -43,6 +44,8 @@ pub(super) fn read(document: &Map<String, Json>, definition: &Definition) -> Def
                 step.function = node["function"].as_str().and_then(|name| {
                     Some(FunctionCall { name: name.to_owned(), input: input(node.as_object()?).ok()? })
                 });
+                step.reply_to = node["reply_to"].as_str().map(str::to_owned);
+                extras.has_replies |= step.reply_to.is_some();
                 step.has_failure_rules = node["on_failure"].as_array().is_some_and(|rules| !rules.is_empty());
                 step.correlation_key = node["await"].as_object().and_then(|wait| template(wait, "key").ok()?);
             }

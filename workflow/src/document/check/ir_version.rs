@@ -66,6 +66,7 @@ fn needs_ir_3(step: &StepNode<'_>) -> bool {
     matches!(step.kind, Some(Kind::Steps | Kind::Fail))
         || has("on_failure") && !is_default_failure(step.node.get("on_failure"))
         || has("repeat")
+        || has("reply_to")
         || has("deadline")
         || has("for") && !plain
         || has("compensate") && !plain

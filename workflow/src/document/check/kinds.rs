@@ -70,5 +70,6 @@ fn allowed(kind: Kind, field: &str) -> bool {
         Kind::Sleep | Kind::SleepUntil | Kind::Compute => &[&["on_failure"]],
         Kind::Fail | Kind::ContinueAsNew => &[],
     };
-    ALWAYS.contains(&field) || more.iter().any(|fields| fields.contains(&field))
+    let replies = matches!(kind, Kind::Task | Kind::Workflow | Kind::Steps | Kind::Function | Kind::Compute);
+    ALWAYS.contains(&field) || replies && field == "reply_to" || more.iter().any(|fields| fields.contains(&field))
 }

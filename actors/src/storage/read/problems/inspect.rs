@@ -8,7 +8,7 @@ use orbit_wire::api::Problem;
 use orbit_wire::engine::RunRecord;
 use workflow::event::{Compensation, TaskError};
 use workflow::internal::working::Event;
-use workflow::internal::working::is_inline;
+use workflow::internal::working::{is_activation, is_inline};
 use workflow::key::{COMPENSATE, ROOT};
 use workflow::state::{RunStatus, Status, Unit, Work};
 
@@ -18,6 +18,7 @@ use crate::api::query::{ExecutionQuery, ProblemKind};
 use crate::error::{Code, Result};
 use crate::failure::of_storage;
 use crate::storage::annotations::refused_migration;
+use crate::storage::completions::is_deferred;
 use crate::storage::payloads::event_outline;
 use crate::storage::problem_index::{has_run_problem, is_ahead, is_retrying};
 use crate::storage::read::limits::waiting_claim;
@@ -32,6 +33,8 @@ use crate::storage::unit_step::step_of;
 const EXECUTIONS_MAX: usize = 50_000;
 /// A pause is a problem after this time.
 const LONG_PAUSE_MS: u64 = 3_600_000;
+/// An attempt without a timeout is listed after this time.
+const LONG_ATTEMPT_MS: u64 = 300_000;
 /// Maximum events read to find the start of a pause.
 const PAUSE_EVENTS_MAX: usize = 200;
 /// Maximum units that a problem names.
@@ -194,6 +197,10 @@ impl<'a> Inspector<'a> {
             ];
             *found.steps.entry(step_of(key)).or_default() |= kinds.iter().any(Option::is_some);
             kinds.into_iter().flatten().for_each(|kind| found.add_unit(query, kind, key, unit));
+            let is_held = |seq| matches!(is_deferred(reader, run.id, run.number, seq), Ok(false));
+            if is_long_attempt(key, unit, context.now_ms) && unit.token.is_some_and(is_held) {
+                found.add_unit(query, ProblemKind::LongAttempt, key, unit);
+            }
         })?;
         if head.attention > 0 {
             found.add(ProblemKind::Suspended, "A step is suspended", None, head.updated_at_ms);
@@ -326,13 +333,16 @@ pub(crate) fn needs_mark(reader: &Reader<'_>, position: &ListPosition, now_ms: u
 
 fn unit_problem(kind: ProblemKind, key: &str, unit: &Unit) -> Problem {
     let queue = if let Some(Work::Task(queue)) = &unit.work { Some(queue) } else { None };
-    let error = unit.error.as_ref().filter(|_| kind != ProblemKind::NoWorker);
+    let error = unit.error.as_ref().filter(|_| !matches!(kind, ProblemKind::NoWorker | ProblemKind::LongAttempt));
     let last_attempt_ms = unit.at_ms.max(unit.started_at_ms);
     let (message, since_ms) = match (kind, queue) {
         (ProblemKind::NoWorker, Some(queue)) => {
             let language = queue.language.as_ref().map_or_else(String::new, |language| format!(" {language}"));
             let version = queue.version.as_deref().unwrap_or_default();
             (format!("No{language} worker is connected for the task {} {version}", queue.task), unit.queued_at_ms)
+        }
+        (ProblemKind::LongAttempt, _) => {
+            (format!("Step {key} has run for over five minutes, and has no timeout"), unit.at_ms)
         }
         (ProblemKind::Retrying, _) => (format!("Step {key} is retrying{}", cause("after", error)), unit.started_at_ms),
         (ProblemKind::Suspended, _) => (format!("Step {key} is suspended{}", cause("after", error)), last_attempt_ms),
@@ -346,6 +356,11 @@ fn unit_problem(kind: ProblemKind, key: &str, unit: &Unit) -> Problem {
         task_name: queue.map(|queue| queue.task.clone()),
         since_ms,
     }
+}
+
+/// The activation of a function lasts as long as its steps.
+fn is_long_attempt(key: &str, unit: &Unit, now_ms: u64) -> bool {
+    unit.timeout_ms.is_none() && now_ms.saturating_sub(unit.at_ms) > LONG_ATTEMPT_MS && !is_activation(key)
 }
 
 /// The end of a sentence that names an error, such as ` after DECLINED: no funds`.

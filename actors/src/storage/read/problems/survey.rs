@@ -5,6 +5,7 @@
 //! | `suspended` | the attention index |
 //! | `no_worker` | the ready rows of queues without a worker |
 //! | `internal_error` | the executions that are set aside |
+//! | `long_attempt` | the tasks that workers hold |
 //! | `stalled` | the stall detector |
 //! | `uncertain_effects` | the status index, and the executions with a marked run |
 //! | `retrying`, `refused_migration`, `time_ahead` | the problem index, or the status index until that is complete |
@@ -84,6 +85,7 @@ impl<'a, V: FnMut(Inspection)> Survey<'a, V> {
         }
         let needs_all_units =
             matches!(kind, ProblemKind::Retrying | ProblemKind::NoWorker | ProblemKind::UncertainEffects)
+                || kind == ProblemKind::LongAttempt
                 || query.conditions.error_code.is_some();
         Ok(is_complete && has_all_marked && !(needs_all_units && self.has_partial_run))
     }
@@ -145,6 +147,11 @@ pub(crate) fn unindexed_positions(
 fn unindexed(reader: &Reader<'_>, context: &ProblemContext, kind: ProblemKind) -> Result<Option<Candidates>> {
     Ok(match kind {
         ProblemKind::NoWorker => Some(unserved(reader, context)?),
+        ProblemKind::LongAttempt => {
+            let (units, has_more) = queues::running_units(reader)?;
+            let ids = BTreeSet::from_iter(units.iter().map(|unit| unit.execution_id.to_string()));
+            Some(Candidates { ids: Vec::from_iter(ids), is_complete: !has_more })
+        }
         ProblemKind::InternalError => {
             Some(Candidates { ids: context.set_aside.iter().map(ToString::to_string).collect(), is_complete: true })
         }

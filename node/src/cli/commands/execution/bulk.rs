@@ -87,6 +87,11 @@ pub(crate) struct BulkAction<'a> {
     pub(crate) payload: Option<Payload>,
     #[serde(flatten)]
     pub(crate) migration: Option<MigrationTarget<'a>>,
+    /// Only a preview takes this field and the next.
+    #[serde(flatten)]
+    pub(crate) correction: Option<super::correction::Correction>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) end_attempt: bool,
 }
 
 impl BulkOptions {

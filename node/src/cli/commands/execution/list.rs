@@ -44,7 +44,7 @@ pub(crate) struct List {
     #[arg(long, conflicts_with = "problem")]
     stuck: bool,
     /// Filter by problem: suspended, retrying, no_worker, internal_error, stalled, long_pause, refused_migration,
-    /// time_ahead, failed, compensation_failed or uncertain_effects.
+    /// long_attempt, time_ahead, failed, compensation_failed or uncertain_effects.
     #[arg(long, value_name = "KIND")]
     problem: Option<String>,
     /// Only executions that failed with this code, or that have a suspended or retrying step with it.

@@ -23,13 +23,14 @@ pub(crate) struct Problems {
 }
 
 /// The next step for each kind of problem.
-const REMEDIES: [(&str, &str); 11] = [
+const REMEDIES: [(&str, &str); 12] = [
     ("internal_error", "`orbit show ID` has the error, and `orbit cancel --force ID` ends the execution"),
     ("stalled", "check `orbit cluster` and the log; the work continues once the cause is gone"),
     ("time_ahead", "their timers count from the wrong time; see \"A clock that was far ahead\" in the manual"),
     ("suspended", "fix the cause, then run `orbit redrive ID` or `orbit redrive --filter problem=suspended`"),
     ("no_worker", "start a worker for the task, or undo its drain; `orbit queues` shows the backlog"),
     ("retrying", "fix the cause, and the next attempt continues; `orbit redrive ID --step KEY` starts it now"),
+    ("long_attempt", "if the handler hangs, run `orbit redrive ID --step KEY --end-attempt`; give the task a timeout"),
     ("long_pause", "run `orbit resume ID` or `orbit resume --filter problem=long_pause`"),
     ("refused_migration", "deploy a version that fits, then run `orbit migrate ID --to VERSION`"),
     ("compensation_failed", "`orbit show ID` lists the steps that were not undone"),

@@ -14,10 +14,10 @@ use crate::client::responses::QueryResponse;
 use crate::client::{Call, Client, Response};
 
 /// Timeout of one long poll.
-const WAIT: Duration = Duration::from_secs(60);
+pub(super) const WAIT: Duration = Duration::from_secs(60);
 
 /// Pause between two polls. A node that is shutting down responds without waiting.
-const PAUSE: Duration = Duration::from_millis(50);
+pub(super) const PAUSE: Duration = Duration::from_millis(50);
 
 /// Evaluate a query on an execution.
 #[derive(Debug, clap::Args)]

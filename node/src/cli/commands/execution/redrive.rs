@@ -5,6 +5,7 @@ use serde::Serialize;
 use workflow::value::Payload;
 
 use super::bulk::{BulkAction, BulkOptions};
+use super::correction::{Correction, CorrectionOptions};
 use super::migrate::MigrationTarget;
 use super::preview;
 use crate::cli::Error;
@@ -41,6 +42,11 @@ pub(crate) struct Redrive {
     /// Allow a version that removes the compensation of work that has already started.
     #[arg(long, requires = "version")]
     drop_compensations: bool,
+    /// First end the running attempts of the named units, with an unknown outcome.
+    #[arg(long, requires = "steps", conflicts_with = "filter")]
+    end_attempt: bool,
+    #[command(flatten)]
+    correction: CorrectionOptions,
     /// Only show what would follow.
     #[arg(long)]
     dry_run: bool,
@@ -71,6 +77,10 @@ struct Request<'a> {
     output: Option<Payload>,
     #[serde(flatten)]
     migration: Option<MigrationTarget<'a>>,
+    #[serde(flatten)]
+    correction: Option<Correction>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    end_attempt: bool,
 }
 
 impl RemoteCommand for Redrive {
@@ -92,16 +102,20 @@ impl RemoteCommand for Redrive {
             redrive_action: Some(self.action),
             output: self.value.as_deref().map(values::payload).transpose()?,
             migration,
+            correction: self.correction.read()?,
+            end_attempt: self.end_attempt,
             ..BulkAction::default()
         };
         let id = match self.bulk.single_id(self.id.as_ref(), "redrive")? {
+            None if action.correction.is_some() => return Err(Error::Usage("--input needs one execution".to_owned())),
             None if self.dry_run => return preview::matching(&self.bulk, &self.remote, client, output, &action).await,
             None => return self.bulk.act(&self.remote, client, output, &action).await,
             Some(id) if self.dry_run => return preview::one(id, &self.remote, client, output, &action).await,
             Some(id) => id,
         };
         let warnings = if migration.is_some() { preview::warnings(id, client, &action).await } else { Vec::new() };
-        let request = Request { steps: &self.steps, action: self.action, output: action.output, migration };
+        let BulkAction { steps, output: value, correction, end_attempt, .. } = action;
+        let request = Request { steps, action: self.action, output: value, migration, correction, end_attempt };
         // Do not retry this request, because a retry could redrive a step that has failed again in the meantime.
         let call = Call::post(["v1", "executions", id, "redrive"], Idempotency::NotIdempotent).json(&request);
         let next = || format!("check `orbit history {id}` for a recent WorkflowRedriven event");

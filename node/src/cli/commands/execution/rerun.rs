@@ -1,8 +1,8 @@
 //! `orbit rerun ID --from STEP`: starts a new execution that keeps the earlier results of a finished one.
 
-use serde::Deserialize;
-use serde_json::json;
+use serde::{Deserialize, Serialize};
 
+use super::correction::{Correction, CorrectionOptions};
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::{help, values};
@@ -26,6 +26,8 @@ pub(crate) struct Rerun {
     /// Id of the new execution; repeated reruns with the same id create one execution.
     #[arg(long = "id", value_parser = values::execution_id)]
     new_id: Option<String>,
+    #[command(flatten)]
+    correction: CorrectionOptions,
     /// Only report which results would be kept.
     #[arg(long)]
     dry_run: bool,
@@ -34,6 +36,16 @@ pub(crate) struct Rerun {
     quiet: bool,
     #[command(flatten)]
     remote: Remote,
+}
+
+#[derive(Serialize)]
+struct Request<'a> {
+    from_step: &'a str,
+    version: Option<&'a str>,
+    new_execution_id: &'a str,
+    dry_run: bool,
+    #[serde(flatten)]
+    correction: Option<Correction>,
 }
 
 #[derive(Deserialize)]
@@ -55,9 +67,13 @@ impl RemoteCommand for Rerun {
         let new_id = self.new_id.clone().unwrap_or_else(|| uuid::Uuid::now_v7().to_string());
         let path = ["v1", "executions", &self.id, "rerun"];
         let call = if self.dry_run { Call::read_only_post(path) } else { Call::post(path, Idempotency::Idempotent) };
-        let call = call.json(&json!({
-            "from_step": self.from, "version": self.version, "new_execution_id": new_id, "dry_run": self.dry_run,
-        }));
+        let call = call.json(&Request {
+            from_step: &self.from,
+            version: self.version.as_deref(),
+            new_execution_id: &new_id,
+            dry_run: self.dry_run,
+            correction: self.correction.read()?,
+        });
         let next = || format!("check with `orbit show {new_id}`; retrying with --id {new_id} is safe");
         let response = client.send(&call).await.map_err(|error| Error::from(error).with_next_step(next))?;
         self.remote.show(&response, output, |output, response| self.print(response, output))?;

@@ -6,7 +6,7 @@ use serde::Serialize;
 use workflow::value::Payload;
 
 use super::bulk::{BulkAction, BulkOptions};
-use super::{preview, start};
+use super::{preview, reply, start};
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::values;
@@ -52,6 +52,10 @@ pub(crate) struct Signal {
     #[arg(long, value_name = "PRIORITY", value_parser = clap::value_parser!(u8).range(1..=5))]
     #[arg(requires = "start_workflow", conflicts_with_all = ["key", "filter", "dry_run"])]
     start_priority: Option<u8>,
+    /// Wait up to this long for the workflow's reply, and print it.
+    #[arg(long, value_name = "DURATION", value_parser = values::duration)]
+    #[arg(conflicts_with_all = ["key", "filter", "dry_run"])]
+    wait: Option<Duration>,
     /// Only show what would follow.
     #[arg(long, conflicts_with_all = ["dedup_id", "start_workflow"])]
     dry_run: bool,
@@ -112,6 +116,9 @@ impl RemoteCommand for Signal {
                 );
             }
         };
+        if let Some(timeout) = self.wait {
+            return reply::wait((response.read()?, &dedup_id), timeout, &self.remote, client, output).await;
+        }
         if self.key.is_some() {
             return self.remote.show(&response, output, |output, receipt| self.print_receipt(output, receipt));
         }

@@ -18,7 +18,7 @@ use crate::client::limits::{LimitChange, Limits};
 use crate::client::{self, Call, Client, Response};
 use crate::parse_error;
 
-const FIELDS: [&str; 11] = [
+const FIELDS: [&str; 14] = [
     "name",
     "task",
     "workflow",
@@ -30,6 +30,9 @@ const FIELDS: [&str; 11] = [
     "overrides",
     "key_per_run",
     "fair",
+    "quiet_period",
+    "max_delay",
+    "queue_timeout",
 ];
 
 const EXAMPLES: &str = "\

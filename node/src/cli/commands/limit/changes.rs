@@ -13,6 +13,8 @@ enum Field {
     Rate,
     Burst,
     Overrides,
+    MaxDelay,
+    QueueTimeout,
 }
 
 #[derive(Debug, Default, PartialEq, Eq, clap::Args)]
@@ -20,7 +22,7 @@ pub(super) struct Changes {
     /// Task name, or the beginning of task names followed by *, in quotes.
     #[arg(long, value_name = "NAME", conflicts_with = "workflow")]
     task: Option<String>,
-    /// Workflow name.
+    /// Workflow name, or the beginning of workflow names followed by *, in quotes.
     #[arg(long, value_name = "NAME")]
     workflow: Option<String>,
     /// Expression over `input` and `execution`; the limit applies to each of its values separately.
@@ -42,8 +44,17 @@ pub(super) struct Changes {
     #[arg(long, value_name = "COUNT", allow_negative_numbers = true)]
     burst: Option<u32>,
     /// Policy for a new execution that finds a workflow limit full; defaults to queue.
-    #[arg(long, value_name = "POLICY", value_parser = ["queue", "skip", "cancel_running"])]
+    #[arg(long, value_name = "POLICY", value_parser = ["queue", "skip", "cancel_running", "debounce"])]
     when_full: Option<String>,
+    /// For debounce: start an execution once no newer one has come for this long.
+    #[arg(long, value_name = "DURATION", conflicts_with = "override_key")]
+    quiet_period: Option<String>,
+    /// For debounce: the longest time for which newer executions can postpone a start.
+    #[arg(long, value_name = "DURATION", conflicts_with = "override_key")]
+    max_delay: Option<String>,
+    /// Cancel an execution that a workflow limit has not let start after this long.
+    #[arg(long, value_name = "DURATION", conflicts_with = "override_key")]
+    queue_timeout: Option<String>,
     /// Apply --concurrency, --rate, --burst and --clear only to this value of the key.
     #[arg(long = "override", value_name = "KEY", allow_hyphen_values = true)]
     #[arg(conflicts_with_all = ["task", "workflow", "key", "key_per_run", "fair", "when_full"])]
@@ -66,10 +77,7 @@ impl Changes {
         } else if is_override && !sets_capacity && self.clear.is_empty() {
             "--override needs --concurrency, --rate, --burst or --clear"
         } else if is_override
-            && self
-                .clear
-                .iter()
-                .any(|field| matches!(field, Field::Key | Field::KeyPerRun | Field::Fair | Field::Overrides))
+            && self.clear.iter().any(|field| !matches!(field, Field::Concurrency | Field::Rate | Field::Burst))
         {
             "with --override, --clear takes only concurrency, rate and burst"
         } else if [&self.key, &self.rate].iter().any(|text| text.as_deref() == Some("")) {
@@ -91,6 +99,12 @@ impl Changes {
             settings.workflow.clone_from(&self.workflow);
         }
         settings.when_full = self.when_full.clone().or(settings.when_full.filter(|_| self.task.is_none()));
+        let debounces = settings.when_full.as_deref() == Some("debounce");
+        settings.quiet_period = self.quiet_period.clone().or(settings.quiet_period.filter(|_| debounces));
+        let max_delay = settings.max_delay.filter(|_| debounces);
+        settings.max_delay = self.max_delay.clone().or(self.kept(Field::MaxDelay, max_delay));
+        let queue_timeout = settings.queue_timeout.filter(|_| self.task.is_none());
+        settings.queue_timeout = self.queue_timeout.clone().or(self.kept(Field::QueueTimeout, queue_timeout));
         settings.key = self.key.clone().or(self.kept(Field::Key, settings.key));
         let key_per_run = settings.key_per_run.filter(|_| settings.workflow.is_some() && settings.key.is_some());
         settings.key_per_run = self.key_per_run.then_some(true).or(self.kept(Field::KeyPerRun, key_per_run));

@@ -20,8 +20,9 @@ Examples:
   orbit limit set tenant --task render --key input.tenant --concurrency 2
   orbit limit set tenant --override acme --concurrency 10
   orbit limit set tenant --remove-override acme
+  orbit limit set sync --workflow sync --when-full debounce --quiet-period 30s
 
-A new limit needs --task or --workflow, and --concurrency or --rate. A change also applies to queued work.";
+A new limit needs --task or --workflow, and --concurrency, --rate or a debounce. Changes apply to queued work.";
 
 /// Create a limit, or change some of its settings; the others keep their values.
 #[derive(Debug, clap::Args)]

@@ -15,7 +15,7 @@ pub(super) fn capacity(capacity: &Capacity) -> String {
         capacity.rate.as_ref().map(|rate| format!("rate {rate}")),
         capacity.burst.map(|count| format!("burst {count}")),
     ];
-    parts.into_iter().flatten().collect::<Vec<_>>().join(", ")
+    parts.into_iter().flatten().reduce(|all, part| format!("{all}, {part}")).unwrap_or_else(|| "any number".to_owned())
 }
 
 /// Prints the settings. Each one that differs from `before` also has its old value, so that a change can be undone.
@@ -29,6 +29,9 @@ pub(super) fn print_settings(output: &mut Output, now: &Settings, before: &Setti
             ("order", (settings.fair == Some(true)).then(|| "fair".to_owned())),
             ("allows", Some(capacity(&settings.capacity))),
             ("when full", settings.when_full.clone()),
+            ("quiet for", settings.quiet_period.clone()),
+            ("max delay", settings.max_delay.clone()),
+            ("max wait", settings.queue_timeout.clone()),
         ]
     };
     for ((label, new), (_, old)) in fields(now).into_iter().zip(fields(before)) {

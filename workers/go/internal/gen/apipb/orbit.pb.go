@@ -1925,6 +1925,166 @@ func (x *SignalExecutionResponse) GetCreated() bool {
 	return false
 }
 
+type WaitReplyRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	ExecutionId   string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
+	Run           uint32                 `protobuf:"varint,2,opt,name=run,proto3" json:"run,omitempty"`
+	Seq           uint64                 `protobuf:"varint,3,opt,name=seq,proto3" json:"seq,omitempty"`
+	DedupId       *string                `protobuf:"bytes,4,opt,name=dedup_id,json=dedupId,proto3,oneof" json:"dedup_id,omitempty"`
+	WaitMs        *uint64                `protobuf:"varint,5,opt,name=wait_ms,json=waitMs,proto3,oneof" json:"wait_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WaitReplyRequest) Reset() {
+	*x = WaitReplyRequest{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[26]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WaitReplyRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WaitReplyRequest) ProtoMessage() {}
+
+func (x *WaitReplyRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[26]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WaitReplyRequest.ProtoReflect.Descriptor instead.
+func (*WaitReplyRequest) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{26}
+}
+
+func (x *WaitReplyRequest) GetExecutionId() string {
+	if x != nil {
+		return x.ExecutionId
+	}
+	return ""
+}
+
+func (x *WaitReplyRequest) GetRun() uint32 {
+	if x != nil {
+		return x.Run
+	}
+	return 0
+}
+
+func (x *WaitReplyRequest) GetSeq() uint64 {
+	if x != nil {
+		return x.Seq
+	}
+	return 0
+}
+
+func (x *WaitReplyRequest) GetDedupId() string {
+	if x != nil && x.DedupId != nil {
+		return *x.DedupId
+	}
+	return ""
+}
+
+func (x *WaitReplyRequest) GetWaitMs() uint64 {
+	if x != nil && x.WaitMs != nil {
+		return *x.WaitMs
+	}
+	return 0
+}
+
+type WaitReplyResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Status        string                 `protobuf:"bytes,1,opt,name=status,proto3" json:"status,omitempty"`
+	Reply         []byte                 `protobuf:"bytes,2,opt,name=reply,proto3,oneof" json:"reply,omitempty"`
+	Reason        *string                `protobuf:"bytes,3,opt,name=reason,proto3,oneof" json:"reason,omitempty"`
+	ErrorCode     *string                `protobuf:"bytes,4,opt,name=error_code,json=errorCode,proto3,oneof" json:"error_code,omitempty"`
+	Run           uint32                 `protobuf:"varint,5,opt,name=run,proto3" json:"run,omitempty"`
+	Seq           uint64                 `protobuf:"varint,6,opt,name=seq,proto3" json:"seq,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WaitReplyResponse) Reset() {
+	*x = WaitReplyResponse{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WaitReplyResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WaitReplyResponse) ProtoMessage() {}
+
+func (x *WaitReplyResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WaitReplyResponse.ProtoReflect.Descriptor instead.
+func (*WaitReplyResponse) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *WaitReplyResponse) GetStatus() string {
+	if x != nil {
+		return x.Status
+	}
+	return ""
+}
+
+func (x *WaitReplyResponse) GetReply() []byte {
+	if x != nil {
+		return x.Reply
+	}
+	return nil
+}
+
+func (x *WaitReplyResponse) GetReason() string {
+	if x != nil && x.Reason != nil {
+		return *x.Reason
+	}
+	return ""
+}
+
+func (x *WaitReplyResponse) GetErrorCode() string {
+	if x != nil && x.ErrorCode != nil {
+		return *x.ErrorCode
+	}
+	return ""
+}
+
+func (x *WaitReplyResponse) GetRun() uint32 {
+	if x != nil {
+		return x.Run
+	}
+	return 0
+}
+
+func (x *WaitReplyResponse) GetSeq() uint64 {
+	if x != nil {
+		return x.Seq
+	}
+	return 0
+}
+
 type QueryExecutionRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	ExecutionId   string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
@@ -1937,7 +2097,7 @@ type QueryExecutionRequest struct {
 
 func (x *QueryExecutionRequest) Reset() {
 	*x = QueryExecutionRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[26]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1949,7 +2109,7 @@ func (x *QueryExecutionRequest) String() string {
 func (*QueryExecutionRequest) ProtoMessage() {}
 
 func (x *QueryExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[26]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1962,7 +2122,7 @@ func (x *QueryExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryExecutionRequest.ProtoReflect.Descriptor instead.
 func (*QueryExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{26}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *QueryExecutionRequest) GetExecutionId() string {
@@ -2007,7 +2167,7 @@ type QueryExecutionResponse struct {
 
 func (x *QueryExecutionResponse) Reset() {
 	*x = QueryExecutionResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[27]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2019,7 +2179,7 @@ func (x *QueryExecutionResponse) String() string {
 func (*QueryExecutionResponse) ProtoMessage() {}
 
 func (x *QueryExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[27]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2032,7 +2192,7 @@ func (x *QueryExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryExecutionResponse.ProtoReflect.Descriptor instead.
 func (*QueryExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{27}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *QueryExecutionResponse) GetExecutionId() string {
@@ -2086,7 +2246,7 @@ type PauseExecutionRequest struct {
 
 func (x *PauseExecutionRequest) Reset() {
 	*x = PauseExecutionRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[28]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2098,7 +2258,7 @@ func (x *PauseExecutionRequest) String() string {
 func (*PauseExecutionRequest) ProtoMessage() {}
 
 func (x *PauseExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[28]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2111,7 +2271,7 @@ func (x *PauseExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseExecutionRequest.ProtoReflect.Descriptor instead.
 func (*PauseExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{28}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *PauseExecutionRequest) GetExecutionId() string {
@@ -2130,7 +2290,7 @@ type ResumeExecutionRequest struct {
 
 func (x *ResumeExecutionRequest) Reset() {
 	*x = ResumeExecutionRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[29]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2142,7 +2302,7 @@ func (x *ResumeExecutionRequest) String() string {
 func (*ResumeExecutionRequest) ProtoMessage() {}
 
 func (x *ResumeExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[29]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2155,7 +2315,7 @@ func (x *ResumeExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeExecutionRequest.ProtoReflect.Descriptor instead.
 func (*ResumeExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{29}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ResumeExecutionRequest) GetExecutionId() string {
@@ -2166,21 +2326,24 @@ func (x *ResumeExecutionRequest) GetExecutionId() string {
 }
 
 type RedriveExecutionRequest struct {
-	state             protoimpl.MessageState `protogen:"open.v1"`
-	ExecutionId       string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
-	Steps             []string               `protobuf:"bytes,2,rep,name=steps,proto3" json:"steps,omitempty"`
-	Action            *string                `protobuf:"bytes,3,opt,name=action,proto3,oneof" json:"action,omitempty"`
-	Output            []byte                 `protobuf:"bytes,4,opt,name=output,proto3,oneof" json:"output,omitempty"`
-	Version           *string                `protobuf:"bytes,5,opt,name=version,proto3,oneof" json:"version,omitempty"`
-	DropCompensations bool                   `protobuf:"varint,6,opt,name=drop_compensations,json=dropCompensations,proto3" json:"drop_compensations,omitempty"`
-	HasSteps          bool                   `protobuf:"varint,7,opt,name=has_steps,json=hasSteps,proto3" json:"has_steps,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	state               protoimpl.MessageState `protogen:"open.v1"`
+	ExecutionId         string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
+	Steps               []string               `protobuf:"bytes,2,rep,name=steps,proto3" json:"steps,omitempty"`
+	Action              *string                `protobuf:"bytes,3,opt,name=action,proto3,oneof" json:"action,omitempty"`
+	Output              []byte                 `protobuf:"bytes,4,opt,name=output,proto3,oneof" json:"output,omitempty"`
+	Version             *string                `protobuf:"bytes,5,opt,name=version,proto3,oneof" json:"version,omitempty"`
+	DropCompensations   bool                   `protobuf:"varint,6,opt,name=drop_compensations,json=dropCompensations,proto3" json:"drop_compensations,omitempty"`
+	HasSteps            bool                   `protobuf:"varint,7,opt,name=has_steps,json=hasSteps,proto3" json:"has_steps,omitempty"`
+	Input               []byte                 `protobuf:"bytes,8,opt,name=input,proto3,oneof" json:"input,omitempty"`
+	ChangeCompensations bool                   `protobuf:"varint,9,opt,name=change_compensations,json=changeCompensations,proto3" json:"change_compensations,omitempty"`
+	EndAttempt          bool                   `protobuf:"varint,10,opt,name=end_attempt,json=endAttempt,proto3" json:"end_attempt,omitempty"`
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
 }
 
 func (x *RedriveExecutionRequest) Reset() {
 	*x = RedriveExecutionRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[30]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2192,7 +2355,7 @@ func (x *RedriveExecutionRequest) String() string {
 func (*RedriveExecutionRequest) ProtoMessage() {}
 
 func (x *RedriveExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[30]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2205,7 +2368,7 @@ func (x *RedriveExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RedriveExecutionRequest.ProtoReflect.Descriptor instead.
 func (*RedriveExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{30}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *RedriveExecutionRequest) GetExecutionId() string {
@@ -2257,6 +2420,27 @@ func (x *RedriveExecutionRequest) GetHasSteps() bool {
 	return false
 }
 
+func (x *RedriveExecutionRequest) GetInput() []byte {
+	if x != nil {
+		return x.Input
+	}
+	return nil
+}
+
+func (x *RedriveExecutionRequest) GetChangeCompensations() bool {
+	if x != nil {
+		return x.ChangeCompensations
+	}
+	return false
+}
+
+func (x *RedriveExecutionRequest) GetEndAttempt() bool {
+	if x != nil {
+		return x.EndAttempt
+	}
+	return false
+}
+
 type DeleteExecutionRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	ExecutionId   string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
@@ -2266,7 +2450,7 @@ type DeleteExecutionRequest struct {
 
 func (x *DeleteExecutionRequest) Reset() {
 	*x = DeleteExecutionRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[31]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2278,7 +2462,7 @@ func (x *DeleteExecutionRequest) String() string {
 func (*DeleteExecutionRequest) ProtoMessage() {}
 
 func (x *DeleteExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[31]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2291,7 +2475,7 @@ func (x *DeleteExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteExecutionRequest.ProtoReflect.Descriptor instead.
 func (*DeleteExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{31}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *DeleteExecutionRequest) GetExecutionId() string {
@@ -2309,7 +2493,7 @@ type DeleteExecutionResponse struct {
 
 func (x *DeleteExecutionResponse) Reset() {
 	*x = DeleteExecutionResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[32]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2321,7 +2505,7 @@ func (x *DeleteExecutionResponse) String() string {
 func (*DeleteExecutionResponse) ProtoMessage() {}
 
 func (x *DeleteExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[32]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2334,7 +2518,7 @@ func (x *DeleteExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteExecutionResponse.ProtoReflect.Descriptor instead.
 func (*DeleteExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{32}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{34}
 }
 
 type ExecutionFilter struct {
@@ -2358,7 +2542,7 @@ type ExecutionFilter struct {
 
 func (x *ExecutionFilter) Reset() {
 	*x = ExecutionFilter{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[33]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2370,7 +2554,7 @@ func (x *ExecutionFilter) String() string {
 func (*ExecutionFilter) ProtoMessage() {}
 
 func (x *ExecutionFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[33]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2383,7 +2567,7 @@ func (x *ExecutionFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecutionFilter.ProtoReflect.Descriptor instead.
 func (*ExecutionFilter) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{33}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ExecutionFilter) GetStatus() string {
@@ -2504,7 +2688,7 @@ type StartBatchRequest struct {
 
 func (x *StartBatchRequest) Reset() {
 	*x = StartBatchRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[34]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2516,7 +2700,7 @@ func (x *StartBatchRequest) String() string {
 func (*StartBatchRequest) ProtoMessage() {}
 
 func (x *StartBatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[34]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2529,7 +2713,7 @@ func (x *StartBatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartBatchRequest.ProtoReflect.Descriptor instead.
 func (*StartBatchRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{34}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *StartBatchRequest) GetFilter() *ExecutionFilter {
@@ -2677,7 +2861,7 @@ type StartBatchResponse struct {
 
 func (x *StartBatchResponse) Reset() {
 	*x = StartBatchResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[35]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2689,7 +2873,7 @@ func (x *StartBatchResponse) String() string {
 func (*StartBatchResponse) ProtoMessage() {}
 
 func (x *StartBatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[35]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2702,7 +2886,7 @@ func (x *StartBatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartBatchResponse.ProtoReflect.Descriptor instead.
 func (*StartBatchResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{35}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *StartBatchResponse) GetBatchId() string {
@@ -2742,7 +2926,7 @@ type GetBatchRequest struct {
 
 func (x *GetBatchRequest) Reset() {
 	*x = GetBatchRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[36]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2754,7 +2938,7 @@ func (x *GetBatchRequest) String() string {
 func (*GetBatchRequest) ProtoMessage() {}
 
 func (x *GetBatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[36]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2767,7 +2951,7 @@ func (x *GetBatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBatchRequest.ProtoReflect.Descriptor instead.
 func (*GetBatchRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{36}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *GetBatchRequest) GetBatchId() string {
@@ -2786,7 +2970,7 @@ type StopBatchRequest struct {
 
 func (x *StopBatchRequest) Reset() {
 	*x = StopBatchRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[37]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2798,7 +2982,7 @@ func (x *StopBatchRequest) String() string {
 func (*StopBatchRequest) ProtoMessage() {}
 
 func (x *StopBatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[37]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2811,7 +2995,7 @@ func (x *StopBatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopBatchRequest.ProtoReflect.Descriptor instead.
 func (*StopBatchRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{37}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *StopBatchRequest) GetBatchId() string {
@@ -2844,7 +3028,7 @@ type Batch struct {
 
 func (x *Batch) Reset() {
 	*x = Batch{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[38]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2856,7 +3040,7 @@ func (x *Batch) String() string {
 func (*Batch) ProtoMessage() {}
 
 func (x *Batch) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[38]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2869,7 +3053,7 @@ func (x *Batch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Batch.ProtoReflect.Descriptor instead.
 func (*Batch) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{38}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Batch) GetBatchId() string {
@@ -2988,7 +3172,7 @@ type BatchFault struct {
 
 func (x *BatchFault) Reset() {
 	*x = BatchFault{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[39]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3000,7 +3184,7 @@ func (x *BatchFault) String() string {
 func (*BatchFault) ProtoMessage() {}
 
 func (x *BatchFault) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[39]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3013,7 +3197,7 @@ func (x *BatchFault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchFault.ProtoReflect.Descriptor instead.
 func (*BatchFault) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{39}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *BatchFault) GetExecutionId() string {
@@ -3045,7 +3229,7 @@ type GetClusterRequest struct {
 
 func (x *GetClusterRequest) Reset() {
 	*x = GetClusterRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[40]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3057,7 +3241,7 @@ func (x *GetClusterRequest) String() string {
 func (*GetClusterRequest) ProtoMessage() {}
 
 func (x *GetClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[40]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3070,7 +3254,7 @@ func (x *GetClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetClusterRequest.ProtoReflect.Descriptor instead.
 func (*GetClusterRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{40}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{42}
 }
 
 type Cluster struct {
@@ -3085,7 +3269,7 @@ type Cluster struct {
 
 func (x *Cluster) Reset() {
 	*x = Cluster{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[41]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3097,7 +3281,7 @@ func (x *Cluster) String() string {
 func (*Cluster) ProtoMessage() {}
 
 func (x *Cluster) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[41]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3110,7 +3294,7 @@ func (x *Cluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cluster.ProtoReflect.Descriptor instead.
 func (*Cluster) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{41}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Cluster) GetCluster() string {
@@ -3160,7 +3344,7 @@ type ClusterNode struct {
 
 func (x *ClusterNode) Reset() {
 	*x = ClusterNode{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[42]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3172,7 +3356,7 @@ func (x *ClusterNode) String() string {
 func (*ClusterNode) ProtoMessage() {}
 
 func (x *ClusterNode) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[42]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3185,7 +3369,7 @@ func (x *ClusterNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterNode.ProtoReflect.Descriptor instead.
 func (*ClusterNode) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{42}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ClusterNode) GetId() uint64 {
@@ -3277,7 +3461,7 @@ type NodeCondition struct {
 
 func (x *NodeCondition) Reset() {
 	*x = NodeCondition{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[43]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3289,7 +3473,7 @@ func (x *NodeCondition) String() string {
 func (*NodeCondition) ProtoMessage() {}
 
 func (x *NodeCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[43]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3302,7 +3486,7 @@ func (x *NodeCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeCondition.ProtoReflect.Descriptor instead.
 func (*NodeCondition) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{43}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *NodeCondition) GetDisk() string {
@@ -3343,7 +3527,7 @@ type GetClusterPlanRequest struct {
 
 func (x *GetClusterPlanRequest) Reset() {
 	*x = GetClusterPlanRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[44]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3355,7 +3539,7 @@ func (x *GetClusterPlanRequest) String() string {
 func (*GetClusterPlanRequest) ProtoMessage() {}
 
 func (x *GetClusterPlanRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[44]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3368,7 +3552,7 @@ func (x *GetClusterPlanRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetClusterPlanRequest.ProtoReflect.Descriptor instead.
 func (*GetClusterPlanRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{44}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *GetClusterPlanRequest) GetWithout() uint64 {
@@ -3397,7 +3581,7 @@ type ClusterPlan struct {
 
 func (x *ClusterPlan) Reset() {
 	*x = ClusterPlan{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[45]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3409,7 +3593,7 @@ func (x *ClusterPlan) String() string {
 func (*ClusterPlan) ProtoMessage() {}
 
 func (x *ClusterPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[45]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3422,7 +3606,7 @@ func (x *ClusterPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterPlan.ProtoReflect.Descriptor instead.
 func (*ClusterPlan) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{45}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ClusterPlan) GetWithout() uint64 {
@@ -3467,7 +3651,7 @@ type PlannedMove struct {
 
 func (x *PlannedMove) Reset() {
 	*x = PlannedMove{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[46]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3479,7 +3663,7 @@ func (x *PlannedMove) String() string {
 func (*PlannedMove) ProtoMessage() {}
 
 func (x *PlannedMove) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[46]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3492,7 +3676,7 @@ func (x *PlannedMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlannedMove.ProtoReflect.Descriptor instead.
 func (*PlannedMove) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{46}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *PlannedMove) GetShard() uint32 {
@@ -3548,7 +3732,7 @@ type HeldLeadership struct {
 
 func (x *HeldLeadership) Reset() {
 	*x = HeldLeadership{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[47]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3560,7 +3744,7 @@ func (x *HeldLeadership) String() string {
 func (*HeldLeadership) ProtoMessage() {}
 
 func (x *HeldLeadership) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[47]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3573,7 +3757,7 @@ func (x *HeldLeadership) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeldLeadership.ProtoReflect.Descriptor instead.
 func (*HeldLeadership) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{47}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *HeldLeadership) GetShard() uint32 {
@@ -3605,7 +3789,7 @@ type GetClusterPlacementRequest struct {
 
 func (x *GetClusterPlacementRequest) Reset() {
 	*x = GetClusterPlacementRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[48]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3617,7 +3801,7 @@ func (x *GetClusterPlacementRequest) String() string {
 func (*GetClusterPlacementRequest) ProtoMessage() {}
 
 func (x *GetClusterPlacementRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[48]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3630,7 +3814,7 @@ func (x *GetClusterPlacementRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetClusterPlacementRequest.ProtoReflect.Descriptor instead.
 func (*GetClusterPlacementRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{48}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{50}
 }
 
 type SetClusterReplicasRequest struct {
@@ -3643,7 +3827,7 @@ type SetClusterReplicasRequest struct {
 
 func (x *SetClusterReplicasRequest) Reset() {
 	*x = SetClusterReplicasRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[49]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3655,7 +3839,7 @@ func (x *SetClusterReplicasRequest) String() string {
 func (*SetClusterReplicasRequest) ProtoMessage() {}
 
 func (x *SetClusterReplicasRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[49]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3668,7 +3852,7 @@ func (x *SetClusterReplicasRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetClusterReplicasRequest.ProtoReflect.Descriptor instead.
 func (*SetClusterReplicasRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{49}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *SetClusterReplicasRequest) GetReplicas() uint32 {
@@ -3698,7 +3882,7 @@ type ClusterPlacement struct {
 
 func (x *ClusterPlacement) Reset() {
 	*x = ClusterPlacement{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[50]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3710,7 +3894,7 @@ func (x *ClusterPlacement) String() string {
 func (*ClusterPlacement) ProtoMessage() {}
 
 func (x *ClusterPlacement) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[50]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3723,7 +3907,7 @@ func (x *ClusterPlacement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterPlacement.ProtoReflect.Descriptor instead.
 func (*ClusterPlacement) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{50}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *ClusterPlacement) GetReplicas() uint32 {
@@ -3775,7 +3959,7 @@ type NodePlacement struct {
 
 func (x *NodePlacement) Reset() {
 	*x = NodePlacement{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[51]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3787,7 +3971,7 @@ func (x *NodePlacement) String() string {
 func (*NodePlacement) ProtoMessage() {}
 
 func (x *NodePlacement) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[51]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3800,7 +3984,7 @@ func (x *NodePlacement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodePlacement.ProtoReflect.Descriptor instead.
 func (*NodePlacement) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{51}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *NodePlacement) GetNode() uint64 {
@@ -3856,7 +4040,7 @@ type ShardReplicas struct {
 
 func (x *ShardReplicas) Reset() {
 	*x = ShardReplicas{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[52]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3868,7 +4052,7 @@ func (x *ShardReplicas) String() string {
 func (*ShardReplicas) ProtoMessage() {}
 
 func (x *ShardReplicas) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[52]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3881,7 +4065,7 @@ func (x *ShardReplicas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardReplicas.ProtoReflect.Descriptor instead.
 func (*ShardReplicas) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{52}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *ShardReplicas) GetShard() uint32 {
@@ -3916,7 +4100,7 @@ type ShardReplica struct {
 
 func (x *ShardReplica) Reset() {
 	*x = ShardReplica{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[53]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3928,7 +4112,7 @@ func (x *ShardReplica) String() string {
 func (*ShardReplica) ProtoMessage() {}
 
 func (x *ShardReplica) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[53]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3941,7 +4125,7 @@ func (x *ShardReplica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardReplica.ProtoReflect.Descriptor instead.
 func (*ShardReplica) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{53}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *ShardReplica) GetNode() uint64 {
@@ -3976,7 +4160,7 @@ type TransferLeadershipRequest struct {
 
 func (x *TransferLeadershipRequest) Reset() {
 	*x = TransferLeadershipRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[54]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3988,7 +4172,7 @@ func (x *TransferLeadershipRequest) String() string {
 func (*TransferLeadershipRequest) ProtoMessage() {}
 
 func (x *TransferLeadershipRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[54]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4001,7 +4185,7 @@ func (x *TransferLeadershipRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeadershipRequest.ProtoReflect.Descriptor instead.
 func (*TransferLeadershipRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{54}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *TransferLeadershipRequest) GetShard() uint32 {
@@ -4037,7 +4221,7 @@ type TransferLeadershipResponse struct {
 
 func (x *TransferLeadershipResponse) Reset() {
 	*x = TransferLeadershipResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[55]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4049,7 +4233,7 @@ func (x *TransferLeadershipResponse) String() string {
 func (*TransferLeadershipResponse) ProtoMessage() {}
 
 func (x *TransferLeadershipResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[55]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4062,7 +4246,7 @@ func (x *TransferLeadershipResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeadershipResponse.ProtoReflect.Descriptor instead.
 func (*TransferLeadershipResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{55}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *TransferLeadershipResponse) GetShard() uint32 {
@@ -4102,7 +4286,7 @@ type RaiseClusterRequest struct {
 
 func (x *RaiseClusterRequest) Reset() {
 	*x = RaiseClusterRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[56]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4114,7 +4298,7 @@ func (x *RaiseClusterRequest) String() string {
 func (*RaiseClusterRequest) ProtoMessage() {}
 
 func (x *RaiseClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[56]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4127,7 +4311,7 @@ func (x *RaiseClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaiseClusterRequest.ProtoReflect.Descriptor instead.
 func (*RaiseClusterRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{56}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *RaiseClusterRequest) GetDryRun() bool {
@@ -4148,7 +4332,7 @@ type RaiseClusterResponse struct {
 
 func (x *RaiseClusterResponse) Reset() {
 	*x = RaiseClusterResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[57]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4160,7 +4344,7 @@ func (x *RaiseClusterResponse) String() string {
 func (*RaiseClusterResponse) ProtoMessage() {}
 
 func (x *RaiseClusterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[57]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4173,7 +4357,7 @@ func (x *RaiseClusterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaiseClusterResponse.ProtoReflect.Descriptor instead.
 func (*RaiseClusterResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{57}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *RaiseClusterResponse) GetFrom() uint32 {
@@ -4207,7 +4391,7 @@ type LeaveClusterRequest struct {
 
 func (x *LeaveClusterRequest) Reset() {
 	*x = LeaveClusterRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[58]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4219,7 +4403,7 @@ func (x *LeaveClusterRequest) String() string {
 func (*LeaveClusterRequest) ProtoMessage() {}
 
 func (x *LeaveClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[58]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4232,7 +4416,7 @@ func (x *LeaveClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveClusterRequest.ProtoReflect.Descriptor instead.
 func (*LeaveClusterRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{58}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *LeaveClusterRequest) GetNodeId() uint64 {
@@ -4257,7 +4441,7 @@ type DrainNodeRequest struct {
 
 func (x *DrainNodeRequest) Reset() {
 	*x = DrainNodeRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[59]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4269,7 +4453,7 @@ func (x *DrainNodeRequest) String() string {
 func (*DrainNodeRequest) ProtoMessage() {}
 
 func (x *DrainNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[59]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4282,7 +4466,7 @@ func (x *DrainNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainNodeRequest.ProtoReflect.Descriptor instead.
 func (*DrainNodeRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{59}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{61}
 }
 
 type DrainNodeResponse struct {
@@ -4293,7 +4477,7 @@ type DrainNodeResponse struct {
 
 func (x *DrainNodeResponse) Reset() {
 	*x = DrainNodeResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[60]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4305,7 +4489,7 @@ func (x *DrainNodeResponse) String() string {
 func (*DrainNodeResponse) ProtoMessage() {}
 
 func (x *DrainNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[60]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4318,7 +4502,7 @@ func (x *DrainNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainNodeResponse.ProtoReflect.Descriptor instead.
 func (*DrainNodeResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{60}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{62}
 }
 
 type CheckClusterRequest struct {
@@ -4330,7 +4514,7 @@ type CheckClusterRequest struct {
 
 func (x *CheckClusterRequest) Reset() {
 	*x = CheckClusterRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[61]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4342,7 +4526,7 @@ func (x *CheckClusterRequest) String() string {
 func (*CheckClusterRequest) ProtoMessage() {}
 
 func (x *CheckClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[61]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4355,7 +4539,7 @@ func (x *CheckClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckClusterRequest.ProtoReflect.Descriptor instead.
 func (*CheckClusterRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{61}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *CheckClusterRequest) GetShard() uint32 {
@@ -4375,7 +4559,7 @@ type CheckReport struct {
 
 func (x *CheckReport) Reset() {
 	*x = CheckReport{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[62]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4387,7 +4571,7 @@ func (x *CheckReport) String() string {
 func (*CheckReport) ProtoMessage() {}
 
 func (x *CheckReport) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[62]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4400,7 +4584,7 @@ func (x *CheckReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckReport.ProtoReflect.Descriptor instead.
 func (*CheckReport) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{62}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *CheckReport) GetFindingsTotal() uint64 {
@@ -4435,7 +4619,7 @@ type ShardCheck struct {
 
 func (x *ShardCheck) Reset() {
 	*x = ShardCheck{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[63]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4447,7 +4631,7 @@ func (x *ShardCheck) String() string {
 func (*ShardCheck) ProtoMessage() {}
 
 func (x *ShardCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[63]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4460,7 +4644,7 @@ func (x *ShardCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardCheck.ProtoReflect.Descriptor instead.
 func (*ShardCheck) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{63}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *ShardCheck) GetShard() uint32 {
@@ -4548,7 +4732,7 @@ type Finding struct {
 
 func (x *Finding) Reset() {
 	*x = Finding{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[64]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4560,7 +4744,7 @@ func (x *Finding) String() string {
 func (*Finding) ProtoMessage() {}
 
 func (x *Finding) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[64]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4573,7 +4757,7 @@ func (x *Finding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Finding.ProtoReflect.Descriptor instead.
 func (*Finding) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{64}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *Finding) GetRule() string {
@@ -4637,7 +4821,7 @@ type ReplicaCheck struct {
 
 func (x *ReplicaCheck) Reset() {
 	*x = ReplicaCheck{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[65]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4649,7 +4833,7 @@ func (x *ReplicaCheck) String() string {
 func (*ReplicaCheck) ProtoMessage() {}
 
 func (x *ReplicaCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[65]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4662,7 +4846,7 @@ func (x *ReplicaCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaCheck.ProtoReflect.Descriptor instead.
 func (*ReplicaCheck) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{65}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *ReplicaCheck) GetNode() uint64 {
@@ -4704,7 +4888,7 @@ type CountExecutionsRequest struct {
 
 func (x *CountExecutionsRequest) Reset() {
 	*x = CountExecutionsRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[66]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4716,7 +4900,7 @@ func (x *CountExecutionsRequest) String() string {
 func (*CountExecutionsRequest) ProtoMessage() {}
 
 func (x *CountExecutionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[66]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4729,7 +4913,7 @@ func (x *CountExecutionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountExecutionsRequest.ProtoReflect.Descriptor instead.
 func (*CountExecutionsRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{66}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *CountExecutionsRequest) GetFilter() *ExecutionFilter {
@@ -4764,7 +4948,7 @@ type CountExecutionsResponse struct {
 
 func (x *CountExecutionsResponse) Reset() {
 	*x = CountExecutionsResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[67]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4776,7 +4960,7 @@ func (x *CountExecutionsResponse) String() string {
 func (*CountExecutionsResponse) ProtoMessage() {}
 
 func (x *CountExecutionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[67]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4789,7 +4973,7 @@ func (x *CountExecutionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountExecutionsResponse.ProtoReflect.Descriptor instead.
 func (*CountExecutionsResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{67}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *CountExecutionsResponse) GetCount() uint64 {
@@ -4825,7 +5009,7 @@ type ListUnitsRequest struct {
 
 func (x *ListUnitsRequest) Reset() {
 	*x = ListUnitsRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[68]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4837,7 +5021,7 @@ func (x *ListUnitsRequest) String() string {
 func (*ListUnitsRequest) ProtoMessage() {}
 
 func (x *ListUnitsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[68]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4850,7 +5034,7 @@ func (x *ListUnitsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUnitsRequest.ProtoReflect.Descriptor instead.
 func (*ListUnitsRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{68}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *ListUnitsRequest) GetExecutionId() string {
@@ -4891,7 +5075,7 @@ type ListUnitsResponse struct {
 
 func (x *ListUnitsResponse) Reset() {
 	*x = ListUnitsResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[69]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4903,7 +5087,7 @@ func (x *ListUnitsResponse) String() string {
 func (*ListUnitsResponse) ProtoMessage() {}
 
 func (x *ListUnitsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[69]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4916,7 +5100,7 @@ func (x *ListUnitsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUnitsResponse.ProtoReflect.Descriptor instead.
 func (*ListUnitsResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{69}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *ListUnitsResponse) GetUnits() []byte {
@@ -4944,7 +5128,7 @@ type ListRunsRequest struct {
 
 func (x *ListRunsRequest) Reset() {
 	*x = ListRunsRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[70]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4956,7 +5140,7 @@ func (x *ListRunsRequest) String() string {
 func (*ListRunsRequest) ProtoMessage() {}
 
 func (x *ListRunsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[70]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4969,7 +5153,7 @@ func (x *ListRunsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRunsRequest.ProtoReflect.Descriptor instead.
 func (*ListRunsRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{70}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *ListRunsRequest) GetExecutionId() string {
@@ -5003,7 +5187,7 @@ type ListRunsResponse struct {
 
 func (x *ListRunsResponse) Reset() {
 	*x = ListRunsResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[71]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5015,7 +5199,7 @@ func (x *ListRunsResponse) String() string {
 func (*ListRunsResponse) ProtoMessage() {}
 
 func (x *ListRunsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[71]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5028,7 +5212,7 @@ func (x *ListRunsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRunsResponse.ProtoReflect.Descriptor instead.
 func (*ListRunsResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{71}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *ListRunsResponse) GetRuns() []*RunSummary {
@@ -5057,7 +5241,7 @@ type RunSummary struct {
 
 func (x *RunSummary) Reset() {
 	*x = RunSummary{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[72]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5069,7 +5253,7 @@ func (x *RunSummary) String() string {
 func (*RunSummary) ProtoMessage() {}
 
 func (x *RunSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[72]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5082,7 +5266,7 @@ func (x *RunSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunSummary.ProtoReflect.Descriptor instead.
 func (*RunSummary) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{72}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *RunSummary) GetRun() uint32 {
@@ -5121,7 +5305,7 @@ type ListWorkersRequest struct {
 
 func (x *ListWorkersRequest) Reset() {
 	*x = ListWorkersRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[73]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5133,7 +5317,7 @@ func (x *ListWorkersRequest) String() string {
 func (*ListWorkersRequest) ProtoMessage() {}
 
 func (x *ListWorkersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[73]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5146,7 +5330,7 @@ func (x *ListWorkersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWorkersRequest.ProtoReflect.Descriptor instead.
 func (*ListWorkersRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{73}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{75}
 }
 
 type ListWorkersResponse struct {
@@ -5158,7 +5342,7 @@ type ListWorkersResponse struct {
 
 func (x *ListWorkersResponse) Reset() {
 	*x = ListWorkersResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[74]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5170,7 +5354,7 @@ func (x *ListWorkersResponse) String() string {
 func (*ListWorkersResponse) ProtoMessage() {}
 
 func (x *ListWorkersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[74]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5183,7 +5367,7 @@ func (x *ListWorkersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWorkersResponse.ProtoReflect.Descriptor instead.
 func (*ListWorkersResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{74}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *ListWorkersResponse) GetWorkers() []*WorkerSummary {
@@ -5212,7 +5396,7 @@ type WorkerSummary struct {
 
 func (x *WorkerSummary) Reset() {
 	*x = WorkerSummary{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[75]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5224,7 +5408,7 @@ func (x *WorkerSummary) String() string {
 func (*WorkerSummary) ProtoMessage() {}
 
 func (x *WorkerSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[75]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5237,7 +5421,7 @@ func (x *WorkerSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerSummary.ProtoReflect.Descriptor instead.
 func (*WorkerSummary) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{75}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *WorkerSummary) GetWorkerId() string {
@@ -5327,7 +5511,7 @@ type DrainWorkerRequest struct {
 
 func (x *DrainWorkerRequest) Reset() {
 	*x = DrainWorkerRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[76]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5339,7 +5523,7 @@ func (x *DrainWorkerRequest) String() string {
 func (*DrainWorkerRequest) ProtoMessage() {}
 
 func (x *DrainWorkerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[76]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5352,7 +5536,7 @@ func (x *DrainWorkerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainWorkerRequest.ProtoReflect.Descriptor instead.
 func (*DrainWorkerRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{76}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *DrainWorkerRequest) GetWorkerId() string {
@@ -5381,7 +5565,7 @@ type DrainWorkerResponse struct {
 
 func (x *DrainWorkerResponse) Reset() {
 	*x = DrainWorkerResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[77]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5393,7 +5577,7 @@ func (x *DrainWorkerResponse) String() string {
 func (*DrainWorkerResponse) ProtoMessage() {}
 
 func (x *DrainWorkerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[77]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5406,7 +5590,7 @@ func (x *DrainWorkerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainWorkerResponse.ProtoReflect.Descriptor instead.
 func (*DrainWorkerResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{77}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *DrainWorkerResponse) GetWorkerId() string {
@@ -5447,7 +5631,7 @@ type WorkerContract struct {
 
 func (x *WorkerContract) Reset() {
 	*x = WorkerContract{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[78]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5459,7 +5643,7 @@ func (x *WorkerContract) String() string {
 func (*WorkerContract) ProtoMessage() {}
 
 func (x *WorkerContract) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[78]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5472,7 +5656,7 @@ func (x *WorkerContract) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerContract.ProtoReflect.Descriptor instead.
 func (*WorkerContract) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{78}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *WorkerContract) GetTaskName() string {
@@ -5497,7 +5681,7 @@ type ListQueuesRequest struct {
 
 func (x *ListQueuesRequest) Reset() {
 	*x = ListQueuesRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[79]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5509,7 +5693,7 @@ func (x *ListQueuesRequest) String() string {
 func (*ListQueuesRequest) ProtoMessage() {}
 
 func (x *ListQueuesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[79]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5522,7 +5706,7 @@ func (x *ListQueuesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListQueuesRequest.ProtoReflect.Descriptor instead.
 func (*ListQueuesRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{79}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{81}
 }
 
 type ListQueuesResponse struct {
@@ -5535,7 +5719,7 @@ type ListQueuesResponse struct {
 
 func (x *ListQueuesResponse) Reset() {
 	*x = ListQueuesResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[80]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5547,7 +5731,7 @@ func (x *ListQueuesResponse) String() string {
 func (*ListQueuesResponse) ProtoMessage() {}
 
 func (x *ListQueuesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[80]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5560,7 +5744,7 @@ func (x *ListQueuesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListQueuesResponse.ProtoReflect.Descriptor instead.
 func (*ListQueuesResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{80}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *ListQueuesResponse) GetQueues() []*QueueSummary {
@@ -5597,7 +5781,7 @@ type QueueSummary struct {
 
 func (x *QueueSummary) Reset() {
 	*x = QueueSummary{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[81]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5609,7 +5793,7 @@ func (x *QueueSummary) String() string {
 func (*QueueSummary) ProtoMessage() {}
 
 func (x *QueueSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[81]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5622,7 +5806,7 @@ func (x *QueueSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueueSummary.ProtoReflect.Descriptor instead.
 func (*QueueSummary) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{81}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *QueueSummary) GetTaskName() string {
@@ -5717,7 +5901,7 @@ type InitClusterRequest struct {
 
 func (x *InitClusterRequest) Reset() {
 	*x = InitClusterRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[82]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5729,7 +5913,7 @@ func (x *InitClusterRequest) String() string {
 func (*InitClusterRequest) ProtoMessage() {}
 
 func (x *InitClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[82]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5742,7 +5926,7 @@ func (x *InitClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitClusterRequest.ProtoReflect.Descriptor instead.
 func (*InitClusterRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{82}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{84}
 }
 
 type InitClusterResponse struct {
@@ -5756,7 +5940,7 @@ type InitClusterResponse struct {
 
 func (x *InitClusterResponse) Reset() {
 	*x = InitClusterResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[83]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5768,7 +5952,7 @@ func (x *InitClusterResponse) String() string {
 func (*InitClusterResponse) ProtoMessage() {}
 
 func (x *InitClusterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[83]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5781,7 +5965,7 @@ func (x *InitClusterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitClusterResponse.ProtoReflect.Descriptor instead.
 func (*InitClusterResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{83}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *InitClusterResponse) GetCluster() string {
@@ -5814,7 +5998,7 @@ type JoinClusterRequest struct {
 
 func (x *JoinClusterRequest) Reset() {
 	*x = JoinClusterRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[84]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5826,7 +6010,7 @@ func (x *JoinClusterRequest) String() string {
 func (*JoinClusterRequest) ProtoMessage() {}
 
 func (x *JoinClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[84]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5839,7 +6023,7 @@ func (x *JoinClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinClusterRequest.ProtoReflect.Descriptor instead.
 func (*JoinClusterRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{84}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *JoinClusterRequest) GetSeeds() []string {
@@ -5858,7 +6042,7 @@ type JoinClusterResponse struct {
 
 func (x *JoinClusterResponse) Reset() {
 	*x = JoinClusterResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[85]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5870,7 +6054,7 @@ func (x *JoinClusterResponse) String() string {
 func (*JoinClusterResponse) ProtoMessage() {}
 
 func (x *JoinClusterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[85]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5883,7 +6067,7 @@ func (x *JoinClusterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinClusterResponse.ProtoReflect.Descriptor instead.
 func (*JoinClusterResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{85}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *JoinClusterResponse) GetSeeds() []string {
@@ -5902,7 +6086,7 @@ type SetLogLevelRequest struct {
 
 func (x *SetLogLevelRequest) Reset() {
 	*x = SetLogLevelRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[86]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5914,7 +6098,7 @@ func (x *SetLogLevelRequest) String() string {
 func (*SetLogLevelRequest) ProtoMessage() {}
 
 func (x *SetLogLevelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[86]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5927,7 +6111,7 @@ func (x *SetLogLevelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLogLevelRequest.ProtoReflect.Descriptor instead.
 func (*SetLogLevelRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{86}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *SetLogLevelRequest) GetLevel() string {
@@ -5946,7 +6130,7 @@ type SetLogLevelResponse struct {
 
 func (x *SetLogLevelResponse) Reset() {
 	*x = SetLogLevelResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[87]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5958,7 +6142,7 @@ func (x *SetLogLevelResponse) String() string {
 func (*SetLogLevelResponse) ProtoMessage() {}
 
 func (x *SetLogLevelResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[87]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5971,7 +6155,7 @@ func (x *SetLogLevelResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLogLevelResponse.ProtoReflect.Descriptor instead.
 func (*SetLogLevelResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{87}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *SetLogLevelResponse) GetLevel() string {
@@ -5989,7 +6173,7 @@ type GetMetricsRequest struct {
 
 func (x *GetMetricsRequest) Reset() {
 	*x = GetMetricsRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[88]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6001,7 +6185,7 @@ func (x *GetMetricsRequest) String() string {
 func (*GetMetricsRequest) ProtoMessage() {}
 
 func (x *GetMetricsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[88]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6014,7 +6198,7 @@ func (x *GetMetricsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMetricsRequest.ProtoReflect.Descriptor instead.
 func (*GetMetricsRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{88}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{90}
 }
 
 type GetMetricsResponse struct {
@@ -6026,7 +6210,7 @@ type GetMetricsResponse struct {
 
 func (x *GetMetricsResponse) Reset() {
 	*x = GetMetricsResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[89]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6038,7 +6222,7 @@ func (x *GetMetricsResponse) String() string {
 func (*GetMetricsResponse) ProtoMessage() {}
 
 func (x *GetMetricsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[89]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6051,7 +6235,7 @@ func (x *GetMetricsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMetricsResponse.ProtoReflect.Descriptor instead.
 func (*GetMetricsResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{89}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *GetMetricsResponse) GetText() string {
@@ -6070,7 +6254,7 @@ type CreateBackupRequest struct {
 
 func (x *CreateBackupRequest) Reset() {
 	*x = CreateBackupRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[90]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6082,7 +6266,7 @@ func (x *CreateBackupRequest) String() string {
 func (*CreateBackupRequest) ProtoMessage() {}
 
 func (x *CreateBackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[90]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6095,7 +6279,7 @@ func (x *CreateBackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateBackupRequest.ProtoReflect.Descriptor instead.
 func (*CreateBackupRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{90}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *CreateBackupRequest) GetTarget() string {
@@ -6124,7 +6308,7 @@ type Backup struct {
 
 func (x *Backup) Reset() {
 	*x = Backup{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[91]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6136,7 +6320,7 @@ func (x *Backup) String() string {
 func (*Backup) ProtoMessage() {}
 
 func (x *Backup) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[91]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6149,7 +6333,7 @@ func (x *Backup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Backup.ProtoReflect.Descriptor instead.
 func (*Backup) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{91}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *Backup) GetId() string {
@@ -6238,7 +6422,7 @@ type ListBackupsRequest struct {
 
 func (x *ListBackupsRequest) Reset() {
 	*x = ListBackupsRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[92]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6250,7 +6434,7 @@ func (x *ListBackupsRequest) String() string {
 func (*ListBackupsRequest) ProtoMessage() {}
 
 func (x *ListBackupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[92]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6263,7 +6447,7 @@ func (x *ListBackupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBackupsRequest.ProtoReflect.Descriptor instead.
 func (*ListBackupsRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{92}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *ListBackupsRequest) GetTarget() string {
@@ -6284,7 +6468,7 @@ type ListBackupsResponse struct {
 
 func (x *ListBackupsResponse) Reset() {
 	*x = ListBackupsResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[93]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6296,7 +6480,7 @@ func (x *ListBackupsResponse) String() string {
 func (*ListBackupsResponse) ProtoMessage() {}
 
 func (x *ListBackupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[93]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6309,7 +6493,7 @@ func (x *ListBackupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBackupsResponse.ProtoReflect.Descriptor instead.
 func (*ListBackupsResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{93}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *ListBackupsResponse) GetBackups() []*Backup {
@@ -6343,7 +6527,7 @@ type GetBackupRequest struct {
 
 func (x *GetBackupRequest) Reset() {
 	*x = GetBackupRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[94]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6355,7 +6539,7 @@ func (x *GetBackupRequest) String() string {
 func (*GetBackupRequest) ProtoMessage() {}
 
 func (x *GetBackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[94]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6368,7 +6552,7 @@ func (x *GetBackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBackupRequest.ProtoReflect.Descriptor instead.
 func (*GetBackupRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{94}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *GetBackupRequest) GetBackupId() string {
@@ -6395,7 +6579,7 @@ type VerifyBackupRequest struct {
 
 func (x *VerifyBackupRequest) Reset() {
 	*x = VerifyBackupRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[95]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6407,7 +6591,7 @@ func (x *VerifyBackupRequest) String() string {
 func (*VerifyBackupRequest) ProtoMessage() {}
 
 func (x *VerifyBackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[95]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6420,7 +6604,7 @@ func (x *VerifyBackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyBackupRequest.ProtoReflect.Descriptor instead.
 func (*VerifyBackupRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{95}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *VerifyBackupRequest) GetBackupId() string {
@@ -6451,7 +6635,7 @@ type VerifyBackupResponse struct {
 
 func (x *VerifyBackupResponse) Reset() {
 	*x = VerifyBackupResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[96]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6463,7 +6647,7 @@ func (x *VerifyBackupResponse) String() string {
 func (*VerifyBackupResponse) ProtoMessage() {}
 
 func (x *VerifyBackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[96]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6476,7 +6660,7 @@ func (x *VerifyBackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyBackupResponse.ProtoReflect.Descriptor instead.
 func (*VerifyBackupResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{96}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *VerifyBackupResponse) GetId() string {
@@ -6532,7 +6716,7 @@ type PruneBackupsRequest struct {
 
 func (x *PruneBackupsRequest) Reset() {
 	*x = PruneBackupsRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[97]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6544,7 +6728,7 @@ func (x *PruneBackupsRequest) String() string {
 func (*PruneBackupsRequest) ProtoMessage() {}
 
 func (x *PruneBackupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[97]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6557,7 +6741,7 @@ func (x *PruneBackupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PruneBackupsRequest.ProtoReflect.Descriptor instead.
 func (*PruneBackupsRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{97}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *PruneBackupsRequest) GetTarget() string {
@@ -6590,7 +6774,7 @@ type PruneBackupsResponse struct {
 
 func (x *PruneBackupsResponse) Reset() {
 	*x = PruneBackupsResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[98]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6602,7 +6786,7 @@ func (x *PruneBackupsResponse) String() string {
 func (*PruneBackupsResponse) ProtoMessage() {}
 
 func (x *PruneBackupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[98]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6615,7 +6799,7 @@ func (x *PruneBackupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PruneBackupsResponse.ProtoReflect.Descriptor instead.
 func (*PruneBackupsResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{98}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *PruneBackupsResponse) GetDeleted() []string {
@@ -6637,7 +6821,7 @@ type RestoreClusterRequest struct {
 
 func (x *RestoreClusterRequest) Reset() {
 	*x = RestoreClusterRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[99]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6649,7 +6833,7 @@ func (x *RestoreClusterRequest) String() string {
 func (*RestoreClusterRequest) ProtoMessage() {}
 
 func (x *RestoreClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[99]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6662,7 +6846,7 @@ func (x *RestoreClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreClusterRequest.ProtoReflect.Descriptor instead.
 func (*RestoreClusterRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{99}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *RestoreClusterRequest) GetTarget() string {
@@ -6701,7 +6885,7 @@ type GetRestoreRequest struct {
 
 func (x *GetRestoreRequest) Reset() {
 	*x = GetRestoreRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[100]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6713,7 +6897,7 @@ func (x *GetRestoreRequest) String() string {
 func (*GetRestoreRequest) ProtoMessage() {}
 
 func (x *GetRestoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[100]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6726,7 +6910,7 @@ func (x *GetRestoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRestoreRequest.ProtoReflect.Descriptor instead.
 func (*GetRestoreRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{100}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{102}
 }
 
 type Restore struct {
@@ -6747,7 +6931,7 @@ type Restore struct {
 
 func (x *Restore) Reset() {
 	*x = Restore{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[101]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6759,7 +6943,7 @@ func (x *Restore) String() string {
 func (*Restore) ProtoMessage() {}
 
 func (x *Restore) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[101]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6772,7 +6956,7 @@ func (x *Restore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Restore.ProtoReflect.Descriptor instead.
 func (*Restore) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{101}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *Restore) GetStatus() string {
@@ -6855,7 +7039,7 @@ type ResumeClusterRequest struct {
 
 func (x *ResumeClusterRequest) Reset() {
 	*x = ResumeClusterRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[102]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6867,7 +7051,7 @@ func (x *ResumeClusterRequest) String() string {
 func (*ResumeClusterRequest) ProtoMessage() {}
 
 func (x *ResumeClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[102]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6880,7 +7064,7 @@ func (x *ResumeClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeClusterRequest.ProtoReflect.Descriptor instead.
 func (*ResumeClusterRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{102}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *ResumeClusterRequest) GetDryRun() bool {
@@ -6911,7 +7095,7 @@ type ResumeClusterResponse struct {
 
 func (x *ResumeClusterResponse) Reset() {
 	*x = ResumeClusterResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[103]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6923,7 +7107,7 @@ func (x *ResumeClusterResponse) String() string {
 func (*ResumeClusterResponse) ProtoMessage() {}
 
 func (x *ResumeClusterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[103]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6936,7 +7120,7 @@ func (x *ResumeClusterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeClusterResponse.ProtoReflect.Descriptor instead.
 func (*ResumeClusterResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{103}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *ResumeClusterResponse) GetWasPaused() bool {
@@ -6991,7 +7175,7 @@ type PendingWork struct {
 
 func (x *PendingWork) Reset() {
 	*x = PendingWork{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[104]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7003,7 +7187,7 @@ func (x *PendingWork) String() string {
 func (*PendingWork) ProtoMessage() {}
 
 func (x *PendingWork) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[104]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7016,7 +7200,7 @@ func (x *PendingWork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PendingWork.ProtoReflect.Descriptor instead.
 func (*PendingWork) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{104}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *PendingWork) GetCount() uint64 {
@@ -7055,7 +7239,7 @@ type CreateScheduleRequest struct {
 
 func (x *CreateScheduleRequest) Reset() {
 	*x = CreateScheduleRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[105]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7067,7 +7251,7 @@ func (x *CreateScheduleRequest) String() string {
 func (*CreateScheduleRequest) ProtoMessage() {}
 
 func (x *CreateScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[105]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7080,7 +7264,7 @@ func (x *CreateScheduleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateScheduleRequest.ProtoReflect.Descriptor instead.
 func (*CreateScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{105}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *CreateScheduleRequest) GetScheduleId() string {
@@ -7212,7 +7396,7 @@ type Schedule struct {
 
 func (x *Schedule) Reset() {
 	*x = Schedule{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[106]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7224,7 +7408,7 @@ func (x *Schedule) String() string {
 func (*Schedule) ProtoMessage() {}
 
 func (x *Schedule) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[106]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7237,7 +7421,7 @@ func (x *Schedule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Schedule.ProtoReflect.Descriptor instead.
 func (*Schedule) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{106}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *Schedule) GetScheduleId() string {
@@ -7412,7 +7596,7 @@ type ScheduleBacklog struct {
 
 func (x *ScheduleBacklog) Reset() {
 	*x = ScheduleBacklog{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[107]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7424,7 +7608,7 @@ func (x *ScheduleBacklog) String() string {
 func (*ScheduleBacklog) ProtoMessage() {}
 
 func (x *ScheduleBacklog) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[107]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7437,7 +7621,7 @@ func (x *ScheduleBacklog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScheduleBacklog.ProtoReflect.Descriptor instead.
 func (*ScheduleBacklog) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{107}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *ScheduleBacklog) GetCause() string {
@@ -7477,7 +7661,7 @@ type ScheduleOccurrence struct {
 
 func (x *ScheduleOccurrence) Reset() {
 	*x = ScheduleOccurrence{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[108]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7489,7 +7673,7 @@ func (x *ScheduleOccurrence) String() string {
 func (*ScheduleOccurrence) ProtoMessage() {}
 
 func (x *ScheduleOccurrence) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[108]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7502,7 +7686,7 @@ func (x *ScheduleOccurrence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScheduleOccurrence.ProtoReflect.Descriptor instead.
 func (*ScheduleOccurrence) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{108}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *ScheduleOccurrence) GetScheduledAtMs() uint64 {
@@ -7572,7 +7756,7 @@ type ListSchedulesRequest struct {
 
 func (x *ListSchedulesRequest) Reset() {
 	*x = ListSchedulesRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[109]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7584,7 +7768,7 @@ func (x *ListSchedulesRequest) String() string {
 func (*ListSchedulesRequest) ProtoMessage() {}
 
 func (x *ListSchedulesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[109]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7597,7 +7781,7 @@ func (x *ListSchedulesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSchedulesRequest.ProtoReflect.Descriptor instead.
 func (*ListSchedulesRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{109}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *ListSchedulesRequest) GetWorkflow() string {
@@ -7631,7 +7815,7 @@ type ListSchedulesResponse struct {
 
 func (x *ListSchedulesResponse) Reset() {
 	*x = ListSchedulesResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[110]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7643,7 +7827,7 @@ func (x *ListSchedulesResponse) String() string {
 func (*ListSchedulesResponse) ProtoMessage() {}
 
 func (x *ListSchedulesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[110]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7656,7 +7840,7 @@ func (x *ListSchedulesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSchedulesResponse.ProtoReflect.Descriptor instead.
 func (*ListSchedulesResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{110}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *ListSchedulesResponse) GetSchedules() []*Schedule {
@@ -7682,7 +7866,7 @@ type GetScheduleRequest struct {
 
 func (x *GetScheduleRequest) Reset() {
 	*x = GetScheduleRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[111]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7694,7 +7878,7 @@ func (x *GetScheduleRequest) String() string {
 func (*GetScheduleRequest) ProtoMessage() {}
 
 func (x *GetScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[111]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7707,7 +7891,7 @@ func (x *GetScheduleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetScheduleRequest.ProtoReflect.Descriptor instead.
 func (*GetScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{111}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *GetScheduleRequest) GetScheduleId() string {
@@ -7739,7 +7923,7 @@ type UpdateScheduleRequest struct {
 
 func (x *UpdateScheduleRequest) Reset() {
 	*x = UpdateScheduleRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[112]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7751,7 +7935,7 @@ func (x *UpdateScheduleRequest) String() string {
 func (*UpdateScheduleRequest) ProtoMessage() {}
 
 func (x *UpdateScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[112]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7764,7 +7948,7 @@ func (x *UpdateScheduleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateScheduleRequest.ProtoReflect.Descriptor instead.
 func (*UpdateScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{112}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *UpdateScheduleRequest) GetScheduleId() string {
@@ -7874,7 +8058,7 @@ type DeleteScheduleRequest struct {
 
 func (x *DeleteScheduleRequest) Reset() {
 	*x = DeleteScheduleRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[113]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7886,7 +8070,7 @@ func (x *DeleteScheduleRequest) String() string {
 func (*DeleteScheduleRequest) ProtoMessage() {}
 
 func (x *DeleteScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[113]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7899,7 +8083,7 @@ func (x *DeleteScheduleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteScheduleRequest.ProtoReflect.Descriptor instead.
 func (*DeleteScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{113}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *DeleteScheduleRequest) GetScheduleId() string {
@@ -7917,7 +8101,7 @@ type DeleteScheduleResponse struct {
 
 func (x *DeleteScheduleResponse) Reset() {
 	*x = DeleteScheduleResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[114]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7929,7 +8113,7 @@ func (x *DeleteScheduleResponse) String() string {
 func (*DeleteScheduleResponse) ProtoMessage() {}
 
 func (x *DeleteScheduleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[114]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7942,7 +8126,7 @@ func (x *DeleteScheduleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteScheduleResponse.ProtoReflect.Descriptor instead.
 func (*DeleteScheduleResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{114}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{116}
 }
 
 type PauseScheduleRequest struct {
@@ -7954,7 +8138,7 @@ type PauseScheduleRequest struct {
 
 func (x *PauseScheduleRequest) Reset() {
 	*x = PauseScheduleRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[115]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7966,7 +8150,7 @@ func (x *PauseScheduleRequest) String() string {
 func (*PauseScheduleRequest) ProtoMessage() {}
 
 func (x *PauseScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[115]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7979,7 +8163,7 @@ func (x *PauseScheduleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseScheduleRequest.ProtoReflect.Descriptor instead.
 func (*PauseScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{115}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *PauseScheduleRequest) GetScheduleId() string {
@@ -7998,7 +8182,7 @@ type ResumeScheduleRequest struct {
 
 func (x *ResumeScheduleRequest) Reset() {
 	*x = ResumeScheduleRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[116]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8010,7 +8194,7 @@ func (x *ResumeScheduleRequest) String() string {
 func (*ResumeScheduleRequest) ProtoMessage() {}
 
 func (x *ResumeScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[116]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8023,7 +8207,7 @@ func (x *ResumeScheduleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeScheduleRequest.ProtoReflect.Descriptor instead.
 func (*ResumeScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{116}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *ResumeScheduleRequest) GetScheduleId() string {
@@ -8042,7 +8226,7 @@ type TriggerScheduleRequest struct {
 
 func (x *TriggerScheduleRequest) Reset() {
 	*x = TriggerScheduleRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[117]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8054,7 +8238,7 @@ func (x *TriggerScheduleRequest) String() string {
 func (*TriggerScheduleRequest) ProtoMessage() {}
 
 func (x *TriggerScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[117]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8067,7 +8251,7 @@ func (x *TriggerScheduleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TriggerScheduleRequest.ProtoReflect.Descriptor instead.
 func (*TriggerScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{117}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *TriggerScheduleRequest) GetScheduleId() string {
@@ -8086,7 +8270,7 @@ type TriggerScheduleResponse struct {
 
 func (x *TriggerScheduleResponse) Reset() {
 	*x = TriggerScheduleResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[118]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8098,7 +8282,7 @@ func (x *TriggerScheduleResponse) String() string {
 func (*TriggerScheduleResponse) ProtoMessage() {}
 
 func (x *TriggerScheduleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[118]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8111,7 +8295,7 @@ func (x *TriggerScheduleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TriggerScheduleResponse.ProtoReflect.Descriptor instead.
 func (*TriggerScheduleResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{118}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *TriggerScheduleResponse) GetExecutionId() string {
@@ -8133,7 +8317,7 @@ type BackfillScheduleRequest struct {
 
 func (x *BackfillScheduleRequest) Reset() {
 	*x = BackfillScheduleRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[119]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8145,7 +8329,7 @@ func (x *BackfillScheduleRequest) String() string {
 func (*BackfillScheduleRequest) ProtoMessage() {}
 
 func (x *BackfillScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[119]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8158,7 +8342,7 @@ func (x *BackfillScheduleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackfillScheduleRequest.ProtoReflect.Descriptor instead.
 func (*BackfillScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{119}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *BackfillScheduleRequest) GetScheduleId() string {
@@ -8199,7 +8383,7 @@ type BackfillScheduleResponse struct {
 
 func (x *BackfillScheduleResponse) Reset() {
 	*x = BackfillScheduleResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[120]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8211,7 +8395,7 @@ func (x *BackfillScheduleResponse) String() string {
 func (*BackfillScheduleResponse) ProtoMessage() {}
 
 func (x *BackfillScheduleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[120]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8224,7 +8408,7 @@ func (x *BackfillScheduleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackfillScheduleResponse.ProtoReflect.Descriptor instead.
 func (*BackfillScheduleResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{120}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *BackfillScheduleResponse) GetOccurrences() uint64 {
@@ -8254,7 +8438,7 @@ type PreviewScheduleRequest struct {
 
 func (x *PreviewScheduleRequest) Reset() {
 	*x = PreviewScheduleRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[121]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8266,7 +8450,7 @@ func (x *PreviewScheduleRequest) String() string {
 func (*PreviewScheduleRequest) ProtoMessage() {}
 
 func (x *PreviewScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[121]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8279,7 +8463,7 @@ func (x *PreviewScheduleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewScheduleRequest.ProtoReflect.Descriptor instead.
 func (*PreviewScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{121}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *PreviewScheduleRequest) GetCron() string {
@@ -8327,7 +8511,7 @@ type PreviewScheduleResponse struct {
 
 func (x *PreviewScheduleResponse) Reset() {
 	*x = PreviewScheduleResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[122]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8339,7 +8523,7 @@ func (x *PreviewScheduleResponse) String() string {
 func (*PreviewScheduleResponse) ProtoMessage() {}
 
 func (x *PreviewScheduleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[122]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8352,7 +8536,7 @@ func (x *PreviewScheduleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewScheduleResponse.ProtoReflect.Descriptor instead.
 func (*PreviewScheduleResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{122}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *PreviewScheduleResponse) GetNextAtMs() []uint64 {
@@ -8379,7 +8563,7 @@ type ListProblemsRequest struct {
 
 func (x *ListProblemsRequest) Reset() {
 	*x = ListProblemsRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[123]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8391,7 +8575,7 @@ func (x *ListProblemsRequest) String() string {
 func (*ListProblemsRequest) ProtoMessage() {}
 
 func (x *ListProblemsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[123]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8404,7 +8588,7 @@ func (x *ListProblemsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListProblemsRequest.ProtoReflect.Descriptor instead.
 func (*ListProblemsRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{123}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *ListProblemsRequest) GetWorkflow() string {
@@ -8434,7 +8618,7 @@ type ListProblemsResponse struct {
 
 func (x *ListProblemsResponse) Reset() {
 	*x = ListProblemsResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[124]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8446,7 +8630,7 @@ func (x *ListProblemsResponse) String() string {
 func (*ListProblemsResponse) ProtoMessage() {}
 
 func (x *ListProblemsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[124]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8459,7 +8643,7 @@ func (x *ListProblemsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListProblemsResponse.ProtoReflect.Descriptor instead.
 func (*ListProblemsResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{124}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *ListProblemsResponse) GetGroups() []*ProblemGroup {
@@ -8511,7 +8695,7 @@ type LimitBacklog struct {
 
 func (x *LimitBacklog) Reset() {
 	*x = LimitBacklog{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[125]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8523,7 +8707,7 @@ func (x *LimitBacklog) String() string {
 func (*LimitBacklog) ProtoMessage() {}
 
 func (x *LimitBacklog) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[125]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8536,7 +8720,7 @@ func (x *LimitBacklog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitBacklog.ProtoReflect.Descriptor instead.
 func (*LimitBacklog) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{125}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *LimitBacklog) GetLimit() string {
@@ -8594,7 +8778,7 @@ type StalledWork struct {
 
 func (x *StalledWork) Reset() {
 	*x = StalledWork{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[126]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8606,7 +8790,7 @@ func (x *StalledWork) String() string {
 func (*StalledWork) ProtoMessage() {}
 
 func (x *StalledWork) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[126]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8619,7 +8803,7 @@ func (x *StalledWork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StalledWork.ProtoReflect.Descriptor instead.
 func (*StalledWork) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{126}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *StalledWork) GetKind() string {
@@ -8671,7 +8855,7 @@ type Problem struct {
 
 func (x *Problem) Reset() {
 	*x = Problem{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[127]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8683,7 +8867,7 @@ func (x *Problem) String() string {
 func (*Problem) ProtoMessage() {}
 
 func (x *Problem) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[127]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8696,7 +8880,7 @@ func (x *Problem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Problem.ProtoReflect.Descriptor instead.
 func (*Problem) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{127}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *Problem) GetKind() string {
@@ -8755,7 +8939,7 @@ type ProblemGroup struct {
 
 func (x *ProblemGroup) Reset() {
 	*x = ProblemGroup{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[128]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8767,7 +8951,7 @@ func (x *ProblemGroup) String() string {
 func (*ProblemGroup) ProtoMessage() {}
 
 func (x *ProblemGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[128]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8780,7 +8964,7 @@ func (x *ProblemGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProblemGroup.ProtoReflect.Descriptor instead.
 func (*ProblemGroup) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{128}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *ProblemGroup) GetKind() string {
@@ -8837,7 +9021,7 @@ type ProblemCause struct {
 
 func (x *ProblemCause) Reset() {
 	*x = ProblemCause{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[129]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8849,7 +9033,7 @@ func (x *ProblemCause) String() string {
 func (*ProblemCause) ProtoMessage() {}
 
 func (x *ProblemCause) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[129]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8862,7 +9046,7 @@ func (x *ProblemCause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProblemCause.ProtoReflect.Descriptor instead.
 func (*ProblemCause) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{129}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *ProblemCause) GetWorkflow() string {
@@ -8905,7 +9089,7 @@ type ExecutionCount struct {
 
 func (x *ExecutionCount) Reset() {
 	*x = ExecutionCount{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[130]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8917,7 +9101,7 @@ func (x *ExecutionCount) String() string {
 func (*ExecutionCount) ProtoMessage() {}
 
 func (x *ExecutionCount) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[130]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8930,7 +9114,7 @@ func (x *ExecutionCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecutionCount.ProtoReflect.Descriptor instead.
 func (*ExecutionCount) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{130}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *ExecutionCount) GetWorkflow() string {
@@ -8971,7 +9155,7 @@ type ListBatchesRequest struct {
 
 func (x *ListBatchesRequest) Reset() {
 	*x = ListBatchesRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[131]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8983,7 +9167,7 @@ func (x *ListBatchesRequest) String() string {
 func (*ListBatchesRequest) ProtoMessage() {}
 
 func (x *ListBatchesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[131]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8996,7 +9180,7 @@ func (x *ListBatchesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBatchesRequest.ProtoReflect.Descriptor instead.
 func (*ListBatchesRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{131}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *ListBatchesRequest) GetLimit() uint32 {
@@ -9023,7 +9207,7 @@ type ListBatchesResponse struct {
 
 func (x *ListBatchesResponse) Reset() {
 	*x = ListBatchesResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[132]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9035,7 +9219,7 @@ func (x *ListBatchesResponse) String() string {
 func (*ListBatchesResponse) ProtoMessage() {}
 
 func (x *ListBatchesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[132]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9048,7 +9232,7 @@ func (x *ListBatchesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBatchesResponse.ProtoReflect.Descriptor instead.
 func (*ListBatchesResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{132}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *ListBatchesResponse) GetBatches() []*Batch {
@@ -9075,7 +9259,7 @@ type ExplainExecutionRequest struct {
 
 func (x *ExplainExecutionRequest) Reset() {
 	*x = ExplainExecutionRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[133]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9087,7 +9271,7 @@ func (x *ExplainExecutionRequest) String() string {
 func (*ExplainExecutionRequest) ProtoMessage() {}
 
 func (x *ExplainExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[133]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9100,7 +9284,7 @@ func (x *ExplainExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainExecutionRequest.ProtoReflect.Descriptor instead.
 func (*ExplainExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{133}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *ExplainExecutionRequest) GetExecutionId() string {
@@ -9146,7 +9330,7 @@ type Explanation struct {
 
 func (x *Explanation) Reset() {
 	*x = Explanation{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[134]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9158,7 +9342,7 @@ func (x *Explanation) String() string {
 func (*Explanation) ProtoMessage() {}
 
 func (x *Explanation) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[134]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9171,7 +9355,7 @@ func (x *Explanation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Explanation.ProtoReflect.Descriptor instead.
 func (*Explanation) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{134}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *Explanation) GetSummary() *ExecutionSummary {
@@ -9332,7 +9516,7 @@ type RootCause struct {
 
 func (x *RootCause) Reset() {
 	*x = RootCause{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[135]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9344,7 +9528,7 @@ func (x *RootCause) String() string {
 func (*RootCause) ProtoMessage() {}
 
 func (x *RootCause) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[135]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9357,7 +9541,7 @@ func (x *RootCause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RootCause.ProtoReflect.Descriptor instead.
 func (*RootCause) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{135}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *RootCause) GetExecutionId() string {
@@ -9396,7 +9580,7 @@ type StepSummary struct {
 
 func (x *StepSummary) Reset() {
 	*x = StepSummary{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[136]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9408,7 +9592,7 @@ func (x *StepSummary) String() string {
 func (*StepSummary) ProtoMessage() {}
 
 func (x *StepSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[136]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9421,7 +9605,7 @@ func (x *StepSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepSummary.ProtoReflect.Descriptor instead.
 func (*StepSummary) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{136}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *StepSummary) GetStep() string {
@@ -9483,7 +9667,7 @@ type StatusCount struct {
 
 func (x *StatusCount) Reset() {
 	*x = StatusCount{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[137]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9495,7 +9679,7 @@ func (x *StatusCount) String() string {
 func (*StatusCount) ProtoMessage() {}
 
 func (x *StatusCount) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[137]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9508,7 +9692,7 @@ func (x *StatusCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusCount.ProtoReflect.Descriptor instead.
 func (*StatusCount) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{137}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *StatusCount) GetStatus() string {
@@ -9548,7 +9732,7 @@ type UnitSummary struct {
 
 func (x *UnitSummary) Reset() {
 	*x = UnitSummary{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[138]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9560,7 +9744,7 @@ func (x *UnitSummary) String() string {
 func (*UnitSummary) ProtoMessage() {}
 
 func (x *UnitSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[138]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9573,7 +9757,7 @@ func (x *UnitSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnitSummary.ProtoReflect.Descriptor instead.
 func (*UnitSummary) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{138}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *UnitSummary) GetKey() string {
@@ -9697,7 +9881,7 @@ type Wait struct {
 
 func (x *Wait) Reset() {
 	*x = Wait{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[139]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9709,7 +9893,7 @@ func (x *Wait) String() string {
 func (*Wait) ProtoMessage() {}
 
 func (x *Wait) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[139]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9722,7 +9906,7 @@ func (x *Wait) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Wait.ProtoReflect.Descriptor instead.
 func (*Wait) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{139}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *Wait) GetReason() string {
@@ -9791,7 +9975,7 @@ type BufferedSignal struct {
 
 func (x *BufferedSignal) Reset() {
 	*x = BufferedSignal{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[140]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9803,7 +9987,7 @@ func (x *BufferedSignal) String() string {
 func (*BufferedSignal) ProtoMessage() {}
 
 func (x *BufferedSignal) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[140]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9816,7 +10000,7 @@ func (x *BufferedSignal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BufferedSignal.ProtoReflect.Descriptor instead.
 func (*BufferedSignal) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{140}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *BufferedSignal) GetSignal() string {
@@ -9849,7 +10033,7 @@ type SearchUnitsRequest struct {
 
 func (x *SearchUnitsRequest) Reset() {
 	*x = SearchUnitsRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[141]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9861,7 +10045,7 @@ func (x *SearchUnitsRequest) String() string {
 func (*SearchUnitsRequest) ProtoMessage() {}
 
 func (x *SearchUnitsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[141]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9874,7 +10058,7 @@ func (x *SearchUnitsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchUnitsRequest.ProtoReflect.Descriptor instead.
 func (*SearchUnitsRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{141}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *SearchUnitsRequest) GetExecutionId() string {
@@ -9943,7 +10127,7 @@ type SearchUnitsResponse struct {
 
 func (x *SearchUnitsResponse) Reset() {
 	*x = SearchUnitsResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[142]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9955,7 +10139,7 @@ func (x *SearchUnitsResponse) String() string {
 func (*SearchUnitsResponse) ProtoMessage() {}
 
 func (x *SearchUnitsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[142]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9968,7 +10152,7 @@ func (x *SearchUnitsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchUnitsResponse.ProtoReflect.Descriptor instead.
 func (*SearchUnitsResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{142}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *SearchUnitsResponse) GetUnits() []*UnitSummary {
@@ -9997,7 +10181,7 @@ type GetUnitRequest struct {
 
 func (x *GetUnitRequest) Reset() {
 	*x = GetUnitRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[143]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10009,7 +10193,7 @@ func (x *GetUnitRequest) String() string {
 func (*GetUnitRequest) ProtoMessage() {}
 
 func (x *GetUnitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[143]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10022,7 +10206,7 @@ func (x *GetUnitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUnitRequest.ProtoReflect.Descriptor instead.
 func (*GetUnitRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{143}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *GetUnitRequest) GetExecutionId() string {
@@ -10068,7 +10252,7 @@ type Unit struct {
 
 func (x *Unit) Reset() {
 	*x = Unit{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[144]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10080,7 +10264,7 @@ func (x *Unit) String() string {
 func (*Unit) ProtoMessage() {}
 
 func (x *Unit) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[144]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10093,7 +10277,7 @@ func (x *Unit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unit.ProtoReflect.Descriptor instead.
 func (*Unit) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{144}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *Unit) GetSummary() *UnitSummary {
@@ -10155,7 +10339,7 @@ type EvaluateExpressionRequest struct {
 
 func (x *EvaluateExpressionRequest) Reset() {
 	*x = EvaluateExpressionRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[145]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10167,7 +10351,7 @@ func (x *EvaluateExpressionRequest) String() string {
 func (*EvaluateExpressionRequest) ProtoMessage() {}
 
 func (x *EvaluateExpressionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[145]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10180,7 +10364,7 @@ func (x *EvaluateExpressionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EvaluateExpressionRequest.ProtoReflect.Descriptor instead.
 func (*EvaluateExpressionRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{145}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *EvaluateExpressionRequest) GetExecutionId() string {
@@ -10206,7 +10390,7 @@ type EvaluateExpressionResponse struct {
 
 func (x *EvaluateExpressionResponse) Reset() {
 	*x = EvaluateExpressionResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[146]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10218,7 +10402,7 @@ func (x *EvaluateExpressionResponse) String() string {
 func (*EvaluateExpressionResponse) ProtoMessage() {}
 
 func (x *EvaluateExpressionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[146]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10231,7 +10415,7 @@ func (x *EvaluateExpressionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EvaluateExpressionResponse.ProtoReflect.Descriptor instead.
 func (*EvaluateExpressionResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{146}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *EvaluateExpressionResponse) GetValue() []byte {
@@ -10251,7 +10435,7 @@ type CountStepsRequest struct {
 
 func (x *CountStepsRequest) Reset() {
 	*x = CountStepsRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[147]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10263,7 +10447,7 @@ func (x *CountStepsRequest) String() string {
 func (*CountStepsRequest) ProtoMessage() {}
 
 func (x *CountStepsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[147]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10276,7 +10460,7 @@ func (x *CountStepsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountStepsRequest.ProtoReflect.Descriptor instead.
 func (*CountStepsRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{147}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *CountStepsRequest) GetName() string {
@@ -10304,7 +10488,7 @@ type CountStepsResponse struct {
 
 func (x *CountStepsResponse) Reset() {
 	*x = CountStepsResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[148]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10316,7 +10500,7 @@ func (x *CountStepsResponse) String() string {
 func (*CountStepsResponse) ProtoMessage() {}
 
 func (x *CountStepsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[148]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10329,7 +10513,7 @@ func (x *CountStepsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountStepsResponse.ProtoReflect.Descriptor instead.
 func (*CountStepsResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{148}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *CountStepsResponse) GetSteps() []*StepCount {
@@ -10364,7 +10548,7 @@ type StepCount struct {
 
 func (x *StepCount) Reset() {
 	*x = StepCount{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[149]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10376,7 +10560,7 @@ func (x *StepCount) String() string {
 func (*StepCount) ProtoMessage() {}
 
 func (x *StepCount) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[149]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10389,7 +10573,7 @@ func (x *StepCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepCount.ProtoReflect.Descriptor instead.
 func (*StepCount) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{149}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *StepCount) GetStep() string {
@@ -10421,7 +10605,7 @@ type GetCallerRequest struct {
 
 func (x *GetCallerRequest) Reset() {
 	*x = GetCallerRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[150]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10433,7 +10617,7 @@ func (x *GetCallerRequest) String() string {
 func (*GetCallerRequest) ProtoMessage() {}
 
 func (x *GetCallerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[150]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10446,7 +10630,7 @@ func (x *GetCallerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetCallerRequest.ProtoReflect.Descriptor instead.
 func (*GetCallerRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{150}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{152}
 }
 
 type Caller struct {
@@ -10461,7 +10645,7 @@ type Caller struct {
 
 func (x *Caller) Reset() {
 	*x = Caller{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[151]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10473,7 +10657,7 @@ func (x *Caller) String() string {
 func (*Caller) ProtoMessage() {}
 
 func (x *Caller) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[151]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10486,7 +10670,7 @@ func (x *Caller) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Caller.ProtoReflect.Descriptor instead.
 func (*Caller) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{151}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *Caller) GetName() string {
@@ -10537,7 +10721,7 @@ type Annotation struct {
 
 func (x *Annotation) Reset() {
 	*x = Annotation{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[152]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10549,7 +10733,7 @@ func (x *Annotation) String() string {
 func (*Annotation) ProtoMessage() {}
 
 func (x *Annotation) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[152]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10562,7 +10746,7 @@ func (x *Annotation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Annotation.ProtoReflect.Descriptor instead.
 func (*Annotation) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{152}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *Annotation) GetType() string {
@@ -10663,7 +10847,7 @@ type MigrateExecutionRequest struct {
 
 func (x *MigrateExecutionRequest) Reset() {
 	*x = MigrateExecutionRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[153]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10675,7 +10859,7 @@ func (x *MigrateExecutionRequest) String() string {
 func (*MigrateExecutionRequest) ProtoMessage() {}
 
 func (x *MigrateExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[153]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10688,7 +10872,7 @@ func (x *MigrateExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrateExecutionRequest.ProtoReflect.Descriptor instead.
 func (*MigrateExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{153}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *MigrateExecutionRequest) GetExecutionId() string {
@@ -10749,7 +10933,7 @@ type MigrateExecutionResponse struct {
 
 func (x *MigrateExecutionResponse) Reset() {
 	*x = MigrateExecutionResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[154]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10761,7 +10945,7 @@ func (x *MigrateExecutionResponse) String() string {
 func (*MigrateExecutionResponse) ProtoMessage() {}
 
 func (x *MigrateExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[154]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10774,7 +10958,7 @@ func (x *MigrateExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrateExecutionResponse.ProtoReflect.Descriptor instead.
 func (*MigrateExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{154}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *MigrateExecutionResponse) GetExecutionId() string {
@@ -10843,7 +11027,7 @@ type MigrationFinding struct {
 
 func (x *MigrationFinding) Reset() {
 	*x = MigrationFinding{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[155]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10855,7 +11039,7 @@ func (x *MigrationFinding) String() string {
 func (*MigrationFinding) ProtoMessage() {}
 
 func (x *MigrationFinding) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[155]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10868,7 +11052,7 @@ func (x *MigrationFinding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationFinding.ProtoReflect.Descriptor instead.
 func (*MigrationFinding) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{155}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *MigrationFinding) GetStep() string {
@@ -10901,7 +11085,7 @@ type CheckMigrationRequest struct {
 
 func (x *CheckMigrationRequest) Reset() {
 	*x = CheckMigrationRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[156]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10913,7 +11097,7 @@ func (x *CheckMigrationRequest) String() string {
 func (*CheckMigrationRequest) ProtoMessage() {}
 
 func (x *CheckMigrationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[156]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10926,7 +11110,7 @@ func (x *CheckMigrationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckMigrationRequest.ProtoReflect.Descriptor instead.
 func (*CheckMigrationRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{156}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *CheckMigrationRequest) GetFilter() *ExecutionFilter {
@@ -11000,7 +11184,7 @@ type CheckMigrationResponse struct {
 
 func (x *CheckMigrationResponse) Reset() {
 	*x = CheckMigrationResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[157]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11012,7 +11196,7 @@ func (x *CheckMigrationResponse) String() string {
 func (*CheckMigrationResponse) ProtoMessage() {}
 
 func (x *CheckMigrationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[157]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11025,7 +11209,7 @@ func (x *CheckMigrationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckMigrationResponse.ProtoReflect.Descriptor instead.
 func (*CheckMigrationResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{157}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *CheckMigrationResponse) GetVersion() string {
@@ -11089,7 +11273,7 @@ type FindingGroup struct {
 
 func (x *FindingGroup) Reset() {
 	*x = FindingGroup{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[158]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11101,7 +11285,7 @@ func (x *FindingGroup) String() string {
 func (*FindingGroup) ProtoMessage() {}
 
 func (x *FindingGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[158]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11114,7 +11298,7 @@ func (x *FindingGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindingGroup.ProtoReflect.Descriptor instead.
 func (*FindingGroup) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{158}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *FindingGroup) GetStep() string {
@@ -11146,19 +11330,21 @@ func (x *FindingGroup) GetExecutionIds() []string {
 }
 
 type RerunExecutionRequest struct {
-	state          protoimpl.MessageState `protogen:"open.v1"`
-	ExecutionId    string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
-	FromStep       string                 `protobuf:"bytes,2,opt,name=from_step,json=fromStep,proto3" json:"from_step,omitempty"`
-	Version        *string                `protobuf:"bytes,3,opt,name=version,proto3,oneof" json:"version,omitempty"`
-	NewExecutionId *string                `protobuf:"bytes,4,opt,name=new_execution_id,json=newExecutionId,proto3,oneof" json:"new_execution_id,omitempty"`
-	DryRun         bool                   `protobuf:"varint,5,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	state               protoimpl.MessageState `protogen:"open.v1"`
+	ExecutionId         string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
+	FromStep            string                 `protobuf:"bytes,2,opt,name=from_step,json=fromStep,proto3" json:"from_step,omitempty"`
+	Version             *string                `protobuf:"bytes,3,opt,name=version,proto3,oneof" json:"version,omitempty"`
+	NewExecutionId      *string                `protobuf:"bytes,4,opt,name=new_execution_id,json=newExecutionId,proto3,oneof" json:"new_execution_id,omitempty"`
+	DryRun              bool                   `protobuf:"varint,5,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	Input               []byte                 `protobuf:"bytes,6,opt,name=input,proto3,oneof" json:"input,omitempty"`
+	ChangeCompensations bool                   `protobuf:"varint,7,opt,name=change_compensations,json=changeCompensations,proto3" json:"change_compensations,omitempty"`
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
 }
 
 func (x *RerunExecutionRequest) Reset() {
 	*x = RerunExecutionRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[159]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11170,7 +11356,7 @@ func (x *RerunExecutionRequest) String() string {
 func (*RerunExecutionRequest) ProtoMessage() {}
 
 func (x *RerunExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[159]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11183,7 +11369,7 @@ func (x *RerunExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RerunExecutionRequest.ProtoReflect.Descriptor instead.
 func (*RerunExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{159}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *RerunExecutionRequest) GetExecutionId() string {
@@ -11221,6 +11407,20 @@ func (x *RerunExecutionRequest) GetDryRun() bool {
 	return false
 }
 
+func (x *RerunExecutionRequest) GetInput() []byte {
+	if x != nil {
+		return x.Input
+	}
+	return nil
+}
+
+func (x *RerunExecutionRequest) GetChangeCompensations() bool {
+	if x != nil {
+		return x.ChangeCompensations
+	}
+	return false
+}
+
 type RerunExecutionResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	ExecutionId   string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
@@ -11236,7 +11436,7 @@ type RerunExecutionResponse struct {
 
 func (x *RerunExecutionResponse) Reset() {
 	*x = RerunExecutionResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[160]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11248,7 +11448,7 @@ func (x *RerunExecutionResponse) String() string {
 func (*RerunExecutionResponse) ProtoMessage() {}
 
 func (x *RerunExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[160]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11261,7 +11461,7 @@ func (x *RerunExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RerunExecutionResponse.ProtoReflect.Descriptor instead.
 func (*RerunExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{160}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *RerunExecutionResponse) GetExecutionId() string {
@@ -11324,7 +11524,7 @@ type RepeatedWork struct {
 
 func (x *RepeatedWork) Reset() {
 	*x = RepeatedWork{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[161]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11336,7 +11536,7 @@ func (x *RepeatedWork) String() string {
 func (*RepeatedWork) ProtoMessage() {}
 
 func (x *RepeatedWork) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[161]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11349,7 +11549,7 @@ func (x *RepeatedWork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RepeatedWork.ProtoReflect.Descriptor instead.
 func (*RepeatedWork) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{161}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *RepeatedWork) GetExecutionId() string {
@@ -11374,25 +11574,28 @@ func (x *RepeatedWork) GetUnitsOmitted() uint64 {
 }
 
 type PreviewCommandRequest struct {
-	state             protoimpl.MessageState `protogen:"open.v1"`
-	ExecutionId       string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
-	Action            string                 `protobuf:"bytes,2,opt,name=action,proto3" json:"action,omitempty"`
-	Force             *bool                  `protobuf:"varint,3,opt,name=force,proto3,oneof" json:"force,omitempty"`
-	Steps             []string               `protobuf:"bytes,4,rep,name=steps,proto3" json:"steps,omitempty"`
-	RedriveAction     *string                `protobuf:"bytes,5,opt,name=redrive_action,json=redriveAction,proto3,oneof" json:"redrive_action,omitempty"`
-	Output            []byte                 `protobuf:"bytes,6,opt,name=output,proto3,oneof" json:"output,omitempty"`
-	Version           *string                `protobuf:"bytes,7,opt,name=version,proto3,oneof" json:"version,omitempty"`
-	DropCompensations *bool                  `protobuf:"varint,8,opt,name=drop_compensations,json=dropCompensations,proto3,oneof" json:"drop_compensations,omitempty"`
-	Signal            *string                `protobuf:"bytes,9,opt,name=signal,proto3,oneof" json:"signal,omitempty"`
-	Payload           []byte                 `protobuf:"bytes,10,opt,name=payload,proto3,oneof" json:"payload,omitempty"`
-	HasSteps          bool                   `protobuf:"varint,11,opt,name=has_steps,json=hasSteps,proto3" json:"has_steps,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	state               protoimpl.MessageState `protogen:"open.v1"`
+	ExecutionId         string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
+	Action              string                 `protobuf:"bytes,2,opt,name=action,proto3" json:"action,omitempty"`
+	Force               *bool                  `protobuf:"varint,3,opt,name=force,proto3,oneof" json:"force,omitempty"`
+	Steps               []string               `protobuf:"bytes,4,rep,name=steps,proto3" json:"steps,omitempty"`
+	RedriveAction       *string                `protobuf:"bytes,5,opt,name=redrive_action,json=redriveAction,proto3,oneof" json:"redrive_action,omitempty"`
+	Output              []byte                 `protobuf:"bytes,6,opt,name=output,proto3,oneof" json:"output,omitempty"`
+	Version             *string                `protobuf:"bytes,7,opt,name=version,proto3,oneof" json:"version,omitempty"`
+	DropCompensations   *bool                  `protobuf:"varint,8,opt,name=drop_compensations,json=dropCompensations,proto3,oneof" json:"drop_compensations,omitempty"`
+	Signal              *string                `protobuf:"bytes,9,opt,name=signal,proto3,oneof" json:"signal,omitempty"`
+	Payload             []byte                 `protobuf:"bytes,10,opt,name=payload,proto3,oneof" json:"payload,omitempty"`
+	HasSteps            bool                   `protobuf:"varint,11,opt,name=has_steps,json=hasSteps,proto3" json:"has_steps,omitempty"`
+	Input               []byte                 `protobuf:"bytes,12,opt,name=input,proto3,oneof" json:"input,omitempty"`
+	ChangeCompensations *bool                  `protobuf:"varint,13,opt,name=change_compensations,json=changeCompensations,proto3,oneof" json:"change_compensations,omitempty"`
+	EndAttempt          *bool                  `protobuf:"varint,14,opt,name=end_attempt,json=endAttempt,proto3,oneof" json:"end_attempt,omitempty"`
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
 }
 
 func (x *PreviewCommandRequest) Reset() {
 	*x = PreviewCommandRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[162]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11404,7 +11607,7 @@ func (x *PreviewCommandRequest) String() string {
 func (*PreviewCommandRequest) ProtoMessage() {}
 
 func (x *PreviewCommandRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[162]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11417,7 +11620,7 @@ func (x *PreviewCommandRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewCommandRequest.ProtoReflect.Descriptor instead.
 func (*PreviewCommandRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{162}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *PreviewCommandRequest) GetExecutionId() string {
@@ -11497,6 +11700,27 @@ func (x *PreviewCommandRequest) GetHasSteps() bool {
 	return false
 }
 
+func (x *PreviewCommandRequest) GetInput() []byte {
+	if x != nil {
+		return x.Input
+	}
+	return nil
+}
+
+func (x *PreviewCommandRequest) GetChangeCompensations() bool {
+	if x != nil && x.ChangeCompensations != nil {
+		return *x.ChangeCompensations
+	}
+	return false
+}
+
+func (x *PreviewCommandRequest) GetEndAttempt() bool {
+	if x != nil && x.EndAttempt != nil {
+		return *x.EndAttempt
+	}
+	return false
+}
+
 type PreviewCommandResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	ExecutionId   string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
@@ -11516,7 +11740,7 @@ type PreviewCommandResponse struct {
 
 func (x *PreviewCommandResponse) Reset() {
 	*x = PreviewCommandResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[163]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11528,7 +11752,7 @@ func (x *PreviewCommandResponse) String() string {
 func (*PreviewCommandResponse) ProtoMessage() {}
 
 func (x *PreviewCommandResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[163]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11541,7 +11765,7 @@ func (x *PreviewCommandResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewCommandResponse.ProtoReflect.Descriptor instead.
 func (*PreviewCommandResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{163}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *PreviewCommandResponse) GetExecutionId() string {
@@ -11633,7 +11857,7 @@ type Effect struct {
 
 func (x *Effect) Reset() {
 	*x = Effect{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[164]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11645,7 +11869,7 @@ func (x *Effect) String() string {
 func (*Effect) ProtoMessage() {}
 
 func (x *Effect) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[164]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11658,7 +11882,7 @@ func (x *Effect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Effect.ProtoReflect.Descriptor instead.
 func (*Effect) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{164}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *Effect) GetKind() string {
@@ -11699,7 +11923,7 @@ type WithdrawWorkflowRequest struct {
 
 func (x *WithdrawWorkflowRequest) Reset() {
 	*x = WithdrawWorkflowRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[165]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11711,7 +11935,7 @@ func (x *WithdrawWorkflowRequest) String() string {
 func (*WithdrawWorkflowRequest) ProtoMessage() {}
 
 func (x *WithdrawWorkflowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[165]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11724,7 +11948,7 @@ func (x *WithdrawWorkflowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawWorkflowRequest.ProtoReflect.Descriptor instead.
 func (*WithdrawWorkflowRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{165}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *WithdrawWorkflowRequest) GetName() string {
@@ -11753,7 +11977,7 @@ type WithdrawWorkflowResponse struct {
 
 func (x *WithdrawWorkflowResponse) Reset() {
 	*x = WithdrawWorkflowResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[166]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11765,7 +11989,7 @@ func (x *WithdrawWorkflowResponse) String() string {
 func (*WithdrawWorkflowResponse) ProtoMessage() {}
 
 func (x *WithdrawWorkflowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[166]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11778,7 +12002,7 @@ func (x *WithdrawWorkflowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawWorkflowResponse.ProtoReflect.Descriptor instead.
 func (*WithdrawWorkflowResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{166}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *WithdrawWorkflowResponse) GetName() string {
@@ -11819,7 +12043,7 @@ type ReinstateWorkflowRequest struct {
 
 func (x *ReinstateWorkflowRequest) Reset() {
 	*x = ReinstateWorkflowRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[167]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11831,7 +12055,7 @@ func (x *ReinstateWorkflowRequest) String() string {
 func (*ReinstateWorkflowRequest) ProtoMessage() {}
 
 func (x *ReinstateWorkflowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[167]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11844,7 +12068,7 @@ func (x *ReinstateWorkflowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReinstateWorkflowRequest.ProtoReflect.Descriptor instead.
 func (*ReinstateWorkflowRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{167}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *ReinstateWorkflowRequest) GetName() string {
@@ -11872,7 +12096,7 @@ type ReinstateWorkflowResponse struct {
 
 func (x *ReinstateWorkflowResponse) Reset() {
 	*x = ReinstateWorkflowResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[168]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11884,7 +12108,7 @@ func (x *ReinstateWorkflowResponse) String() string {
 func (*ReinstateWorkflowResponse) ProtoMessage() {}
 
 func (x *ReinstateWorkflowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[168]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11897,7 +12121,7 @@ func (x *ReinstateWorkflowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReinstateWorkflowResponse.ProtoReflect.Descriptor instead.
 func (*ReinstateWorkflowResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{168}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *ReinstateWorkflowResponse) GetName() string {
@@ -11932,7 +12156,7 @@ type DiffWorkflowRequest struct {
 
 func (x *DiffWorkflowRequest) Reset() {
 	*x = DiffWorkflowRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[169]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11944,7 +12168,7 @@ func (x *DiffWorkflowRequest) String() string {
 func (*DiffWorkflowRequest) ProtoMessage() {}
 
 func (x *DiffWorkflowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[169]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11957,7 +12181,7 @@ func (x *DiffWorkflowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffWorkflowRequest.ProtoReflect.Descriptor instead.
 func (*DiffWorkflowRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{169}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *DiffWorkflowRequest) GetName() string {
@@ -11994,7 +12218,7 @@ type DiffWorkflowResponse struct {
 
 func (x *DiffWorkflowResponse) Reset() {
 	*x = DiffWorkflowResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[170]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12006,7 +12230,7 @@ func (x *DiffWorkflowResponse) String() string {
 func (*DiffWorkflowResponse) ProtoMessage() {}
 
 func (x *DiffWorkflowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[170]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12019,7 +12243,7 @@ func (x *DiffWorkflowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffWorkflowResponse.ProtoReflect.Descriptor instead.
 func (*DiffWorkflowResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{170}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *DiffWorkflowResponse) GetName() string {
@@ -12068,7 +12292,7 @@ type ComparedVersion struct {
 
 func (x *ComparedVersion) Reset() {
 	*x = ComparedVersion{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[171]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12080,7 +12304,7 @@ func (x *ComparedVersion) String() string {
 func (*ComparedVersion) ProtoMessage() {}
 
 func (x *ComparedVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[171]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12093,7 +12317,7 @@ func (x *ComparedVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ComparedVersion.ProtoReflect.Descriptor instead.
 func (*ComparedVersion) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{171}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *ComparedVersion) GetVersion() string {
@@ -12130,7 +12354,7 @@ type DefinitionChange struct {
 
 func (x *DefinitionChange) Reset() {
 	*x = DefinitionChange{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[172]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12142,7 +12366,7 @@ func (x *DefinitionChange) String() string {
 func (*DefinitionChange) ProtoMessage() {}
 
 func (x *DefinitionChange) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[172]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12155,7 +12379,7 @@ func (x *DefinitionChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DefinitionChange.ProtoReflect.Descriptor instead.
 func (*DefinitionChange) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{172}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *DefinitionChange) GetKind() string {
@@ -12206,7 +12430,7 @@ type BacktestWorkflowRequest struct {
 
 func (x *BacktestWorkflowRequest) Reset() {
 	*x = BacktestWorkflowRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[173]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12218,7 +12442,7 @@ func (x *BacktestWorkflowRequest) String() string {
 func (*BacktestWorkflowRequest) ProtoMessage() {}
 
 func (x *BacktestWorkflowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[173]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12231,7 +12455,7 @@ func (x *BacktestWorkflowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BacktestWorkflowRequest.ProtoReflect.Descriptor instead.
 func (*BacktestWorkflowRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{173}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *BacktestWorkflowRequest) GetSource() string {
@@ -12283,7 +12507,7 @@ type BacktestWorkflowResponse struct {
 
 func (x *BacktestWorkflowResponse) Reset() {
 	*x = BacktestWorkflowResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[174]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12295,7 +12519,7 @@ func (x *BacktestWorkflowResponse) String() string {
 func (*BacktestWorkflowResponse) ProtoMessage() {}
 
 func (x *BacktestWorkflowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[174]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12308,7 +12532,7 @@ func (x *BacktestWorkflowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BacktestWorkflowResponse.ProtoReflect.Descriptor instead.
 func (*BacktestWorkflowResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{174}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *BacktestWorkflowResponse) GetWorkflow() string {
@@ -12366,7 +12590,7 @@ type BacktestGroup struct {
 
 func (x *BacktestGroup) Reset() {
 	*x = BacktestGroup{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[175]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12378,7 +12602,7 @@ func (x *BacktestGroup) String() string {
 func (*BacktestGroup) ProtoMessage() {}
 
 func (x *BacktestGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[175]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12391,7 +12615,7 @@ func (x *BacktestGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BacktestGroup.ProtoReflect.Descriptor instead.
 func (*BacktestGroup) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{175}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *BacktestGroup) GetKind() string {
@@ -12439,7 +12663,7 @@ type BacktestExample struct {
 
 func (x *BacktestExample) Reset() {
 	*x = BacktestExample{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[176]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12451,7 +12675,7 @@ func (x *BacktestExample) String() string {
 func (*BacktestExample) ProtoMessage() {}
 
 func (x *BacktestExample) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[176]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12464,7 +12688,7 @@ func (x *BacktestExample) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BacktestExample.ProtoReflect.Descriptor instead.
 func (*BacktestExample) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{176}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *BacktestExample) GetExecutionId() string {
@@ -12493,13 +12717,16 @@ type LimitSettings struct {
 	Overrides     map[string]*LimitOverride `protobuf:"bytes,8,rep,name=overrides,proto3" json:"overrides,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	KeyPerRun     *bool                     `protobuf:"varint,9,opt,name=key_per_run,json=keyPerRun,proto3,oneof" json:"key_per_run,omitempty"`
 	Fair          *bool                     `protobuf:"varint,10,opt,name=fair,proto3,oneof" json:"fair,omitempty"`
+	QuietPeriod   *string                   `protobuf:"bytes,11,opt,name=quiet_period,json=quietPeriod,proto3,oneof" json:"quiet_period,omitempty"`
+	MaxDelay      *string                   `protobuf:"bytes,12,opt,name=max_delay,json=maxDelay,proto3,oneof" json:"max_delay,omitempty"`
+	QueueTimeout  *string                   `protobuf:"bytes,13,opt,name=queue_timeout,json=queueTimeout,proto3,oneof" json:"queue_timeout,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *LimitSettings) Reset() {
 	*x = LimitSettings{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[177]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12511,7 +12738,7 @@ func (x *LimitSettings) String() string {
 func (*LimitSettings) ProtoMessage() {}
 
 func (x *LimitSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[177]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12524,7 +12751,7 @@ func (x *LimitSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitSettings.ProtoReflect.Descriptor instead.
 func (*LimitSettings) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{177}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *LimitSettings) GetTask() string {
@@ -12597,6 +12824,27 @@ func (x *LimitSettings) GetFair() bool {
 	return false
 }
 
+func (x *LimitSettings) GetQuietPeriod() string {
+	if x != nil && x.QuietPeriod != nil {
+		return *x.QuietPeriod
+	}
+	return ""
+}
+
+func (x *LimitSettings) GetMaxDelay() string {
+	if x != nil && x.MaxDelay != nil {
+		return *x.MaxDelay
+	}
+	return ""
+}
+
+func (x *LimitSettings) GetQueueTimeout() string {
+	if x != nil && x.QueueTimeout != nil {
+		return *x.QueueTimeout
+	}
+	return ""
+}
+
 type LimitOverride struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Concurrency   *uint32                `protobuf:"varint,1,opt,name=concurrency,proto3,oneof" json:"concurrency,omitempty"`
@@ -12608,7 +12856,7 @@ type LimitOverride struct {
 
 func (x *LimitOverride) Reset() {
 	*x = LimitOverride{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[178]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12620,7 +12868,7 @@ func (x *LimitOverride) String() string {
 func (*LimitOverride) ProtoMessage() {}
 
 func (x *LimitOverride) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[178]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12633,7 +12881,7 @@ func (x *LimitOverride) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitOverride.ProtoReflect.Descriptor instead.
 func (*LimitOverride) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{178}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *LimitOverride) GetConcurrency() uint32 {
@@ -12671,7 +12919,7 @@ type Limit struct {
 
 func (x *Limit) Reset() {
 	*x = Limit{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[179]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12683,7 +12931,7 @@ func (x *Limit) String() string {
 func (*Limit) ProtoMessage() {}
 
 func (x *Limit) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[179]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12696,7 +12944,7 @@ func (x *Limit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Limit.ProtoReflect.Descriptor instead.
 func (*Limit) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{179}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *Limit) GetName() string {
@@ -12754,7 +13002,7 @@ type LimitUsage struct {
 
 func (x *LimitUsage) Reset() {
 	*x = LimitUsage{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[180]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12766,7 +13014,7 @@ func (x *LimitUsage) String() string {
 func (*LimitUsage) ProtoMessage() {}
 
 func (x *LimitUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[180]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12779,7 +13027,7 @@ func (x *LimitUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitUsage.ProtoReflect.Descriptor instead.
 func (*LimitUsage) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{180}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *LimitUsage) GetHeld() uint64 {
@@ -12829,7 +13077,7 @@ type SetLimitRequest struct {
 
 func (x *SetLimitRequest) Reset() {
 	*x = SetLimitRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[181]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12841,7 +13089,7 @@ func (x *SetLimitRequest) String() string {
 func (*SetLimitRequest) ProtoMessage() {}
 
 func (x *SetLimitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[181]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12854,7 +13102,7 @@ func (x *SetLimitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLimitRequest.ProtoReflect.Descriptor instead.
 func (*SetLimitRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{181}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *SetLimitRequest) GetName() string {
@@ -12896,7 +13144,7 @@ type SetLimitResponse struct {
 
 func (x *SetLimitResponse) Reset() {
 	*x = SetLimitResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[182]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12908,7 +13156,7 @@ func (x *SetLimitResponse) String() string {
 func (*SetLimitResponse) ProtoMessage() {}
 
 func (x *SetLimitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[182]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12921,7 +13169,7 @@ func (x *SetLimitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLimitResponse.ProtoReflect.Descriptor instead.
 func (*SetLimitResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{182}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *SetLimitResponse) GetLimit() *Limit {
@@ -12953,7 +13201,7 @@ type ListLimitsRequest struct {
 
 func (x *ListLimitsRequest) Reset() {
 	*x = ListLimitsRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[183]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12965,7 +13213,7 @@ func (x *ListLimitsRequest) String() string {
 func (*ListLimitsRequest) ProtoMessage() {}
 
 func (x *ListLimitsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[183]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12978,7 +13226,7 @@ func (x *ListLimitsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLimitsRequest.ProtoReflect.Descriptor instead.
 func (*ListLimitsRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{183}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{185}
 }
 
 type ListLimitsResponse struct {
@@ -12990,7 +13238,7 @@ type ListLimitsResponse struct {
 
 func (x *ListLimitsResponse) Reset() {
 	*x = ListLimitsResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[184]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13002,7 +13250,7 @@ func (x *ListLimitsResponse) String() string {
 func (*ListLimitsResponse) ProtoMessage() {}
 
 func (x *ListLimitsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[184]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13015,7 +13263,7 @@ func (x *ListLimitsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLimitsResponse.ProtoReflect.Descriptor instead.
 func (*ListLimitsResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{184}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *ListLimitsResponse) GetLimits() []*Limit {
@@ -13035,7 +13283,7 @@ type GetLimitRequest struct {
 
 func (x *GetLimitRequest) Reset() {
 	*x = GetLimitRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[185]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13047,7 +13295,7 @@ func (x *GetLimitRequest) String() string {
 func (*GetLimitRequest) ProtoMessage() {}
 
 func (x *GetLimitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[185]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13060,7 +13308,7 @@ func (x *GetLimitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLimitRequest.ProtoReflect.Descriptor instead.
 func (*GetLimitRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{185}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *GetLimitRequest) GetName() string {
@@ -13088,7 +13336,7 @@ type GetLimitResponse struct {
 
 func (x *GetLimitResponse) Reset() {
 	*x = GetLimitResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[186]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13100,7 +13348,7 @@ func (x *GetLimitResponse) String() string {
 func (*GetLimitResponse) ProtoMessage() {}
 
 func (x *GetLimitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[186]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13113,7 +13361,7 @@ func (x *GetLimitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLimitResponse.ProtoReflect.Descriptor instead.
 func (*GetLimitResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{186}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *GetLimitResponse) GetLimit() *Limit {
@@ -13153,7 +13401,7 @@ type LimitKey struct {
 
 func (x *LimitKey) Reset() {
 	*x = LimitKey{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[187]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13165,7 +13413,7 @@ func (x *LimitKey) String() string {
 func (*LimitKey) ProtoMessage() {}
 
 func (x *LimitKey) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[187]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13178,7 +13426,7 @@ func (x *LimitKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitKey.ProtoReflect.Descriptor instead.
 func (*LimitKey) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{187}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *LimitKey) GetKey() string {
@@ -13249,7 +13497,7 @@ type Permit struct {
 
 func (x *Permit) Reset() {
 	*x = Permit{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[188]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13261,7 +13509,7 @@ func (x *Permit) String() string {
 func (*Permit) ProtoMessage() {}
 
 func (x *Permit) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[188]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13274,7 +13522,7 @@ func (x *Permit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Permit.ProtoReflect.Descriptor instead.
 func (*Permit) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{188}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *Permit) GetExecutionId() string {
@@ -13314,7 +13562,7 @@ type DeleteLimitRequest struct {
 
 func (x *DeleteLimitRequest) Reset() {
 	*x = DeleteLimitRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[189]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13326,7 +13574,7 @@ func (x *DeleteLimitRequest) String() string {
 func (*DeleteLimitRequest) ProtoMessage() {}
 
 func (x *DeleteLimitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[189]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13339,7 +13587,7 @@ func (x *DeleteLimitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteLimitRequest.ProtoReflect.Descriptor instead.
 func (*DeleteLimitRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{189}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *DeleteLimitRequest) GetName() string {
@@ -13358,7 +13606,7 @@ type DeleteLimitResponse struct {
 
 func (x *DeleteLimitResponse) Reset() {
 	*x = DeleteLimitResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[190]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13370,7 +13618,7 @@ func (x *DeleteLimitResponse) String() string {
 func (*DeleteLimitResponse) ProtoMessage() {}
 
 func (x *DeleteLimitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[190]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13383,7 +13631,7 @@ func (x *DeleteLimitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteLimitResponse.ProtoReflect.Descriptor instead.
 func (*DeleteLimitResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{190}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *DeleteLimitResponse) GetName() string {
@@ -13405,7 +13653,7 @@ type LimitWait struct {
 
 func (x *LimitWait) Reset() {
 	*x = LimitWait{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[191]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13417,7 +13665,7 @@ func (x *LimitWait) String() string {
 func (*LimitWait) ProtoMessage() {}
 
 func (x *LimitWait) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[191]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13430,7 +13678,7 @@ func (x *LimitWait) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitWait.ProtoReflect.Descriptor instead.
 func (*LimitWait) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{191}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *LimitWait) GetName() string {
@@ -13475,7 +13723,7 @@ type SignalByKeyRequest struct {
 
 func (x *SignalByKeyRequest) Reset() {
 	*x = SignalByKeyRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[192]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13487,7 +13735,7 @@ func (x *SignalByKeyRequest) String() string {
 func (*SignalByKeyRequest) ProtoMessage() {}
 
 func (x *SignalByKeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[192]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13500,7 +13748,7 @@ func (x *SignalByKeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignalByKeyRequest.ProtoReflect.Descriptor instead.
 func (*SignalByKeyRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{192}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *SignalByKeyRequest) GetWorkflow() string {
@@ -13558,7 +13806,7 @@ type SignalByKeyResponse struct {
 
 func (x *SignalByKeyResponse) Reset() {
 	*x = SignalByKeyResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[193]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13570,7 +13818,7 @@ func (x *SignalByKeyResponse) String() string {
 func (*SignalByKeyResponse) ProtoMessage() {}
 
 func (x *SignalByKeyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[193]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13583,7 +13831,7 @@ func (x *SignalByKeyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignalByKeyResponse.ProtoReflect.Descriptor instead.
 func (*SignalByKeyResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{193}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *SignalByKeyResponse) GetAccepted() bool {
@@ -13632,7 +13880,7 @@ type ListKeyedSignalsRequest struct {
 
 func (x *ListKeyedSignalsRequest) Reset() {
 	*x = ListKeyedSignalsRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[194]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13644,7 +13892,7 @@ func (x *ListKeyedSignalsRequest) String() string {
 func (*ListKeyedSignalsRequest) ProtoMessage() {}
 
 func (x *ListKeyedSignalsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[194]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13657,7 +13905,7 @@ func (x *ListKeyedSignalsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKeyedSignalsRequest.ProtoReflect.Descriptor instead.
 func (*ListKeyedSignalsRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{194}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *ListKeyedSignalsRequest) GetWorkflow() string {
@@ -13692,7 +13940,7 @@ type ListKeyedSignalsResponse struct {
 
 func (x *ListKeyedSignalsResponse) Reset() {
 	*x = ListKeyedSignalsResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[195]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13704,7 +13952,7 @@ func (x *ListKeyedSignalsResponse) String() string {
 func (*ListKeyedSignalsResponse) ProtoMessage() {}
 
 func (x *ListKeyedSignalsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[195]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13717,7 +13965,7 @@ func (x *ListKeyedSignalsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKeyedSignalsResponse.ProtoReflect.Descriptor instead.
 func (*ListKeyedSignalsResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{195}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *ListKeyedSignalsResponse) GetSignals() []*KeyedSignal {
@@ -13757,7 +14005,7 @@ type KeyedSignal struct {
 
 func (x *KeyedSignal) Reset() {
 	*x = KeyedSignal{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[196]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13769,7 +14017,7 @@ func (x *KeyedSignal) String() string {
 func (*KeyedSignal) ProtoMessage() {}
 
 func (x *KeyedSignal) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[196]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13782,7 +14030,7 @@ func (x *KeyedSignal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyedSignal.ProtoReflect.Descriptor instead.
 func (*KeyedSignal) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{196}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *KeyedSignal) GetSignal() string {
@@ -13854,7 +14102,7 @@ type KeyedWait struct {
 
 func (x *KeyedWait) Reset() {
 	*x = KeyedWait{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[197]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13866,7 +14114,7 @@ func (x *KeyedWait) String() string {
 func (*KeyedWait) ProtoMessage() {}
 
 func (x *KeyedWait) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[197]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13879,7 +14127,7 @@ func (x *KeyedWait) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyedWait.ProtoReflect.Descriptor instead.
 func (*KeyedWait) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{197}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *KeyedWait) GetExecutionId() string {
@@ -13927,7 +14175,7 @@ type CompleteDeferredRequest struct {
 
 func (x *CompleteDeferredRequest) Reset() {
 	*x = CompleteDeferredRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[198]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13939,7 +14187,7 @@ func (x *CompleteDeferredRequest) String() string {
 func (*CompleteDeferredRequest) ProtoMessage() {}
 
 func (x *CompleteDeferredRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[198]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13952,7 +14200,7 @@ func (x *CompleteDeferredRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompleteDeferredRequest.ProtoReflect.Descriptor instead.
 func (*CompleteDeferredRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{198}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{200}
 }
 
 func (x *CompleteDeferredRequest) GetToken() string {
@@ -13983,7 +14231,7 @@ type FailDeferredRequest struct {
 
 func (x *FailDeferredRequest) Reset() {
 	*x = FailDeferredRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[199]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13995,7 +14243,7 @@ func (x *FailDeferredRequest) String() string {
 func (*FailDeferredRequest) ProtoMessage() {}
 
 func (x *FailDeferredRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[199]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14008,7 +14256,7 @@ func (x *FailDeferredRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailDeferredRequest.ProtoReflect.Descriptor instead.
 func (*FailDeferredRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{199}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *FailDeferredRequest) GetToken() string {
@@ -14063,7 +14311,7 @@ type DeferredResultResponse struct {
 
 func (x *DeferredResultResponse) Reset() {
 	*x = DeferredResultResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[200]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14075,7 +14323,7 @@ func (x *DeferredResultResponse) String() string {
 func (*DeferredResultResponse) ProtoMessage() {}
 
 func (x *DeferredResultResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[200]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14088,7 +14336,7 @@ func (x *DeferredResultResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeferredResultResponse.ProtoReflect.Descriptor instead.
 func (*DeferredResultResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{200}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{202}
 }
 
 func (x *DeferredResultResponse) GetAccepted() bool {
@@ -14117,7 +14365,7 @@ type StreamExecutionRequest struct {
 
 func (x *StreamExecutionRequest) Reset() {
 	*x = StreamExecutionRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[201]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14129,7 +14377,7 @@ func (x *StreamExecutionRequest) String() string {
 func (*StreamExecutionRequest) ProtoMessage() {}
 
 func (x *StreamExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[201]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14142,7 +14390,7 @@ func (x *StreamExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StreamExecutionRequest.ProtoReflect.Descriptor instead.
 func (*StreamExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{201}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{203}
 }
 
 func (x *StreamExecutionRequest) GetExecutionId() string {
@@ -14188,7 +14436,7 @@ type ExecutionUpdate struct {
 
 func (x *ExecutionUpdate) Reset() {
 	*x = ExecutionUpdate{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[202]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14200,7 +14448,7 @@ func (x *ExecutionUpdate) String() string {
 func (*ExecutionUpdate) ProtoMessage() {}
 
 func (x *ExecutionUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[202]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14213,7 +14461,7 @@ func (x *ExecutionUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecutionUpdate.ProtoReflect.Descriptor instead.
 func (*ExecutionUpdate) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{202}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{204}
 }
 
 func (x *ExecutionUpdate) GetKind() string {
@@ -14288,7 +14536,7 @@ type WebhookSettings struct {
 
 func (x *WebhookSettings) Reset() {
 	*x = WebhookSettings{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[203]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14300,7 +14548,7 @@ func (x *WebhookSettings) String() string {
 func (*WebhookSettings) ProtoMessage() {}
 
 func (x *WebhookSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[203]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14313,7 +14561,7 @@ func (x *WebhookSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookSettings.ProtoReflect.Descriptor instead.
 func (*WebhookSettings) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{203}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{205}
 }
 
 func (x *WebhookSettings) GetWorkflow() string {
@@ -14434,7 +14682,7 @@ type HmacSettings struct {
 
 func (x *HmacSettings) Reset() {
 	*x = HmacSettings{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[204]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[206]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14446,7 +14694,7 @@ func (x *HmacSettings) String() string {
 func (*HmacSettings) ProtoMessage() {}
 
 func (x *HmacSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[204]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[206]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14459,7 +14707,7 @@ func (x *HmacSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HmacSettings.ProtoReflect.Descriptor instead.
 func (*HmacSettings) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{204}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{206}
 }
 
 func (x *HmacSettings) GetHeader() string {
@@ -14514,7 +14762,7 @@ type Webhook struct {
 
 func (x *Webhook) Reset() {
 	*x = Webhook{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[205]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[207]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14526,7 +14774,7 @@ func (x *Webhook) String() string {
 func (*Webhook) ProtoMessage() {}
 
 func (x *Webhook) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[205]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[207]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14539,7 +14787,7 @@ func (x *Webhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Webhook.ProtoReflect.Descriptor instead.
 func (*Webhook) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{205}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{207}
 }
 
 func (x *Webhook) GetName() string {
@@ -14616,7 +14864,7 @@ type CreateWebhookRequest struct {
 
 func (x *CreateWebhookRequest) Reset() {
 	*x = CreateWebhookRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[206]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[208]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14628,7 +14876,7 @@ func (x *CreateWebhookRequest) String() string {
 func (*CreateWebhookRequest) ProtoMessage() {}
 
 func (x *CreateWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[206]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[208]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14641,7 +14889,7 @@ func (x *CreateWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateWebhookRequest.ProtoReflect.Descriptor instead.
 func (*CreateWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{206}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{208}
 }
 
 func (x *CreateWebhookRequest) GetName() string {
@@ -14674,7 +14922,7 @@ type ListWebhooksRequest struct {
 
 func (x *ListWebhooksRequest) Reset() {
 	*x = ListWebhooksRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[207]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[209]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14686,7 +14934,7 @@ func (x *ListWebhooksRequest) String() string {
 func (*ListWebhooksRequest) ProtoMessage() {}
 
 func (x *ListWebhooksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[207]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[209]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14699,7 +14947,7 @@ func (x *ListWebhooksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWebhooksRequest.ProtoReflect.Descriptor instead.
 func (*ListWebhooksRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{207}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{209}
 }
 
 func (x *ListWebhooksRequest) GetWorkflow() string {
@@ -14718,7 +14966,7 @@ type ListWebhooksResponse struct {
 
 func (x *ListWebhooksResponse) Reset() {
 	*x = ListWebhooksResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[208]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[210]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14730,7 +14978,7 @@ func (x *ListWebhooksResponse) String() string {
 func (*ListWebhooksResponse) ProtoMessage() {}
 
 func (x *ListWebhooksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[208]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[210]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14743,7 +14991,7 @@ func (x *ListWebhooksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWebhooksResponse.ProtoReflect.Descriptor instead.
 func (*ListWebhooksResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{208}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{210}
 }
 
 func (x *ListWebhooksResponse) GetWebhooks() []*Webhook {
@@ -14762,7 +15010,7 @@ type GetWebhookRequest struct {
 
 func (x *GetWebhookRequest) Reset() {
 	*x = GetWebhookRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[209]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[211]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14774,7 +15022,7 @@ func (x *GetWebhookRequest) String() string {
 func (*GetWebhookRequest) ProtoMessage() {}
 
 func (x *GetWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[209]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[211]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14787,7 +15035,7 @@ func (x *GetWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetWebhookRequest.ProtoReflect.Descriptor instead.
 func (*GetWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{209}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{211}
 }
 
 func (x *GetWebhookRequest) GetName() string {
@@ -14808,7 +15056,7 @@ type UpdateWebhookRequest struct {
 
 func (x *UpdateWebhookRequest) Reset() {
 	*x = UpdateWebhookRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[210]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[212]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14820,7 +15068,7 @@ func (x *UpdateWebhookRequest) String() string {
 func (*UpdateWebhookRequest) ProtoMessage() {}
 
 func (x *UpdateWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[210]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[212]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14833,7 +15081,7 @@ func (x *UpdateWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateWebhookRequest.ProtoReflect.Descriptor instead.
 func (*UpdateWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{210}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{212}
 }
 
 func (x *UpdateWebhookRequest) GetName() string {
@@ -14868,7 +15116,7 @@ type RotateWebhookSecretRequest struct {
 
 func (x *RotateWebhookSecretRequest) Reset() {
 	*x = RotateWebhookSecretRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[211]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[213]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14880,7 +15128,7 @@ func (x *RotateWebhookSecretRequest) String() string {
 func (*RotateWebhookSecretRequest) ProtoMessage() {}
 
 func (x *RotateWebhookSecretRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[211]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[213]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14893,7 +15141,7 @@ func (x *RotateWebhookSecretRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateWebhookSecretRequest.ProtoReflect.Descriptor instead.
 func (*RotateWebhookSecretRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{211}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{213}
 }
 
 func (x *RotateWebhookSecretRequest) GetName() string {
@@ -14926,7 +15174,7 @@ type DeleteWebhookRequest struct {
 
 func (x *DeleteWebhookRequest) Reset() {
 	*x = DeleteWebhookRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[212]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[214]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14938,7 +15186,7 @@ func (x *DeleteWebhookRequest) String() string {
 func (*DeleteWebhookRequest) ProtoMessage() {}
 
 func (x *DeleteWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[212]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[214]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14951,7 +15199,7 @@ func (x *DeleteWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteWebhookRequest.ProtoReflect.Descriptor instead.
 func (*DeleteWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{212}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{214}
 }
 
 func (x *DeleteWebhookRequest) GetName() string {
@@ -14970,7 +15218,7 @@ type DeleteWebhookResponse struct {
 
 func (x *DeleteWebhookResponse) Reset() {
 	*x = DeleteWebhookResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[213]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[215]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14982,7 +15230,7 @@ func (x *DeleteWebhookResponse) String() string {
 func (*DeleteWebhookResponse) ProtoMessage() {}
 
 func (x *DeleteWebhookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[213]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[215]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14995,7 +15243,7 @@ func (x *DeleteWebhookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteWebhookResponse.ProtoReflect.Descriptor instead.
 func (*DeleteWebhookResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{213}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{215}
 }
 
 func (x *DeleteWebhookResponse) GetName() string {
@@ -15015,7 +15263,7 @@ type ListWebhookDeliveriesRequest struct {
 
 func (x *ListWebhookDeliveriesRequest) Reset() {
 	*x = ListWebhookDeliveriesRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[214]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[216]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15027,7 +15275,7 @@ func (x *ListWebhookDeliveriesRequest) String() string {
 func (*ListWebhookDeliveriesRequest) ProtoMessage() {}
 
 func (x *ListWebhookDeliveriesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[214]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[216]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15040,7 +15288,7 @@ func (x *ListWebhookDeliveriesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWebhookDeliveriesRequest.ProtoReflect.Descriptor instead.
 func (*ListWebhookDeliveriesRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{214}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{216}
 }
 
 func (x *ListWebhookDeliveriesRequest) GetName() string {
@@ -15066,7 +15314,7 @@ type ListWebhookDeliveriesResponse struct {
 
 func (x *ListWebhookDeliveriesResponse) Reset() {
 	*x = ListWebhookDeliveriesResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[215]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[217]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15078,7 +15326,7 @@ func (x *ListWebhookDeliveriesResponse) String() string {
 func (*ListWebhookDeliveriesResponse) ProtoMessage() {}
 
 func (x *ListWebhookDeliveriesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[215]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[217]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15091,7 +15339,7 @@ func (x *ListWebhookDeliveriesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWebhookDeliveriesResponse.ProtoReflect.Descriptor instead.
 func (*ListWebhookDeliveriesResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{215}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{217}
 }
 
 func (x *ListWebhookDeliveriesResponse) GetDeliveries() []*WebhookDelivery {
@@ -15116,7 +15364,7 @@ type WebhookDelivery struct {
 
 func (x *WebhookDelivery) Reset() {
 	*x = WebhookDelivery{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[216]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[218]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15128,7 +15376,7 @@ func (x *WebhookDelivery) String() string {
 func (*WebhookDelivery) ProtoMessage() {}
 
 func (x *WebhookDelivery) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[216]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[218]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15141,7 +15389,7 @@ func (x *WebhookDelivery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookDelivery.ProtoReflect.Descriptor instead.
 func (*WebhookDelivery) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{216}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{218}
 }
 
 func (x *WebhookDelivery) GetReceivedAtMs() uint64 {
@@ -15412,7 +15660,27 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\x03seq\x18\x05 \x01(\x04R\x03seq\x12\x1d\n" +
 	"\acreated\x18\x06 \x01(\bH\x00R\acreated\x88\x01\x01B\n" +
 	"\n" +
-	"\b_created\"\xb3\x01\n" +
+	"\b_created\"\xb0\x01\n" +
+	"\x10WaitReplyRequest\x12!\n" +
+	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x10\n" +
+	"\x03run\x18\x02 \x01(\rR\x03run\x12\x10\n" +
+	"\x03seq\x18\x03 \x01(\x04R\x03seq\x12\x1e\n" +
+	"\bdedup_id\x18\x04 \x01(\tH\x00R\adedupId\x88\x01\x01\x12\x1c\n" +
+	"\await_ms\x18\x05 \x01(\x04H\x01R\x06waitMs\x88\x01\x01B\v\n" +
+	"\t_dedup_idB\n" +
+	"\n" +
+	"\b_wait_ms\"\xcf\x01\n" +
+	"\x11WaitReplyResponse\x12\x16\n" +
+	"\x06status\x18\x01 \x01(\tR\x06status\x12\x19\n" +
+	"\x05reply\x18\x02 \x01(\fH\x00R\x05reply\x88\x01\x01\x12\x1b\n" +
+	"\x06reason\x18\x03 \x01(\tH\x01R\x06reason\x88\x01\x01\x12\"\n" +
+	"\n" +
+	"error_code\x18\x04 \x01(\tH\x02R\terrorCode\x88\x01\x01\x12\x10\n" +
+	"\x03run\x18\x05 \x01(\rR\x03run\x12\x10\n" +
+	"\x03seq\x18\x06 \x01(\x04R\x03seqB\b\n" +
+	"\x06_replyB\t\n" +
+	"\a_reasonB\r\n" +
+	"\v_error_code\"\xb3\x01\n" +
 	"\x15QueryExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x14\n" +
 	"\x05query\x18\x02 \x01(\tR\x05query\x12\x1c\n" +
@@ -15431,7 +15699,7 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\x15PauseExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\";\n" +
 	"\x16ResumeExecutionRequest\x12!\n" +
-	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\"\x99\x02\n" +
+	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\"\x92\x03\n" +
 	"\x17RedriveExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x14\n" +
 	"\x05steps\x18\x02 \x03(\tR\x05steps\x12\x1b\n" +
@@ -15439,11 +15707,17 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\x06output\x18\x04 \x01(\fH\x01R\x06output\x88\x01\x01\x12\x1d\n" +
 	"\aversion\x18\x05 \x01(\tH\x02R\aversion\x88\x01\x01\x12-\n" +
 	"\x12drop_compensations\x18\x06 \x01(\bR\x11dropCompensations\x12\x1b\n" +
-	"\thas_steps\x18\a \x01(\bR\bhasStepsB\t\n" +
+	"\thas_steps\x18\a \x01(\bR\bhasSteps\x12\x19\n" +
+	"\x05input\x18\b \x01(\fH\x03R\x05input\x88\x01\x01\x121\n" +
+	"\x14change_compensations\x18\t \x01(\bR\x13changeCompensations\x12\x1f\n" +
+	"\vend_attempt\x18\n" +
+	" \x01(\bR\n" +
+	"endAttemptB\t\n" +
 	"\a_actionB\t\n" +
 	"\a_outputB\n" +
 	"\n" +
-	"\b_version\";\n" +
+	"\b_versionB\b\n" +
+	"\x06_input\";\n" +
 	"\x16DeleteExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\"\x19\n" +
 	"\x17DeleteExecutionResponse\"\xa9\x05\n" +
@@ -16396,16 +16670,19 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x14\n" +
 	"\x05count\x18\x03 \x01(\x04R\x05count\x12#\n" +
 	"\rexecution_ids\x18\x04 \x03(\tR\fexecutionIdsB\a\n" +
-	"\x05_step\"\xdf\x01\n" +
+	"\x05_step\"\xb7\x02\n" +
 	"\x15RerunExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x1b\n" +
 	"\tfrom_step\x18\x02 \x01(\tR\bfromStep\x12\x1d\n" +
 	"\aversion\x18\x03 \x01(\tH\x00R\aversion\x88\x01\x01\x12-\n" +
 	"\x10new_execution_id\x18\x04 \x01(\tH\x01R\x0enewExecutionId\x88\x01\x01\x12\x17\n" +
-	"\adry_run\x18\x05 \x01(\bR\x06dryRunB\n" +
+	"\adry_run\x18\x05 \x01(\bR\x06dryRun\x12\x19\n" +
+	"\x05input\x18\x06 \x01(\fH\x02R\x05input\x88\x01\x01\x121\n" +
+	"\x14change_compensations\x18\a \x01(\bR\x13changeCompensationsB\n" +
 	"\n" +
 	"\b_versionB\x13\n" +
-	"\x11_new_execution_id\"\x87\x02\n" +
+	"\x11_new_execution_idB\b\n" +
+	"\x06_input\"\x87\x02\n" +
 	"\x16RerunExecutionResponse\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x18\n" +
@@ -16418,7 +16695,7 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\fRepeatedWork\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x14\n" +
 	"\x05units\x18\x02 \x03(\tR\x05units\x12#\n" +
-	"\runits_omitted\x18\x03 \x01(\x04R\funitsOmitted\"\xda\x03\n" +
+	"\runits_omitted\x18\x03 \x01(\x04R\funitsOmitted\"\x86\x05\n" +
 	"\x15PreviewCommandRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x16\n" +
 	"\x06action\x18\x02 \x01(\tR\x06action\x12\x19\n" +
@@ -16431,7 +16708,11 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\x06signal\x18\t \x01(\tH\x05R\x06signal\x88\x01\x01\x12\x1d\n" +
 	"\apayload\x18\n" +
 	" \x01(\fH\x06R\apayload\x88\x01\x01\x12\x1b\n" +
-	"\thas_steps\x18\v \x01(\bR\bhasStepsB\b\n" +
+	"\thas_steps\x18\v \x01(\bR\bhasSteps\x12\x19\n" +
+	"\x05input\x18\f \x01(\fH\aR\x05input\x88\x01\x01\x126\n" +
+	"\x14change_compensations\x18\r \x01(\bH\bR\x13changeCompensations\x88\x01\x01\x12$\n" +
+	"\vend_attempt\x18\x0e \x01(\bH\tR\n" +
+	"endAttempt\x88\x01\x01B\b\n" +
 	"\x06_forceB\x11\n" +
 	"\x0f_redrive_actionB\t\n" +
 	"\a_outputB\n" +
@@ -16440,7 +16721,10 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\x13_drop_compensationsB\t\n" +
 	"\a_signalB\n" +
 	"\n" +
-	"\b_payload\"\x9f\x03\n" +
+	"\b_payloadB\b\n" +
+	"\x06_inputB\x17\n" +
+	"\x15_change_compensationsB\x0e\n" +
+	"\f_end_attempt\"\x9f\x03\n" +
 	"\x16PreviewCommandResponse\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x10\n" +
 	"\x03run\x18\x02 \x01(\rR\x03run\x12\x16\n" +
@@ -16532,7 +16816,7 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\x0fBacktestExample\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x1b\n" +
 	"\x06detail\x18\x02 \x01(\tH\x00R\x06detail\x88\x01\x01B\t\n" +
-	"\a_detail\"\xa8\x04\n" +
+	"\a_detail\"\xcd\x05\n" +
 	"\rLimitSettings\x12\x17\n" +
 	"\x04task\x18\x01 \x01(\tH\x00R\x04task\x88\x01\x01\x12\x1f\n" +
 	"\bworkflow\x18\x02 \x01(\tH\x01R\bworkflow\x88\x01\x01\x12\x15\n" +
@@ -16544,7 +16828,11 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\toverrides\x18\b \x03(\v2*.orbit.api.v1.LimitSettings.OverridesEntryR\toverrides\x12#\n" +
 	"\vkey_per_run\x18\t \x01(\bH\aR\tkeyPerRun\x88\x01\x01\x12\x17\n" +
 	"\x04fair\x18\n" +
-	" \x01(\bH\bR\x04fair\x88\x01\x01\x1aY\n" +
+	" \x01(\bH\bR\x04fair\x88\x01\x01\x12&\n" +
+	"\fquiet_period\x18\v \x01(\tH\tR\vquietPeriod\x88\x01\x01\x12 \n" +
+	"\tmax_delay\x18\f \x01(\tH\n" +
+	"R\bmaxDelay\x88\x01\x01\x12(\n" +
+	"\rqueue_timeout\x18\r \x01(\tH\vR\fqueueTimeout\x88\x01\x01\x1aY\n" +
 	"\x0eOverridesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x121\n" +
 	"\x05value\x18\x02 \x01(\v2\x1b.orbit.api.v1.LimitOverrideR\x05value:\x028\x01B\a\n" +
@@ -16557,7 +16845,11 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\n" +
 	"_when_fullB\x0e\n" +
 	"\f_key_per_runB\a\n" +
-	"\x05_fair\"\x8d\x01\n" +
+	"\x05_fairB\x0f\n" +
+	"\r_quiet_periodB\f\n" +
+	"\n" +
+	"_max_delayB\x10\n" +
+	"\x0e_queue_timeout\"\x8d\x01\n" +
 	"\rLimitOverride\x12%\n" +
 	"\vconcurrency\x18\x01 \x01(\rH\x00R\vconcurrency\x88\x01\x01\x12\x17\n" +
 	"\x04rate\x18\x02 \x01(\tH\x01R\x04rate\x88\x01\x01\x12\x19\n" +
@@ -16824,7 +17116,7 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\r_execution_idB\x06\n" +
 	"\x04_keyB\r\n" +
 	"\v_error_codeB\x10\n" +
-	"\x0e_error_message2\x9e:\n" +
+	"\x0e_error_message2\xec:\n" +
 	"\fOrbitService\x12d\n" +
 	"\x11RegisterWorkflows\x12&.orbit.api.v1.RegisterWorkflowsRequest\x1a'.orbit.api.v1.RegisterWorkflowsResponse\x12X\n" +
 	"\rListWorkflows\x12\".orbit.api.v1.ListWorkflowsRequest\x1a#.orbit.api.v1.ListWorkflowsResponse\x12R\n" +
@@ -16836,7 +17128,8 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"GetHistory\x12\x1f.orbit.api.v1.GetHistoryRequest\x1a .orbit.api.v1.GetHistoryResponse\x12Q\n" +
 	"\rWaitExecution\x12\".orbit.api.v1.WaitExecutionRequest\x1a\x1c.orbit.api.v1.ExecutionState\x12U\n" +
 	"\x0fCancelExecution\x12$.orbit.api.v1.CancelExecutionRequest\x1a\x1c.orbit.api.v1.ExecutionState\x12^\n" +
-	"\x0fSignalExecution\x12$.orbit.api.v1.SignalExecutionRequest\x1a%.orbit.api.v1.SignalExecutionResponse\x12[\n" +
+	"\x0fSignalExecution\x12$.orbit.api.v1.SignalExecutionRequest\x1a%.orbit.api.v1.SignalExecutionResponse\x12L\n" +
+	"\tWaitReply\x12\x1e.orbit.api.v1.WaitReplyRequest\x1a\x1f.orbit.api.v1.WaitReplyResponse\x12[\n" +
 	"\x0eQueryExecution\x12#.orbit.api.v1.QueryExecutionRequest\x1a$.orbit.api.v1.QueryExecutionResponse\x12S\n" +
 	"\x0ePauseExecution\x12#.orbit.api.v1.PauseExecutionRequest\x1a\x1c.orbit.api.v1.ExecutionState\x12U\n" +
 	"\x0fResumeExecution\x12$.orbit.api.v1.ResumeExecutionRequest\x1a\x1c.orbit.api.v1.ExecutionState\x12W\n" +
@@ -16938,7 +17231,7 @@ func file_orbit_api_v1_orbit_proto_rawDescGZIP() []byte {
 	return file_orbit_api_v1_orbit_proto_rawDescData
 }
 
-var file_orbit_api_v1_orbit_proto_msgTypes = make([]protoimpl.MessageInfo, 220)
+var file_orbit_api_v1_orbit_proto_msgTypes = make([]protoimpl.MessageInfo, 222)
 var file_orbit_api_v1_orbit_proto_goTypes = []any{
 	(*GetPayloadRequest)(nil),             // 0: orbit.api.v1.GetPayloadRequest
 	(*GetPayloadResponse)(nil),            // 1: orbit.api.v1.GetPayloadResponse
@@ -16966,298 +17259,300 @@ var file_orbit_api_v1_orbit_proto_goTypes = []any{
 	(*SignalExecutionRequest)(nil),        // 23: orbit.api.v1.SignalExecutionRequest
 	(*SignalStart)(nil),                   // 24: orbit.api.v1.SignalStart
 	(*SignalExecutionResponse)(nil),       // 25: orbit.api.v1.SignalExecutionResponse
-	(*QueryExecutionRequest)(nil),         // 26: orbit.api.v1.QueryExecutionRequest
-	(*QueryExecutionResponse)(nil),        // 27: orbit.api.v1.QueryExecutionResponse
-	(*PauseExecutionRequest)(nil),         // 28: orbit.api.v1.PauseExecutionRequest
-	(*ResumeExecutionRequest)(nil),        // 29: orbit.api.v1.ResumeExecutionRequest
-	(*RedriveExecutionRequest)(nil),       // 30: orbit.api.v1.RedriveExecutionRequest
-	(*DeleteExecutionRequest)(nil),        // 31: orbit.api.v1.DeleteExecutionRequest
-	(*DeleteExecutionResponse)(nil),       // 32: orbit.api.v1.DeleteExecutionResponse
-	(*ExecutionFilter)(nil),               // 33: orbit.api.v1.ExecutionFilter
-	(*StartBatchRequest)(nil),             // 34: orbit.api.v1.StartBatchRequest
-	(*StartBatchResponse)(nil),            // 35: orbit.api.v1.StartBatchResponse
-	(*GetBatchRequest)(nil),               // 36: orbit.api.v1.GetBatchRequest
-	(*StopBatchRequest)(nil),              // 37: orbit.api.v1.StopBatchRequest
-	(*Batch)(nil),                         // 38: orbit.api.v1.Batch
-	(*BatchFault)(nil),                    // 39: orbit.api.v1.BatchFault
-	(*GetClusterRequest)(nil),             // 40: orbit.api.v1.GetClusterRequest
-	(*Cluster)(nil),                       // 41: orbit.api.v1.Cluster
-	(*ClusterNode)(nil),                   // 42: orbit.api.v1.ClusterNode
-	(*NodeCondition)(nil),                 // 43: orbit.api.v1.NodeCondition
-	(*GetClusterPlanRequest)(nil),         // 44: orbit.api.v1.GetClusterPlanRequest
-	(*ClusterPlan)(nil),                   // 45: orbit.api.v1.ClusterPlan
-	(*PlannedMove)(nil),                   // 46: orbit.api.v1.PlannedMove
-	(*HeldLeadership)(nil),                // 47: orbit.api.v1.HeldLeadership
-	(*GetClusterPlacementRequest)(nil),    // 48: orbit.api.v1.GetClusterPlacementRequest
-	(*SetClusterReplicasRequest)(nil),     // 49: orbit.api.v1.SetClusterReplicasRequest
-	(*ClusterPlacement)(nil),              // 50: orbit.api.v1.ClusterPlacement
-	(*NodePlacement)(nil),                 // 51: orbit.api.v1.NodePlacement
-	(*ShardReplicas)(nil),                 // 52: orbit.api.v1.ShardReplicas
-	(*ShardReplica)(nil),                  // 53: orbit.api.v1.ShardReplica
-	(*TransferLeadershipRequest)(nil),     // 54: orbit.api.v1.TransferLeadershipRequest
-	(*TransferLeadershipResponse)(nil),    // 55: orbit.api.v1.TransferLeadershipResponse
-	(*RaiseClusterRequest)(nil),           // 56: orbit.api.v1.RaiseClusterRequest
-	(*RaiseClusterResponse)(nil),          // 57: orbit.api.v1.RaiseClusterResponse
-	(*LeaveClusterRequest)(nil),           // 58: orbit.api.v1.LeaveClusterRequest
-	(*DrainNodeRequest)(nil),              // 59: orbit.api.v1.DrainNodeRequest
-	(*DrainNodeResponse)(nil),             // 60: orbit.api.v1.DrainNodeResponse
-	(*CheckClusterRequest)(nil),           // 61: orbit.api.v1.CheckClusterRequest
-	(*CheckReport)(nil),                   // 62: orbit.api.v1.CheckReport
-	(*ShardCheck)(nil),                    // 63: orbit.api.v1.ShardCheck
-	(*Finding)(nil),                       // 64: orbit.api.v1.Finding
-	(*ReplicaCheck)(nil),                  // 65: orbit.api.v1.ReplicaCheck
-	(*CountExecutionsRequest)(nil),        // 66: orbit.api.v1.CountExecutionsRequest
-	(*CountExecutionsResponse)(nil),       // 67: orbit.api.v1.CountExecutionsResponse
-	(*ListUnitsRequest)(nil),              // 68: orbit.api.v1.ListUnitsRequest
-	(*ListUnitsResponse)(nil),             // 69: orbit.api.v1.ListUnitsResponse
-	(*ListRunsRequest)(nil),               // 70: orbit.api.v1.ListRunsRequest
-	(*ListRunsResponse)(nil),              // 71: orbit.api.v1.ListRunsResponse
-	(*RunSummary)(nil),                    // 72: orbit.api.v1.RunSummary
-	(*ListWorkersRequest)(nil),            // 73: orbit.api.v1.ListWorkersRequest
-	(*ListWorkersResponse)(nil),           // 74: orbit.api.v1.ListWorkersResponse
-	(*WorkerSummary)(nil),                 // 75: orbit.api.v1.WorkerSummary
-	(*DrainWorkerRequest)(nil),            // 76: orbit.api.v1.DrainWorkerRequest
-	(*DrainWorkerResponse)(nil),           // 77: orbit.api.v1.DrainWorkerResponse
-	(*WorkerContract)(nil),                // 78: orbit.api.v1.WorkerContract
-	(*ListQueuesRequest)(nil),             // 79: orbit.api.v1.ListQueuesRequest
-	(*ListQueuesResponse)(nil),            // 80: orbit.api.v1.ListQueuesResponse
-	(*QueueSummary)(nil),                  // 81: orbit.api.v1.QueueSummary
-	(*InitClusterRequest)(nil),            // 82: orbit.api.v1.InitClusterRequest
-	(*InitClusterResponse)(nil),           // 83: orbit.api.v1.InitClusterResponse
-	(*JoinClusterRequest)(nil),            // 84: orbit.api.v1.JoinClusterRequest
-	(*JoinClusterResponse)(nil),           // 85: orbit.api.v1.JoinClusterResponse
-	(*SetLogLevelRequest)(nil),            // 86: orbit.api.v1.SetLogLevelRequest
-	(*SetLogLevelResponse)(nil),           // 87: orbit.api.v1.SetLogLevelResponse
-	(*GetMetricsRequest)(nil),             // 88: orbit.api.v1.GetMetricsRequest
-	(*GetMetricsResponse)(nil),            // 89: orbit.api.v1.GetMetricsResponse
-	(*CreateBackupRequest)(nil),           // 90: orbit.api.v1.CreateBackupRequest
-	(*Backup)(nil),                        // 91: orbit.api.v1.Backup
-	(*ListBackupsRequest)(nil),            // 92: orbit.api.v1.ListBackupsRequest
-	(*ListBackupsResponse)(nil),           // 93: orbit.api.v1.ListBackupsResponse
-	(*GetBackupRequest)(nil),              // 94: orbit.api.v1.GetBackupRequest
-	(*VerifyBackupRequest)(nil),           // 95: orbit.api.v1.VerifyBackupRequest
-	(*VerifyBackupResponse)(nil),          // 96: orbit.api.v1.VerifyBackupResponse
-	(*PruneBackupsRequest)(nil),           // 97: orbit.api.v1.PruneBackupsRequest
-	(*PruneBackupsResponse)(nil),          // 98: orbit.api.v1.PruneBackupsResponse
-	(*RestoreClusterRequest)(nil),         // 99: orbit.api.v1.RestoreClusterRequest
-	(*GetRestoreRequest)(nil),             // 100: orbit.api.v1.GetRestoreRequest
-	(*Restore)(nil),                       // 101: orbit.api.v1.Restore
-	(*ResumeClusterRequest)(nil),          // 102: orbit.api.v1.ResumeClusterRequest
-	(*ResumeClusterResponse)(nil),         // 103: orbit.api.v1.ResumeClusterResponse
-	(*PendingWork)(nil),                   // 104: orbit.api.v1.PendingWork
-	(*CreateScheduleRequest)(nil),         // 105: orbit.api.v1.CreateScheduleRequest
-	(*Schedule)(nil),                      // 106: orbit.api.v1.Schedule
-	(*ScheduleBacklog)(nil),               // 107: orbit.api.v1.ScheduleBacklog
-	(*ScheduleOccurrence)(nil),            // 108: orbit.api.v1.ScheduleOccurrence
-	(*ListSchedulesRequest)(nil),          // 109: orbit.api.v1.ListSchedulesRequest
-	(*ListSchedulesResponse)(nil),         // 110: orbit.api.v1.ListSchedulesResponse
-	(*GetScheduleRequest)(nil),            // 111: orbit.api.v1.GetScheduleRequest
-	(*UpdateScheduleRequest)(nil),         // 112: orbit.api.v1.UpdateScheduleRequest
-	(*DeleteScheduleRequest)(nil),         // 113: orbit.api.v1.DeleteScheduleRequest
-	(*DeleteScheduleResponse)(nil),        // 114: orbit.api.v1.DeleteScheduleResponse
-	(*PauseScheduleRequest)(nil),          // 115: orbit.api.v1.PauseScheduleRequest
-	(*ResumeScheduleRequest)(nil),         // 116: orbit.api.v1.ResumeScheduleRequest
-	(*TriggerScheduleRequest)(nil),        // 117: orbit.api.v1.TriggerScheduleRequest
-	(*TriggerScheduleResponse)(nil),       // 118: orbit.api.v1.TriggerScheduleResponse
-	(*BackfillScheduleRequest)(nil),       // 119: orbit.api.v1.BackfillScheduleRequest
-	(*BackfillScheduleResponse)(nil),      // 120: orbit.api.v1.BackfillScheduleResponse
-	(*PreviewScheduleRequest)(nil),        // 121: orbit.api.v1.PreviewScheduleRequest
-	(*PreviewScheduleResponse)(nil),       // 122: orbit.api.v1.PreviewScheduleResponse
-	(*ListProblemsRequest)(nil),           // 123: orbit.api.v1.ListProblemsRequest
-	(*ListProblemsResponse)(nil),          // 124: orbit.api.v1.ListProblemsResponse
-	(*LimitBacklog)(nil),                  // 125: orbit.api.v1.LimitBacklog
-	(*StalledWork)(nil),                   // 126: orbit.api.v1.StalledWork
-	(*Problem)(nil),                       // 127: orbit.api.v1.Problem
-	(*ProblemGroup)(nil),                  // 128: orbit.api.v1.ProblemGroup
-	(*ProblemCause)(nil),                  // 129: orbit.api.v1.ProblemCause
-	(*ExecutionCount)(nil),                // 130: orbit.api.v1.ExecutionCount
-	(*ListBatchesRequest)(nil),            // 131: orbit.api.v1.ListBatchesRequest
-	(*ListBatchesResponse)(nil),           // 132: orbit.api.v1.ListBatchesResponse
-	(*ExplainExecutionRequest)(nil),       // 133: orbit.api.v1.ExplainExecutionRequest
-	(*Explanation)(nil),                   // 134: orbit.api.v1.Explanation
-	(*RootCause)(nil),                     // 135: orbit.api.v1.RootCause
-	(*StepSummary)(nil),                   // 136: orbit.api.v1.StepSummary
-	(*StatusCount)(nil),                   // 137: orbit.api.v1.StatusCount
-	(*UnitSummary)(nil),                   // 138: orbit.api.v1.UnitSummary
-	(*Wait)(nil),                          // 139: orbit.api.v1.Wait
-	(*BufferedSignal)(nil),                // 140: orbit.api.v1.BufferedSignal
-	(*SearchUnitsRequest)(nil),            // 141: orbit.api.v1.SearchUnitsRequest
-	(*SearchUnitsResponse)(nil),           // 142: orbit.api.v1.SearchUnitsResponse
-	(*GetUnitRequest)(nil),                // 143: orbit.api.v1.GetUnitRequest
-	(*Unit)(nil),                          // 144: orbit.api.v1.Unit
-	(*EvaluateExpressionRequest)(nil),     // 145: orbit.api.v1.EvaluateExpressionRequest
-	(*EvaluateExpressionResponse)(nil),    // 146: orbit.api.v1.EvaluateExpressionResponse
-	(*CountStepsRequest)(nil),             // 147: orbit.api.v1.CountStepsRequest
-	(*CountStepsResponse)(nil),            // 148: orbit.api.v1.CountStepsResponse
-	(*StepCount)(nil),                     // 149: orbit.api.v1.StepCount
-	(*GetCallerRequest)(nil),              // 150: orbit.api.v1.GetCallerRequest
-	(*Caller)(nil),                        // 151: orbit.api.v1.Caller
-	(*Annotation)(nil),                    // 152: orbit.api.v1.Annotation
-	(*MigrateExecutionRequest)(nil),       // 153: orbit.api.v1.MigrateExecutionRequest
-	(*MigrateExecutionResponse)(nil),      // 154: orbit.api.v1.MigrateExecutionResponse
-	(*MigrationFinding)(nil),              // 155: orbit.api.v1.MigrationFinding
-	(*CheckMigrationRequest)(nil),         // 156: orbit.api.v1.CheckMigrationRequest
-	(*CheckMigrationResponse)(nil),        // 157: orbit.api.v1.CheckMigrationResponse
-	(*FindingGroup)(nil),                  // 158: orbit.api.v1.FindingGroup
-	(*RerunExecutionRequest)(nil),         // 159: orbit.api.v1.RerunExecutionRequest
-	(*RerunExecutionResponse)(nil),        // 160: orbit.api.v1.RerunExecutionResponse
-	(*RepeatedWork)(nil),                  // 161: orbit.api.v1.RepeatedWork
-	(*PreviewCommandRequest)(nil),         // 162: orbit.api.v1.PreviewCommandRequest
-	(*PreviewCommandResponse)(nil),        // 163: orbit.api.v1.PreviewCommandResponse
-	(*Effect)(nil),                        // 164: orbit.api.v1.Effect
-	(*WithdrawWorkflowRequest)(nil),       // 165: orbit.api.v1.WithdrawWorkflowRequest
-	(*WithdrawWorkflowResponse)(nil),      // 166: orbit.api.v1.WithdrawWorkflowResponse
-	(*ReinstateWorkflowRequest)(nil),      // 167: orbit.api.v1.ReinstateWorkflowRequest
-	(*ReinstateWorkflowResponse)(nil),     // 168: orbit.api.v1.ReinstateWorkflowResponse
-	(*DiffWorkflowRequest)(nil),           // 169: orbit.api.v1.DiffWorkflowRequest
-	(*DiffWorkflowResponse)(nil),          // 170: orbit.api.v1.DiffWorkflowResponse
-	(*ComparedVersion)(nil),               // 171: orbit.api.v1.ComparedVersion
-	(*DefinitionChange)(nil),              // 172: orbit.api.v1.DefinitionChange
-	(*BacktestWorkflowRequest)(nil),       // 173: orbit.api.v1.BacktestWorkflowRequest
-	(*BacktestWorkflowResponse)(nil),      // 174: orbit.api.v1.BacktestWorkflowResponse
-	(*BacktestGroup)(nil),                 // 175: orbit.api.v1.BacktestGroup
-	(*BacktestExample)(nil),               // 176: orbit.api.v1.BacktestExample
-	(*LimitSettings)(nil),                 // 177: orbit.api.v1.LimitSettings
-	(*LimitOverride)(nil),                 // 178: orbit.api.v1.LimitOverride
-	(*Limit)(nil),                         // 179: orbit.api.v1.Limit
-	(*LimitUsage)(nil),                    // 180: orbit.api.v1.LimitUsage
-	(*SetLimitRequest)(nil),               // 181: orbit.api.v1.SetLimitRequest
-	(*SetLimitResponse)(nil),              // 182: orbit.api.v1.SetLimitResponse
-	(*ListLimitsRequest)(nil),             // 183: orbit.api.v1.ListLimitsRequest
-	(*ListLimitsResponse)(nil),            // 184: orbit.api.v1.ListLimitsResponse
-	(*GetLimitRequest)(nil),               // 185: orbit.api.v1.GetLimitRequest
-	(*GetLimitResponse)(nil),              // 186: orbit.api.v1.GetLimitResponse
-	(*LimitKey)(nil),                      // 187: orbit.api.v1.LimitKey
-	(*Permit)(nil),                        // 188: orbit.api.v1.Permit
-	(*DeleteLimitRequest)(nil),            // 189: orbit.api.v1.DeleteLimitRequest
-	(*DeleteLimitResponse)(nil),           // 190: orbit.api.v1.DeleteLimitResponse
-	(*LimitWait)(nil),                     // 191: orbit.api.v1.LimitWait
-	(*SignalByKeyRequest)(nil),            // 192: orbit.api.v1.SignalByKeyRequest
-	(*SignalByKeyResponse)(nil),           // 193: orbit.api.v1.SignalByKeyResponse
-	(*ListKeyedSignalsRequest)(nil),       // 194: orbit.api.v1.ListKeyedSignalsRequest
-	(*ListKeyedSignalsResponse)(nil),      // 195: orbit.api.v1.ListKeyedSignalsResponse
-	(*KeyedSignal)(nil),                   // 196: orbit.api.v1.KeyedSignal
-	(*KeyedWait)(nil),                     // 197: orbit.api.v1.KeyedWait
-	(*CompleteDeferredRequest)(nil),       // 198: orbit.api.v1.CompleteDeferredRequest
-	(*FailDeferredRequest)(nil),           // 199: orbit.api.v1.FailDeferredRequest
-	(*DeferredResultResponse)(nil),        // 200: orbit.api.v1.DeferredResultResponse
-	(*StreamExecutionRequest)(nil),        // 201: orbit.api.v1.StreamExecutionRequest
-	(*ExecutionUpdate)(nil),               // 202: orbit.api.v1.ExecutionUpdate
-	(*WebhookSettings)(nil),               // 203: orbit.api.v1.WebhookSettings
-	(*HmacSettings)(nil),                  // 204: orbit.api.v1.HmacSettings
-	(*Webhook)(nil),                       // 205: orbit.api.v1.Webhook
-	(*CreateWebhookRequest)(nil),          // 206: orbit.api.v1.CreateWebhookRequest
-	(*ListWebhooksRequest)(nil),           // 207: orbit.api.v1.ListWebhooksRequest
-	(*ListWebhooksResponse)(nil),          // 208: orbit.api.v1.ListWebhooksResponse
-	(*GetWebhookRequest)(nil),             // 209: orbit.api.v1.GetWebhookRequest
-	(*UpdateWebhookRequest)(nil),          // 210: orbit.api.v1.UpdateWebhookRequest
-	(*RotateWebhookSecretRequest)(nil),    // 211: orbit.api.v1.RotateWebhookSecretRequest
-	(*DeleteWebhookRequest)(nil),          // 212: orbit.api.v1.DeleteWebhookRequest
-	(*DeleteWebhookResponse)(nil),         // 213: orbit.api.v1.DeleteWebhookResponse
-	(*ListWebhookDeliveriesRequest)(nil),  // 214: orbit.api.v1.ListWebhookDeliveriesRequest
-	(*ListWebhookDeliveriesResponse)(nil), // 215: orbit.api.v1.ListWebhookDeliveriesResponse
-	(*WebhookDelivery)(nil),               // 216: orbit.api.v1.WebhookDelivery
-	nil,                                   // 217: orbit.api.v1.ListExecutionsRequest.AttributesEntry
-	nil,                                   // 218: orbit.api.v1.ExecutionFilter.AttributesEntry
-	nil,                                   // 219: orbit.api.v1.LimitSettings.OverridesEntry
+	(*WaitReplyRequest)(nil),              // 26: orbit.api.v1.WaitReplyRequest
+	(*WaitReplyResponse)(nil),             // 27: orbit.api.v1.WaitReplyResponse
+	(*QueryExecutionRequest)(nil),         // 28: orbit.api.v1.QueryExecutionRequest
+	(*QueryExecutionResponse)(nil),        // 29: orbit.api.v1.QueryExecutionResponse
+	(*PauseExecutionRequest)(nil),         // 30: orbit.api.v1.PauseExecutionRequest
+	(*ResumeExecutionRequest)(nil),        // 31: orbit.api.v1.ResumeExecutionRequest
+	(*RedriveExecutionRequest)(nil),       // 32: orbit.api.v1.RedriveExecutionRequest
+	(*DeleteExecutionRequest)(nil),        // 33: orbit.api.v1.DeleteExecutionRequest
+	(*DeleteExecutionResponse)(nil),       // 34: orbit.api.v1.DeleteExecutionResponse
+	(*ExecutionFilter)(nil),               // 35: orbit.api.v1.ExecutionFilter
+	(*StartBatchRequest)(nil),             // 36: orbit.api.v1.StartBatchRequest
+	(*StartBatchResponse)(nil),            // 37: orbit.api.v1.StartBatchResponse
+	(*GetBatchRequest)(nil),               // 38: orbit.api.v1.GetBatchRequest
+	(*StopBatchRequest)(nil),              // 39: orbit.api.v1.StopBatchRequest
+	(*Batch)(nil),                         // 40: orbit.api.v1.Batch
+	(*BatchFault)(nil),                    // 41: orbit.api.v1.BatchFault
+	(*GetClusterRequest)(nil),             // 42: orbit.api.v1.GetClusterRequest
+	(*Cluster)(nil),                       // 43: orbit.api.v1.Cluster
+	(*ClusterNode)(nil),                   // 44: orbit.api.v1.ClusterNode
+	(*NodeCondition)(nil),                 // 45: orbit.api.v1.NodeCondition
+	(*GetClusterPlanRequest)(nil),         // 46: orbit.api.v1.GetClusterPlanRequest
+	(*ClusterPlan)(nil),                   // 47: orbit.api.v1.ClusterPlan
+	(*PlannedMove)(nil),                   // 48: orbit.api.v1.PlannedMove
+	(*HeldLeadership)(nil),                // 49: orbit.api.v1.HeldLeadership
+	(*GetClusterPlacementRequest)(nil),    // 50: orbit.api.v1.GetClusterPlacementRequest
+	(*SetClusterReplicasRequest)(nil),     // 51: orbit.api.v1.SetClusterReplicasRequest
+	(*ClusterPlacement)(nil),              // 52: orbit.api.v1.ClusterPlacement
+	(*NodePlacement)(nil),                 // 53: orbit.api.v1.NodePlacement
+	(*ShardReplicas)(nil),                 // 54: orbit.api.v1.ShardReplicas
+	(*ShardReplica)(nil),                  // 55: orbit.api.v1.ShardReplica
+	(*TransferLeadershipRequest)(nil),     // 56: orbit.api.v1.TransferLeadershipRequest
+	(*TransferLeadershipResponse)(nil),    // 57: orbit.api.v1.TransferLeadershipResponse
+	(*RaiseClusterRequest)(nil),           // 58: orbit.api.v1.RaiseClusterRequest
+	(*RaiseClusterResponse)(nil),          // 59: orbit.api.v1.RaiseClusterResponse
+	(*LeaveClusterRequest)(nil),           // 60: orbit.api.v1.LeaveClusterRequest
+	(*DrainNodeRequest)(nil),              // 61: orbit.api.v1.DrainNodeRequest
+	(*DrainNodeResponse)(nil),             // 62: orbit.api.v1.DrainNodeResponse
+	(*CheckClusterRequest)(nil),           // 63: orbit.api.v1.CheckClusterRequest
+	(*CheckReport)(nil),                   // 64: orbit.api.v1.CheckReport
+	(*ShardCheck)(nil),                    // 65: orbit.api.v1.ShardCheck
+	(*Finding)(nil),                       // 66: orbit.api.v1.Finding
+	(*ReplicaCheck)(nil),                  // 67: orbit.api.v1.ReplicaCheck
+	(*CountExecutionsRequest)(nil),        // 68: orbit.api.v1.CountExecutionsRequest
+	(*CountExecutionsResponse)(nil),       // 69: orbit.api.v1.CountExecutionsResponse
+	(*ListUnitsRequest)(nil),              // 70: orbit.api.v1.ListUnitsRequest
+	(*ListUnitsResponse)(nil),             // 71: orbit.api.v1.ListUnitsResponse
+	(*ListRunsRequest)(nil),               // 72: orbit.api.v1.ListRunsRequest
+	(*ListRunsResponse)(nil),              // 73: orbit.api.v1.ListRunsResponse
+	(*RunSummary)(nil),                    // 74: orbit.api.v1.RunSummary
+	(*ListWorkersRequest)(nil),            // 75: orbit.api.v1.ListWorkersRequest
+	(*ListWorkersResponse)(nil),           // 76: orbit.api.v1.ListWorkersResponse
+	(*WorkerSummary)(nil),                 // 77: orbit.api.v1.WorkerSummary
+	(*DrainWorkerRequest)(nil),            // 78: orbit.api.v1.DrainWorkerRequest
+	(*DrainWorkerResponse)(nil),           // 79: orbit.api.v1.DrainWorkerResponse
+	(*WorkerContract)(nil),                // 80: orbit.api.v1.WorkerContract
+	(*ListQueuesRequest)(nil),             // 81: orbit.api.v1.ListQueuesRequest
+	(*ListQueuesResponse)(nil),            // 82: orbit.api.v1.ListQueuesResponse
+	(*QueueSummary)(nil),                  // 83: orbit.api.v1.QueueSummary
+	(*InitClusterRequest)(nil),            // 84: orbit.api.v1.InitClusterRequest
+	(*InitClusterResponse)(nil),           // 85: orbit.api.v1.InitClusterResponse
+	(*JoinClusterRequest)(nil),            // 86: orbit.api.v1.JoinClusterRequest
+	(*JoinClusterResponse)(nil),           // 87: orbit.api.v1.JoinClusterResponse
+	(*SetLogLevelRequest)(nil),            // 88: orbit.api.v1.SetLogLevelRequest
+	(*SetLogLevelResponse)(nil),           // 89: orbit.api.v1.SetLogLevelResponse
+	(*GetMetricsRequest)(nil),             // 90: orbit.api.v1.GetMetricsRequest
+	(*GetMetricsResponse)(nil),            // 91: orbit.api.v1.GetMetricsResponse
+	(*CreateBackupRequest)(nil),           // 92: orbit.api.v1.CreateBackupRequest
+	(*Backup)(nil),                        // 93: orbit.api.v1.Backup
+	(*ListBackupsRequest)(nil),            // 94: orbit.api.v1.ListBackupsRequest
+	(*ListBackupsResponse)(nil),           // 95: orbit.api.v1.ListBackupsResponse
+	(*GetBackupRequest)(nil),              // 96: orbit.api.v1.GetBackupRequest
+	(*VerifyBackupRequest)(nil),           // 97: orbit.api.v1.VerifyBackupRequest
+	(*VerifyBackupResponse)(nil),          // 98: orbit.api.v1.VerifyBackupResponse
+	(*PruneBackupsRequest)(nil),           // 99: orbit.api.v1.PruneBackupsRequest
+	(*PruneBackupsResponse)(nil),          // 100: orbit.api.v1.PruneBackupsResponse
+	(*RestoreClusterRequest)(nil),         // 101: orbit.api.v1.RestoreClusterRequest
+	(*GetRestoreRequest)(nil),             // 102: orbit.api.v1.GetRestoreRequest
+	(*Restore)(nil),                       // 103: orbit.api.v1.Restore
+	(*ResumeClusterRequest)(nil),          // 104: orbit.api.v1.ResumeClusterRequest
+	(*ResumeClusterResponse)(nil),         // 105: orbit.api.v1.ResumeClusterResponse
+	(*PendingWork)(nil),                   // 106: orbit.api.v1.PendingWork
+	(*CreateScheduleRequest)(nil),         // 107: orbit.api.v1.CreateScheduleRequest
+	(*Schedule)(nil),                      // 108: orbit.api.v1.Schedule
+	(*ScheduleBacklog)(nil),               // 109: orbit.api.v1.ScheduleBacklog
+	(*ScheduleOccurrence)(nil),            // 110: orbit.api.v1.ScheduleOccurrence
+	(*ListSchedulesRequest)(nil),          // 111: orbit.api.v1.ListSchedulesRequest
+	(*ListSchedulesResponse)(nil),         // 112: orbit.api.v1.ListSchedulesResponse
+	(*GetScheduleRequest)(nil),            // 113: orbit.api.v1.GetScheduleRequest
+	(*UpdateScheduleRequest)(nil),         // 114: orbit.api.v1.UpdateScheduleRequest
+	(*DeleteScheduleRequest)(nil),         // 115: orbit.api.v1.DeleteScheduleRequest
+	(*DeleteScheduleResponse)(nil),        // 116: orbit.api.v1.DeleteScheduleResponse
+	(*PauseScheduleRequest)(nil),          // 117: orbit.api.v1.PauseScheduleRequest
+	(*ResumeScheduleRequest)(nil),         // 118: orbit.api.v1.ResumeScheduleRequest
+	(*TriggerScheduleRequest)(nil),        // 119: orbit.api.v1.TriggerScheduleRequest
+	(*TriggerScheduleResponse)(nil),       // 120: orbit.api.v1.TriggerScheduleResponse
+	(*BackfillScheduleRequest)(nil),       // 121: orbit.api.v1.BackfillScheduleRequest
+	(*BackfillScheduleResponse)(nil),      // 122: orbit.api.v1.BackfillScheduleResponse
+	(*PreviewScheduleRequest)(nil),        // 123: orbit.api.v1.PreviewScheduleRequest
+	(*PreviewScheduleResponse)(nil),       // 124: orbit.api.v1.PreviewScheduleResponse
+	(*ListProblemsRequest)(nil),           // 125: orbit.api.v1.ListProblemsRequest
+	(*ListProblemsResponse)(nil),          // 126: orbit.api.v1.ListProblemsResponse
+	(*LimitBacklog)(nil),                  // 127: orbit.api.v1.LimitBacklog
+	(*StalledWork)(nil),                   // 128: orbit.api.v1.StalledWork
+	(*Problem)(nil),                       // 129: orbit.api.v1.Problem
+	(*ProblemGroup)(nil),                  // 130: orbit.api.v1.ProblemGroup
+	(*ProblemCause)(nil),                  // 131: orbit.api.v1.ProblemCause
+	(*ExecutionCount)(nil),                // 132: orbit.api.v1.ExecutionCount
+	(*ListBatchesRequest)(nil),            // 133: orbit.api.v1.ListBatchesRequest
+	(*ListBatchesResponse)(nil),           // 134: orbit.api.v1.ListBatchesResponse
+	(*ExplainExecutionRequest)(nil),       // 135: orbit.api.v1.ExplainExecutionRequest
+	(*Explanation)(nil),                   // 136: orbit.api.v1.Explanation
+	(*RootCause)(nil),                     // 137: orbit.api.v1.RootCause
+	(*StepSummary)(nil),                   // 138: orbit.api.v1.StepSummary
+	(*StatusCount)(nil),                   // 139: orbit.api.v1.StatusCount
+	(*UnitSummary)(nil),                   // 140: orbit.api.v1.UnitSummary
+	(*Wait)(nil),                          // 141: orbit.api.v1.Wait
+	(*BufferedSignal)(nil),                // 142: orbit.api.v1.BufferedSignal
+	(*SearchUnitsRequest)(nil),            // 143: orbit.api.v1.SearchUnitsRequest
+	(*SearchUnitsResponse)(nil),           // 144: orbit.api.v1.SearchUnitsResponse
+	(*GetUnitRequest)(nil),                // 145: orbit.api.v1.GetUnitRequest
+	(*Unit)(nil),                          // 146: orbit.api.v1.Unit
+	(*EvaluateExpressionRequest)(nil),     // 147: orbit.api.v1.EvaluateExpressionRequest
+	(*EvaluateExpressionResponse)(nil),    // 148: orbit.api.v1.EvaluateExpressionResponse
+	(*CountStepsRequest)(nil),             // 149: orbit.api.v1.CountStepsRequest
+	(*CountStepsResponse)(nil),            // 150: orbit.api.v1.CountStepsResponse
+	(*StepCount)(nil),                     // 151: orbit.api.v1.StepCount
+	(*GetCallerRequest)(nil),              // 152: orbit.api.v1.GetCallerRequest
+	(*Caller)(nil),                        // 153: orbit.api.v1.Caller
+	(*Annotation)(nil),                    // 154: orbit.api.v1.Annotation
+	(*MigrateExecutionRequest)(nil),       // 155: orbit.api.v1.MigrateExecutionRequest
+	(*MigrateExecutionResponse)(nil),      // 156: orbit.api.v1.MigrateExecutionResponse
+	(*MigrationFinding)(nil),              // 157: orbit.api.v1.MigrationFinding
+	(*CheckMigrationRequest)(nil),         // 158: orbit.api.v1.CheckMigrationRequest
+	(*CheckMigrationResponse)(nil),        // 159: orbit.api.v1.CheckMigrationResponse
+	(*FindingGroup)(nil),                  // 160: orbit.api.v1.FindingGroup
+	(*RerunExecutionRequest)(nil),         // 161: orbit.api.v1.RerunExecutionRequest
+	(*RerunExecutionResponse)(nil),        // 162: orbit.api.v1.RerunExecutionResponse
+	(*RepeatedWork)(nil),                  // 163: orbit.api.v1.RepeatedWork
+	(*PreviewCommandRequest)(nil),         // 164: orbit.api.v1.PreviewCommandRequest
+	(*PreviewCommandResponse)(nil),        // 165: orbit.api.v1.PreviewCommandResponse
+	(*Effect)(nil),                        // 166: orbit.api.v1.Effect
+	(*WithdrawWorkflowRequest)(nil),       // 167: orbit.api.v1.WithdrawWorkflowRequest
+	(*WithdrawWorkflowResponse)(nil),      // 168: orbit.api.v1.WithdrawWorkflowResponse
+	(*ReinstateWorkflowRequest)(nil),      // 169: orbit.api.v1.ReinstateWorkflowRequest
+	(*ReinstateWorkflowResponse)(nil),     // 170: orbit.api.v1.ReinstateWorkflowResponse
+	(*DiffWorkflowRequest)(nil),           // 171: orbit.api.v1.DiffWorkflowRequest
+	(*DiffWorkflowResponse)(nil),          // 172: orbit.api.v1.DiffWorkflowResponse
+	(*ComparedVersion)(nil),               // 173: orbit.api.v1.ComparedVersion
+	(*DefinitionChange)(nil),              // 174: orbit.api.v1.DefinitionChange
+	(*BacktestWorkflowRequest)(nil),       // 175: orbit.api.v1.BacktestWorkflowRequest
+	(*BacktestWorkflowResponse)(nil),      // 176: orbit.api.v1.BacktestWorkflowResponse
+	(*BacktestGroup)(nil),                 // 177: orbit.api.v1.BacktestGroup
+	(*BacktestExample)(nil),               // 178: orbit.api.v1.BacktestExample
+	(*LimitSettings)(nil),                 // 179: orbit.api.v1.LimitSettings
+	(*LimitOverride)(nil),                 // 180: orbit.api.v1.LimitOverride
+	(*Limit)(nil),                         // 181: orbit.api.v1.Limit
+	(*LimitUsage)(nil),                    // 182: orbit.api.v1.LimitUsage
+	(*SetLimitRequest)(nil),               // 183: orbit.api.v1.SetLimitRequest
+	(*SetLimitResponse)(nil),              // 184: orbit.api.v1.SetLimitResponse
+	(*ListLimitsRequest)(nil),             // 185: orbit.api.v1.ListLimitsRequest
+	(*ListLimitsResponse)(nil),            // 186: orbit.api.v1.ListLimitsResponse
+	(*GetLimitRequest)(nil),               // 187: orbit.api.v1.GetLimitRequest
+	(*GetLimitResponse)(nil),              // 188: orbit.api.v1.GetLimitResponse
+	(*LimitKey)(nil),                      // 189: orbit.api.v1.LimitKey
+	(*Permit)(nil),                        // 190: orbit.api.v1.Permit
+	(*DeleteLimitRequest)(nil),            // 191: orbit.api.v1.DeleteLimitRequest
+	(*DeleteLimitResponse)(nil),           // 192: orbit.api.v1.DeleteLimitResponse
+	(*LimitWait)(nil),                     // 193: orbit.api.v1.LimitWait
+	(*SignalByKeyRequest)(nil),            // 194: orbit.api.v1.SignalByKeyRequest
+	(*SignalByKeyResponse)(nil),           // 195: orbit.api.v1.SignalByKeyResponse
+	(*ListKeyedSignalsRequest)(nil),       // 196: orbit.api.v1.ListKeyedSignalsRequest
+	(*ListKeyedSignalsResponse)(nil),      // 197: orbit.api.v1.ListKeyedSignalsResponse
+	(*KeyedSignal)(nil),                   // 198: orbit.api.v1.KeyedSignal
+	(*KeyedWait)(nil),                     // 199: orbit.api.v1.KeyedWait
+	(*CompleteDeferredRequest)(nil),       // 200: orbit.api.v1.CompleteDeferredRequest
+	(*FailDeferredRequest)(nil),           // 201: orbit.api.v1.FailDeferredRequest
+	(*DeferredResultResponse)(nil),        // 202: orbit.api.v1.DeferredResultResponse
+	(*StreamExecutionRequest)(nil),        // 203: orbit.api.v1.StreamExecutionRequest
+	(*ExecutionUpdate)(nil),               // 204: orbit.api.v1.ExecutionUpdate
+	(*WebhookSettings)(nil),               // 205: orbit.api.v1.WebhookSettings
+	(*HmacSettings)(nil),                  // 206: orbit.api.v1.HmacSettings
+	(*Webhook)(nil),                       // 207: orbit.api.v1.Webhook
+	(*CreateWebhookRequest)(nil),          // 208: orbit.api.v1.CreateWebhookRequest
+	(*ListWebhooksRequest)(nil),           // 209: orbit.api.v1.ListWebhooksRequest
+	(*ListWebhooksResponse)(nil),          // 210: orbit.api.v1.ListWebhooksResponse
+	(*GetWebhookRequest)(nil),             // 211: orbit.api.v1.GetWebhookRequest
+	(*UpdateWebhookRequest)(nil),          // 212: orbit.api.v1.UpdateWebhookRequest
+	(*RotateWebhookSecretRequest)(nil),    // 213: orbit.api.v1.RotateWebhookSecretRequest
+	(*DeleteWebhookRequest)(nil),          // 214: orbit.api.v1.DeleteWebhookRequest
+	(*DeleteWebhookResponse)(nil),         // 215: orbit.api.v1.DeleteWebhookResponse
+	(*ListWebhookDeliveriesRequest)(nil),  // 216: orbit.api.v1.ListWebhookDeliveriesRequest
+	(*ListWebhookDeliveriesResponse)(nil), // 217: orbit.api.v1.ListWebhookDeliveriesResponse
+	(*WebhookDelivery)(nil),               // 218: orbit.api.v1.WebhookDelivery
+	nil,                                   // 219: orbit.api.v1.ListExecutionsRequest.AttributesEntry
+	nil,                                   // 220: orbit.api.v1.ExecutionFilter.AttributesEntry
+	nil,                                   // 221: orbit.api.v1.LimitSettings.OverridesEntry
 }
 var file_orbit_api_v1_orbit_proto_depIdxs = []int32{
 	4,   // 0: orbit.api.v1.RegisterWorkflowsResponse.workflows:type_name -> orbit.api.v1.RegisteredWorkflow
 	7,   // 1: orbit.api.v1.ListWorkflowsResponse.workflows:type_name -> orbit.api.v1.WorkflowSummary
 	18,  // 2: orbit.api.v1.StartExecutionResponse.state:type_name -> orbit.api.v1.ExecutionState
-	217, // 3: orbit.api.v1.ListExecutionsRequest.attributes:type_name -> orbit.api.v1.ListExecutionsRequest.AttributesEntry
+	219, // 3: orbit.api.v1.ListExecutionsRequest.attributes:type_name -> orbit.api.v1.ListExecutionsRequest.AttributesEntry
 	14,  // 4: orbit.api.v1.ListExecutionsResponse.executions:type_name -> orbit.api.v1.ExecutionSummary
 	16,  // 5: orbit.api.v1.ExecutionSummary.error:type_name -> orbit.api.v1.Error
-	127, // 6: orbit.api.v1.ExecutionSummary.problems:type_name -> orbit.api.v1.Problem
+	129, // 6: orbit.api.v1.ExecutionSummary.problems:type_name -> orbit.api.v1.Problem
 	15,  // 7: orbit.api.v1.ExecutionSummary.parent:type_name -> orbit.api.v1.ExecutionParent
 	14,  // 8: orbit.api.v1.ExecutionState.summary:type_name -> orbit.api.v1.ExecutionSummary
-	152, // 9: orbit.api.v1.GetHistoryResponse.annotations:type_name -> orbit.api.v1.Annotation
+	154, // 9: orbit.api.v1.GetHistoryResponse.annotations:type_name -> orbit.api.v1.Annotation
 	24,  // 10: orbit.api.v1.SignalExecutionRequest.start:type_name -> orbit.api.v1.SignalStart
-	218, // 11: orbit.api.v1.ExecutionFilter.attributes:type_name -> orbit.api.v1.ExecutionFilter.AttributesEntry
-	33,  // 12: orbit.api.v1.StartBatchRequest.filter:type_name -> orbit.api.v1.ExecutionFilter
-	39,  // 13: orbit.api.v1.Batch.errors:type_name -> orbit.api.v1.BatchFault
-	42,  // 14: orbit.api.v1.Cluster.nodes:type_name -> orbit.api.v1.ClusterNode
-	43,  // 15: orbit.api.v1.ClusterNode.condition:type_name -> orbit.api.v1.NodeCondition
-	46,  // 16: orbit.api.v1.ClusterPlan.moves:type_name -> orbit.api.v1.PlannedMove
-	47,  // 17: orbit.api.v1.ClusterPlan.held:type_name -> orbit.api.v1.HeldLeadership
-	51,  // 18: orbit.api.v1.ClusterPlacement.nodes:type_name -> orbit.api.v1.NodePlacement
-	52,  // 19: orbit.api.v1.ClusterPlacement.shards:type_name -> orbit.api.v1.ShardReplicas
-	53,  // 20: orbit.api.v1.ShardReplicas.replicas:type_name -> orbit.api.v1.ShardReplica
-	63,  // 21: orbit.api.v1.CheckReport.shards:type_name -> orbit.api.v1.ShardCheck
-	64,  // 22: orbit.api.v1.ShardCheck.findings:type_name -> orbit.api.v1.Finding
-	65,  // 23: orbit.api.v1.ShardCheck.replicas:type_name -> orbit.api.v1.ReplicaCheck
-	33,  // 24: orbit.api.v1.CountExecutionsRequest.filter:type_name -> orbit.api.v1.ExecutionFilter
-	130, // 25: orbit.api.v1.CountExecutionsResponse.groups:type_name -> orbit.api.v1.ExecutionCount
-	72,  // 26: orbit.api.v1.ListRunsResponse.runs:type_name -> orbit.api.v1.RunSummary
-	75,  // 27: orbit.api.v1.ListWorkersResponse.workers:type_name -> orbit.api.v1.WorkerSummary
-	78,  // 28: orbit.api.v1.WorkerSummary.contracts:type_name -> orbit.api.v1.WorkerContract
-	81,  // 29: orbit.api.v1.ListQueuesResponse.queues:type_name -> orbit.api.v1.QueueSummary
-	91,  // 30: orbit.api.v1.ListBackupsResponse.backups:type_name -> orbit.api.v1.Backup
-	103, // 31: orbit.api.v1.Restore.resume:type_name -> orbit.api.v1.ResumeClusterResponse
-	104, // 32: orbit.api.v1.ResumeClusterResponse.overdue_timers:type_name -> orbit.api.v1.PendingWork
-	104, // 33: orbit.api.v1.ResumeClusterResponse.overdue_timeouts:type_name -> orbit.api.v1.PendingWork
-	104, // 34: orbit.api.v1.ResumeClusterResponse.tasks_in_flight:type_name -> orbit.api.v1.PendingWork
-	104, // 35: orbit.api.v1.ResumeClusterResponse.overdue_schedules:type_name -> orbit.api.v1.PendingWork
-	107, // 36: orbit.api.v1.Schedule.backlog:type_name -> orbit.api.v1.ScheduleBacklog
-	108, // 37: orbit.api.v1.Schedule.recent:type_name -> orbit.api.v1.ScheduleOccurrence
-	106, // 38: orbit.api.v1.ListSchedulesResponse.schedules:type_name -> orbit.api.v1.Schedule
-	128, // 39: orbit.api.v1.ListProblemsResponse.groups:type_name -> orbit.api.v1.ProblemGroup
-	126, // 40: orbit.api.v1.ListProblemsResponse.other_stalls:type_name -> orbit.api.v1.StalledWork
-	125, // 41: orbit.api.v1.ListProblemsResponse.limit_backlogs:type_name -> orbit.api.v1.LimitBacklog
-	129, // 42: orbit.api.v1.ProblemGroup.causes:type_name -> orbit.api.v1.ProblemCause
-	127, // 43: orbit.api.v1.ProblemCause.problem:type_name -> orbit.api.v1.Problem
-	38,  // 44: orbit.api.v1.ListBatchesResponse.batches:type_name -> orbit.api.v1.Batch
+	220, // 11: orbit.api.v1.ExecutionFilter.attributes:type_name -> orbit.api.v1.ExecutionFilter.AttributesEntry
+	35,  // 12: orbit.api.v1.StartBatchRequest.filter:type_name -> orbit.api.v1.ExecutionFilter
+	41,  // 13: orbit.api.v1.Batch.errors:type_name -> orbit.api.v1.BatchFault
+	44,  // 14: orbit.api.v1.Cluster.nodes:type_name -> orbit.api.v1.ClusterNode
+	45,  // 15: orbit.api.v1.ClusterNode.condition:type_name -> orbit.api.v1.NodeCondition
+	48,  // 16: orbit.api.v1.ClusterPlan.moves:type_name -> orbit.api.v1.PlannedMove
+	49,  // 17: orbit.api.v1.ClusterPlan.held:type_name -> orbit.api.v1.HeldLeadership
+	53,  // 18: orbit.api.v1.ClusterPlacement.nodes:type_name -> orbit.api.v1.NodePlacement
+	54,  // 19: orbit.api.v1.ClusterPlacement.shards:type_name -> orbit.api.v1.ShardReplicas
+	55,  // 20: orbit.api.v1.ShardReplicas.replicas:type_name -> orbit.api.v1.ShardReplica
+	65,  // 21: orbit.api.v1.CheckReport.shards:type_name -> orbit.api.v1.ShardCheck
+	66,  // 22: orbit.api.v1.ShardCheck.findings:type_name -> orbit.api.v1.Finding
+	67,  // 23: orbit.api.v1.ShardCheck.replicas:type_name -> orbit.api.v1.ReplicaCheck
+	35,  // 24: orbit.api.v1.CountExecutionsRequest.filter:type_name -> orbit.api.v1.ExecutionFilter
+	132, // 25: orbit.api.v1.CountExecutionsResponse.groups:type_name -> orbit.api.v1.ExecutionCount
+	74,  // 26: orbit.api.v1.ListRunsResponse.runs:type_name -> orbit.api.v1.RunSummary
+	77,  // 27: orbit.api.v1.ListWorkersResponse.workers:type_name -> orbit.api.v1.WorkerSummary
+	80,  // 28: orbit.api.v1.WorkerSummary.contracts:type_name -> orbit.api.v1.WorkerContract
+	83,  // 29: orbit.api.v1.ListQueuesResponse.queues:type_name -> orbit.api.v1.QueueSummary
+	93,  // 30: orbit.api.v1.ListBackupsResponse.backups:type_name -> orbit.api.v1.Backup
+	105, // 31: orbit.api.v1.Restore.resume:type_name -> orbit.api.v1.ResumeClusterResponse
+	106, // 32: orbit.api.v1.ResumeClusterResponse.overdue_timers:type_name -> orbit.api.v1.PendingWork
+	106, // 33: orbit.api.v1.ResumeClusterResponse.overdue_timeouts:type_name -> orbit.api.v1.PendingWork
+	106, // 34: orbit.api.v1.ResumeClusterResponse.tasks_in_flight:type_name -> orbit.api.v1.PendingWork
+	106, // 35: orbit.api.v1.ResumeClusterResponse.overdue_schedules:type_name -> orbit.api.v1.PendingWork
+	109, // 36: orbit.api.v1.Schedule.backlog:type_name -> orbit.api.v1.ScheduleBacklog
+	110, // 37: orbit.api.v1.Schedule.recent:type_name -> orbit.api.v1.ScheduleOccurrence
+	108, // 38: orbit.api.v1.ListSchedulesResponse.schedules:type_name -> orbit.api.v1.Schedule
+	130, // 39: orbit.api.v1.ListProblemsResponse.groups:type_name -> orbit.api.v1.ProblemGroup
+	128, // 40: orbit.api.v1.ListProblemsResponse.other_stalls:type_name -> orbit.api.v1.StalledWork
+	127, // 41: orbit.api.v1.ListProblemsResponse.limit_backlogs:type_name -> orbit.api.v1.LimitBacklog
+	131, // 42: orbit.api.v1.ProblemGroup.causes:type_name -> orbit.api.v1.ProblemCause
+	129, // 43: orbit.api.v1.ProblemCause.problem:type_name -> orbit.api.v1.Problem
+	40,  // 44: orbit.api.v1.ListBatchesResponse.batches:type_name -> orbit.api.v1.Batch
 	14,  // 45: orbit.api.v1.Explanation.summary:type_name -> orbit.api.v1.ExecutionSummary
-	138, // 46: orbit.api.v1.Explanation.units:type_name -> orbit.api.v1.UnitSummary
-	135, // 47: orbit.api.v1.Explanation.root_cause:type_name -> orbit.api.v1.RootCause
-	136, // 48: orbit.api.v1.Explanation.steps:type_name -> orbit.api.v1.StepSummary
+	140, // 46: orbit.api.v1.Explanation.units:type_name -> orbit.api.v1.UnitSummary
+	137, // 47: orbit.api.v1.Explanation.root_cause:type_name -> orbit.api.v1.RootCause
+	138, // 48: orbit.api.v1.Explanation.steps:type_name -> orbit.api.v1.StepSummary
 	16,  // 49: orbit.api.v1.Explanation.internal_error:type_name -> orbit.api.v1.Error
-	152, // 50: orbit.api.v1.Explanation.annotations:type_name -> orbit.api.v1.Annotation
-	191, // 51: orbit.api.v1.Explanation.limit:type_name -> orbit.api.v1.LimitWait
-	137, // 52: orbit.api.v1.StepSummary.counts:type_name -> orbit.api.v1.StatusCount
-	138, // 53: orbit.api.v1.StepSummary.unit:type_name -> orbit.api.v1.UnitSummary
+	154, // 50: orbit.api.v1.Explanation.annotations:type_name -> orbit.api.v1.Annotation
+	193, // 51: orbit.api.v1.Explanation.limit:type_name -> orbit.api.v1.LimitWait
+	139, // 52: orbit.api.v1.StepSummary.counts:type_name -> orbit.api.v1.StatusCount
+	140, // 53: orbit.api.v1.StepSummary.unit:type_name -> orbit.api.v1.UnitSummary
 	16,  // 54: orbit.api.v1.UnitSummary.error:type_name -> orbit.api.v1.Error
-	139, // 55: orbit.api.v1.UnitSummary.wait:type_name -> orbit.api.v1.Wait
-	140, // 56: orbit.api.v1.Wait.unmatched:type_name -> orbit.api.v1.BufferedSignal
-	191, // 57: orbit.api.v1.Wait.limit:type_name -> orbit.api.v1.LimitWait
-	138, // 58: orbit.api.v1.SearchUnitsResponse.units:type_name -> orbit.api.v1.UnitSummary
-	138, // 59: orbit.api.v1.Unit.summary:type_name -> orbit.api.v1.UnitSummary
-	149, // 60: orbit.api.v1.CountStepsResponse.steps:type_name -> orbit.api.v1.StepCount
-	155, // 61: orbit.api.v1.MigrateExecutionResponse.obstacles:type_name -> orbit.api.v1.MigrationFinding
-	155, // 62: orbit.api.v1.MigrateExecutionResponse.warnings:type_name -> orbit.api.v1.MigrationFinding
-	164, // 63: orbit.api.v1.MigrateExecutionResponse.effects:type_name -> orbit.api.v1.Effect
-	33,  // 64: orbit.api.v1.CheckMigrationRequest.filter:type_name -> orbit.api.v1.ExecutionFilter
-	158, // 65: orbit.api.v1.CheckMigrationResponse.obstacles:type_name -> orbit.api.v1.FindingGroup
-	158, // 66: orbit.api.v1.CheckMigrationResponse.warnings:type_name -> orbit.api.v1.FindingGroup
-	161, // 67: orbit.api.v1.RerunExecutionResponse.repeats:type_name -> orbit.api.v1.RepeatedWork
-	164, // 68: orbit.api.v1.PreviewCommandResponse.effects:type_name -> orbit.api.v1.Effect
-	161, // 69: orbit.api.v1.PreviewCommandResponse.repeats:type_name -> orbit.api.v1.RepeatedWork
-	171, // 70: orbit.api.v1.DiffWorkflowResponse.from:type_name -> orbit.api.v1.ComparedVersion
-	171, // 71: orbit.api.v1.DiffWorkflowResponse.to:type_name -> orbit.api.v1.ComparedVersion
-	172, // 72: orbit.api.v1.DiffWorkflowResponse.changes:type_name -> orbit.api.v1.DefinitionChange
-	33,  // 73: orbit.api.v1.BacktestWorkflowRequest.filter:type_name -> orbit.api.v1.ExecutionFilter
-	175, // 74: orbit.api.v1.BacktestWorkflowResponse.groups:type_name -> orbit.api.v1.BacktestGroup
-	176, // 75: orbit.api.v1.BacktestGroup.examples:type_name -> orbit.api.v1.BacktestExample
-	219, // 76: orbit.api.v1.LimitSettings.overrides:type_name -> orbit.api.v1.LimitSettings.OverridesEntry
-	177, // 77: orbit.api.v1.Limit.settings:type_name -> orbit.api.v1.LimitSettings
-	180, // 78: orbit.api.v1.Limit.usage:type_name -> orbit.api.v1.LimitUsage
-	177, // 79: orbit.api.v1.SetLimitRequest.settings:type_name -> orbit.api.v1.LimitSettings
-	179, // 80: orbit.api.v1.SetLimitResponse.limit:type_name -> orbit.api.v1.Limit
-	179, // 81: orbit.api.v1.ListLimitsResponse.limits:type_name -> orbit.api.v1.Limit
-	179, // 82: orbit.api.v1.GetLimitResponse.limit:type_name -> orbit.api.v1.Limit
-	187, // 83: orbit.api.v1.GetLimitResponse.keys:type_name -> orbit.api.v1.LimitKey
-	188, // 84: orbit.api.v1.LimitKey.holders:type_name -> orbit.api.v1.Permit
-	188, // 85: orbit.api.v1.LimitKey.waiters:type_name -> orbit.api.v1.Permit
-	187, // 86: orbit.api.v1.LimitWait.usage:type_name -> orbit.api.v1.LimitKey
-	196, // 87: orbit.api.v1.ListKeyedSignalsResponse.signals:type_name -> orbit.api.v1.KeyedSignal
-	197, // 88: orbit.api.v1.ListKeyedSignalsResponse.waits:type_name -> orbit.api.v1.KeyedWait
-	204, // 89: orbit.api.v1.WebhookSettings.hmac:type_name -> orbit.api.v1.HmacSettings
-	203, // 90: orbit.api.v1.Webhook.settings:type_name -> orbit.api.v1.WebhookSettings
-	203, // 91: orbit.api.v1.CreateWebhookRequest.settings:type_name -> orbit.api.v1.WebhookSettings
-	205, // 92: orbit.api.v1.ListWebhooksResponse.webhooks:type_name -> orbit.api.v1.Webhook
-	203, // 93: orbit.api.v1.UpdateWebhookRequest.settings:type_name -> orbit.api.v1.WebhookSettings
-	216, // 94: orbit.api.v1.ListWebhookDeliveriesResponse.deliveries:type_name -> orbit.api.v1.WebhookDelivery
-	178, // 95: orbit.api.v1.LimitSettings.OverridesEntry.value:type_name -> orbit.api.v1.LimitOverride
+	141, // 55: orbit.api.v1.UnitSummary.wait:type_name -> orbit.api.v1.Wait
+	142, // 56: orbit.api.v1.Wait.unmatched:type_name -> orbit.api.v1.BufferedSignal
+	193, // 57: orbit.api.v1.Wait.limit:type_name -> orbit.api.v1.LimitWait
+	140, // 58: orbit.api.v1.SearchUnitsResponse.units:type_name -> orbit.api.v1.UnitSummary
+	140, // 59: orbit.api.v1.Unit.summary:type_name -> orbit.api.v1.UnitSummary
+	151, // 60: orbit.api.v1.CountStepsResponse.steps:type_name -> orbit.api.v1.StepCount
+	157, // 61: orbit.api.v1.MigrateExecutionResponse.obstacles:type_name -> orbit.api.v1.MigrationFinding
+	157, // 62: orbit.api.v1.MigrateExecutionResponse.warnings:type_name -> orbit.api.v1.MigrationFinding
+	166, // 63: orbit.api.v1.MigrateExecutionResponse.effects:type_name -> orbit.api.v1.Effect
+	35,  // 64: orbit.api.v1.CheckMigrationRequest.filter:type_name -> orbit.api.v1.ExecutionFilter
+	160, // 65: orbit.api.v1.CheckMigrationResponse.obstacles:type_name -> orbit.api.v1.FindingGroup
+	160, // 66: orbit.api.v1.CheckMigrationResponse.warnings:type_name -> orbit.api.v1.FindingGroup
+	163, // 67: orbit.api.v1.RerunExecutionResponse.repeats:type_name -> orbit.api.v1.RepeatedWork
+	166, // 68: orbit.api.v1.PreviewCommandResponse.effects:type_name -> orbit.api.v1.Effect
+	163, // 69: orbit.api.v1.PreviewCommandResponse.repeats:type_name -> orbit.api.v1.RepeatedWork
+	173, // 70: orbit.api.v1.DiffWorkflowResponse.from:type_name -> orbit.api.v1.ComparedVersion
+	173, // 71: orbit.api.v1.DiffWorkflowResponse.to:type_name -> orbit.api.v1.ComparedVersion
+	174, // 72: orbit.api.v1.DiffWorkflowResponse.changes:type_name -> orbit.api.v1.DefinitionChange
+	35,  // 73: orbit.api.v1.BacktestWorkflowRequest.filter:type_name -> orbit.api.v1.ExecutionFilter
+	177, // 74: orbit.api.v1.BacktestWorkflowResponse.groups:type_name -> orbit.api.v1.BacktestGroup
+	178, // 75: orbit.api.v1.BacktestGroup.examples:type_name -> orbit.api.v1.BacktestExample
+	221, // 76: orbit.api.v1.LimitSettings.overrides:type_name -> orbit.api.v1.LimitSettings.OverridesEntry
+	179, // 77: orbit.api.v1.Limit.settings:type_name -> orbit.api.v1.LimitSettings
+	182, // 78: orbit.api.v1.Limit.usage:type_name -> orbit.api.v1.LimitUsage
+	179, // 79: orbit.api.v1.SetLimitRequest.settings:type_name -> orbit.api.v1.LimitSettings
+	181, // 80: orbit.api.v1.SetLimitResponse.limit:type_name -> orbit.api.v1.Limit
+	181, // 81: orbit.api.v1.ListLimitsResponse.limits:type_name -> orbit.api.v1.Limit
+	181, // 82: orbit.api.v1.GetLimitResponse.limit:type_name -> orbit.api.v1.Limit
+	189, // 83: orbit.api.v1.GetLimitResponse.keys:type_name -> orbit.api.v1.LimitKey
+	190, // 84: orbit.api.v1.LimitKey.holders:type_name -> orbit.api.v1.Permit
+	190, // 85: orbit.api.v1.LimitKey.waiters:type_name -> orbit.api.v1.Permit
+	189, // 86: orbit.api.v1.LimitWait.usage:type_name -> orbit.api.v1.LimitKey
+	198, // 87: orbit.api.v1.ListKeyedSignalsResponse.signals:type_name -> orbit.api.v1.KeyedSignal
+	199, // 88: orbit.api.v1.ListKeyedSignalsResponse.waits:type_name -> orbit.api.v1.KeyedWait
+	206, // 89: orbit.api.v1.WebhookSettings.hmac:type_name -> orbit.api.v1.HmacSettings
+	205, // 90: orbit.api.v1.Webhook.settings:type_name -> orbit.api.v1.WebhookSettings
+	205, // 91: orbit.api.v1.CreateWebhookRequest.settings:type_name -> orbit.api.v1.WebhookSettings
+	207, // 92: orbit.api.v1.ListWebhooksResponse.webhooks:type_name -> orbit.api.v1.Webhook
+	205, // 93: orbit.api.v1.UpdateWebhookRequest.settings:type_name -> orbit.api.v1.WebhookSettings
+	218, // 94: orbit.api.v1.ListWebhookDeliveriesResponse.deliveries:type_name -> orbit.api.v1.WebhookDelivery
+	180, // 95: orbit.api.v1.LimitSettings.OverridesEntry.value:type_name -> orbit.api.v1.LimitOverride
 	2,   // 96: orbit.api.v1.OrbitService.RegisterWorkflows:input_type -> orbit.api.v1.RegisterWorkflowsRequest
 	5,   // 97: orbit.api.v1.OrbitService.ListWorkflows:input_type -> orbit.api.v1.ListWorkflowsRequest
 	8,   // 98: orbit.api.v1.OrbitService.GetWorkflow:input_type -> orbit.api.v1.GetWorkflowRequest
@@ -17268,176 +17563,178 @@ var file_orbit_api_v1_orbit_proto_depIdxs = []int32{
 	21,  // 103: orbit.api.v1.OrbitService.WaitExecution:input_type -> orbit.api.v1.WaitExecutionRequest
 	22,  // 104: orbit.api.v1.OrbitService.CancelExecution:input_type -> orbit.api.v1.CancelExecutionRequest
 	23,  // 105: orbit.api.v1.OrbitService.SignalExecution:input_type -> orbit.api.v1.SignalExecutionRequest
-	26,  // 106: orbit.api.v1.OrbitService.QueryExecution:input_type -> orbit.api.v1.QueryExecutionRequest
-	28,  // 107: orbit.api.v1.OrbitService.PauseExecution:input_type -> orbit.api.v1.PauseExecutionRequest
-	29,  // 108: orbit.api.v1.OrbitService.ResumeExecution:input_type -> orbit.api.v1.ResumeExecutionRequest
-	30,  // 109: orbit.api.v1.OrbitService.RedriveExecution:input_type -> orbit.api.v1.RedriveExecutionRequest
-	31,  // 110: orbit.api.v1.OrbitService.DeleteExecution:input_type -> orbit.api.v1.DeleteExecutionRequest
-	34,  // 111: orbit.api.v1.OrbitService.StartBatch:input_type -> orbit.api.v1.StartBatchRequest
-	36,  // 112: orbit.api.v1.OrbitService.GetBatch:input_type -> orbit.api.v1.GetBatchRequest
-	37,  // 113: orbit.api.v1.OrbitService.StopBatch:input_type -> orbit.api.v1.StopBatchRequest
-	40,  // 114: orbit.api.v1.OrbitService.GetCluster:input_type -> orbit.api.v1.GetClusterRequest
-	44,  // 115: orbit.api.v1.OrbitService.GetClusterPlan:input_type -> orbit.api.v1.GetClusterPlanRequest
-	48,  // 116: orbit.api.v1.OrbitService.GetClusterPlacement:input_type -> orbit.api.v1.GetClusterPlacementRequest
-	49,  // 117: orbit.api.v1.OrbitService.SetClusterReplicas:input_type -> orbit.api.v1.SetClusterReplicasRequest
-	54,  // 118: orbit.api.v1.OrbitService.TransferLeadership:input_type -> orbit.api.v1.TransferLeadershipRequest
-	58,  // 119: orbit.api.v1.OrbitService.LeaveCluster:input_type -> orbit.api.v1.LeaveClusterRequest
-	56,  // 120: orbit.api.v1.OrbitService.RaiseCluster:input_type -> orbit.api.v1.RaiseClusterRequest
-	59,  // 121: orbit.api.v1.OrbitService.DrainNode:input_type -> orbit.api.v1.DrainNodeRequest
-	61,  // 122: orbit.api.v1.OrbitService.CheckCluster:input_type -> orbit.api.v1.CheckClusterRequest
-	66,  // 123: orbit.api.v1.OrbitService.CountExecutions:input_type -> orbit.api.v1.CountExecutionsRequest
-	68,  // 124: orbit.api.v1.OrbitService.ListUnits:input_type -> orbit.api.v1.ListUnitsRequest
-	70,  // 125: orbit.api.v1.OrbitService.ListRuns:input_type -> orbit.api.v1.ListRunsRequest
-	73,  // 126: orbit.api.v1.OrbitService.ListWorkers:input_type -> orbit.api.v1.ListWorkersRequest
-	76,  // 127: orbit.api.v1.OrbitService.DrainWorker:input_type -> orbit.api.v1.DrainWorkerRequest
-	79,  // 128: orbit.api.v1.OrbitService.ListQueues:input_type -> orbit.api.v1.ListQueuesRequest
-	82,  // 129: orbit.api.v1.OrbitService.InitCluster:input_type -> orbit.api.v1.InitClusterRequest
-	84,  // 130: orbit.api.v1.OrbitService.JoinCluster:input_type -> orbit.api.v1.JoinClusterRequest
-	86,  // 131: orbit.api.v1.OrbitService.SetLogLevel:input_type -> orbit.api.v1.SetLogLevelRequest
-	88,  // 132: orbit.api.v1.OrbitService.GetMetrics:input_type -> orbit.api.v1.GetMetricsRequest
-	90,  // 133: orbit.api.v1.OrbitService.CreateBackup:input_type -> orbit.api.v1.CreateBackupRequest
-	92,  // 134: orbit.api.v1.OrbitService.ListBackups:input_type -> orbit.api.v1.ListBackupsRequest
-	94,  // 135: orbit.api.v1.OrbitService.GetBackup:input_type -> orbit.api.v1.GetBackupRequest
-	95,  // 136: orbit.api.v1.OrbitService.VerifyBackup:input_type -> orbit.api.v1.VerifyBackupRequest
-	97,  // 137: orbit.api.v1.OrbitService.PruneBackups:input_type -> orbit.api.v1.PruneBackupsRequest
-	99,  // 138: orbit.api.v1.OrbitService.RestoreCluster:input_type -> orbit.api.v1.RestoreClusterRequest
-	100, // 139: orbit.api.v1.OrbitService.GetRestore:input_type -> orbit.api.v1.GetRestoreRequest
-	102, // 140: orbit.api.v1.OrbitService.ResumeCluster:input_type -> orbit.api.v1.ResumeClusterRequest
-	105, // 141: orbit.api.v1.OrbitService.CreateSchedule:input_type -> orbit.api.v1.CreateScheduleRequest
-	109, // 142: orbit.api.v1.OrbitService.ListSchedules:input_type -> orbit.api.v1.ListSchedulesRequest
-	111, // 143: orbit.api.v1.OrbitService.GetSchedule:input_type -> orbit.api.v1.GetScheduleRequest
-	112, // 144: orbit.api.v1.OrbitService.UpdateSchedule:input_type -> orbit.api.v1.UpdateScheduleRequest
-	113, // 145: orbit.api.v1.OrbitService.DeleteSchedule:input_type -> orbit.api.v1.DeleteScheduleRequest
-	115, // 146: orbit.api.v1.OrbitService.PauseSchedule:input_type -> orbit.api.v1.PauseScheduleRequest
-	116, // 147: orbit.api.v1.OrbitService.ResumeSchedule:input_type -> orbit.api.v1.ResumeScheduleRequest
-	117, // 148: orbit.api.v1.OrbitService.TriggerSchedule:input_type -> orbit.api.v1.TriggerScheduleRequest
-	119, // 149: orbit.api.v1.OrbitService.BackfillSchedule:input_type -> orbit.api.v1.BackfillScheduleRequest
-	121, // 150: orbit.api.v1.OrbitService.PreviewSchedule:input_type -> orbit.api.v1.PreviewScheduleRequest
-	123, // 151: orbit.api.v1.OrbitService.ListProblems:input_type -> orbit.api.v1.ListProblemsRequest
-	131, // 152: orbit.api.v1.OrbitService.ListBatches:input_type -> orbit.api.v1.ListBatchesRequest
-	133, // 153: orbit.api.v1.OrbitService.ExplainExecution:input_type -> orbit.api.v1.ExplainExecutionRequest
-	141, // 154: orbit.api.v1.OrbitService.SearchUnits:input_type -> orbit.api.v1.SearchUnitsRequest
-	143, // 155: orbit.api.v1.OrbitService.GetUnit:input_type -> orbit.api.v1.GetUnitRequest
-	145, // 156: orbit.api.v1.OrbitService.EvaluateExpression:input_type -> orbit.api.v1.EvaluateExpressionRequest
-	147, // 157: orbit.api.v1.OrbitService.CountSteps:input_type -> orbit.api.v1.CountStepsRequest
-	150, // 158: orbit.api.v1.OrbitService.GetCaller:input_type -> orbit.api.v1.GetCallerRequest
-	153, // 159: orbit.api.v1.OrbitService.MigrateExecution:input_type -> orbit.api.v1.MigrateExecutionRequest
-	156, // 160: orbit.api.v1.OrbitService.CheckMigration:input_type -> orbit.api.v1.CheckMigrationRequest
-	159, // 161: orbit.api.v1.OrbitService.RerunExecution:input_type -> orbit.api.v1.RerunExecutionRequest
-	162, // 162: orbit.api.v1.OrbitService.PreviewCommand:input_type -> orbit.api.v1.PreviewCommandRequest
-	165, // 163: orbit.api.v1.OrbitService.WithdrawWorkflow:input_type -> orbit.api.v1.WithdrawWorkflowRequest
-	167, // 164: orbit.api.v1.OrbitService.ReinstateWorkflow:input_type -> orbit.api.v1.ReinstateWorkflowRequest
-	169, // 165: orbit.api.v1.OrbitService.DiffWorkflow:input_type -> orbit.api.v1.DiffWorkflowRequest
-	173, // 166: orbit.api.v1.OrbitService.BacktestWorkflow:input_type -> orbit.api.v1.BacktestWorkflowRequest
-	181, // 167: orbit.api.v1.OrbitService.SetLimit:input_type -> orbit.api.v1.SetLimitRequest
-	183, // 168: orbit.api.v1.OrbitService.ListLimits:input_type -> orbit.api.v1.ListLimitsRequest
-	185, // 169: orbit.api.v1.OrbitService.GetLimit:input_type -> orbit.api.v1.GetLimitRequest
-	189, // 170: orbit.api.v1.OrbitService.DeleteLimit:input_type -> orbit.api.v1.DeleteLimitRequest
-	192, // 171: orbit.api.v1.OrbitService.SignalByKey:input_type -> orbit.api.v1.SignalByKeyRequest
-	194, // 172: orbit.api.v1.OrbitService.ListKeyedSignals:input_type -> orbit.api.v1.ListKeyedSignalsRequest
-	198, // 173: orbit.api.v1.OrbitService.CompleteDeferred:input_type -> orbit.api.v1.CompleteDeferredRequest
-	199, // 174: orbit.api.v1.OrbitService.FailDeferred:input_type -> orbit.api.v1.FailDeferredRequest
-	201, // 175: orbit.api.v1.OrbitService.StreamExecution:input_type -> orbit.api.v1.StreamExecutionRequest
-	206, // 176: orbit.api.v1.OrbitService.CreateWebhook:input_type -> orbit.api.v1.CreateWebhookRequest
-	207, // 177: orbit.api.v1.OrbitService.ListWebhooks:input_type -> orbit.api.v1.ListWebhooksRequest
-	209, // 178: orbit.api.v1.OrbitService.GetWebhook:input_type -> orbit.api.v1.GetWebhookRequest
-	210, // 179: orbit.api.v1.OrbitService.UpdateWebhook:input_type -> orbit.api.v1.UpdateWebhookRequest
-	211, // 180: orbit.api.v1.OrbitService.RotateWebhookSecret:input_type -> orbit.api.v1.RotateWebhookSecretRequest
-	212, // 181: orbit.api.v1.OrbitService.DeleteWebhook:input_type -> orbit.api.v1.DeleteWebhookRequest
-	214, // 182: orbit.api.v1.OrbitService.ListWebhookDeliveries:input_type -> orbit.api.v1.ListWebhookDeliveriesRequest
-	0,   // 183: orbit.api.v1.PayloadService.GetInput:input_type -> orbit.api.v1.GetPayloadRequest
-	0,   // 184: orbit.api.v1.PayloadService.GetOutput:input_type -> orbit.api.v1.GetPayloadRequest
-	3,   // 185: orbit.api.v1.OrbitService.RegisterWorkflows:output_type -> orbit.api.v1.RegisterWorkflowsResponse
-	6,   // 186: orbit.api.v1.OrbitService.ListWorkflows:output_type -> orbit.api.v1.ListWorkflowsResponse
-	9,   // 187: orbit.api.v1.OrbitService.GetWorkflow:output_type -> orbit.api.v1.GetWorkflowResponse
-	11,  // 188: orbit.api.v1.OrbitService.StartExecution:output_type -> orbit.api.v1.StartExecutionResponse
-	13,  // 189: orbit.api.v1.OrbitService.ListExecutions:output_type -> orbit.api.v1.ListExecutionsResponse
-	18,  // 190: orbit.api.v1.OrbitService.GetExecution:output_type -> orbit.api.v1.ExecutionState
-	20,  // 191: orbit.api.v1.OrbitService.GetHistory:output_type -> orbit.api.v1.GetHistoryResponse
-	18,  // 192: orbit.api.v1.OrbitService.WaitExecution:output_type -> orbit.api.v1.ExecutionState
-	18,  // 193: orbit.api.v1.OrbitService.CancelExecution:output_type -> orbit.api.v1.ExecutionState
-	25,  // 194: orbit.api.v1.OrbitService.SignalExecution:output_type -> orbit.api.v1.SignalExecutionResponse
-	27,  // 195: orbit.api.v1.OrbitService.QueryExecution:output_type -> orbit.api.v1.QueryExecutionResponse
-	18,  // 196: orbit.api.v1.OrbitService.PauseExecution:output_type -> orbit.api.v1.ExecutionState
-	18,  // 197: orbit.api.v1.OrbitService.ResumeExecution:output_type -> orbit.api.v1.ExecutionState
-	18,  // 198: orbit.api.v1.OrbitService.RedriveExecution:output_type -> orbit.api.v1.ExecutionState
-	32,  // 199: orbit.api.v1.OrbitService.DeleteExecution:output_type -> orbit.api.v1.DeleteExecutionResponse
-	35,  // 200: orbit.api.v1.OrbitService.StartBatch:output_type -> orbit.api.v1.StartBatchResponse
-	38,  // 201: orbit.api.v1.OrbitService.GetBatch:output_type -> orbit.api.v1.Batch
-	38,  // 202: orbit.api.v1.OrbitService.StopBatch:output_type -> orbit.api.v1.Batch
-	41,  // 203: orbit.api.v1.OrbitService.GetCluster:output_type -> orbit.api.v1.Cluster
-	45,  // 204: orbit.api.v1.OrbitService.GetClusterPlan:output_type -> orbit.api.v1.ClusterPlan
-	50,  // 205: orbit.api.v1.OrbitService.GetClusterPlacement:output_type -> orbit.api.v1.ClusterPlacement
-	50,  // 206: orbit.api.v1.OrbitService.SetClusterReplicas:output_type -> orbit.api.v1.ClusterPlacement
-	55,  // 207: orbit.api.v1.OrbitService.TransferLeadership:output_type -> orbit.api.v1.TransferLeadershipResponse
-	41,  // 208: orbit.api.v1.OrbitService.LeaveCluster:output_type -> orbit.api.v1.Cluster
-	57,  // 209: orbit.api.v1.OrbitService.RaiseCluster:output_type -> orbit.api.v1.RaiseClusterResponse
-	60,  // 210: orbit.api.v1.OrbitService.DrainNode:output_type -> orbit.api.v1.DrainNodeResponse
-	62,  // 211: orbit.api.v1.OrbitService.CheckCluster:output_type -> orbit.api.v1.CheckReport
-	67,  // 212: orbit.api.v1.OrbitService.CountExecutions:output_type -> orbit.api.v1.CountExecutionsResponse
-	69,  // 213: orbit.api.v1.OrbitService.ListUnits:output_type -> orbit.api.v1.ListUnitsResponse
-	71,  // 214: orbit.api.v1.OrbitService.ListRuns:output_type -> orbit.api.v1.ListRunsResponse
-	74,  // 215: orbit.api.v1.OrbitService.ListWorkers:output_type -> orbit.api.v1.ListWorkersResponse
-	77,  // 216: orbit.api.v1.OrbitService.DrainWorker:output_type -> orbit.api.v1.DrainWorkerResponse
-	80,  // 217: orbit.api.v1.OrbitService.ListQueues:output_type -> orbit.api.v1.ListQueuesResponse
-	83,  // 218: orbit.api.v1.OrbitService.InitCluster:output_type -> orbit.api.v1.InitClusterResponse
-	85,  // 219: orbit.api.v1.OrbitService.JoinCluster:output_type -> orbit.api.v1.JoinClusterResponse
-	87,  // 220: orbit.api.v1.OrbitService.SetLogLevel:output_type -> orbit.api.v1.SetLogLevelResponse
-	89,  // 221: orbit.api.v1.OrbitService.GetMetrics:output_type -> orbit.api.v1.GetMetricsResponse
-	91,  // 222: orbit.api.v1.OrbitService.CreateBackup:output_type -> orbit.api.v1.Backup
-	93,  // 223: orbit.api.v1.OrbitService.ListBackups:output_type -> orbit.api.v1.ListBackupsResponse
-	91,  // 224: orbit.api.v1.OrbitService.GetBackup:output_type -> orbit.api.v1.Backup
-	96,  // 225: orbit.api.v1.OrbitService.VerifyBackup:output_type -> orbit.api.v1.VerifyBackupResponse
-	98,  // 226: orbit.api.v1.OrbitService.PruneBackups:output_type -> orbit.api.v1.PruneBackupsResponse
-	101, // 227: orbit.api.v1.OrbitService.RestoreCluster:output_type -> orbit.api.v1.Restore
-	101, // 228: orbit.api.v1.OrbitService.GetRestore:output_type -> orbit.api.v1.Restore
-	103, // 229: orbit.api.v1.OrbitService.ResumeCluster:output_type -> orbit.api.v1.ResumeClusterResponse
-	106, // 230: orbit.api.v1.OrbitService.CreateSchedule:output_type -> orbit.api.v1.Schedule
-	110, // 231: orbit.api.v1.OrbitService.ListSchedules:output_type -> orbit.api.v1.ListSchedulesResponse
-	106, // 232: orbit.api.v1.OrbitService.GetSchedule:output_type -> orbit.api.v1.Schedule
-	106, // 233: orbit.api.v1.OrbitService.UpdateSchedule:output_type -> orbit.api.v1.Schedule
-	114, // 234: orbit.api.v1.OrbitService.DeleteSchedule:output_type -> orbit.api.v1.DeleteScheduleResponse
-	106, // 235: orbit.api.v1.OrbitService.PauseSchedule:output_type -> orbit.api.v1.Schedule
-	106, // 236: orbit.api.v1.OrbitService.ResumeSchedule:output_type -> orbit.api.v1.Schedule
-	118, // 237: orbit.api.v1.OrbitService.TriggerSchedule:output_type -> orbit.api.v1.TriggerScheduleResponse
-	120, // 238: orbit.api.v1.OrbitService.BackfillSchedule:output_type -> orbit.api.v1.BackfillScheduleResponse
-	122, // 239: orbit.api.v1.OrbitService.PreviewSchedule:output_type -> orbit.api.v1.PreviewScheduleResponse
-	124, // 240: orbit.api.v1.OrbitService.ListProblems:output_type -> orbit.api.v1.ListProblemsResponse
-	132, // 241: orbit.api.v1.OrbitService.ListBatches:output_type -> orbit.api.v1.ListBatchesResponse
-	134, // 242: orbit.api.v1.OrbitService.ExplainExecution:output_type -> orbit.api.v1.Explanation
-	142, // 243: orbit.api.v1.OrbitService.SearchUnits:output_type -> orbit.api.v1.SearchUnitsResponse
-	144, // 244: orbit.api.v1.OrbitService.GetUnit:output_type -> orbit.api.v1.Unit
-	146, // 245: orbit.api.v1.OrbitService.EvaluateExpression:output_type -> orbit.api.v1.EvaluateExpressionResponse
-	148, // 246: orbit.api.v1.OrbitService.CountSteps:output_type -> orbit.api.v1.CountStepsResponse
-	151, // 247: orbit.api.v1.OrbitService.GetCaller:output_type -> orbit.api.v1.Caller
-	154, // 248: orbit.api.v1.OrbitService.MigrateExecution:output_type -> orbit.api.v1.MigrateExecutionResponse
-	157, // 249: orbit.api.v1.OrbitService.CheckMigration:output_type -> orbit.api.v1.CheckMigrationResponse
-	160, // 250: orbit.api.v1.OrbitService.RerunExecution:output_type -> orbit.api.v1.RerunExecutionResponse
-	163, // 251: orbit.api.v1.OrbitService.PreviewCommand:output_type -> orbit.api.v1.PreviewCommandResponse
-	166, // 252: orbit.api.v1.OrbitService.WithdrawWorkflow:output_type -> orbit.api.v1.WithdrawWorkflowResponse
-	168, // 253: orbit.api.v1.OrbitService.ReinstateWorkflow:output_type -> orbit.api.v1.ReinstateWorkflowResponse
-	170, // 254: orbit.api.v1.OrbitService.DiffWorkflow:output_type -> orbit.api.v1.DiffWorkflowResponse
-	174, // 255: orbit.api.v1.OrbitService.BacktestWorkflow:output_type -> orbit.api.v1.BacktestWorkflowResponse
-	182, // 256: orbit.api.v1.OrbitService.SetLimit:output_type -> orbit.api.v1.SetLimitResponse
-	184, // 257: orbit.api.v1.OrbitService.ListLimits:output_type -> orbit.api.v1.ListLimitsResponse
-	186, // 258: orbit.api.v1.OrbitService.GetLimit:output_type -> orbit.api.v1.GetLimitResponse
-	190, // 259: orbit.api.v1.OrbitService.DeleteLimit:output_type -> orbit.api.v1.DeleteLimitResponse
-	193, // 260: orbit.api.v1.OrbitService.SignalByKey:output_type -> orbit.api.v1.SignalByKeyResponse
-	195, // 261: orbit.api.v1.OrbitService.ListKeyedSignals:output_type -> orbit.api.v1.ListKeyedSignalsResponse
-	200, // 262: orbit.api.v1.OrbitService.CompleteDeferred:output_type -> orbit.api.v1.DeferredResultResponse
-	200, // 263: orbit.api.v1.OrbitService.FailDeferred:output_type -> orbit.api.v1.DeferredResultResponse
-	202, // 264: orbit.api.v1.OrbitService.StreamExecution:output_type -> orbit.api.v1.ExecutionUpdate
-	205, // 265: orbit.api.v1.OrbitService.CreateWebhook:output_type -> orbit.api.v1.Webhook
-	208, // 266: orbit.api.v1.OrbitService.ListWebhooks:output_type -> orbit.api.v1.ListWebhooksResponse
-	205, // 267: orbit.api.v1.OrbitService.GetWebhook:output_type -> orbit.api.v1.Webhook
-	205, // 268: orbit.api.v1.OrbitService.UpdateWebhook:output_type -> orbit.api.v1.Webhook
-	205, // 269: orbit.api.v1.OrbitService.RotateWebhookSecret:output_type -> orbit.api.v1.Webhook
-	213, // 270: orbit.api.v1.OrbitService.DeleteWebhook:output_type -> orbit.api.v1.DeleteWebhookResponse
-	215, // 271: orbit.api.v1.OrbitService.ListWebhookDeliveries:output_type -> orbit.api.v1.ListWebhookDeliveriesResponse
-	1,   // 272: orbit.api.v1.PayloadService.GetInput:output_type -> orbit.api.v1.GetPayloadResponse
-	1,   // 273: orbit.api.v1.PayloadService.GetOutput:output_type -> orbit.api.v1.GetPayloadResponse
-	185, // [185:274] is the sub-list for method output_type
-	96,  // [96:185] is the sub-list for method input_type
+	26,  // 106: orbit.api.v1.OrbitService.WaitReply:input_type -> orbit.api.v1.WaitReplyRequest
+	28,  // 107: orbit.api.v1.OrbitService.QueryExecution:input_type -> orbit.api.v1.QueryExecutionRequest
+	30,  // 108: orbit.api.v1.OrbitService.PauseExecution:input_type -> orbit.api.v1.PauseExecutionRequest
+	31,  // 109: orbit.api.v1.OrbitService.ResumeExecution:input_type -> orbit.api.v1.ResumeExecutionRequest
+	32,  // 110: orbit.api.v1.OrbitService.RedriveExecution:input_type -> orbit.api.v1.RedriveExecutionRequest
+	33,  // 111: orbit.api.v1.OrbitService.DeleteExecution:input_type -> orbit.api.v1.DeleteExecutionRequest
+	36,  // 112: orbit.api.v1.OrbitService.StartBatch:input_type -> orbit.api.v1.StartBatchRequest
+	38,  // 113: orbit.api.v1.OrbitService.GetBatch:input_type -> orbit.api.v1.GetBatchRequest
+	39,  // 114: orbit.api.v1.OrbitService.StopBatch:input_type -> orbit.api.v1.StopBatchRequest
+	42,  // 115: orbit.api.v1.OrbitService.GetCluster:input_type -> orbit.api.v1.GetClusterRequest
+	46,  // 116: orbit.api.v1.OrbitService.GetClusterPlan:input_type -> orbit.api.v1.GetClusterPlanRequest
+	50,  // 117: orbit.api.v1.OrbitService.GetClusterPlacement:input_type -> orbit.api.v1.GetClusterPlacementRequest
+	51,  // 118: orbit.api.v1.OrbitService.SetClusterReplicas:input_type -> orbit.api.v1.SetClusterReplicasRequest
+	56,  // 119: orbit.api.v1.OrbitService.TransferLeadership:input_type -> orbit.api.v1.TransferLeadershipRequest
+	60,  // 120: orbit.api.v1.OrbitService.LeaveCluster:input_type -> orbit.api.v1.LeaveClusterRequest
+	58,  // 121: orbit.api.v1.OrbitService.RaiseCluster:input_type -> orbit.api.v1.RaiseClusterRequest
+	61,  // 122: orbit.api.v1.OrbitService.DrainNode:input_type -> orbit.api.v1.DrainNodeRequest
+	63,  // 123: orbit.api.v1.OrbitService.CheckCluster:input_type -> orbit.api.v1.CheckClusterRequest
+	68,  // 124: orbit.api.v1.OrbitService.CountExecutions:input_type -> orbit.api.v1.CountExecutionsRequest
+	70,  // 125: orbit.api.v1.OrbitService.ListUnits:input_type -> orbit.api.v1.ListUnitsRequest
+	72,  // 126: orbit.api.v1.OrbitService.ListRuns:input_type -> orbit.api.v1.ListRunsRequest
+	75,  // 127: orbit.api.v1.OrbitService.ListWorkers:input_type -> orbit.api.v1.ListWorkersRequest
+	78,  // 128: orbit.api.v1.OrbitService.DrainWorker:input_type -> orbit.api.v1.DrainWorkerRequest
+	81,  // 129: orbit.api.v1.OrbitService.ListQueues:input_type -> orbit.api.v1.ListQueuesRequest
+	84,  // 130: orbit.api.v1.OrbitService.InitCluster:input_type -> orbit.api.v1.InitClusterRequest
+	86,  // 131: orbit.api.v1.OrbitService.JoinCluster:input_type -> orbit.api.v1.JoinClusterRequest
+	88,  // 132: orbit.api.v1.OrbitService.SetLogLevel:input_type -> orbit.api.v1.SetLogLevelRequest
+	90,  // 133: orbit.api.v1.OrbitService.GetMetrics:input_type -> orbit.api.v1.GetMetricsRequest
+	92,  // 134: orbit.api.v1.OrbitService.CreateBackup:input_type -> orbit.api.v1.CreateBackupRequest
+	94,  // 135: orbit.api.v1.OrbitService.ListBackups:input_type -> orbit.api.v1.ListBackupsRequest
+	96,  // 136: orbit.api.v1.OrbitService.GetBackup:input_type -> orbit.api.v1.GetBackupRequest
+	97,  // 137: orbit.api.v1.OrbitService.VerifyBackup:input_type -> orbit.api.v1.VerifyBackupRequest
+	99,  // 138: orbit.api.v1.OrbitService.PruneBackups:input_type -> orbit.api.v1.PruneBackupsRequest
+	101, // 139: orbit.api.v1.OrbitService.RestoreCluster:input_type -> orbit.api.v1.RestoreClusterRequest
+	102, // 140: orbit.api.v1.OrbitService.GetRestore:input_type -> orbit.api.v1.GetRestoreRequest
+	104, // 141: orbit.api.v1.OrbitService.ResumeCluster:input_type -> orbit.api.v1.ResumeClusterRequest
+	107, // 142: orbit.api.v1.OrbitService.CreateSchedule:input_type -> orbit.api.v1.CreateScheduleRequest
+	111, // 143: orbit.api.v1.OrbitService.ListSchedules:input_type -> orbit.api.v1.ListSchedulesRequest
+	113, // 144: orbit.api.v1.OrbitService.GetSchedule:input_type -> orbit.api.v1.GetScheduleRequest
+	114, // 145: orbit.api.v1.OrbitService.UpdateSchedule:input_type -> orbit.api.v1.UpdateScheduleRequest
+	115, // 146: orbit.api.v1.OrbitService.DeleteSchedule:input_type -> orbit.api.v1.DeleteScheduleRequest
+	117, // 147: orbit.api.v1.OrbitService.PauseSchedule:input_type -> orbit.api.v1.PauseScheduleRequest
+	118, // 148: orbit.api.v1.OrbitService.ResumeSchedule:input_type -> orbit.api.v1.ResumeScheduleRequest
+	119, // 149: orbit.api.v1.OrbitService.TriggerSchedule:input_type -> orbit.api.v1.TriggerScheduleRequest
+	121, // 150: orbit.api.v1.OrbitService.BackfillSchedule:input_type -> orbit.api.v1.BackfillScheduleRequest
+	123, // 151: orbit.api.v1.OrbitService.PreviewSchedule:input_type -> orbit.api.v1.PreviewScheduleRequest
+	125, // 152: orbit.api.v1.OrbitService.ListProblems:input_type -> orbit.api.v1.ListProblemsRequest
+	133, // 153: orbit.api.v1.OrbitService.ListBatches:input_type -> orbit.api.v1.ListBatchesRequest
+	135, // 154: orbit.api.v1.OrbitService.ExplainExecution:input_type -> orbit.api.v1.ExplainExecutionRequest
+	143, // 155: orbit.api.v1.OrbitService.SearchUnits:input_type -> orbit.api.v1.SearchUnitsRequest
+	145, // 156: orbit.api.v1.OrbitService.GetUnit:input_type -> orbit.api.v1.GetUnitRequest
+	147, // 157: orbit.api.v1.OrbitService.EvaluateExpression:input_type -> orbit.api.v1.EvaluateExpressionRequest
+	149, // 158: orbit.api.v1.OrbitService.CountSteps:input_type -> orbit.api.v1.CountStepsRequest
+	152, // 159: orbit.api.v1.OrbitService.GetCaller:input_type -> orbit.api.v1.GetCallerRequest
+	155, // 160: orbit.api.v1.OrbitService.MigrateExecution:input_type -> orbit.api.v1.MigrateExecutionRequest
+	158, // 161: orbit.api.v1.OrbitService.CheckMigration:input_type -> orbit.api.v1.CheckMigrationRequest
+	161, // 162: orbit.api.v1.OrbitService.RerunExecution:input_type -> orbit.api.v1.RerunExecutionRequest
+	164, // 163: orbit.api.v1.OrbitService.PreviewCommand:input_type -> orbit.api.v1.PreviewCommandRequest
+	167, // 164: orbit.api.v1.OrbitService.WithdrawWorkflow:input_type -> orbit.api.v1.WithdrawWorkflowRequest
+	169, // 165: orbit.api.v1.OrbitService.ReinstateWorkflow:input_type -> orbit.api.v1.ReinstateWorkflowRequest
+	171, // 166: orbit.api.v1.OrbitService.DiffWorkflow:input_type -> orbit.api.v1.DiffWorkflowRequest
+	175, // 167: orbit.api.v1.OrbitService.BacktestWorkflow:input_type -> orbit.api.v1.BacktestWorkflowRequest
+	183, // 168: orbit.api.v1.OrbitService.SetLimit:input_type -> orbit.api.v1.SetLimitRequest
+	185, // 169: orbit.api.v1.OrbitService.ListLimits:input_type -> orbit.api.v1.ListLimitsRequest
+	187, // 170: orbit.api.v1.OrbitService.GetLimit:input_type -> orbit.api.v1.GetLimitRequest
+	191, // 171: orbit.api.v1.OrbitService.DeleteLimit:input_type -> orbit.api.v1.DeleteLimitRequest
+	194, // 172: orbit.api.v1.OrbitService.SignalByKey:input_type -> orbit.api.v1.SignalByKeyRequest
+	196, // 173: orbit.api.v1.OrbitService.ListKeyedSignals:input_type -> orbit.api.v1.ListKeyedSignalsRequest
+	200, // 174: orbit.api.v1.OrbitService.CompleteDeferred:input_type -> orbit.api.v1.CompleteDeferredRequest
+	201, // 175: orbit.api.v1.OrbitService.FailDeferred:input_type -> orbit.api.v1.FailDeferredRequest
+	203, // 176: orbit.api.v1.OrbitService.StreamExecution:input_type -> orbit.api.v1.StreamExecutionRequest
+	208, // 177: orbit.api.v1.OrbitService.CreateWebhook:input_type -> orbit.api.v1.CreateWebhookRequest
+	209, // 178: orbit.api.v1.OrbitService.ListWebhooks:input_type -> orbit.api.v1.ListWebhooksRequest
+	211, // 179: orbit.api.v1.OrbitService.GetWebhook:input_type -> orbit.api.v1.GetWebhookRequest
+	212, // 180: orbit.api.v1.OrbitService.UpdateWebhook:input_type -> orbit.api.v1.UpdateWebhookRequest
+	213, // 181: orbit.api.v1.OrbitService.RotateWebhookSecret:input_type -> orbit.api.v1.RotateWebhookSecretRequest
+	214, // 182: orbit.api.v1.OrbitService.DeleteWebhook:input_type -> orbit.api.v1.DeleteWebhookRequest
+	216, // 183: orbit.api.v1.OrbitService.ListWebhookDeliveries:input_type -> orbit.api.v1.ListWebhookDeliveriesRequest
+	0,   // 184: orbit.api.v1.PayloadService.GetInput:input_type -> orbit.api.v1.GetPayloadRequest
+	0,   // 185: orbit.api.v1.PayloadService.GetOutput:input_type -> orbit.api.v1.GetPayloadRequest
+	3,   // 186: orbit.api.v1.OrbitService.RegisterWorkflows:output_type -> orbit.api.v1.RegisterWorkflowsResponse
+	6,   // 187: orbit.api.v1.OrbitService.ListWorkflows:output_type -> orbit.api.v1.ListWorkflowsResponse
+	9,   // 188: orbit.api.v1.OrbitService.GetWorkflow:output_type -> orbit.api.v1.GetWorkflowResponse
+	11,  // 189: orbit.api.v1.OrbitService.StartExecution:output_type -> orbit.api.v1.StartExecutionResponse
+	13,  // 190: orbit.api.v1.OrbitService.ListExecutions:output_type -> orbit.api.v1.ListExecutionsResponse
+	18,  // 191: orbit.api.v1.OrbitService.GetExecution:output_type -> orbit.api.v1.ExecutionState
+	20,  // 192: orbit.api.v1.OrbitService.GetHistory:output_type -> orbit.api.v1.GetHistoryResponse
+	18,  // 193: orbit.api.v1.OrbitService.WaitExecution:output_type -> orbit.api.v1.ExecutionState
+	18,  // 194: orbit.api.v1.OrbitService.CancelExecution:output_type -> orbit.api.v1.ExecutionState
+	25,  // 195: orbit.api.v1.OrbitService.SignalExecution:output_type -> orbit.api.v1.SignalExecutionResponse
+	27,  // 196: orbit.api.v1.OrbitService.WaitReply:output_type -> orbit.api.v1.WaitReplyResponse
+	29,  // 197: orbit.api.v1.OrbitService.QueryExecution:output_type -> orbit.api.v1.QueryExecutionResponse
+	18,  // 198: orbit.api.v1.OrbitService.PauseExecution:output_type -> orbit.api.v1.ExecutionState
+	18,  // 199: orbit.api.v1.OrbitService.ResumeExecution:output_type -> orbit.api.v1.ExecutionState
+	18,  // 200: orbit.api.v1.OrbitService.RedriveExecution:output_type -> orbit.api.v1.ExecutionState
+	34,  // 201: orbit.api.v1.OrbitService.DeleteExecution:output_type -> orbit.api.v1.DeleteExecutionResponse
+	37,  // 202: orbit.api.v1.OrbitService.StartBatch:output_type -> orbit.api.v1.StartBatchResponse
+	40,  // 203: orbit.api.v1.OrbitService.GetBatch:output_type -> orbit.api.v1.Batch
+	40,  // 204: orbit.api.v1.OrbitService.StopBatch:output_type -> orbit.api.v1.Batch
+	43,  // 205: orbit.api.v1.OrbitService.GetCluster:output_type -> orbit.api.v1.Cluster
+	47,  // 206: orbit.api.v1.OrbitService.GetClusterPlan:output_type -> orbit.api.v1.ClusterPlan
+	52,  // 207: orbit.api.v1.OrbitService.GetClusterPlacement:output_type -> orbit.api.v1.ClusterPlacement
+	52,  // 208: orbit.api.v1.OrbitService.SetClusterReplicas:output_type -> orbit.api.v1.ClusterPlacement
+	57,  // 209: orbit.api.v1.OrbitService.TransferLeadership:output_type -> orbit.api.v1.TransferLeadershipResponse
+	43,  // 210: orbit.api.v1.OrbitService.LeaveCluster:output_type -> orbit.api.v1.Cluster
+	59,  // 211: orbit.api.v1.OrbitService.RaiseCluster:output_type -> orbit.api.v1.RaiseClusterResponse
+	62,  // 212: orbit.api.v1.OrbitService.DrainNode:output_type -> orbit.api.v1.DrainNodeResponse
+	64,  // 213: orbit.api.v1.OrbitService.CheckCluster:output_type -> orbit.api.v1.CheckReport
+	69,  // 214: orbit.api.v1.OrbitService.CountExecutions:output_type -> orbit.api.v1.CountExecutionsResponse
+	71,  // 215: orbit.api.v1.OrbitService.ListUnits:output_type -> orbit.api.v1.ListUnitsResponse
+	73,  // 216: orbit.api.v1.OrbitService.ListRuns:output_type -> orbit.api.v1.ListRunsResponse
+	76,  // 217: orbit.api.v1.OrbitService.ListWorkers:output_type -> orbit.api.v1.ListWorkersResponse
+	79,  // 218: orbit.api.v1.OrbitService.DrainWorker:output_type -> orbit.api.v1.DrainWorkerResponse
+	82,  // 219: orbit.api.v1.OrbitService.ListQueues:output_type -> orbit.api.v1.ListQueuesResponse
+	85,  // 220: orbit.api.v1.OrbitService.InitCluster:output_type -> orbit.api.v1.InitClusterResponse
+	87,  // 221: orbit.api.v1.OrbitService.JoinCluster:output_type -> orbit.api.v1.JoinClusterResponse
+	89,  // 222: orbit.api.v1.OrbitService.SetLogLevel:output_type -> orbit.api.v1.SetLogLevelResponse
+	91,  // 223: orbit.api.v1.OrbitService.GetMetrics:output_type -> orbit.api.v1.GetMetricsResponse
+	93,  // 224: orbit.api.v1.OrbitService.CreateBackup:output_type -> orbit.api.v1.Backup
+	95,  // 225: orbit.api.v1.OrbitService.ListBackups:output_type -> orbit.api.v1.ListBackupsResponse
+	93,  // 226: orbit.api.v1.OrbitService.GetBackup:output_type -> orbit.api.v1.Backup
+	98,  // 227: orbit.api.v1.OrbitService.VerifyBackup:output_type -> orbit.api.v1.VerifyBackupResponse
+	100, // 228: orbit.api.v1.OrbitService.PruneBackups:output_type -> orbit.api.v1.PruneBackupsResponse
+	103, // 229: orbit.api.v1.OrbitService.RestoreCluster:output_type -> orbit.api.v1.Restore
+	103, // 230: orbit.api.v1.OrbitService.GetRestore:output_type -> orbit.api.v1.Restore
+	105, // 231: orbit.api.v1.OrbitService.ResumeCluster:output_type -> orbit.api.v1.ResumeClusterResponse
+	108, // 232: orbit.api.v1.OrbitService.CreateSchedule:output_type -> orbit.api.v1.Schedule
+	112, // 233: orbit.api.v1.OrbitService.ListSchedules:output_type -> orbit.api.v1.ListSchedulesResponse
+	108, // 234: orbit.api.v1.OrbitService.GetSchedule:output_type -> orbit.api.v1.Schedule
+	108, // 235: orbit.api.v1.OrbitService.UpdateSchedule:output_type -> orbit.api.v1.Schedule
+	116, // 236: orbit.api.v1.OrbitService.DeleteSchedule:output_type -> orbit.api.v1.DeleteScheduleResponse
+	108, // 237: orbit.api.v1.OrbitService.PauseSchedule:output_type -> orbit.api.v1.Schedule
+	108, // 238: orbit.api.v1.OrbitService.ResumeSchedule:output_type -> orbit.api.v1.Schedule
+	120, // 239: orbit.api.v1.OrbitService.TriggerSchedule:output_type -> orbit.api.v1.TriggerScheduleResponse
+	122, // 240: orbit.api.v1.OrbitService.BackfillSchedule:output_type -> orbit.api.v1.BackfillScheduleResponse
+	124, // 241: orbit.api.v1.OrbitService.PreviewSchedule:output_type -> orbit.api.v1.PreviewScheduleResponse
+	126, // 242: orbit.api.v1.OrbitService.ListProblems:output_type -> orbit.api.v1.ListProblemsResponse
+	134, // 243: orbit.api.v1.OrbitService.ListBatches:output_type -> orbit.api.v1.ListBatchesResponse
+	136, // 244: orbit.api.v1.OrbitService.ExplainExecution:output_type -> orbit.api.v1.Explanation
+	144, // 245: orbit.api.v1.OrbitService.SearchUnits:output_type -> orbit.api.v1.SearchUnitsResponse
+	146, // 246: orbit.api.v1.OrbitService.GetUnit:output_type -> orbit.api.v1.Unit
+	148, // 247: orbit.api.v1.OrbitService.EvaluateExpression:output_type -> orbit.api.v1.EvaluateExpressionResponse
+	150, // 248: orbit.api.v1.OrbitService.CountSteps:output_type -> orbit.api.v1.CountStepsResponse
+	153, // 249: orbit.api.v1.OrbitService.GetCaller:output_type -> orbit.api.v1.Caller
+	156, // 250: orbit.api.v1.OrbitService.MigrateExecution:output_type -> orbit.api.v1.MigrateExecutionResponse
+	159, // 251: orbit.api.v1.OrbitService.CheckMigration:output_type -> orbit.api.v1.CheckMigrationResponse
+	162, // 252: orbit.api.v1.OrbitService.RerunExecution:output_type -> orbit.api.v1.RerunExecutionResponse
+	165, // 253: orbit.api.v1.OrbitService.PreviewCommand:output_type -> orbit.api.v1.PreviewCommandResponse
+	168, // 254: orbit.api.v1.OrbitService.WithdrawWorkflow:output_type -> orbit.api.v1.WithdrawWorkflowResponse
+	170, // 255: orbit.api.v1.OrbitService.ReinstateWorkflow:output_type -> orbit.api.v1.ReinstateWorkflowResponse
+	172, // 256: orbit.api.v1.OrbitService.DiffWorkflow:output_type -> orbit.api.v1.DiffWorkflowResponse
+	176, // 257: orbit.api.v1.OrbitService.BacktestWorkflow:output_type -> orbit.api.v1.BacktestWorkflowResponse
+	184, // 258: orbit.api.v1.OrbitService.SetLimit:output_type -> orbit.api.v1.SetLimitResponse
+	186, // 259: orbit.api.v1.OrbitService.ListLimits:output_type -> orbit.api.v1.ListLimitsResponse
+	188, // 260: orbit.api.v1.OrbitService.GetLimit:output_type -> orbit.api.v1.GetLimitResponse
+	192, // 261: orbit.api.v1.OrbitService.DeleteLimit:output_type -> orbit.api.v1.DeleteLimitResponse
+	195, // 262: orbit.api.v1.OrbitService.SignalByKey:output_type -> orbit.api.v1.SignalByKeyResponse
+	197, // 263: orbit.api.v1.OrbitService.ListKeyedSignals:output_type -> orbit.api.v1.ListKeyedSignalsResponse
+	202, // 264: orbit.api.v1.OrbitService.CompleteDeferred:output_type -> orbit.api.v1.DeferredResultResponse
+	202, // 265: orbit.api.v1.OrbitService.FailDeferred:output_type -> orbit.api.v1.DeferredResultResponse
+	204, // 266: orbit.api.v1.OrbitService.StreamExecution:output_type -> orbit.api.v1.ExecutionUpdate
+	207, // 267: orbit.api.v1.OrbitService.CreateWebhook:output_type -> orbit.api.v1.Webhook
+	210, // 268: orbit.api.v1.OrbitService.ListWebhooks:output_type -> orbit.api.v1.ListWebhooksResponse
+	207, // 269: orbit.api.v1.OrbitService.GetWebhook:output_type -> orbit.api.v1.Webhook
+	207, // 270: orbit.api.v1.OrbitService.UpdateWebhook:output_type -> orbit.api.v1.Webhook
+	207, // 271: orbit.api.v1.OrbitService.RotateWebhookSecret:output_type -> orbit.api.v1.Webhook
+	215, // 272: orbit.api.v1.OrbitService.DeleteWebhook:output_type -> orbit.api.v1.DeleteWebhookResponse
+	217, // 273: orbit.api.v1.OrbitService.ListWebhookDeliveries:output_type -> orbit.api.v1.ListWebhookDeliveriesResponse
+	1,   // 274: orbit.api.v1.PayloadService.GetInput:output_type -> orbit.api.v1.GetPayloadResponse
+	1,   // 275: orbit.api.v1.PayloadService.GetOutput:output_type -> orbit.api.v1.GetPayloadResponse
+	186, // [186:276] is the sub-list for method output_type
+	96,  // [96:186] is the sub-list for method input_type
 	96,  // [96:96] is the sub-list for extension type_name
 	96,  // [96:96] is the sub-list for extension extendee
 	0,   // [0:96] is the sub-list for field type_name
@@ -17467,100 +17764,100 @@ func file_orbit_api_v1_orbit_proto_init() {
 	file_orbit_api_v1_orbit_proto_msgTypes[24].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[25].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[26].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[30].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[33].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[34].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[27].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[28].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[32].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[35].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[38].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[42].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[43].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[36].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[37].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[40].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[44].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[45].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[46].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[47].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[50].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[51].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[48].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[49].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[52].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[53].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[54].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[55].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[61].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[64].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[65].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[68].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[69].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[56].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[57].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[63].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[66].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[67].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[70].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[71].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[72].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[75].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[81].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[86].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[90].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[91].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[73].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[74].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[77].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[83].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[88].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[92].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[93].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[94].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[95].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[96].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[97].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[99].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[101].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[103].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[105].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[106].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[107].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[108].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[109].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[110].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[111].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[112].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[119].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[114].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[121].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[123].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[126].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[127].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[125].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[128].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[129].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[130].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[131].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[132].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[133].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[134].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[135].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[136].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[137].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[138].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[139].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[140].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[141].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[143].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[144].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[151].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[152].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[145].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[146].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[153].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[154].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[155].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[156].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[157].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[158].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[159].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[162].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[163].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[160].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[161].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[164].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[165].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[166].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[169].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[170].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[168].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[171].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[172].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[173].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[174].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[175].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[176].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[177].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[178].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[179].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[180].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[181].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[185].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[182].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[183].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[187].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[188].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[191].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[192].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[189].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[190].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[193].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[194].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[195].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[196].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[199].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[200].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[198].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[201].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[202].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[203].OneofWrappers = []any{}
@@ -17568,17 +17865,19 @@ func file_orbit_api_v1_orbit_proto_init() {
 	file_orbit_api_v1_orbit_proto_msgTypes[205].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[206].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[207].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[210].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[211].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[214].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[208].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[209].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[212].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[213].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[216].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[218].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_orbit_api_v1_orbit_proto_rawDesc), len(file_orbit_api_v1_orbit_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   220,
+			NumMessages:   222,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

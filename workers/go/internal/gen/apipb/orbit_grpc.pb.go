@@ -29,6 +29,7 @@ const (
 	OrbitService_WaitExecution_FullMethodName         = "/orbit.api.v1.OrbitService/WaitExecution"
 	OrbitService_CancelExecution_FullMethodName       = "/orbit.api.v1.OrbitService/CancelExecution"
 	OrbitService_SignalExecution_FullMethodName       = "/orbit.api.v1.OrbitService/SignalExecution"
+	OrbitService_WaitReply_FullMethodName             = "/orbit.api.v1.OrbitService/WaitReply"
 	OrbitService_QueryExecution_FullMethodName        = "/orbit.api.v1.OrbitService/QueryExecution"
 	OrbitService_PauseExecution_FullMethodName        = "/orbit.api.v1.OrbitService/PauseExecution"
 	OrbitService_ResumeExecution_FullMethodName       = "/orbit.api.v1.OrbitService/ResumeExecution"
@@ -122,6 +123,7 @@ type OrbitServiceClient interface {
 	WaitExecution(ctx context.Context, in *WaitExecutionRequest, opts ...grpc.CallOption) (*ExecutionState, error)
 	CancelExecution(ctx context.Context, in *CancelExecutionRequest, opts ...grpc.CallOption) (*ExecutionState, error)
 	SignalExecution(ctx context.Context, in *SignalExecutionRequest, opts ...grpc.CallOption) (*SignalExecutionResponse, error)
+	WaitReply(ctx context.Context, in *WaitReplyRequest, opts ...grpc.CallOption) (*WaitReplyResponse, error)
 	QueryExecution(ctx context.Context, in *QueryExecutionRequest, opts ...grpc.CallOption) (*QueryExecutionResponse, error)
 	PauseExecution(ctx context.Context, in *PauseExecutionRequest, opts ...grpc.CallOption) (*ExecutionState, error)
 	ResumeExecution(ctx context.Context, in *ResumeExecutionRequest, opts ...grpc.CallOption) (*ExecutionState, error)
@@ -303,6 +305,16 @@ func (c *orbitServiceClient) SignalExecution(ctx context.Context, in *SignalExec
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(SignalExecutionResponse)
 	err := c.cc.Invoke(ctx, OrbitService_SignalExecution_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *orbitServiceClient) WaitReply(ctx context.Context, in *WaitReplyRequest, opts ...grpc.CallOption) (*WaitReplyResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(WaitReplyResponse)
+	err := c.cc.Invoke(ctx, OrbitService_WaitReply_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -1102,6 +1114,7 @@ type OrbitServiceServer interface {
 	WaitExecution(context.Context, *WaitExecutionRequest) (*ExecutionState, error)
 	CancelExecution(context.Context, *CancelExecutionRequest) (*ExecutionState, error)
 	SignalExecution(context.Context, *SignalExecutionRequest) (*SignalExecutionResponse, error)
+	WaitReply(context.Context, *WaitReplyRequest) (*WaitReplyResponse, error)
 	QueryExecution(context.Context, *QueryExecutionRequest) (*QueryExecutionResponse, error)
 	PauseExecution(context.Context, *PauseExecutionRequest) (*ExecutionState, error)
 	ResumeExecution(context.Context, *ResumeExecutionRequest) (*ExecutionState, error)
@@ -1218,6 +1231,9 @@ func (UnimplementedOrbitServiceServer) CancelExecution(context.Context, *CancelE
 }
 func (UnimplementedOrbitServiceServer) SignalExecution(context.Context, *SignalExecutionRequest) (*SignalExecutionResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method SignalExecution not implemented")
+}
+func (UnimplementedOrbitServiceServer) WaitReply(context.Context, *WaitReplyRequest) (*WaitReplyResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method WaitReply not implemented")
 }
 func (UnimplementedOrbitServiceServer) QueryExecution(context.Context, *QueryExecutionRequest) (*QueryExecutionResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method QueryExecution not implemented")
@@ -1647,6 +1663,24 @@ func _OrbitService_SignalExecution_Handler(srv interface{}, ctx context.Context,
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(OrbitServiceServer).SignalExecution(ctx, req.(*SignalExecutionRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _OrbitService_WaitReply_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(WaitReplyRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OrbitServiceServer).WaitReply(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: OrbitService_WaitReply_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OrbitServiceServer).WaitReply(ctx, req.(*WaitReplyRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -3076,6 +3110,10 @@ var OrbitService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "SignalExecution",
 			Handler:    _OrbitService_SignalExecution_Handler,
+		},
+		{
+			MethodName: "WaitReply",
+			Handler:    _OrbitService_WaitReply_Handler,
 		},
 		{
 			MethodName: "QueryExecution",

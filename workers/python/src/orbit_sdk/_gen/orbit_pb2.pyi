@@ -357,6 +357,36 @@ class SignalExecutionResponse(_message.Message):
     created: bool
     def __init__(self, execution_id: _Optional[str] = ..., run: _Optional[int] = ..., signal: _Optional[str] = ..., accepted: bool = ..., seq: _Optional[int] = ..., created: bool = ...) -> None: ...
 
+class WaitReplyRequest(_message.Message):
+    __slots__ = ("execution_id", "run", "seq", "dedup_id", "wait_ms")
+    EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
+    RUN_FIELD_NUMBER: _ClassVar[int]
+    SEQ_FIELD_NUMBER: _ClassVar[int]
+    DEDUP_ID_FIELD_NUMBER: _ClassVar[int]
+    WAIT_MS_FIELD_NUMBER: _ClassVar[int]
+    execution_id: str
+    run: int
+    seq: int
+    dedup_id: str
+    wait_ms: int
+    def __init__(self, execution_id: _Optional[str] = ..., run: _Optional[int] = ..., seq: _Optional[int] = ..., dedup_id: _Optional[str] = ..., wait_ms: _Optional[int] = ...) -> None: ...
+
+class WaitReplyResponse(_message.Message):
+    __slots__ = ("status", "reply", "reason", "error_code", "run", "seq")
+    STATUS_FIELD_NUMBER: _ClassVar[int]
+    REPLY_FIELD_NUMBER: _ClassVar[int]
+    REASON_FIELD_NUMBER: _ClassVar[int]
+    ERROR_CODE_FIELD_NUMBER: _ClassVar[int]
+    RUN_FIELD_NUMBER: _ClassVar[int]
+    SEQ_FIELD_NUMBER: _ClassVar[int]
+    status: str
+    reply: bytes
+    reason: str
+    error_code: str
+    run: int
+    seq: int
+    def __init__(self, status: _Optional[str] = ..., reply: _Optional[bytes] = ..., reason: _Optional[str] = ..., error_code: _Optional[str] = ..., run: _Optional[int] = ..., seq: _Optional[int] = ...) -> None: ...
+
 class QueryExecutionRequest(_message.Message):
     __slots__ = ("execution_id", "query", "wait_ms", "changed_from")
     EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
@@ -398,7 +428,7 @@ class ResumeExecutionRequest(_message.Message):
     def __init__(self, execution_id: _Optional[str] = ...) -> None: ...
 
 class RedriveExecutionRequest(_message.Message):
-    __slots__ = ("execution_id", "steps", "action", "output", "version", "drop_compensations", "has_steps")
+    __slots__ = ("execution_id", "steps", "action", "output", "version", "drop_compensations", "has_steps", "input", "change_compensations", "end_attempt")
     EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
     STEPS_FIELD_NUMBER: _ClassVar[int]
     ACTION_FIELD_NUMBER: _ClassVar[int]
@@ -406,6 +436,9 @@ class RedriveExecutionRequest(_message.Message):
     VERSION_FIELD_NUMBER: _ClassVar[int]
     DROP_COMPENSATIONS_FIELD_NUMBER: _ClassVar[int]
     HAS_STEPS_FIELD_NUMBER: _ClassVar[int]
+    INPUT_FIELD_NUMBER: _ClassVar[int]
+    CHANGE_COMPENSATIONS_FIELD_NUMBER: _ClassVar[int]
+    END_ATTEMPT_FIELD_NUMBER: _ClassVar[int]
     execution_id: str
     steps: _containers.RepeatedScalarFieldContainer[str]
     action: str
@@ -413,7 +446,10 @@ class RedriveExecutionRequest(_message.Message):
     version: str
     drop_compensations: bool
     has_steps: bool
-    def __init__(self, execution_id: _Optional[str] = ..., steps: _Optional[_Iterable[str]] = ..., action: _Optional[str] = ..., output: _Optional[bytes] = ..., version: _Optional[str] = ..., drop_compensations: bool = ..., has_steps: bool = ...) -> None: ...
+    input: bytes
+    change_compensations: bool
+    end_attempt: bool
+    def __init__(self, execution_id: _Optional[str] = ..., steps: _Optional[_Iterable[str]] = ..., action: _Optional[str] = ..., output: _Optional[bytes] = ..., version: _Optional[str] = ..., drop_compensations: bool = ..., has_steps: bool = ..., input: _Optional[bytes] = ..., change_compensations: bool = ..., end_attempt: bool = ...) -> None: ...
 
 class DeleteExecutionRequest(_message.Message):
     __slots__ = ("execution_id",)
@@ -2001,18 +2037,22 @@ class FindingGroup(_message.Message):
     def __init__(self, step: _Optional[str] = ..., message: _Optional[str] = ..., count: _Optional[int] = ..., execution_ids: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class RerunExecutionRequest(_message.Message):
-    __slots__ = ("execution_id", "from_step", "version", "new_execution_id", "dry_run")
+    __slots__ = ("execution_id", "from_step", "version", "new_execution_id", "dry_run", "input", "change_compensations")
     EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
     FROM_STEP_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
     NEW_EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
     DRY_RUN_FIELD_NUMBER: _ClassVar[int]
+    INPUT_FIELD_NUMBER: _ClassVar[int]
+    CHANGE_COMPENSATIONS_FIELD_NUMBER: _ClassVar[int]
     execution_id: str
     from_step: str
     version: str
     new_execution_id: str
     dry_run: bool
-    def __init__(self, execution_id: _Optional[str] = ..., from_step: _Optional[str] = ..., version: _Optional[str] = ..., new_execution_id: _Optional[str] = ..., dry_run: bool = ...) -> None: ...
+    input: bytes
+    change_compensations: bool
+    def __init__(self, execution_id: _Optional[str] = ..., from_step: _Optional[str] = ..., version: _Optional[str] = ..., new_execution_id: _Optional[str] = ..., dry_run: bool = ..., input: _Optional[bytes] = ..., change_compensations: bool = ...) -> None: ...
 
 class RerunExecutionResponse(_message.Message):
     __slots__ = ("execution_id", "version", "created", "kept_steps", "repeated_steps", "warnings", "repeats")
@@ -2043,7 +2083,7 @@ class RepeatedWork(_message.Message):
     def __init__(self, execution_id: _Optional[str] = ..., units: _Optional[_Iterable[str]] = ..., units_omitted: _Optional[int] = ...) -> None: ...
 
 class PreviewCommandRequest(_message.Message):
-    __slots__ = ("execution_id", "action", "force", "steps", "redrive_action", "output", "version", "drop_compensations", "signal", "payload", "has_steps")
+    __slots__ = ("execution_id", "action", "force", "steps", "redrive_action", "output", "version", "drop_compensations", "signal", "payload", "has_steps", "input", "change_compensations", "end_attempt")
     EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
     ACTION_FIELD_NUMBER: _ClassVar[int]
     FORCE_FIELD_NUMBER: _ClassVar[int]
@@ -2055,6 +2095,9 @@ class PreviewCommandRequest(_message.Message):
     SIGNAL_FIELD_NUMBER: _ClassVar[int]
     PAYLOAD_FIELD_NUMBER: _ClassVar[int]
     HAS_STEPS_FIELD_NUMBER: _ClassVar[int]
+    INPUT_FIELD_NUMBER: _ClassVar[int]
+    CHANGE_COMPENSATIONS_FIELD_NUMBER: _ClassVar[int]
+    END_ATTEMPT_FIELD_NUMBER: _ClassVar[int]
     execution_id: str
     action: str
     force: bool
@@ -2066,7 +2109,10 @@ class PreviewCommandRequest(_message.Message):
     signal: str
     payload: bytes
     has_steps: bool
-    def __init__(self, execution_id: _Optional[str] = ..., action: _Optional[str] = ..., force: bool = ..., steps: _Optional[_Iterable[str]] = ..., redrive_action: _Optional[str] = ..., output: _Optional[bytes] = ..., version: _Optional[str] = ..., drop_compensations: bool = ..., signal: _Optional[str] = ..., payload: _Optional[bytes] = ..., has_steps: bool = ...) -> None: ...
+    input: bytes
+    change_compensations: bool
+    end_attempt: bool
+    def __init__(self, execution_id: _Optional[str] = ..., action: _Optional[str] = ..., force: bool = ..., steps: _Optional[_Iterable[str]] = ..., redrive_action: _Optional[str] = ..., output: _Optional[bytes] = ..., version: _Optional[str] = ..., drop_compensations: bool = ..., signal: _Optional[str] = ..., payload: _Optional[bytes] = ..., has_steps: bool = ..., input: _Optional[bytes] = ..., change_compensations: bool = ..., end_attempt: bool = ...) -> None: ...
 
 class PreviewCommandResponse(_message.Message):
     __slots__ = ("execution_id", "run", "status", "effects", "events", "event_count", "truncated", "warnings", "repeats", "superseded_by", "also_redriven")
@@ -2243,7 +2289,7 @@ class BacktestExample(_message.Message):
     def __init__(self, execution_id: _Optional[str] = ..., detail: _Optional[str] = ...) -> None: ...
 
 class LimitSettings(_message.Message):
-    __slots__ = ("task", "workflow", "key", "concurrency", "rate", "burst", "when_full", "overrides", "key_per_run", "fair")
+    __slots__ = ("task", "workflow", "key", "concurrency", "rate", "burst", "when_full", "overrides", "key_per_run", "fair", "quiet_period", "max_delay", "queue_timeout")
     class OverridesEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -2261,6 +2307,9 @@ class LimitSettings(_message.Message):
     OVERRIDES_FIELD_NUMBER: _ClassVar[int]
     KEY_PER_RUN_FIELD_NUMBER: _ClassVar[int]
     FAIR_FIELD_NUMBER: _ClassVar[int]
+    QUIET_PERIOD_FIELD_NUMBER: _ClassVar[int]
+    MAX_DELAY_FIELD_NUMBER: _ClassVar[int]
+    QUEUE_TIMEOUT_FIELD_NUMBER: _ClassVar[int]
     task: str
     workflow: str
     key: str
@@ -2271,7 +2320,10 @@ class LimitSettings(_message.Message):
     overrides: _containers.MessageMap[str, LimitOverride]
     key_per_run: bool
     fair: bool
-    def __init__(self, task: _Optional[str] = ..., workflow: _Optional[str] = ..., key: _Optional[str] = ..., concurrency: _Optional[int] = ..., rate: _Optional[str] = ..., burst: _Optional[int] = ..., when_full: _Optional[str] = ..., overrides: _Optional[_Mapping[str, LimitOverride]] = ..., key_per_run: bool = ..., fair: bool = ...) -> None: ...
+    quiet_period: str
+    max_delay: str
+    queue_timeout: str
+    def __init__(self, task: _Optional[str] = ..., workflow: _Optional[str] = ..., key: _Optional[str] = ..., concurrency: _Optional[int] = ..., rate: _Optional[str] = ..., burst: _Optional[int] = ..., when_full: _Optional[str] = ..., overrides: _Optional[_Mapping[str, LimitOverride]] = ..., key_per_run: bool = ..., fair: bool = ..., quiet_period: _Optional[str] = ..., max_delay: _Optional[str] = ..., queue_timeout: _Optional[str] = ...) -> None: ...
 
 class LimitOverride(_message.Message):
     __slots__ = ("concurrency", "rate", "burst")

@@ -1,0 +1,104 @@
+//! Finds the work that a corrected input affects, by evaluating it with both inputs (L10).
+
+use std::collections::BTreeSet;
+
+use super::{Role, Walk, step_name};
+use crate::definition::Kind;
+use crate::event::TaskError;
+use crate::function::function_of;
+use crate::key::{self, COMPENSATE, Key};
+use crate::value::{Payload, Value};
+use crate::working::Facts;
+
+/// The key of the row that marks a run's input as corrected.
+pub(crate) const CORRECTED_INPUT: &str = "input";
+/// Maximum steps in a warning.
+const NAMED_MAX: usize = 10;
+
+impl<'a> Facts<'a> {
+    /// The value of the variable `input`.
+    pub(crate) fn input(&self) -> Option<&'a Payload> {
+        self.new_input.or(self.state.head.input.as_ref())
+    }
+
+    /// True if a redrive evaluates each step of the document again.
+    pub(crate) fn is_corrected(&self) -> bool {
+        self.new_input.is_some() || self.tables.corrections.contains(CORRECTED_INPUT)
+    }
+
+    /// The steps that a redrive evaluates again, given those that migrations have changed.
+    pub(crate) fn revised_steps(&self, migrated: &BTreeSet<String>) -> BTreeSet<String> {
+        let steps = self.is_corrected().then_some(&self.definition.steps).into_iter().flatten();
+        steps.flat_map(|step| [step.id.clone(), format!("{COMPENSATE}{}", step.id)]).chain(migrated.clone()).collect()
+    }
+
+    fn changes<T: PartialEq>(&self, evaluate: impl Fn(&Walk<'_>) -> T) -> bool {
+        self.with_walk(&evaluate) != Facts { new_input: None, ..*self }.with_walk(&evaluate)
+    }
+
+    /// Refuses to undo work with other values than it was done with, as with a refund of another amount.
+    pub(crate) fn check_compensation_input(&self, key: &str) -> Result<(), String> {
+        let undo = Key::from(format!("{COMPENSATE}{key}"));
+        if key::is_undo(key) || self.compensation(key).is_none() || self.unit(&undo).is_some() {
+            return Ok(());
+        }
+        match self.changes(|walk| walk.evaluate_call(&undo)) {
+            true => Err(format!(
+                "`{key}` began with the old input, and its compensation would get other values; keep those, or \
+                 allow it with `change_compensations`"
+            )),
+            false => Ok(()),
+        }
+    }
+
+    /// Refuses to change what an unfinished unit cannot take up.
+    pub(crate) fn check_open_unit(&self, key: &str) -> Result<(), String> {
+        if self.role(key) == Role::Steps && self.changes(|walk| walk.function_input(key)) {
+            return Err(format!(
+                "the function `{key}` keeps its input; once the run has ended, rerun it with this one"
+            ));
+        }
+        let template = self.lookup(key).and_then(|step| step.extras.correlation_key.as_ref());
+        match template.is_some_and(|template| self.changes(|walk| walk.evaluate_key(key, template))) {
+            true => Err(format!("`{key}` has begun to wait, and its correlation key would change")),
+            false => Ok(()),
+        }
+    }
+
+    /// The input that the `function` step at `key` would get now.
+    pub(crate) fn new_function_input(&self, key: &str) -> Result<Payload, TaskError> {
+        self.with_walk(|walk| walk.function_input(key))
+    }
+
+    /// A warning about those of the `kept` units that have read a value which changes.
+    pub(crate) fn outdated_steps<'k>(&self, kept: impl Iterator<Item = &'k Key>) -> Option<String> {
+        let mut steps = BTreeSet::new();
+        for key in kept.filter(|key| function_of(key).is_none()) {
+            let name = format!("`{}`", step_name(key));
+            if steps.len() < NAMED_MAX && !steps.contains(&name) && self.is_outdated(key) {
+                steps.insert(name);
+            }
+        }
+        let steps = Vec::from_iter(steps).join(", ");
+        let advice = "rerun from a step to repeat it";
+        (!steps.is_empty()).then(|| format!("these steps keep values from the old input: {steps}; {advice}"))
+    }
+
+    fn is_outdated(&self, key: &Key) -> bool {
+        let Some(step) = self.step(key) else { return false };
+        let (computed, items) = match &step.kind {
+            Kind::Compute(expression) => (Some(expression), None),
+            _ => (None, step.for_each.as_ref().map(|it| &it.each).filter(|_| self.role(key) == Role::For)),
+        };
+        self.changes(|walk| {
+            let scope = walk.scope(key);
+            let expressions = step.when.iter().chain(computed).chain(items);
+            let value = match &step.kind {
+                Kind::Sleep(spec) => walk.duration(spec, &scope).map(Value::from).ok(),
+                Kind::SleepUntil(time) => walk.value(time, &scope).ok(),
+                _ => walk.function_input(key).map(|input| input.value()).ok(),
+            };
+            (Vec::from_iter(expressions.map(|it| walk.computed(it, &scope))), value, walk.evaluate_call(key).ok())
+        })
+    }
+}
