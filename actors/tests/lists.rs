@@ -447,3 +447,22 @@ async fn execution_paused_for_an_hour_is_listed_as_a_problem_despite_later_signa
     assert_eq!(all_pages(node, query).await, ["long"]);
     cluster.end().await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn only_an_old_attempt_without_a_timeout_is_listed_as_long() {
+    let (home, mut settings) = (tempfile::tempdir().unwrap(), settings(1));
+    settings.session_timeout = Duration::from_secs(3_600);
+    let node = open(home.path(), settings).await;
+    let worker = crate::support::register(&node, "w", &["t"]).await;
+    for (id, timeout, seconds) in [("hung", "", 0), ("bounded", ", timeout: 1h", 301), ("new", "", 0)] {
+        let body = format!("tasks: {{t: {{version: 1.0.0}}}}, steps: [{{id: a, task: t{timeout}}}]");
+        deploy(&node, &format!("{{name: {id}, version: 1.0.0, {body}}}")).await;
+        node.start(start(id, id, "{}")).await.unwrap();
+        crate::support::poll(&node, &worker).await;
+        tokio::time::sleep(Duration::from_secs(seconds)).await;
+    }
+    let mut query = ExecutionQuery::from(all());
+    query.conditions.problem = ProblemFilter::named("long_attempt");
+    assert_eq!(all_pages(&node, query).await, ["hung"]);
+    close(node).await;
+}

@@ -35,6 +35,7 @@ mod recovery;
 mod registration;
 mod remote_check;
 mod remote_reads;
+mod replies;
 mod retry_after;
 mod scatter;
 mod schedules;

@@ -68,6 +68,7 @@ mod problems;
 mod queues;
 mod recover;
 mod redrive;
+mod replies;
 mod retry_after;
 mod search_and_batches;
 mod settings;

@@ -364,6 +364,7 @@ async fn commands(fixture: &mut Fixture) {
     let start = json!({"workflow": "ask", "version": "1.0.0", "input": {"a": 1}, "payload": {"n": 1}, "dedup_id": "d"});
     for _ in 0..2 {
         fixture.ask("POST", path, "/v1/executions/s-1/signals/tell:start", Some(start.clone())).await;
+        fixture.get("/v1/executions/{id}/reply", "/v1/executions/s-1/reply?run=1&seq=2&wait_ms=0").await;
     }
     fixture.post("/v1/executions", json!({"workflow": "ask", "execution_id": "s-2"})).await;
     let told = "/v1/executions/{id}/queries/{name}";

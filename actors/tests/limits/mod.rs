@@ -1,6 +1,7 @@
 //! Task and workflow limits on one node with several shards.
 
 mod check;
+mod debounce;
 mod inspection;
 mod keys;
 mod order;

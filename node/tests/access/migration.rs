@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::lifecycle::audit;
 use super::{call, document, entry, secured, start};
 
-const RIGHTS: [&str; 6] = ["start", "read", "list", "redrive", "deploy", "migrate"];
+const RIGHTS: [&str; 7] = ["correct", "start", "read", "list", "redrive", "deploy", "migrate"];
 
 /// Each request with its body, the rights that it needs, and its audit action.
 fn requests() -> Vec<(&'static str, Value, &'static str, &'static str)> {
@@ -16,6 +16,8 @@ fn requests() -> Vec<(&'static str, Value, &'static str, &'static str)> {
         ("POST /v1/executions/e/migrate", json!({"version": version, "dry_run": true}), "migrate", "migrate"),
         ("POST /v1/executions/e/redrive", json!({"version": version}), "redrive migrate", "redrive"),
         ("POST /v1/executions/e/rerun", json!({"from_step": "work"}), "start read", "rerun"),
+        ("POST /v1/executions/e/redrive", json!({"input": {}}), "redrive correct", "redrive"),
+        ("POST /v1/executions/e/rerun", json!({"from_step": "work", "input": {}}), "start read correct", "rerun"),
         ("POST /v1/executions/e/preview", json!({"action": "cancel"}), "read", "preview"),
         (check, json!({"filter": filter, "version": version}), "migrate list", "migration-check"),
         (check, json!({"execution_ids": ["e"], "version": version}), "migrate list", "migration-check"),
@@ -49,6 +51,8 @@ fn each_operation_needs_its_rights_and_its_workflow_and_is_audited() {
             assert_eq!(records, json!([[action, outcome]]), "{caller} {route}");
         }
     }
+    let corrections = audit(&node).into_iter().filter(|record| record["with_input"] == true);
+    assert_eq!(corrections.count(), 2 * (RIGHTS.len() + 1));
     let record = audit(&node).into_iter().find(|record| record["action"] == "migrate").unwrap();
     assert_eq!(json!([record["execution_id"], record["version"], record["dry_run"]]), json!(["e", "1.0.0", true]));
 }

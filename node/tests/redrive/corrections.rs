@@ -1,0 +1,104 @@
+//! Redrives and reruns with a corrected input, and attempts that an operator ends.
+
+use serde_json::{Value, json};
+
+use super::{Shop, assert_says, document};
+
+const ORDER: &str = "input: {type: object, properties: {cents: {type: integer}, zip: {type: string}, note: {}}}
+steps:
+  - {id: charge, task: t, input: '${input.cents}', compensate: {task: t, input: '${input.cents}'}}
+  - {id: ship, task: t, after: [charge], input: '${input.zip}', on_failure: suspend}
+result: ${input.zip}";
+
+/// The note is large enough to be stored in a row of its own.
+fn input(cents: u32, zip: &str) -> Value {
+    json!({"cents": cents, "zip": zip, "note": "n".repeat(5_000)})
+}
+
+fn charged(body: &str) -> Shop {
+    let shop = Shop::new(&[&document("order", body)]);
+    shop.post("executions", json!({"workflow": "order", "execution_id": "o", "input": input(100, "old")}));
+    shop.succeed("charge");
+    shop
+}
+
+#[test]
+fn corrected_postcode_ships_under_a_new_key_without_a_second_charge() {
+    let shop = charged(ORDER);
+    let failed = shop.fail("ship");
+    assert_eq!(shop.send("executions/o/redrive", json!({"input": {"zip": 1}})).code(), "INVALID_INPUT");
+    let preview = shop.post("executions/o/preview", json!({"action": "redrive", "input": input(100, "new")}));
+    assert_says(&preview["effects"], "retries `ship` with a new input and a new idempotency key");
+    assert_eq!(shop.run(&format!("redrive o --input {}", input(100, "new"))), "");
+    let task = shop.succeed("ship");
+    assert_eq!(task["input"], "new");
+    assert_ne!(task["idempotency_key"], failed["idempotency_key"]);
+    let state = shop.ends("o", "COMPLETED");
+    assert_eq!((&state["input"], &state["output"]), (&input(100, "new"), &json!("new")));
+    shop.verify();
+}
+
+#[test]
+fn unknown_outcome_keeps_its_input_and_its_key() {
+    let shop = charged(ORDER);
+    let task = shop.take("ship");
+    let while_running = json!({"input": input(100, "new"), "steps": ["ship"], "end_attempt": true});
+    assert_says(shop.send("executions/o/redrive", while_running).text(), "may have taken effect");
+    shop.post("tasks/fail", json!({"token": task["token"], "error_code": "X", "retryable": false, "unknown": true}));
+    assert_says(shop.send("executions/o/redrive", json!({"input": input(100, "new")})).text(), "may have taken effect");
+    shop.post("executions/o/redrive", json!({"input": {"cents": 100, "zip": "old"}}));
+    assert_eq!(shop.succeed("ship")["idempotency_key"], task["idempotency_key"]);
+    shop.verify();
+}
+
+#[test]
+fn refund_changes_its_amount_only_on_request() {
+    let shop = charged(ORDER);
+    shop.fail("ship");
+    let refused = shop.send("executions/o/redrive", json!({"input": input(5, "new")}));
+    assert_says(refused.text(), "`charge` began with the old input, and its compensation would get other values");
+    let warnings = shop.run(&format!("redrive o --change-compensations --input {}", input(5, "new")));
+    assert_says(warnings, "keep values from the old input: `charge`;");
+    shop.run("cancel o");
+    assert_eq!(shop.take("compensate:charge")["input"], 5);
+}
+
+#[test]
+fn rerun_takes_the_input_and_keeps_the_charge() {
+    let shop = charged(ORDER);
+    shop.succeed("ship");
+    let refused = shop.send("executions/o/rerun", json!({"from_step": "ship", "input": input(5, "new")}));
+    assert_says(refused.text(), "its compensation would get other values");
+    shop.run(&format!("rerun o --from ship --id r --input {}", input(100, "new")));
+    assert_eq!(shop.succeed("ship")["input"], "new");
+    let other = json!({"from_step": "ship", "new_execution_id": "r", "input": input(100, "third")});
+    assert_eq!(shop.send("executions/o/rerun", other).code(), "EXECUTION_EXISTS");
+    shop.verify();
+}
+
+#[test]
+fn hung_attempt_is_retried_under_its_key_then_failed_and_compensated() {
+    let shop = charged(&ORDER.replace("on_failure: suspend", "compensate: {task: t, input: '${unknown}'}"));
+    let hung = shop.take("ship");
+    assert_says(shop.send("executions/o/redrive", json!({"steps": ["ship"]})).text(), "give `end_attempt`");
+    shop.run("redrive o --step ship --end-attempt");
+    assert_eq!(shop.take("ship")["idempotency_key"], hung["idempotency_key"]);
+    shop.run("redrive o --step ship --end-attempt --action fail");
+    assert_eq!(shop.take("compensate:ship")["input"], true);
+    shop.run("redrive o --step compensate:ship --end-attempt --action resolve");
+    shop.succeed("compensate:charge");
+    assert_eq!(shop.ends("o", "FAILED")["error"]["code"], "ATTEMPT_ENDED");
+    shop.verify();
+}
+
+#[test]
+fn errors_name_the_value_that_is_wrong() {
+    for (step, message) in [
+        ("for: {each: input.text}", "a list is needed, but `input.text` is a string"),
+        ("input: ['${input}', '${input}', '${input}']", "the input of s is too large"),
+    ] {
+        let shop = Shop::new(&[&document("w", &format!("steps: [{{id: s, task: t, {step}}}]"))]);
+        shop.post("executions", json!({"workflow": "w", "execution_id": "o", "input": {"text": "x".repeat(800_000)}}));
+        assert_says(&shop.ends("o", "FAILED")["error"], message);
+    }
+}
