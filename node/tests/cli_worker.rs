@@ -210,6 +210,19 @@ fn stdout_may_have_a_byte_order_mark_or_be_utf16() {
 }
 
 #[test]
+fn output_that_violates_its_contract_is_logged() {
+    let response = r#"{"accepted":false,"reason":"OUTPUT_CONTRACT_VIOLATION"}"#;
+    let refuse = move |seen: &Seen| (seen.path == "/v1/tasks/complete").then(|| ok(response));
+    let node = Node::new(vec![task("t1", "{}")], refuse);
+    let log = tempfile::NamedTempFile::new().unwrap();
+    let mut command = node.fake.command(&[&["worker", "exec"], &FIXED[..], &["--", "echo", "1"]].concat());
+    let file = log.reopen().unwrap();
+    let _worker = Running(command.stdout(file.try_clone().unwrap()).stderr(file).spawn().unwrap());
+    let read = || std::fs::read_to_string(&log).ok().filter(|text| text.contains("OUTPUT_CONTRACT_VIOLATION"));
+    assert!(crate::process::eventually("the refusal", read).contains("e1 ship[3] (a.do, attempt 2)"));
+}
+
+#[test]
 fn background_process_does_not_delay_the_result() {
     let node = Node::new(vec![task("t1", "{}")], |_| None);
     let _worker = node.worker(&FIXED, "sleep 15 & echo 1");

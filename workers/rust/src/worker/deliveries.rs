@@ -55,6 +55,29 @@ impl Delivery {
             None => {}
         }
     }
+
+    fn log_refusal(&self, reason: &str) {
+        let task = self.context.task();
+        tracing::warn!(
+            task = task.name,
+            execution_id = task.execution_id,
+            step = task.step_id,
+            reason,
+            "output refused"
+        );
+    }
+
+    /// Logs a final acknowledgement that does not accept the result.
+    fn log_rejection(&self, ack: &Ack) {
+        let (code, reason) = (ack.error_code(), ack.reason());
+        if matches!(reason, "PAYLOAD_TOO_LARGE" | "OUTPUT_CONTRACT_VIOLATION") {
+            self.log_refusal(reason);
+        } else if !code.is_empty() && matches!(self.outcome, Some(Ok(_))) && !self.context.is_deferred() {
+            self.log_refusal(&format!("{code}: {reason}"));
+        } else {
+            tracing::info!(task = self.context.task.name, code, reason, "result not accepted");
+        }
+    }
 }
 
 impl Drop for Delivery {
@@ -222,6 +245,9 @@ impl<'a> Deliveries<'a> {
         if let Some(failure) = failure.filter(|failure| failure.code == "UNHANDLED_ERROR") {
             tracing::error!(task = task.name, execution_id = task.execution_id, %failure, "task failed");
         }
+        if let Some(failure) = failure.filter(|it| it.code == "INVALID_OUTPUT" || it.code == "OUTPUT_TOO_LARGE") {
+            delivery.log_refusal(&format!("{}: {}", failure.code, failure.message));
+        }
         (self.worker.hook)(Event::TaskFinished { task, duration: delivery.started.elapsed(), failure });
         delivery.outcome = Some(outcome);
         if let Some(stream) = stream {
@@ -260,10 +286,9 @@ impl<'a> Deliveries<'a> {
                 failure.code = "TASK_FAILED".into();
                 delivery.report(&ack.token, &mut stream.outbox);
             }
-            (code, _) => {
+            _ => {
                 if !ack.accepted {
-                    let task = &delivery.context.task.name;
-                    tracing::info!(task, code, reason = ack.reason, "result not accepted");
+                    delivery.log_rejection(ack);
                 }
                 self.by_token.remove(&ack.token);
             }
@@ -310,7 +335,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn the_reason_for_resending_is_logged_once() {
+    async fn the_reasons_for_resending_and_refusing_are_logged_once() {
         let worker = Worker::new("127.0.0.1:1");
         let client = Client::new("127.0.0.1:1").unwrap();
         let mut deliveries =
@@ -333,7 +358,14 @@ mod tests {
         let _log =
             tracing::subscriber::set_default(tracing_subscriber::fmt().with_writer(file.reopen().unwrap()).finish());
         [&refusal, &refusal].into_iter().for_each(|ack| deliveries.log_delay(ack));
+        for reason in ["too late", "OUTPUT_CONTRACT_VIOLATION"] {
+            deliveries.by_token["t"].log_rejection(&Ack { reason: Some(reason.into()), ..Default::default() });
+        }
+        deliveries.set_running(1);
+        deliveries.finish("t", crate::handler::within_limit(Bytes::from_static(b"1"), 0), None);
         let log = std::fs::read_to_string(file.path()).unwrap();
-        assert_eq!(log.matches("no space").count(), 1, "{log}");
+        let counts = ["no space", "too late", "OUTPUT_CONTRACT_VIOLATION", "OUTPUT_TOO_LARGE"]
+            .map(|text| log.lines().filter(|line| line.contains("WARN") && line.contains(text)).count());
+        assert_eq!(counts, [1, 0, 1, 1], "{log}");
     }
 }
