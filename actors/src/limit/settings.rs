@@ -141,9 +141,9 @@ fn check_target(task: Option<&str>, workflow: Option<&str>) -> Result<()> {
             "`task` is {}; expected a task name, or its beginning followed by *, such as payments.*",
             quoted(task)
         )),
-        (None, Some(name)) if !is_pattern(name) || name.bytes().any(|byte| byte.is_ascii_uppercase()) => {
-            refused(format!("`workflow` is {}; expected a name of a-z 0-9 - _ . or a prefix and *", quoted(name)))
-        }
+        (None, Some(name)) if !is_pattern(name) || name.bytes().any(|byte| byte.is_ascii_uppercase()) => refused(
+            format!("`workflow` is {}; expected one workflow name, of a-z 0-9 - _ . or a prefix and *", quoted(name)),
+        ),
         _ => Ok(()),
     }
 }
@@ -203,7 +203,7 @@ fn when_full(settings: &pb::LimitSettings) -> Result<WhenFull> {
     let (text, is_task) = (given(&settings.when_full).unwrap_or("queue"), given(&settings.task).is_some());
     let normalized = text.replace('-', "_").to_ascii_lowercase();
     match POLICIES.iter().find(|(name, _)| *name == normalized).map(|(_, policy)| *policy) {
-        None => refused(format!("`when_full` is {}; expected queue, skip, cancel_running or debounce", quoted(text))),
+        None => refused(format!("`when_full` is {}; expected debounce, queue, skip or cancel_running", quoted(text))),
         Some(WhenFull::Queue) if is_task => Ok(WhenFull::Unspecified),
         Some(_) if is_task => refused("`when_full` applies only to workflow limits; tasks always queue"),
         Some(WhenFull::CancelRunning) if settings.concurrency.is_none() => {

@@ -52,7 +52,7 @@ fn each_operation_needs_its_rights_and_its_workflow_and_is_audited() {
         }
     }
     let corrections = audit(&node).into_iter().filter(|record| record["with_input"] == true);
-    assert_eq!(corrections.count(), 2 * (RIGHTS.len() + 1));
+    assert_eq!(corrections.count(), 2 * RIGHTS.len(), "all but the two that were refused before their body was read");
     let record = audit(&node).into_iter().find(|record| record["action"] == "migrate").unwrap();
     assert_eq!(json!([record["execution_id"], record["version"], record["dry_run"]]), json!(["e", "1.0.0", true]));
 }

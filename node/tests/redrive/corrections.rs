@@ -94,7 +94,7 @@ fn hung_attempt_is_retried_under_its_key_then_failed_and_compensated() {
 #[test]
 fn errors_name_the_value_that_is_wrong() {
     for (step, message) in [
-        ("for: {each: input.text}", "a list is needed, but `input.text` is a string"),
+        ("for: {each: input.text}", "a list is needed, but `input.text` has the type string"),
         ("input: ['${input}', '${input}', '${input}']", "the input of s is too large"),
     ] {
         let shop = Shop::new(&[&document("w", &format!("steps: [{{id: s, task: t, {step}}}]"))]);

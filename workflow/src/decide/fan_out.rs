@@ -112,7 +112,7 @@ impl Walk<'_> {
         let scope = self.scope(key);
         let value = for_each.each.evaluate_in(&scope).map_err(TaskError::expression)?;
         let Value::List(items) = value else {
-            let found = format!(", but `{:.100}` is {}", for_each.each.text(), value.kind());
+            let found = format!(", but `{:.100}` has the type {}", for_each.each.text(), value.kind());
             // Rules 1 keep their message, which a replay compares.
             let found = if self.rules >= 2 { &found } else { "" };
             return Err(TaskError::expression(format!("for.each: a list is needed{found}")));

@@ -25,6 +25,8 @@ pub(crate) fn details(recorded: &Recorded) -> String {
         },
         Event::StepAttemptFailed(e) if !e.error.retryable => both("not retryable", &e.error.message),
         Event::StepAttemptFailed(e) => e.error.message.clone(),
+        Event::StepSucceeded(e) => e.reply_to.as_ref().map(|to| format!("reply to {to}")).unwrap_or_default(),
+        Event::WorkflowRedriven(e) if e.input.is_some() => "with a corrected input".to_owned(),
         Event::StepFailed(e) => e.error.message.clone(),
         Event::StepSuspended(e) => e.error.message.clone(),
         Event::CompensationFailed(e) => e.error.message.clone(),

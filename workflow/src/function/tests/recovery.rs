@@ -143,3 +143,14 @@ fn migration_wakes_a_parked_function() {
     run.handle(Migrate { definition, drop_compensations: false, recovery: None });
     assert_eq!(run.scheduled(), ["main.@2"]);
 }
+
+#[test]
+fn rerun_with_an_input_passes_it_to_the_function_that_it_resumes() {
+    let (mut origin, input) = (activated(), Payload::stored(r#"{"zip":"new"}"#));
+    origin.call("main.pay@1", PAY).call("main.ship@1", TASK).returns("main", "1");
+    let (plan, _) =
+        crate::working::plan_corrected_rerun(&origin.run, &definition(MAIN), "ship", &input, false).unwrap();
+    let again = TestRun::start_with(MAIN, "x", Rerun { start: start(), kept: plan.events });
+    assert_eq!(again.journal(), ["main.pay@1"]);
+    assert_eq!(again.run.state().input_unit("main.@2").unwrap().input, Some(input));
+}
