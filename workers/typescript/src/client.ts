@@ -1,4 +1,5 @@
 import { randomUUID } from "node:crypto";
+import { type Blobs, type Payloads, payloadsOf } from "./blobs/transfer.js";
 import type { Failure } from "./errors.js";
 import { Execution } from "./execution.js";
 import { Failover } from "./failover.js";
@@ -22,6 +23,8 @@ export interface ClientOptions extends ConnectionOptions {
   retryForMs?: number;
   /** Wrap each request. The first is the outermost. */
   interceptors?: readonly Interceptor[];
+  /** Keeps large and binary fields outside Orbit. */
+  blobs?: Blobs;
 }
 
 export interface StartOptions extends CallOptions {
@@ -96,9 +99,11 @@ export class Client {
    */
   readonly stub: Stub;
   readonly #nodes: Failover;
+  readonly #payloads: Payloads;
 
   constructor(addresses: string | readonly string[], options: ClientOptions = {}) {
     const retryForMs = checkInteger("retryForMs", options.retryForMs ?? 30_000, 0, MAX_TIMER_MS);
+    this.#payloads = payloadsOf(options.blobs);
     this.#nodes = new Failover(parseAddresses(addresses), connectionOptions(options), retryForMs, [
       ...(inspection.current ? [{ call: inspection.current.halt }] : []),
       ...(options.interceptors ?? []),
@@ -121,19 +126,22 @@ export class Client {
       startAtMs: milliseconds("startAt", options.startAt?.getTime()),
       startAfterMs: milliseconds("startAfterMs", options.startAfterMs),
     };
-    const request = { workflow, version, priority, fairnessKey, ...delay, executionId: id, input: encode(input) };
+    const data = await this.#payloads.encode(input, options.signal);
+    const request = { workflow, version, priority, fairnessKey, ...delay, executionId: id, input: data };
     const { created } = await this.#nodes.call(api.startExecution, request, options);
-    return new Execution(id, this.#nodes, created || options.id === undefined);
+    return new Execution(id, this.#nodes, this.#payloads, created || options.id === undefined);
   }
 
   /** Sends a signal, and atomically starts the execution first if it does not exist. */
   async signalWithStart(workflow: string, input: unknown, options: SignalWithStartOptions): Promise<Execution> {
     const { id, signalName, payload = {}, dedupId = randomUUID(), version, priority, fairnessKey } = options;
     if (priority !== undefined) checkInteger("priority", priority, 1, 5);
-    const start = { workflow, version, priority, fairnessKey, input: encode(input === undefined ? {} : input) };
-    const request = { executionId: id, signal: signalName, payload: encode(payload), dedupId, start };
+    const startInput = await this.#payloads.encode(input === undefined ? {} : input, options.signal);
+    const data = await this.#payloads.encode(payload, options.signal);
+    const start = { workflow, version, priority, fairnessKey, input: startInput };
+    const request = { executionId: id, signal: signalName, payload: data, dedupId, start };
     const { created } = await this.#nodes.call(api.signalExecution, request, options);
-    return new Execution(id, this.#nodes, created);
+    return new Execution(id, this.#nodes, this.#payloads, created);
   }
 
   /** Sends a signal to the wait that has this correlation key. An early signal is kept until there is one. */
@@ -148,14 +156,15 @@ export class Client {
       throw new TypeError("a key must be a string or an integer");
     }
     const [dedupId, ttlMs] = [options.dedupId ?? randomUUID(), milliseconds("ttlMs", options.ttlMs)];
-    const request = { workflow, signal, key: String(key), payload: encode(payload), dedupId, ttlMs };
+    const data = await this.#payloads.encode(payload, options.signal);
+    const request = { workflow, signal, key: String(key), payload: data, dedupId, ttlMs };
     const { state, duplicate, executionId, expiresAtMs } = await this.#nodes.call(api.signalByKey, request, options);
     return { state, duplicate, executionId, expiresAt: new Date(Number(expiresAtMs)) };
   }
 
   /** Completes the task of a completion token. Repeating the call is safe. An unknown token is NOT_FOUND. */
   async completeDeferred(token: string, output?: unknown, options: CallOptions = {}): Promise<DeferredResult> {
-    const request = { token, output: encode(output) };
+    const request = { token, output: await this.#payloads.encode(output, options.signal) };
     const { accepted, reason } = await this.#nodes.call(api.completeDeferred, request, options);
     return { accepted, reason };
   }
@@ -198,12 +207,12 @@ export class Client {
 
   /** A handle for an existing execution. */
   execution(id: string): Execution {
-    return new Execution(id, this.#nodes);
+    return new Execution(id, this.#nodes, this.#payloads);
   }
 
   /** A handle for a new or existing schedule. */
   schedule(id: string): Schedule {
-    return new Schedule(id, this.#nodes);
+    return new Schedule(id, this.#nodes, this.#payloads);
   }
 
   /** Yields schedules, ordered by id. It fetches pages as needed. */

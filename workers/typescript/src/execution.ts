@@ -1,10 +1,11 @@
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { backoffMs } from "./backoff.js";
+import type { Payloads } from "./blobs/transfer.js";
 import { ExecutionError, OrbitError } from "./errors.js";
 import type { Failover } from "./failover.js";
 import { type GetHistoryResponse, OrbitService, PayloadService } from "./gen/orbit/api/v1/orbit_pb.js";
-import { decode, encode } from "./json.js";
+import { decode } from "./json.js";
 import { runSummary, type RunSummary } from "./listing.js";
 import { type CallOptions, checkInteger } from "./options.js";
 import { type Schema, validate } from "./schema.js";
@@ -57,18 +58,21 @@ export class Execution {
    */
   readonly created: boolean;
   readonly #nodes: Failover;
+  readonly #payloads: Payloads;
 
   /** @internal */
-  constructor(id: string, nodes: Failover, created = false) {
+  constructor(id: string, nodes: Failover, payloads: Payloads, created = false) {
     this.created = created;
     this.id = id;
     this.#nodes = nodes;
+    this.#payloads = payloads;
   }
 
   /** Sends a signal. `dedupId` defaults to a random UUID, so the client's retries deliver it once. */
   async signal(name: string, payload: unknown = {}, options: CallOptions & { dedupId?: string } = {}): Promise<void> {
     const dedupId = options.dedupId ?? randomUUID();
-    const request = { executionId: this.id, signal: name, payload: encode(payload), dedupId };
+    const data = await this.#payloads.encode(payload, options.signal);
+    const request = { executionId: this.id, signal: name, payload: data, dedupId };
     await this.#nodes.call(api.signalExecution, request, options);
   }
 
@@ -78,7 +82,7 @@ export class Execution {
     const request = { executionId: this.id, query: name, waitMs };
     const { value, omitted } = await this.#nodes.call(api.queryExecution, request, options, { waitMs: options.waitMs });
     if (omitted.length > 0) throw new OrbitError("PAYLOAD_TOO_LARGE", `query ${name} must return less data`);
-    return validate(schema, decode(value), name);
+    return validate(schema, await this.#payloads.load(decode(value), name, options.signal), name);
   }
 
   /** Requests cancellation. `force` skips the compensations. */
@@ -104,7 +108,8 @@ export class Execution {
   async redrive(options: RedriveOptions = {}): Promise<void> {
     const { steps, action } = options;
     if (steps?.length === 0) throw new TypeError("steps is empty; omit it to redrive all eligible units");
-    const output = options.output === undefined ? undefined : encode(options.output);
+    const output =
+      options.output === undefined ? undefined : await this.#payloads.encode(options.output, options.signal);
     const request = { executionId: this.id, steps: [steps ?? []].flat(), action, output };
     await this.#nodes.call(api.redriveExecution, request, options, { idempotent: false });
   }
@@ -173,7 +178,7 @@ export class Execution {
     const state = await this.#wait(options);
     if (state.status !== "COMPLETED") throw new ExecutionError(this.id, state.status, state.error);
     const output = state.omitted?.includes("output") ? await this.#output(state.run, options) : state.output;
-    return validate(schema, output ?? null, "output");
+    return validate(schema, await this.#payloads.load(output ?? null, "output", options.signal), "output");
   }
 
   async #wait(options: CallOptions): Promise<ExecutionState> {

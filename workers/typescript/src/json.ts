@@ -45,6 +45,15 @@ export function stringify(value: unknown): string {
   return json.includes(PREFIX) ? json.replace(PREFIXED_INTEGER, "$1") : json;
 }
 
+/** Serialises parsed JSON with sorted keys. Recorded hashes depend on it, so it must never change. */
+export function canonical(value: unknown): string {
+  if (typeof value === "bigint") return String(value);
+  if (typeof value !== "object" || value === null) return JSON.stringify(value);
+  if (Array.isArray(value)) return `[${value.map(canonical).join()}]`;
+  const member = (key: string): string => `${JSON.stringify(key)}:${canonical(value[key as keyof object])}`;
+  return `{${Object.keys(value).sort().map(member).join()}}`;
+}
+
 function replacer(this: Record<string, unknown>, key: string, value: unknown): unknown {
   if (typeof value === "bigint") return `${PREFIX}${value}`;
   // The value has passed through toJSON, which turns an invalid date into null.

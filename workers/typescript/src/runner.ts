@@ -42,11 +42,12 @@ export class Runner {
 
   /** An inline step brings its own definition, and its function reports the outcome. */
   async run(task: Task, inline?: TaskDefinition, onOutcome?: (outcome: Outcome) => void): Promise<void> {
-    const { slots, logger, record, send, interceptors, stackTraces } = this.options;
+    const { slots, logger, record, send, interceptors, stackTraces, blobs } = this.options;
     const { token, taskName: name } = task;
     const attempt = new Attempt(task, {
       interceptors,
       stackTraces,
+      blobs,
       heartbeat: (details) => send({ type: "heartbeat", token, details }),
       requestToken: (signal) => this.options.requestToken(token, signal),
       warn: (message) => logger.warn(message),

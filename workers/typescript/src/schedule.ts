@@ -1,10 +1,12 @@
+import type { Payloads } from "./blobs/transfer.js";
 import { Execution } from "./execution.js";
 import type { Failover } from "./failover.js";
 import * as pb from "./gen/orbit/api/v1/orbit_pb.js";
-import { decode, encode } from "./json.js";
+import { decode } from "./json.js";
 import { type CallOptions, checkInteger } from "./options.js";
 
 const api = pb.OrbitService.method;
+const INPUT_BYTES = 256 << 10;
 const AT_MOST_ONCE = { idempotent: false };
 
 /** A schedule needs `cron` or `interval`. Durations are written as in workflow documents, such as "12h". */
@@ -61,16 +63,19 @@ export interface BackfillOptions extends CallOptions {
 export class Schedule {
   readonly id: string;
   readonly #nodes: Failover;
+  readonly #payloads: Payloads;
 
   /** @internal */
-  constructor(id: string, nodes: Failover) {
+  constructor(id: string, nodes: Failover, payloads: Payloads) {
     this.id = id;
     this.#nodes = nodes;
+    this.#payloads = payloads;
   }
 
   /** Creates the schedule. If it exists with other settings, this needs `replace`. */
   async create(settings: ScheduleSettings, options: CallOptions & { replace?: boolean } = {}): Promise<ScheduleState> {
-    const request = { ...encodeSettings(settings), scheduleId: this.id, replace: options.replace };
+    const fields = await encodeSettings(settings, this.#payloads, options);
+    const request = { ...fields, scheduleId: this.id, replace: options.replace };
     return scheduleState(await this.#nodes.call(api.createSchedule, request, options));
   }
 
@@ -85,7 +90,7 @@ export class Schedule {
     options: CallOptions & { revision?: number } = {},
   ): Promise<ScheduleState> {
     const revision = options.revision === undefined ? undefined : BigInt(options.revision);
-    const request = { ...encodeSettings(changes), scheduleId: this.id, revision };
+    const request = { ...(await encodeSettings(changes, this.#payloads, options)), scheduleId: this.id, revision };
     return scheduleState(await this.#nodes.call(api.updateSchedule, request, options, AT_MOST_ONCE));
   }
 
@@ -107,7 +112,7 @@ export class Schedule {
   /** Starts an execution now, even if the schedule is paused or has one running. */
   async trigger(options: CallOptions = {}): Promise<Execution> {
     const { executionId } = await this.#nodes.call(api.triggerSchedule, { scheduleId: this.id }, options, AT_MOST_ONCE);
-    return new Execution(executionId, this.#nodes, true);
+    return new Execution(executionId, this.#nodes, this.#payloads, true);
   }
 
   /** Queues the past occurrences at or after `since` and before `until`, and returns their number. */
@@ -134,15 +139,16 @@ const PLAIN = [
 ] as const;
 type PlainSettings = Omit<ScheduleSettings, "input">;
 
-function encodeSettings({
-  input,
-  ...plain
-}: Partial<ScheduleSettings>): Partial<PlainSettings> & { input?: Uint8Array } {
+async function encodeSettings(
+  { input, ...plain }: Partial<ScheduleSettings>,
+  payloads: Payloads,
+  { signal }: CallOptions,
+): Promise<Partial<PlainSettings> & { input?: Uint8Array }> {
   // A misspelled `timeZone` would otherwise run the schedule in UTC.
   const unknown = Object.keys(plain).find((name) => !PLAIN.some((known) => known === name));
   if (unknown) throw new TypeError(`unknown schedule setting "${unknown}"; use input, ${PLAIN.join(", ")}`);
   if (plain.priority !== undefined) checkInteger("priority", plain.priority, 1, 5);
-  return { ...plain, input: input === undefined ? undefined : encode(input) };
+  return { ...plain, input: input === undefined ? undefined : await payloads.encode(input, signal, INPUT_BYTES) };
 }
 
 export function scheduleState(schedule: pb.Schedule): ScheduleState {

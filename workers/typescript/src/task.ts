@@ -1,3 +1,4 @@
+import { BlobError, type Blobs } from "./blobs/transfer.js";
 import { deferrals } from "./deferral.js";
 import { Failure, messageOf } from "./errors.js";
 import type { Interceptor } from "./interceptor.js";
@@ -65,6 +66,8 @@ export interface ExecuteOptions {
   interceptors?: readonly Interceptor[];
   /** Puts up to 8 KiB of an unhandled error's stack trace into the failure's `details`. Defaults to true. */
   stackTraces?: boolean;
+  /** Keeps large and binary fields outside Orbit. */
+  blobs?: Blobs;
 }
 
 /** Runs one attempt. Every error becomes a failure report. */
@@ -79,16 +82,24 @@ export async function execute(
     async (input) =>
       task.handler(task.input ? await checkInput(() => validate(task.input, input, "input")) : input, ctx),
   );
-  let output: unknown;
+  const { blobs } = options;
+  let input: unknown, output: unknown;
   try {
-    output = await handle(await checkInput(() => decode(payload)));
+    input = await checkInput(() => (blobs ? blobs.load(decode(payload), "input", ctx.signal) : decode(payload)));
+  } catch (error) {
+    return error instanceof BlobError ? error.report : report(error, ctx.signal, options);
+  }
+  try {
+    output = await handle(input);
   } catch (error) {
     return report(error, ctx.signal, options);
   }
   if (deferrals.get(ctx)?.requested) return { deferred: true };
   try {
-    return { output: encode(output) };
+    return { output: blobs ? await blobs.encode(output, ctx.signal) : encode(output) };
   } catch (error) {
+    // The handler has had its effect.
+    if (error instanceof BlobError) return { ...error.report, unknown: true };
     return sdkFailure("INVALID_OUTPUT", `the output is not JSON: ${messageOf(error)}`);
   }
 }

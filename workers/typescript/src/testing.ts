@@ -1,3 +1,4 @@
+import { payloadsOf } from "./blobs/transfer.js";
 import { deferrals } from "./deferral.js";
 import { Failure } from "./errors.js";
 import { decode, encode } from "./json.js";
@@ -44,9 +45,11 @@ export async function run(
   };
   const token = options.completionToken ?? "test";
   deferrals.set(ctx, { requestToken: () => Promise.resolve(token) });
-  const outcome = await scope.run({ ctx }, () => execute(task, encode(input), ctx, options));
+  const payloads = payloadsOf(options.blobs);
+  const payload = options.blobs ? await payloads.encode(input) : encode(input);
+  const outcome = await scope.run({ ctx }, () => execute(task, payload, ctx, options));
   if ("deferred" in outcome) return new Deferred(token);
-  if ("output" in outcome) return decode(outcome.output);
+  if ("output" in outcome) return payloads.load(decode(outcome.output), "output");
   const { errorCode, errorMessage: message, retryable, unknown, retryAfterMs, details } = outcome;
   throw new Failure(errorCode, { message, retryable, unknown, retryAfterMs, details: details && decode(details) });
 }

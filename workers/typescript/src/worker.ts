@@ -2,6 +2,7 @@ import { on } from "node:events";
 import { hostname } from "node:os";
 import { join } from "node:path";
 import { Worker as Thread } from "node:worker_threads";
+import { payloadsOf } from "./blobs/transfer.js";
 import { attempt, messageOf, OrbitError } from "./errors.js";
 import { Failover } from "./failover.js";
 import type { FunctionContext } from "./functions/context.js";
@@ -102,6 +103,7 @@ export class Worker {
       maxIdleFunctions: checkInteger("maxIdleFunctions", maxIdleFunctions, 0, 10_000),
       maxTurnMs: checkInteger("maxTurnMs", Math.min(maxTurnMs, MAX_TIMER_MS), 100, MAX_TIMER_MS),
     };
+    payloadsOf(options.blobs); // Refuses a wrong option before a handler runs.
     const logger = options.logger ?? STDERR_LOGGER;
     // A logger that throws must not cost a slot.
     this.#logger = {
@@ -178,7 +180,7 @@ export class Worker {
     const thread = new Thread(join(__dirname, "session/thread.js"), { workerData, execArgv: [] });
     const send = (command: Command | Command[]): void => thread.postMessage(command);
     let nodes: Failover | undefined;
-    const { interceptors, stackTraces, guardGlobals } = this.#options;
+    const { interceptors, blobs, stackTraces, guardGlobals } = this.#options;
     const guards = guardGlobals ? "strict" : guardGlobals === false ? "off" : "default";
     const shared = { slots: workerData.slots, stackTraces, logger: this.#logger, record: this.#record.bind(this) };
     const runner = new Runner({
@@ -186,6 +188,7 @@ export class Worker {
       tasks: this.#tasks,
       busyKeys: this.#busyKeys,
       interceptors,
+      blobs,
       requestToken: async (token, signal) => {
         signal.throwIfAborted();
         nodes ??= new Failover(workerData.addresses, this.#options, COMPLETION_TOKEN_RETRY_MS, []);

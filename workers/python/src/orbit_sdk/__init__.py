@@ -1,6 +1,9 @@
 """Worker and client for the Orbit workflow runtime."""
 
 from . import api, events, testing
+from ._blob_ref import BlobRef
+from ._blobs.stores import BlobStore, FolderStore, S3Store
+from ._blobs.transfer import Blobs
 from ._callbacks import DeferredResult, KeyedSignal
 from ._client import Client
 from ._context import CancelReason, Context, LogFilter, current_context
@@ -22,6 +25,9 @@ from ._worker import Worker
 __version__ = "0.1.0"
 __all__ = [
     "HTTP",
+    "BlobRef",
+    "BlobStore",
+    "Blobs",
     "Call",
     "CancelReason",
     "Client",
@@ -35,6 +41,7 @@ __all__ = [
     "ExecutionSummary",
     "Failure",
     "Filter",
+    "FolderStore",
     "Function",
     "FunctionContext",
     "Interceptor",
@@ -46,6 +53,7 @@ __all__ = [
     "RaceResult",
     "Retry",
     "RunSummary",
+    "S3Store",
     "Schedule",
     "ScheduleSettings",
     "ScheduleState",

@@ -6,7 +6,8 @@ from datetime import datetime, timedelta
 from pathlib import Path
 from typing import Any, Self, Unpack
 
-from . import _execution, _listing
+from . import _execution, _json, _listing
+from ._blobs.transfer import Blobs, Payloads
 from ._callbacks import DeferredResult, KeyedSignal
 from ._errors import Failure
 from ._execution import Execution
@@ -25,6 +26,7 @@ class Client:
     """An asyncio client. It retries a request on the next node for `retry_for` seconds, unless that could repeat it.
 
     `token_file` is read for each request. `stub` reaches the methods of the API that have no counterpart here.
+    `blobs` keeps large and binary fields outside Orbit.
     """
 
     def __init__(
@@ -36,8 +38,10 @@ class Client:
         token_file: str | Path | None = None,
         retry_for: float = 30,
         interceptors: Sequence[Interceptor] = (),
+        blobs: Blobs | None = None,
     ) -> None:
         self._rpc = Rpc(Transport(address, tls, token, token_file), retry_for, interceptors)
+        self._payloads = Payloads(blobs)
         self.stub = Stub(self._rpc)
 
     async def __aenter__(self) -> Self:
@@ -78,7 +82,7 @@ class Client:
         request = pb.StartExecutionRequest(
             workflow=workflow,
             version=version,
-            input=_execution.payload(input),
+            input=await self._payloads.encode(input),
             execution_id=str(uuid.uuid4()) if id is None else id,
             priority=priority,
             fairness_key=fairness_key,
@@ -107,8 +111,8 @@ class Client:
 
         Nodes up to 0.8.0 ignore `priority` and `fairness_key`.
         """
-        request = _execution.signal_request(id, signal, payload, dedup_id)
-        data = _execution.payload(input)
+        request = _execution.signal_request(id, signal, await self._payloads.encode(payload), dedup_id)
+        data = await self._payloads.encode(input)
         request.start.CopyFrom(
             pb.SignalStart(workflow=workflow, version=version, input=data, priority=priority, fairness_key=fairness_key)
         )
@@ -136,7 +140,7 @@ class Client:
             workflow=workflow,
             signal=signal,
             key=key if isinstance(key, str) else str(int(key)),
-            payload=_execution.payload(payload),
+            payload=await self._payloads.encode(payload),
             dedup_id=str(uuid.uuid4()) if dedup_id is None else dedup_id,
             ttl_ms=None if seconds is None else max(0, round(seconds * 1000)),
         )
@@ -145,7 +149,7 @@ class Client:
 
     async def complete_deferred(self, token: str, output: Any = None) -> DeferredResult:
         """Completes the task of a completion token. Repeating the call is safe. An unknown token is NOT_FOUND."""
-        request = pb.CompleteDeferredRequest(token=token, output=_execution.payload(output))
+        request = pb.CompleteDeferredRequest(token=token, output=await self._payloads.encode(output))
         response = await self._rpc.call("OrbitService/CompleteDeferred", request, pb.DeferredResultResponse)
         return DeferredResult(response.accepted, response.reason or None)
 
@@ -157,7 +161,7 @@ class Client:
             error_message=str(failure.message),
             retryable=bool(failure.retryable),
             unknown=bool(failure.unknown),
-            details=_execution.payload(failure.details),
+            details=None if failure.details is None else _json.encode(failure.details),
         )
         response = await self._rpc.call("OrbitService/FailDeferred", request, pb.DeferredResultResponse)
         return DeferredResult(response.accepted, response.reason or None)

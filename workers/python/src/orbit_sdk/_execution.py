@@ -18,13 +18,9 @@ T = TypeVar("T")
 WAIT_SECONDS = 20
 
 
-def payload(value: Any) -> bytes | None:
-    return None if value is None else _json.encode(value)
-
-
-def signal_request(id: str, name: str, value: Any, dedup_id: str | None) -> pb.SignalExecutionRequest:
+def signal_request(id: str, name: str, payload: bytes | None, dedup_id: str | None) -> pb.SignalExecutionRequest:
     dedup_id = str(uuid.uuid4()) if dedup_id is None else dedup_id
-    return pb.SignalExecutionRequest(execution_id=id, signal=name, payload=payload(value), dedup_id=dedup_id)
+    return pb.SignalExecutionRequest(execution_id=id, signal=name, payload=payload, dedup_id=dedup_id)
 
 
 class Execution:
@@ -32,7 +28,7 @@ class Execution:
 
     def __init__(self, client: "Client", id: str, created: bool = False) -> None:
         self._call, self.id = client._rpc.call, id
-        self.__rpc = client._rpc
+        self.__rpc, self.__payloads = client._rpc, client._payloads
         self.created = created
         """True if the call that returned this handle started the execution. If you chose the id and a response was
         lost, the client's retry finds the execution and reports False."""
@@ -47,7 +43,7 @@ class Execution:
 
     async def signal(self, name: str, payload: Any = None, *, dedup_id: str | None = None) -> None:
         """Sends a signal. Signals with the same `dedup_id` are delivered once."""
-        request = signal_request(self.id, name, payload, dedup_id)
+        request = signal_request(self.id, name, await self.__payloads.encode(payload), dedup_id)
         await self._call("OrbitService/SignalExecution", request, pb.SignalExecutionResponse)
 
     async def cancel(self, reason: str = "", *, force: bool = False) -> None:
@@ -80,7 +76,8 @@ class Execution:
         if steps is not None and not steps:
             raise ValueError("steps is empty; pass None to redrive all eligible units")
         keys = [steps] if isinstance(steps, str) else steps
-        request = pb.RedriveExecutionRequest(execution_id=self.id, steps=keys, action=action, output=payload(output))
+        data = await self.__payloads.encode(output)
+        request = pb.RedriveExecutionRequest(execution_id=self.id, steps=keys, action=action, output=data)
         await self._call("OrbitService/RedriveExecution", request, pb.ExecutionState, idempotent=False)
 
     async def delete(self) -> None:
@@ -148,7 +145,7 @@ class Execution:
         response = await self._call("OrbitService/QueryExecution", request, pb.QueryExecutionResponse, timeout=timeout)
         if response.omitted:
             raise OrbitError("PAYLOAD_TOO_LARGE", f"the value of query {name} is too large; query less data")
-        value = _json.parse(response.value)
+        value = await self.__payloads.load(_json.parse(response.value), name)
         return None if value is None else _json.decoder(type)(value, name)
 
     @overload
@@ -179,4 +176,4 @@ class Execution:
                 hint = f"upgrade the node or read GET /v1/executions/{self.id}/output"
                 raise OrbitError("PAYLOAD_TOO_LARGE", f"the execution completed with a large output; {hint}") from None
             state["output"] = _json.parse(output.payload)
-        return decode(state.get("output"), "output")
+        return decode(await self.__payloads.load(state.get("output"), "output"), "output")

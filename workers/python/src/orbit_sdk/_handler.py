@@ -13,8 +13,9 @@ from types import SimpleNamespace
 from typing import Any, NamedTuple, get_type_hints
 
 from . import _failures, _json
+from ._blobs.transfer import RETRYABLE_CODES, Blobs
 from ._context import CURRENT, Context
-from ._errors import Failure
+from ._errors import Failure, OrbitError
 from ._interceptor import Interceptor
 
 log = logging.getLogger("orbit_sdk")
@@ -27,6 +28,7 @@ Submit = Callable[[Callable[[], None]], object]
 class Options:
     interceptors: Sequence[Interceptor] = ()
     stack_traces: bool = True
+    blobs: Blobs | None = None
 
 
 class Output(NamedTuple):
@@ -52,7 +54,7 @@ class Handler:
         target = getattr(target, "func", target)  # functools.partial
         target = target if inspect.isroutine(target) else type(target).__call__
         self.is_async = inspect.iscoroutinefunction(function) or inspect.iscoroutinefunction(target)
-        self.needs_loop = self.is_async or bool(options.interceptors)
+        self.needs_loop = self.is_async or bool(options.interceptors or options.blobs)
         signature = inspect.signature(function)
         self._takes_context = _accepts(signature, 2)
         if not self._takes_context and not _accepts(signature, 1):
@@ -84,7 +86,15 @@ class Handler:
         proceed: Callable[[Any], Awaitable[Any]] = invoke
         for interceptor in reversed(self._options.interceptors):
             proceed = partial(_intercept, interceptor, context, proceed)
-        return await self._outcome(lambda: proceed(_parse(payload)), context)
+        if not (blobs := self._options.blobs):
+            return await self._outcome(lambda: proceed(_parse(payload)), context)
+        CURRENT.set(context)
+        try:
+            value = await proceed(await _join(_in_thread(partial(_load, payload, blobs), submit), context))
+            output: Output = await _join(_in_thread(partial(_output, value, context, blobs), submit), context)
+            return output
+        except BaseException as error:  # noqa: BLE001 - even SystemExit fails only the task
+            return self._failure(error, context)
 
     async def _outcome(self, start: Callable[[], Awaitable[Any]], context: Context) -> Outcome:
         CURRENT.set(context)
@@ -181,6 +191,13 @@ def _parse(payload: bytes) -> Any:
         raise Failure("INVALID_INPUT", str(error), retryable=False) from error
 
 
+def _load(payload: bytes, blobs: Blobs) -> Any:
+    try:
+        return blobs.load(_parse(payload), "input")
+    except OrbitError as error:
+        raise Failure(error.code, error.message, retryable=error.code in RETRYABLE_CODES) from error
+
+
 def _accepts(signature: inspect.Signature, count: int) -> bool:
     try:
         signature.bind(*range(count))
@@ -189,10 +206,13 @@ def _accepts(signature: inspect.Signature, count: int) -> bool:
     return True
 
 
-def _output(value: Any, context: Context) -> Output:
+def _output(value: Any, context: Context, blobs: Blobs | None = None) -> Output:
     if context._deferral.requested:
         return Output(None, b"", deferred=True)
     try:
-        return Output(value, _json.encode(value))
+        return Output(value, blobs._encode(value, context._cancel) if blobs else _json.encode(value))
+    except OrbitError as error:
+        # The handler has had its effect.
+        raise Failure(error.code, error.message, retryable=error.code in RETRYABLE_CODES, unknown=True) from error
     except Exception as error:
         raise Failure("INVALID_OUTPUT", f"the output is not JSON: {error}", retryable=False, unknown=True) from error

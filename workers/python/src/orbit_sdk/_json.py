@@ -8,6 +8,7 @@ import re
 import reprlib
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from enum import Enum
+from functools import partial
 from importlib.util import find_spec
 from types import NoneType, UnionType
 from typing import (
@@ -24,7 +25,8 @@ from typing import (
     is_typeddict,
 )
 
-from . import _annotations
+from . import _annotations, _binary
+from ._blob_ref import KEY, BlobRef
 
 log = logging.getLogger("orbit_sdk")
 
@@ -43,6 +45,7 @@ _NAMES = {
     str: "a string",
     list: "an array",
     dict: "an object",
+    bytes: "binary data",
 }
 
 
@@ -73,6 +76,27 @@ def _plain(value: Any) -> Any:
     if hasattr(value, "model_dump") and "ser_json_inf_nan" not in getattr(value, "model_config", ()):
         _reject_lost_floats(value.model_dump(by_alias=True, warnings=False), plain)
     return plain
+
+
+def _plain_with_binary(value: Any) -> Any:
+    serialise = getattr(value, "model_dump", None)
+    if dataclasses.is_dataclass(value) and (adapter := _annotations.serialiser(type(value))):
+        serialise = partial(adapter.dump_python, value)
+    dumped = _binary.dump(serialise, _key) if serialise else None
+    return _plain(value) if dumped is None else dumped
+
+
+def replace_binary(value: Any, replace: Callable[[bytes], Any]) -> Any:
+    """A copy for `encode`, with a replacement for each binary field."""
+    if isinstance(value, str | int | float | None):
+        return value
+    if isinstance(value, _binary.Binary):
+        return replace(bytes(value))
+    if isinstance(value, dict):
+        return {key: replace_binary(item, replace) for key, item in value.items()}
+    if isinstance(value, list | tuple):
+        return [replace_binary(item, replace) for item in value]
+    return replace_binary(_plain_with_binary(value), replace)
 
 
 def _reject_lost_floats(original: Any, plain: Any) -> None:
@@ -145,6 +169,11 @@ def decoder(annotation: Any, known: dict[type, Decoder] | None = None) -> Decode
         return lambda value, path: value
     if annotation in (None, NoneType, bool, int, float, str):
         return lambda value, path: _expect(annotation or NoneType, value, path)
+    if annotation is BlobRef:
+        return _reference
+    if annotation is bytes:
+        from_text = _pydantic(bytes) if find_spec("pydantic") else partial(_expect, bytes)
+        return lambda value, path: from_text(value, path) if isinstance(value, str) else _expect(bytes, value, path)
     if origin in (list, Sequence):
         item = decoder(arguments[0] if arguments else Any, known)
         return lambda value, path: [item(v, f"{path}[{i}]") for i, v in enumerate(_expect(list, value, path))]
@@ -170,7 +199,17 @@ def _expect(kind: type, value: Any, path: str) -> Any:
         return value
     if kind is int and type(value) is float and value.is_integer() and abs(value) < 2**53:
         return int(value)
+    if isinstance(value, dict) and KEY in value:
+        advice = "set the option blobs, or in a durable function add `| BlobRef` to the type"
+        raise Mismatch((path, f"expected {_NAMES[kind]}, got a blob reference; {advice}"))
     raise Mismatch((path, f"expected {_NAMES[kind]}, got {_NAMES[type(value)]}"))
+
+
+def _reference(value: Any, path: str) -> BlobRef:
+    try:
+        return BlobRef.parse(value)
+    except ValueError as error:
+        raise Mismatch((path, str(error))) from None
 
 
 def _union(options: list[Decoder], nullable: bool) -> Decoder:
@@ -212,7 +251,7 @@ def _dropped(value: Any, decoded: Any, path: str) -> Iterator[str]:
     if not isinstance(value, dict | list):
         return
     try:
-        kept = decoded if decoded is _ABSENT or isinstance(decoded, dict | list | None) else _plain(decoded)
+        kept = decoded if decoded is _ABSENT or isinstance(decoded, dict | list | None) else _plain_with_binary(decoded)
         if isinstance(kept, dict) and not all(type(key) is str for key in kept):
             kept = _with_text_keys(kept)
     except Exception:  # noqa: BLE001 - it has no JSON form to compare
@@ -312,7 +351,8 @@ def _pydantic(annotation: Any, *, from_json: bool = True) -> Decoder:
     def decode(value: Any, path: str) -> Any:
         try:
             # Strict models accept dates and similar types as strings only in JSON mode.
-            return adapter.validate_json(encode(value)) if from_json else adapter.validate_python(value)
+            is_json = from_json and not _binary.find(value)
+            return adapter.validate_json(encode(value)) if is_json else adapter.validate_python(value)
         except pydantic.ValidationError as error:
             problems = ((".".join(map(str, (path, *item["loc"]))), item["msg"]) for item in error.errors())
             raise Mismatch(*problems) from error

@@ -65,7 +65,7 @@ def fit(original: pb.Result, limits: Limits) -> pb.Result:
         original.fail.ClearField("details")
         return original
     size, limit = len(original.complete.output), min(limits.payload, limits.message)
-    message = f"the output has {size} bytes and the limit is {limit}; store it elsewhere and return a reference"
+    message = f"the output has {size} bytes and the limit is {limit}; set the option blobs, or return a reference"
     return result(original.complete.token, Failure("OUTPUT_TOO_LARGE", message, retryable=False, unknown=True))
 
 

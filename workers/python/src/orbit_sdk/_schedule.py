@@ -5,12 +5,14 @@ from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Any, Literal, TypedDict, Unpack
 
 from . import _json
-from ._execution import Execution, payload
+from ._execution import Execution
 from ._gen import orbit_pb2 as pb
 from ._listing import to_time
 
 if TYPE_CHECKING:
     from ._client import Client
+
+INPUT_BYTES = 256 << 10
 
 
 class ScheduleSettings(TypedDict, total=False):
@@ -75,8 +77,9 @@ class Schedule:
         self, workflow: str, input: Any = None, *, replace: bool = False, **settings: Unpack[ScheduleSettings]
     ) -> ScheduleState:
         """Creates the schedule, with `cron` or `interval`. If it exists with other settings, this needs `replace`."""
+        data = await self._client._payloads.encode(input, INPUT_BYTES)
         request = pb.CreateScheduleRequest(
-            schedule_id=self.id, workflow=workflow, input=payload(input), replace=replace, **settings
+            schedule_id=self.id, workflow=workflow, input=data, replace=replace, **settings
         )
         return schedule_state(await self._call("OrbitService/CreateSchedule", request, pb.Schedule))
 
@@ -94,8 +97,9 @@ class Schedule:
         **settings: Unpack[ScheduleSettings],
     ) -> ScheduleState:
         """Changes the given settings; `""` restores a default. A stale `revision` fails with SCHEDULE_CONFLICT."""
+        data = await self._client._payloads.encode(input, INPUT_BYTES)
         request = pb.UpdateScheduleRequest(
-            schedule_id=self.id, workflow=workflow, input=payload(input), revision=revision, **settings
+            schedule_id=self.id, workflow=workflow, input=data, revision=revision, **settings
         )
         return schedule_state(await self._call("OrbitService/UpdateSchedule", request, pb.Schedule, idempotent=False))
 

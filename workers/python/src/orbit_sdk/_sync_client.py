@@ -8,6 +8,7 @@ from concurrent.futures import Future
 from pathlib import Path
 from typing import Any, Concatenate, ParamSpec, Self, TypeVar, overload
 
+from ._blobs.transfer import Blobs
 from ._client import Client
 from ._execution import Execution
 from ._interceptor import Interceptor
@@ -112,9 +113,16 @@ class SyncClient:
         token_file: str | Path | None = None,
         retry_for: float = 30,
         interceptors: Sequence[Interceptor] = (),
+        blobs: Blobs | None = None,
     ) -> None:
         self._async = Client(
-            address, tls=tls, token=token, token_file=token_file, retry_for=retry_for, interceptors=interceptors
+            address,
+            tls=tls,
+            token=token,
+            token_file=token_file,
+            retry_for=retry_for,
+            interceptors=interceptors,
+            blobs=blobs,
         )
         self._async._rpc.channel_type = ThreadedChannel
         self._loop = LoopThread(self._async.close)

@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 from . import _process
+from ._blobs.transfer import Blobs, check_option
 from ._completion_tokens import CompletionTokens
 from ._connection import Connection
 from ._executor import Executor
@@ -42,7 +43,8 @@ class Worker:
     `address` is `host:port`, several of them, or a function that returns the next one to try. `id` defaults to the host
     name. With a `session_file`, the tasks of a crashed process are redelivered as soon as it restarts. `on_event` is
     called from several threads and must not block. `token_file` is read for each connection. With `stack_traces`, the
-    details of an UNHANDLED_ERROR hold the stack trace, which everyone who can read the execution sees.
+    details of an UNHANDLED_ERROR hold the stack trace, which everyone who can read the execution sees. `blobs` keeps
+    large and binary fields outside Orbit.
     """
 
     def __init__(
@@ -58,12 +60,13 @@ class Worker:
         on_event: Callable[[Event], object] | None = None,
         interceptors: Sequence[Interceptor] = (),
         stack_traces: bool = True,
+        blobs: Blobs | None = None,
     ) -> None:
         if not isinstance(slots, int) or not 1 <= slots <= MAX_SLOTS:
             raise ValueError(f"slots must be an integer from 1 to {MAX_SLOTS}; got {slots!r}")
         self._transport = Transport(address, tls, token, token_file, random_start=True)
         self.__completion_tokens = CompletionTokens(Transport(address, tls, token, token_file, random_start=True))
-        self._options = Options(tuple(interceptors), stack_traces)
+        self._options = Options(tuple(interceptors), stack_traces, check_option(blobs))
         self._id = socket.gethostname() if id is None else id
         self._slots, self._on_event = slots, on_event
         self._session_file = Path(session_file) if session_file else None

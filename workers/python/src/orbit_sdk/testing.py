@@ -8,6 +8,7 @@ from functools import partial
 from typing import Any
 
 from . import _json
+from ._blobs.transfer import Blobs, Payloads
 from ._context import Cancellation, CancelReason, Context, Deferral, fixed_token
 from ._dev_node import DevNode
 from ._errors import Failure
@@ -36,6 +37,7 @@ async def run(
     shutting_down: bool = False,
     interceptors: Sequence[Interceptor] = (),
     completion_token: str = "test",
+    blobs: Blobs | None = None,
     **fields: Any,
 ) -> Any:
     """Returns the handler's output, or raises the `Failure` that a worker would report.
@@ -68,9 +70,10 @@ async def run(
         _heartbeat=lambda details: recorded.append(_json.parse(details or b"")),
         _deferral=Deferral(partial(fixed_token, completion_token)),
     )
-    handler = Handler(function, Options(interceptors))
+    handler = Handler(function, Options(interceptors, blobs=blobs))
+    payload = await Payloads(blobs).encode(input) or b"null"
     submit = partial(asyncio.get_running_loop().run_in_executor, None)
-    job = asyncio.create_task(handler.call_async(_json.encode(input), context, submit))
+    job = asyncio.create_task(handler.call_async(payload, context, submit))
     try:
         await asyncio.wait([job], timeout=timeout)
     finally:

@@ -68,10 +68,14 @@ function nameSchemas(contracts: [string, Fields][]): Map<string, unknown> {
 /** Rewrites a JSON Schema into the dialect that the generator reads correctly. */
 function adapt(source: unknown, name: string): Fields {
   if (!isObject(source)) return { tsType: source === false ? "never" : "unknown" };
+  if (isReference(source)) return { tsType: "Uint8Array" };
   const schema = Object.fromEntries(Object.entries(source).filter(([key]) => KEPT_KEYWORDS.has(key)));
   if (typeof schema.$ref === "string" && !/^#(\/|$)/.test(schema.$ref)) {
     throw new Error(`cannot follow the $ref "${schema.$ref}" in ${name}; use a pointer such as #/$defs/item`);
   }
+  // For a handler, a blob reference stands for its alternatives, or else for binary data.
+  const options = Array.isArray(schema.anyOf) ? schema.anyOf.filter((option) => !isReference(option)) : [];
+  if (options.some((option) => !isDeepStrictEqual(option, { type: "null" }))) schema.anyOf = options;
   if (!TYPE_KEYWORDS.some((key) => key in schema)) schema.tsType = "unknown";
   if (Array.isArray(schema.required) && !("$ref" in schema)) {
     const required = Object.fromEntries(schema.required.map((field) => [String(field), true]));
@@ -94,6 +98,10 @@ function adapt(source: unknown, name: string): Fields {
     }
   }
   return schema;
+}
+
+function isReference(schema: unknown): boolean {
+  return isObject(schema) && isDeepStrictEqual(schema.required, ["$blob"]);
 }
 
 function pascalCase(text: string): string {

@@ -1,6 +1,6 @@
 // Translates the options and the input of an operation into the spec that the engine records.
 import crypto from "node:crypto";
-import { parse } from "../json.js";
+import { canonical, parse } from "../json.js";
 import type { Compensation } from "./context.js";
 import type { Target } from "./definition.js";
 
@@ -107,14 +107,6 @@ export function hash(text: string): string {
 export function digestOf(json: string): string | undefined {
   if (json === "null") return undefined;
   return hash(json.includes("{") && json.includes(",") ? canonical(parse(json)) : json);
-}
-
-function canonical(value: unknown): string {
-  if (typeof value === "bigint") return String(value);
-  if (typeof value !== "object" || value === null) return JSON.stringify(value);
-  if (Array.isArray(value)) return `[${value.map(canonical).join()}]`;
-  const member = (key: string): string => `${JSON.stringify(key)}:${canonical(value[key as keyof object])}`;
-  return `{${Object.keys(value).sort().map(member).join()}}`;
 }
 
 export function excerptOf(json: string): string {

@@ -51,7 +51,8 @@ export class Batch {
       const { output } = outcome;
       const limit = this.#maxPayload(token.length);
       if (output.length > limit) {
-        const message = `the output has ${output.length} bytes and the limit is ${limit}; return a reference instead`;
+        const advice = "set the option blobs, or return a reference instead";
+        const message = `the output has ${output.length} bytes and the limit is ${limit}; ${advice}`;
         onTooLarge?.(message);
         return this.result(token, sdkFailure("OUTPUT_TOO_LARGE", message));
       }
