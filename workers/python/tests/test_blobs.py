@@ -6,7 +6,19 @@ from datetime import date
 from random import Random
 
 import pytest
-from orbit_sdk import BlobRef, Blobs, Client, ExecutionFailed, FolderStore, OrbitError, Worker, contracts, testing
+from function_support import event, result
+from orbit_sdk import (
+    BlobRef,
+    Blobs,
+    Client,
+    ExecutionFailed,
+    FolderStore,
+    OrbitError,
+    Signal,
+    Worker,
+    contracts,
+    testing,
+)
 from pydantic import BaseModel, Field, field_serializer
 from support import echo, failure, running, start
 
@@ -150,6 +162,43 @@ async def test_a_completion_token_takes_a_file_twice(shared, blobs):
         for _ in range(2):
             assert (await client.complete_deferred(token, FILE)).accepted
         assert await execution.result() == FILE
+
+
+class Upload(BaseModel):
+    file: bytes | BlobRef
+    text: str | BlobRef
+
+
+async def test_a_function_passes_references_across_a_replay(app, blobs):
+    go, calls = Signal("go"), []
+
+    def fetch() -> Upload:
+        calls.append("fetch")
+        return Upload(file=FILE, text=TEXT)
+
+    def measure(upload: Upload) -> int:
+        return len(upload.file) + len(upload.text)
+
+    def double(file: bytes) -> bytes | BlobRef:
+        return file * 2
+
+    async def code(_, ctx):
+        upload = await ctx.step("fetch", fetch)
+        assert isinstance(upload.file, BlobRef)
+        await ctx.wait_for_signal("go", go)
+        return [await ctx.call("measure", measure, upload), await ctx.call("double", double, upload.file)]
+
+    def serve():
+        worker = app.worker(blobs=blobs)
+        return app.serve(code, go, worker.task("measure")(measure), worker.task("double")(double), worker=worker)
+
+    async with serve():
+        execution = await app.start()
+        await event(execution, "StepSucceeded", "main.fetch@1")
+    async with serve():
+        await execution.signal("go", {})
+        assert blobs.load(await result(execution)) == [len(FILE) + len(TEXT), FILE * 2]
+    assert calls == ["fetch"]
 
 
 def test_generated_types_describe_the_content():

@@ -9,6 +9,8 @@ const PREFIXED_INTEGER = new RegExp(`"${PREFIX}(-?\\d+)"`, "g");
 const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
 /** Matches before every unsafe integer, but not in most ids that are strings of digits. */
 const LONG_NUMBER = /(?:^|[\s:,[])-?\d{16}/;
+const BINARY_ADVICE =
+  "; encode binary data as base64 text, or send a Buffer from a step or client with the option blobs";
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
@@ -60,7 +62,7 @@ function replacer(this: Record<string, unknown>, key: string, value: unknown): u
   const kind = value === null && types.isDate(this[key]) ? "an invalid Date" : unsupportedKind(value);
   if (!kind) return value;
   const isBinary = ArrayBuffer.isView(value) || types.isAnyArrayBuffer(value) || value instanceof Blob;
-  const advice = isBinary ? "; encode binary data as base64 text, or store it elsewhere and pass a reference" : "";
+  const advice = isBinary ? BINARY_ADVICE : "";
   throw new TypeError(`${key ? `"${key}"` : "the value"} is ${kind}, which JSON cannot represent${advice}`);
 }
 

@@ -2,10 +2,11 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
+import { z } from "zod";
 import { generate } from "../dist/src/contracts/generate.js";
-import { Blobs, Client, completionToken, defer, FolderStore } from "../dist/src/index.js";
+import { Blobs, Client, completionToken, defer, FolderStore, isBlobRef } from "../dist/src/index.js";
 import { run } from "../dist/src/testing.js";
-import { sharedNode } from "./function-support.js";
+import { eventOf, sharedNode } from "./function-support.js";
 import { deferred, oneStep, serve, tempDir, version } from "./support.js";
 
 const node = sharedNode();
@@ -94,6 +95,23 @@ test("a completion token takes a file twice", async (t) => {
   for (let count = 0; count < 2; count++)
     assert.ok((await client.completeDeferred(await token.promise, file)).accepted);
   assert.deepEqual(await execution.result(), file);
+});
+
+test("a function passes references on, and cannot mistake one for its content", async (t) => {
+  const worker = node.worker({ blobs, guardGlobals: true });
+  const measure = worker.task(
+    "measure",
+    { version, input: z.union([z.string(), z.custom(isBlobRef)]) },
+    (text) => text.length,
+  );
+  const definition = worker.function("scans", { version, uses: [measure] }, async (_, ctx) => {
+    const { file, text } = await ctx.step("fetch", () => scan);
+    for (const read of [() => text.length, () => `${text}`, () => [...file]]) assert.throws(read, /pass the field/);
+    return [await ctx.call("measure", measure, text), await ctx.step("first", (bytes) => bytes[0], file), file];
+  });
+  const execution = await node.start(t, worker, definition);
+  await eventOf(execution, "WorkflowCompleted");
+  assert.deepEqual(await blobs.load(await execution.result()), [scan.text.length, 255, file]);
 });
 
 test("generated types describe the content", async () => {

@@ -33,7 +33,7 @@ log = logging.getLogger("orbit_sdk")
 # Converts a parsed JSON value. The second argument is its path, which a ValueError names.
 Decoder = Callable[[Any, str], Any]
 
-_BINARY_ADVICE = "; encode binary data as base64 text, or store it elsewhere and pass a reference"
+_BINARY_ADVICE = "; encode binary data as base64 text, or send it from a step or client with the option blobs"
 
 _ABSENT = object()
 
@@ -80,7 +80,8 @@ def _plain(value: Any) -> Any:
 
 def _plain_with_binary(value: Any) -> Any:
     serialise = getattr(value, "model_dump", None)
-    if dataclasses.is_dataclass(value) and (adapter := _annotations.serialiser(type(value))):
+    is_record = dataclasses.is_dataclass(value) and not isinstance(value, type)
+    if is_record and (adapter := _annotations.serialiser(value.__class__)):
         serialise = partial(adapter.dump_python, value)
     dumped = _binary.dump(serialise, _key) if serialise else None
     return _plain(value) if dumped is None else dumped

@@ -8,6 +8,7 @@ import { checkInput, type Handler } from "../task.js";
 import type { Duration, FunctionContext, IdentityOptions, Iteration, StepOptions, WaitOptions } from "./context.js";
 import type { SignalRef, Target } from "./definition.js";
 import { noteRequest } from "./guards.js";
+import { opaque } from "./opaque-references.js";
 import type { Replay, StepRequest } from "./replay.js";
 import { sourceLine } from "./source-line.js";
 import { checkName, digestOf, durationMs, excerptOf, hash, oneOf, settingsOf, type Spec, targetSpec } from "./spec.js";
@@ -129,7 +130,7 @@ export class Operations implements FunctionContext {
         replay.open.enter(step);
         this.#iterate(step, replay.journal.firstIteration(step.key), parse(json), body);
       };
-      const convert: Convert = (last) => (last as Iteration<unknown>).value;
+      const convert: Convert = (last) => opaque((last as Iteration<unknown>).value);
       return { spec: { kind: "repeat", digest: digestOf(json) }, enter, convert };
     });
   }
@@ -212,7 +213,9 @@ export class Operations implements FunctionContext {
       else replay.open.leave(repeat);
     };
     replay.enter(step, async () => {
-      const { done, value = null } = ((await body(state as never, number)) ?? {}) as Partial<Iteration<unknown>>;
+      const { done, value = null } = ((await body(opaque(state) as never, number)) ?? {}) as Partial<
+        Iteration<unknown>
+      >;
       if (typeof done !== "boolean") replay.invalid(`${step.toString()} must return { done: boolean, value }`);
       return { done, value };
     });

@@ -15,6 +15,7 @@ import { type IdentityOptions, StepFailed } from "./context.js";
 import type { FunctionDefinition } from "./definition.js";
 import { duplication, lostSignal, mismatch, omission } from "./divergence.js";
 import { Journal, specOf } from "./journal.js";
+import { opaque } from "./opaque-references.js";
 import { OpenSteps } from "./open-steps.js";
 import { Operations } from "./operations.js";
 import type { Entry, Invocation, StepRecord } from "./protocol.js";
@@ -218,7 +219,8 @@ export class Replay {
   #withinLimit(what: string, json: string, limit = this.invocation.maxPayloadBytes): string {
     const bytes = Buffer.byteLength(json);
     if (bytes <= limit) return json;
-    throw new RangeError(`its ${what} has ${bytes} bytes and the limit is ${limit}; pass a reference instead`);
+    const advice = "create it in a step, with the option blobs";
+    throw new RangeError(`its ${what} has ${bytes} bytes and the limit is ${limit}; ${advice}`);
   }
 
   invalid(message: string): void {
@@ -238,7 +240,7 @@ export class Replay {
   async #main(): Promise<unknown> {
     const { definition } = this;
     const value = parse(this.invocation.input);
-    const input = definition.input ? await checkInput(() => validate(definition.input, value, "input")) : value;
+    const input = definition.input ? await checkInput(() => validate(definition.input, value, "input")) : opaque(value);
     return definition.handler(input, new Operations(this));
   }
 

@@ -1,6 +1,7 @@
 import { parse } from "../json.js";
 import type { Handler } from "../task.js";
 import { StepFailed, type StepPromise } from "./context.js";
+import { opaque } from "./opaque-references.js";
 import type { StepRecord } from "./protocol.js";
 import type { Spec } from "./spec.js";
 
@@ -75,7 +76,7 @@ export class StepHandle<T> implements StepPromise<T> {
         // The code may await the step only later.
         if (error || convert) this.#promise.catch(() => {});
         if (error) reject(new StepFailed(step.key, error.code, { ...error, details: value }));
-        else resolve((convert && !step.isSkipped ? convert(value ?? null, result) : (value ?? null)) as T);
+        else resolve((convert && !step.isSkipped ? convert(value ?? null, result) : opaque(value ?? null)) as T);
       };
     });
   }

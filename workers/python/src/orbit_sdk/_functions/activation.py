@@ -250,5 +250,6 @@ class Activation:
 
 def _too_large(entry: pb.FunctionEntry, limit: int) -> Failure:
     subject = f"the {'input' if entry.action == 'add' else 'result'} of {entry.step}"
-    message = f"{subject} has {len(entry.payload)} bytes and the limit is {limit}; store it elsewhere"
+    advice = "create it in a step, with the option blobs"
+    message = f"{subject} has {len(entry.payload)} bytes and the limit is {limit}; {advice}"
     return Failure("FUNCTION_INVALID", message, retryable=False)

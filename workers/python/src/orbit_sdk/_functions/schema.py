@@ -19,6 +19,7 @@ from typing import (
 )
 
 from .. import _annotations, _json
+from .._blob_ref import KEY, BlobRef
 
 Mode = Literal["validation", "serialization"]
 
@@ -43,6 +44,10 @@ class _Builder:
             return {}
         if origin in (Annotated, Required, NotRequired, Final) and not _annotations.constraints(annotation):
             return self.build(arguments[0] if arguments else Any, outer)
+        if annotation is BlobRef:
+            return {"type": "object", "required": [KEY]}
+        if annotation is bytes:
+            return self.build(str | BlobRef, outer)
         if origin in SCALARS:
             return {"type": SCALARS[origin]}
         if origin in (list, Sequence):
