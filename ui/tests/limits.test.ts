@@ -157,3 +157,32 @@ uiTest("a scoped reader is told what is hidden, and cannot change limits", async
   await tab.sees("Task limits may also apply");
   assert.equal(await tab.button("New limit").count(), 0);
 });
+
+uiTest("a debounce for a pattern needs no concurrency, and can become a queue", async (tab) => {
+  tab.expectedFailures = /status of 401/;
+  await client.post("workflows", { name: "index-users", version: "1.0.0", steps: [{ id: "work", compute: "1" }] });
+  await signIn(tab, "limits");
+  await tab.button("New limit").click();
+  await tab.dialog.getByLabel("Applies to").selectOption("workflow");
+  await tab.dialog.getByLabel("When full").selectOption("debounce");
+  await fill(tab.dialog, { Name: "index", Workflow: "index-*", "Key expression": "input.customer" });
+  await fill(tab.dialog, { "Quiet period": "1h", "Maximum delay": "2h", "Queue timeout": "3h" });
+  await tab.sees("Allows the newest after 1h of quiet per key", tab.region("Preview"));
+  await tab.confirm("Create limit");
+  await tab.sees(/index-\*.*Maximum delay\s*2h\s*Queue timeout\s*3h/s, tab.region("Settings"));
+  assert.equal(await tab.region("Settings").getByRole("link").count(), 0);
+
+  await client.start("index-users", "index-1", { customer: "acme" });
+  await tab.link("acme").click();
+  await client.start("index-users", "index-2", { customer: "acme" });
+  await client.reaches("index-1", "CANCELLED");
+  await tab.link("index-2", tab.region("Waiters")).click();
+  await tab.sees("the newest after a quiet period");
+  await tab.link("index", tab.region("Explanation")).click();
+  await tab.button("Edit").click();
+  await tab.dialog.getByLabel("When full").selectOption("queue");
+  await fill(tab.dialog, { Concurrency: "1" });
+  await tab.confirm("Save");
+  await client.reaches("index-2", "COMPLETED");
+  assert.equal((await getLimit("index")).settings.queue_timeout, "3h");
+});

@@ -120,7 +120,7 @@ export interface components {
             error_code?: string | null;
             id_prefix?: string | null;
             parent?: string | null;
-            problem?: "stuck" | "internal_error" | "suspended" | "no_worker" | "retrying" | "long_pause" | "refused_migration" | "compensation_failed" | "failed" | null | "stalled" | "uncertain_effects" | "time_ahead";
+            problem?: "stuck" | "internal_error" | "suspended" | "no_worker" | "retrying" | "long_pause" | "refused_migration" | "compensation_failed" | "failed" | null | "stalled" | "uncertain_effects" | "time_ahead" | "long_attempt";
             schedule?: string | null;
             since?: string | number | null;
             status?: string | null;
@@ -617,9 +617,12 @@ export interface components {
             fair?: boolean;
             key?: string;
             key_per_run?: boolean;
+            max_delay?: string;
             overrides: {
                 [key: string]: components["schemas"]["LimitOverride"];
             };
+            queue_timeout?: string;
+            quiet_period?: string;
             rate?: string;
             task?: string;
             when_full?: string;
@@ -745,9 +748,12 @@ export interface components {
         };
         PreviewCommandRequest: {
             action: string;
+            change_compensations?: boolean | null;
             drop_compensations?: boolean | null;
+            end_attempt?: boolean | null;
             force?: boolean | null;
             has_steps?: boolean | null;
+            input?: components["schemas"]["Json"];
             output?: components["schemas"]["Json"];
             payload?: components["schemas"]["Json"];
             redrive_action?: string | null;
@@ -841,7 +847,10 @@ export interface components {
         };
         RedriveBody: {
             action?: "retry" | "resolve" | "fail" | null;
+            change_compensations?: boolean | null;
             drop_compensations?: boolean | null;
+            end_attempt?: boolean | null;
+            input?: unknown;
             output?: unknown;
             steps?: string[] | null;
             version?: string | null;
@@ -892,8 +901,10 @@ export interface components {
             not_compared?: string;
         };
         RerunExecutionRequest: {
+            change_compensations?: boolean | null;
             dry_run?: boolean | null;
             from_step: string;
+            input?: components["schemas"]["Json"];
             new_execution_id?: string | null;
             version?: string | null;
         };
@@ -1016,9 +1027,12 @@ export interface components {
             fair?: boolean | null;
             key?: string | null;
             key_per_run?: boolean | null;
+            max_delay?: string | null;
             overrides?: {
                 [key: string]: components["schemas"]["LimitOverrideInput"];
             } | null;
+            queue_timeout?: string | null;
+            quiet_period?: string | null;
             rate?: string | null;
             revision?: number | null;
             task?: string | null;
@@ -1377,6 +1391,14 @@ export interface components {
             unmatched_count: number;
             until_ms?: number;
         };
+        WaitReplyResponse: {
+            error_code?: string;
+            reason?: string;
+            reply?: components["schemas"]["Json"];
+            run: number;
+            seq: number;
+            status: string;
+        };
         Webhook: {
             created_at_ms: number;
             name: string;
@@ -1670,6 +1692,7 @@ export type UpdateWebhookRequest = components['schemas']['UpdateWebhookRequest']
 export type VerifyBackupRequest = components['schemas']['VerifyBackupRequest'];
 export type VerifyBackupResponse = components['schemas']['VerifyBackupResponse'];
 export type Wait = components['schemas']['Wait'];
+export type WaitReplyResponse = components['schemas']['WaitReplyResponse'];
 export type Webhook = components['schemas']['Webhook'];
 export type WebhookDelivery = components['schemas']['WebhookDelivery'];
 export type WebhookSettings = components['schemas']['WebhookSettings'];

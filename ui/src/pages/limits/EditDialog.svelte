@@ -9,7 +9,7 @@
   import { watchDryRun } from "../../lib/dryRun.svelte";
   import type { Limit } from "../../lib/schemas";
   import { toast } from "../../lib/toast.svelte";
-  import { toDraft, toSettings } from "./draft";
+  import { isDebounce, toDraft, toSettings } from "./draft";
   import { formatCapacity, WHEN_FULL } from "./labels";
   import OverrideFields from "./OverrideFields.svelte";
 
@@ -20,8 +20,9 @@
   const original = untrack(() => limit);
   let name = $state(original?.name ?? "");
   const draft = $state(toDraft(original?.settings));
+  const hasBound = $derived(isDebounce(draft) ? draft.quietPeriod : draft.concurrency || draft.rate);
   const preview = watchDryRun(
-    () => (name.trim() && draft.target && (draft.concurrency || draft.rate) ? { name, draft } : undefined),
+    () => (name.trim() && draft.target && hasBound ? { name, draft } : undefined),
     () => put({ dry_run: true }),
   );
 
@@ -57,7 +58,7 @@
     {#if draft.kind === "task"}
       <TextField label="Task" required hint="A name, or a prefix such as mail.*" bind:value={draft.target} />
     {:else}
-      <TextField label="Workflow" required bind:value={draft.target} />
+      <TextField label="Workflow" required hint="A name, or a prefix such as sync-*" bind:value={draft.target} />
     {/if}
   </div>
   <div class="field-grid">
@@ -94,6 +95,30 @@
       </label>
     {/if}
   </div>
+  {#if draft.kind === "workflow"}
+    <div class="field-grid">
+      {#if isDebounce(draft)}
+        <TextField
+          label="Quiet period"
+          required
+          hint="Time without a newer execution, such as 30s"
+          bind:value={draft.quietPeriod}
+        />
+        <TextField
+          label="Maximum delay"
+          placeholder="Unlimited"
+          hint="How long newer ones can postpone a start"
+          bind:value={draft.maxDelay}
+        />
+      {/if}
+      <TextField
+        label="Queue timeout"
+        placeholder="None"
+        hint="Cancels an execution that has waited this long, such as 1h"
+        bind:value={draft.queueTimeout}
+      />
+    </div>
+  {/if}
   {#if draft.kind === "workflow" && draft.key}
     <label class="row">
       <input type="checkbox" bind:checked={draft.keyPerRun} />Evaluate the expression again after each continue-as-new
@@ -103,7 +128,7 @@
     <label class="row"><input type="checkbox" bind:checked={draft.fair} />Waiters take turns by fairness key</label>
   {/if}
   {#if draft.key || draft.overrides.length}<OverrideFields bind:rows={draft.overrides} />{/if}
-  <DryRun result={preview} hint="A limit needs a name, a task or workflow, and a concurrency or rate.">
+  <DryRun result={preview} hint="A limit needs a name, a task or workflow, and a concurrency, rate or quiet period.">
     {#snippet children({ limit: { settings }, warnings = [] })}
       <p>
         Allows {formatCapacity(settings)}

@@ -36,7 +36,7 @@
         {#each keys as usage (usage.key)}
           <tr>
             <td><KeyLink name={limit.name} key={usage.key} row /></td>
-            <td class="nowrap">{formatCapacity(usage)}</td>
+            <td class="nowrap">{formatCapacity({ ...usage, quiet_period: limit.settings.quiet_period })}</td>
             <td class="nowrap">
               {#if usage.held}<HolderLinks {usage} first={1} />{:else}–{/if}
             </td>

@@ -37,7 +37,7 @@
   </Card>
 {/snippet}
 
-{#if usage?.next_grant_at_ms}<p>The rate allows the next permit at <Time ms={usage.next_grant_at_ms} />.</p>{/if}
+{#if usage?.next_grant_at_ms}<p>The next permit is due at <Time ms={usage.next_grant_at_ms} />.</p>{/if}
 <div class="card-grid">
   {@render list("Holders", usage?.held, usage?.holders)}
   {@render list("Waiters", usage?.waiting, usage?.waiters)}

@@ -16,7 +16,10 @@
 <div class="card-grid">
   <Card title="Settings">
     <dl class="card-body facts">
-      {#if settings.workflow}
+      {#if settings.workflow?.endsWith("*")}
+        <dt>Workflows</dt>
+        <dd class="mono">{settings.workflow}</dd>
+      {:else if settings.workflow}
         <dt>Workflow</dt>
         <dd><a href={href(["workflows", settings.workflow])}>{settings.workflow}</a></dd>
       {:else}
@@ -40,6 +43,14 @@
       {#if settings.workflow}
         <dt>When full</dt>
         <dd>{WHEN_FULL[settings.when_full ?? "queue"] ?? settings.when_full}</dd>
+      {/if}
+      {#if settings.quiet_period}
+        <dt>Maximum delay</dt>
+        <dd>{settings.max_delay ?? "Unlimited"}</dd>
+      {/if}
+      {#if settings.queue_timeout}
+        <dt>Queue timeout</dt>
+        <dd>{settings.queue_timeout}</dd>
       {/if}
       <dt>Changed</dt>
       <dd><Time ms={limit.updated_at_ms} /> <span class="muted">revision {limit.revision}</span></dd>

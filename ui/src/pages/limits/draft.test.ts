@@ -8,6 +8,7 @@ test("an unedited form keeps all settings", () => {
   for (const settings of [
     { task: "mail.*", concurrency: 0, fair: true, overrides: {} },
     { workflow: "sync", key: "input.id", key_per_run: true, rate: "5/s", burst: 2, when_full: "skip", overrides },
+    { workflow: "sync-*", when_full: "debounce", quiet_period: "30s", max_delay: "5m", queue_timeout: "1h", overrides },
   ]) {
     assert.deepEqual(JSON.parse(formatJson(toSettings(toDraft(settings)))), settings);
   }

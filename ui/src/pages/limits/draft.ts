@@ -16,6 +16,9 @@ export function toDraft(settings: Partial<LimitSettings> = {}) {
     fair: settings.fair ?? false,
     ...toCapacityDraft(settings),
     whenFull: settings.when_full ?? "queue",
+    quietPeriod: settings.quiet_period ?? "",
+    maxDelay: settings.max_delay ?? "",
+    queueTimeout: settings.queue_timeout ?? "",
     overrides: Object.entries(settings.overrides ?? {}).map(([key, own]) => toOverrideDraft(formatKey(key), own)),
   };
 }
@@ -27,6 +30,10 @@ export function toOverrideDraft(savedKey?: string, capacity: LimitOverride = {})
 
 function toCapacityDraft({ concurrency, rate = "", burst }: LimitOverride): CapacityDraft {
   return { concurrency: String(concurrency ?? ""), rate, burst: String(burst ?? "") };
+}
+
+export function isDebounce({ kind, whenFull }: Draft): boolean {
+  return kind === "workflow" && whenFull === "debounce";
 }
 
 /** Throws on the mistakes that a request cannot express. The node checks the rest. */
@@ -45,6 +52,9 @@ export function toSettings(draft: Draft): LimitSettings {
     fair: draft.fair && draft.kind === "task" ? true : undefined,
     ...toCapacity(draft),
     when_full: draft.kind === "workflow" ? draft.whenFull : undefined,
+    quiet_period: (isDebounce(draft) && draft.quietPeriod.trim()) || undefined,
+    max_delay: (isDebounce(draft) && draft.maxDelay.trim()) || undefined,
+    queue_timeout: (draft.kind === "workflow" && draft.queueTimeout.trim()) || undefined,
     overrides: Object.fromEntries(overrides),
   };
 }
