@@ -34,6 +34,7 @@ export type Step = {
   steps?: Step[];
   fail?: { code: string };
   continue_as_new?: Json;
+  reply_to?: string;
   when?: Json;
   for?: Json;
   repeat?: Json;

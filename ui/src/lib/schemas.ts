@@ -39,6 +39,8 @@ export interface HistoryEvent extends Pick<api.Event, "seq" | "timestamp_ms" | "
   signal?: string | { name: string };
   signal_seq?: number;
   payload?: Json;
+  input?: Json;
+  reply_to?: string;
   delay_ms?: number;
   fire_at_ms?: number;
   action?: string;

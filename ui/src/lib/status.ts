@@ -25,7 +25,7 @@ const STYLES: [Tone, IconName, string[]][] = [
   ["warning", "retry", ["retrying", "retry_wait", "retry"]],
   ["warning", "pause", ["paused", "long_pause"]],
   ["warning", "worker", ["no_worker"]],
-  ["warning", "clock", ["expired", "time_ahead"]],
+  ["warning", "clock", ["expired", "time_ahead", "long_attempt"]],
   ["warning", "help", ["unknown", "uncertain_effects"]],
   ["info", "play", ["running", "dispatched", "started"]],
   ["info", "clock", ["waiting", "scheduled", "queued", "timer", "signal", "child", "delivery", "draining"]],

@@ -79,6 +79,11 @@ export function keyedSignals(document?: WorkflowDocument): Set<string> {
   ]);
 }
 
+/** False if the document is known, and has no step that could reply to a signal. */
+export function mayReply(document?: WorkflowDocument): boolean {
+  return !document || [...indexSteps(document).values()].some((step) => step.reply_to || step.function);
+}
+
 /** True for an activation that has neither failed nor lacks a worker. */
 export function isRoutineActivation(unit: UnitSummary): boolean {
   return isActivation(unit.key) && !["SUSPENDED", "FAILED", "RETRY_WAIT", "no_worker"].includes(unitStatus(unit));

@@ -60,7 +60,7 @@
 
 <section class="stack" aria-label="Filters">
   <div class="row controls">
-    {@render choice("problem", ["stuck", ...STUCK_KINDS, ...FAILURE_KINDS], "With or without")}
+    {@render choice("problem", ["stuck", ...STUCK_KINDS, "long_attempt", ...FAILURE_KINDS], "With or without")}
     {@render choice("status", STATUSES, "All statuses")}
     {@render choice("workflow", [...(workflows.data?.keys() ?? [])], "All workflows")}
     <label class="field">

@@ -36,6 +36,7 @@
   const groups = $derived(overview.data ? byUrgency(overview.data.problems) : []);
   const affected = $derived(groups.filter((group) => group.count > 0));
   const hasStuckWork = $derived(affected.some(isStuck) || Boolean(overview.data?.problems.other_stalls?.length));
+  const concerns = $derived(affected.every(({ kind }) => kind === "long_attempt") ? "long attempts" : "failures");
   const needsQueues = $derived(can("inspect") && affected.some((group) => group.kind === "no_worker"));
 
   const workflows = resource(loadWorkflows, { intervalMs: 30_000 });
@@ -118,9 +119,9 @@
           {const mayWait = $derived(scope.workflow && unfinished.count > 0)}
           <Banner tone={affected.length > 0 || mayWait ? "info" : "ok"}>
             <strong>
-              {affected.length > 0 ? "Nothing is stuck, but there are failures" : "Nothing needs an operator"}{mayWait
-                ? ` in ${scope.workflow} itself`
-                : ""}.
+              {affected.length > 0
+                ? `Nothing is stuck, but there are ${concerns}`
+                : "Nothing needs an operator"}{mayWait ? ` in ${scope.workflow} itself` : ""}.
             </strong>
             {executionCount(unfinished.count, unfinished.at_least)}
             {unfinished.count === 1 ? "is" : "are"} unfinished.

@@ -30,6 +30,10 @@ export const REMEDIES: Record<string, Remedy | undefined> = {
     advice: "Orbit retries these steps by itself. Fix the cause, or pause them to save their remaining attempts.",
     others: ["pause", "cancel"],
   },
+  long_attempt: {
+    advice: "These tasks may be healthy. If a handler hangs, open its unit and end the attempt.",
+    others: [],
+  },
   long_pause: {
     advice: "Paused for more than an hour. They continue only when resumed.",
     fix: "resume",

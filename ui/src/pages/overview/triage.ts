@@ -1,7 +1,7 @@
 import type { ListProblemsResponse, ProblemGroup } from "../../lib/schemas";
 import { FAILURE_KINDS, STUCK_KINDS } from "../executions/filter";
 
-const ORDER = [...STUCK_KINDS, ...FAILURE_KINDS];
+const ORDER = [...STUCK_KINDS, "long_attempt", ...FAILURE_KINDS];
 
 /** All groups, most urgent first. */
 export function byUrgency({ groups = [] }: ListProblemsResponse): ProblemGroup[] {
@@ -13,7 +13,7 @@ export function isComplete({ groups = [], unreachable_nodes = [] }: ListProblems
   return groups.length > 0 && unreachable_nodes.length === 0 && !groups.some((group) => group.at_least);
 }
 
-/** True if the group has unfinished executions. */
+/** True if the group has stuck executions. A long attempt may be healthy. */
 export function isStuck({ kind, count }: ProblemGroup): boolean {
-  return count > 0 && !FAILURE_KINDS.includes(kind);
+  return count > 0 && kind !== "long_attempt" && !FAILURE_KINDS.includes(kind);
 }

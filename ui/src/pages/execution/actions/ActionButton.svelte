@@ -7,6 +7,7 @@
   const LABELS = {
     retry: "Redrive",
     retry_now: "Retry now",
+    end_attempt: "End attempt",
     resolve: "Resolve",
     fail: "Fail",
     complete_task: "Complete task",

@@ -4,6 +4,7 @@
   import CancelDialog from "./CancelDialog.svelte";
   import ControlDialog from "./ControlDialog.svelte";
   import DeferredDialog from "./DeferredDialog.svelte";
+  import EndAttemptDialog from "./EndAttemptDialog.svelte";
   import MigrateDialog from "./MigrateDialog.svelte";
   import RedriveDialog from "./RedriveDialog.svelte";
   import RerunDialog from "./RerunDialog.svelte";
@@ -29,6 +30,8 @@
   <RerunDialog unit={run.action?.unit} {onclose} />
 {:else if kind === "retry_now"}
   <RetryNowDialog key={run.action?.unit?.key ?? ""} {onclose} />
+{:else if kind === "end_attempt"}
+  <EndAttemptDialog key={run.action?.unit?.key ?? ""} {onclose} />
 {:else if kind && isRedrive(kind)}
   <RedriveDialog {kind} unit={run.action?.unit} {onclose} />
 {:else if kind && isDeferredResult(kind)}

@@ -9,9 +9,11 @@
   import { canCall } from "../../../lib/session.svelte";
   import { targetFields, targetFlags, type MigrationTarget } from "../../../migration/target";
   import TargetFields from "../../../migration/TargetFields.svelte";
-  import { isActivation } from "../keys";
+  import { isActivation, isAddedStep } from "../keys";
   import { getRun } from "../run.svelte";
   import CommandPreview from "./CommandPreview.svelte";
+  import { Correction } from "./correction.svelte";
+  import CorrectionFields from "./CorrectionFields.svelte";
   import { perform } from "./perform";
   import type { RedriveKind } from "./rules";
 
@@ -25,28 +27,40 @@
   let { kind, unit, onclose }: { kind: RedriveKind; unit?: UnitSummary; onclose: () => void } = $props();
   const run = getRun();
   let text = $state("");
+  let correction = $state(new Correction());
   let migration = $state<MigrationTarget>({ version: "" });
   const output = $derived(text.trim());
   const [verb, outcome] = $derived(VERBS[kind]);
   const target = $derived(unit?.key ?? run.id);
+  const isInFunction = $derived(unit && (isActivation(unit.key) || isAddedStep(unit.key)));
   const uncertain = $derived((unit ? [unit] : run.explanation.units)?.find((unit) => unit.outcome_unknown));
   const isMigrated = $derived(
     migration.version || run.annotations.some(({ type, seq }) => type === "migration" && seq),
   );
-  const exception = $derived(isMigrated ? ", unless the new version changes the input" : "");
+  const exception = $derived(
+    correction.enabled
+      ? ", unless the correction changes a unit's input"
+      : isMigrated
+        ? ", unless the new version changes the input"
+        : "",
+  );
   const flags = $derived([
     ...(unit ? ["--step", unit.key] : []),
     ...(kind === "retry" ? [] : ["--action", kind]),
     ...(output ? [`--value=${output}`] : []),
     ...targetFlags("--version", migration),
+    ...correction.flags,
   ]);
   const fields = () => ({
     steps: unit && [unit.key],
     output: output ? parseJson(output) : undefined,
     ...targetFields(migration),
+    ...correction.fields,
   });
   const request = $derived(
-    output && jsonError(output) ? undefined : { action: "redrive", redrive_action: kind, ...fields() },
+    (output && jsonError(output)) || !correction.isComplete
+      ? undefined
+      : { action: "redrive", redrive_action: kind, ...fields() },
   );
 
   async function onconfirm() {
@@ -54,7 +68,15 @@
   }
 </script>
 
-<ActionDialog title="{verb} {target}" confirm={verb} danger={kind === "fail"} {onconfirm} {onclose}>
+<ActionDialog
+  title="{verb} {target}"
+  confirm={verb}
+  wide={correction.enabled}
+  danger={kind === "fail"}
+  disabled={!correction.isComplete}
+  {onconfirm}
+  {onclose}
+>
   {#if unit && isActivation(unit.key)}
     <p>{FUNCTION_EFFECTS[kind]}</p>
   {:else if kind === "resolve"}
@@ -79,6 +101,7 @@
   {#if canCall("migrateExecution")}
     <TargetFields workflow={run.summary.workflow} current={run.summary.version} bind:target={migration} />
   {/if}
+  {#if kind === "retry" && !isInFunction}<CorrectionFields bind:correction />{/if}
   <CommandPreview {request} />
   <Command text={run.command("redrive", flags)} />
 </ActionDialog>

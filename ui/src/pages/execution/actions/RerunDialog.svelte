@@ -16,6 +16,8 @@
   import { isAddedStep, isPlainStep } from "../keys";
   import { getRun } from "../run.svelte";
   import { functionOf } from "../steps";
+  import { Correction } from "./correction.svelte";
+  import CorrectionFields from "./CorrectionFields.svelte";
 
   /** A later step of a function is chosen in the timeline. */
   const LISTED_UNITS = 500;
@@ -40,9 +42,13 @@
   let step = $state(untrack(() => idOf(steps.findLast((name) => name === suggested?.key || name === suggested?.step))));
   let version = $state("");
   let id = $state("");
+  let correction = $state(new Correction());
   const rerun = (body: object) => send<RerunExecutionResponse>("POST", `${run.path}/rerun`, body);
   const result = watchDryRun(
-    () => (step ? { from_step: step, version: version || undefined, dry_run: true } : undefined),
+    () =>
+      step && correction.isComplete
+        ? { from_step: step, version: version || undefined, ...correction.fields, dry_run: true }
+        : undefined,
     rerun,
   );
   const flags = $derived([...(version ? ["--version", version] : []), ...(id.trim() ? [`--id=${id.trim()}`] : [])]);
@@ -50,13 +56,20 @@
 
   async function onconfirm() {
     const body = { from_step: step, version: result.data?.version, new_execution_id: id.trim() || generatedId };
-    const { execution_id, created } = await rerun(body);
+    const { execution_id, created } = await rerun({ ...body, ...correction.fields });
     toast(created ? `Started ${execution_id}.` : `${execution_id} had already been started.`);
     navigate(href(["executions", execution_id]));
   }
 </script>
 
-<ActionDialog title="Rerun {run.id}" confirm="Rerun" disabled={result.loading || !result.data} {onconfirm} {onclose}>
+<ActionDialog
+  title="Rerun {run.id}"
+  confirm="Rerun"
+  wide={correction.enabled}
+  disabled={result.loading || !result.data}
+  {onconfirm}
+  {onclose}
+>
   <p>A new execution repeats a step and all that depends on it, with new idempotency keys. It supersedes this one.</p>
   <div class="field-grid">
     <label class="field">
@@ -69,7 +82,8 @@
     <VersionField workflow={run.summary.workflow} current={run.summary.version} bind:value={version} />
   </div>
   <TextField label="New execution id" placeholder={generatedId} bind:value={id} />
-  <DryRun {result} hint="Choose a step to see which results are kept.">
+  <CorrectionFields bind:correction />
+  <DryRun {result} hint="{step ? 'Complete the input' : 'Choose a step'} to see which results are kept.">
     {#snippet children({ kept_steps = [], repeated_steps = [], warnings = [] })}
       {#if kept_steps.length}
         <Finding status="succeeded" message="Keeps the results of {list(kept_steps)}">
@@ -82,5 +96,5 @@
       {#each warnings as message, index (index)}<Finding status="warning" {message} />{/each}
     {/snippet}
   </DryRun>
-  {#if step}<Command text={run.command("rerun", ["--from", step, ...flags])} />{/if}
+  {#if step}<Command text={run.command("rerun", ["--from", step, ...flags, ...correction.flags])} />{/if}
 </ActionDialog>

@@ -10,11 +10,13 @@
   import { formatJson, jsonError, parseJson } from "../../../lib/json";
   import { formatKey, parseKey } from "../../../lib/keys";
   import type { KeyedSignal, Wait } from "../../../lib/schemas";
+  import { canCall } from "../../../lib/session.svelte";
   import { toast } from "../../../lib/toast.svelte";
   import { getRun } from "../run.svelte";
-  import { keyedSignals } from "../steps";
+  import { keyedSignals, mayReply } from "../steps";
   import CommandPreview from "./CommandPreview.svelte";
   import { perform } from "./perform";
+  import ReplyDialog, { type SentSignal } from "./ReplyDialog.svelte";
 
   let { initial, wait, onclose }: { initial?: string; wait?: Wait; onclose: () => void } = $props();
   const run = getRun();
@@ -37,6 +39,8 @@
   // Only the choice of a signal fills the field. An update of the run must not redirect the signal.
   let keyText = $derived(name && untrack(() => awaitedKeys.at(0) ?? ""));
   const key = $derived(parseKey(keyText));
+  let wantsReply = $state(false);
+  let awaited = $state.raw<SentSignal>();
 
   async function sendByKey() {
     const path = `signals/${workflow}/${encodeURIComponent(name)}`;
@@ -50,45 +54,54 @@
 
   async function sendById() {
     const route = `signals/${encodeURIComponent(name)}`;
-    await perform(run, { route, body: parseJson(payload), query: { dedup_id: dedupId } }, `Sent the signal ${name}`);
+    const write = { route, body: parseJson(payload), query: { dedup_id: dedupId } };
+    const sent = await perform<Pick<SentSignal, "run" | "seq">>(run, write, `Sent the signal ${name}`);
+    if (wantsReply) awaited = { run: sent.run, seq: sent.seq, dedup_id: dedupId };
   }
 </script>
 
-<ActionDialog
-  title={isKeyed ? "Send a signal by key" : `Send a signal to ${run.id}`}
-  confirm="Send signal"
-  disabled={!name}
-  onconfirm={isKeyed ? sendByKey : sendById}
-  {onclose}
->
-  <label class="field">
-    Signal
-    {#if schemas}
-      <select bind:value={name} onchange={() => (text = "{}")}>
-        {#each Object.keys(schemas) as signal (signal)}<option>{signal}</option>{/each}
-      </select>
-    {:else}
-      <input bind:value={name} />
+{#if awaited}
+  <ReplyDialog {name} sent={awaited} {onclose} />
+{:else}
+  <ActionDialog
+    title={isKeyed ? "Send a signal by key" : `Send a signal to ${run.id}`}
+    confirm="Send signal"
+    disabled={!name}
+    onconfirm={isKeyed ? sendByKey : sendById}
+    onclose={() => awaited || onclose()}
+  >
+    <label class="field">
+      Signal
+      {#if schemas}
+        <select bind:value={name} onchange={() => (text = "{}")}>
+          {#each Object.keys(schemas) as signal (signal)}<option>{signal}</option>{/each}
+        </select>
+      {:else}
+        <input bind:value={name} />
+      {/if}
+    </label>
+    {#if isKeyed}
+      <TextField
+        label="Correlation key"
+        class="mono"
+        required
+        suggestions={awaitedKeys}
+        hint="The oldest wait for this key gets the signal, in any execution of {workflow}."
+        bind:value={keyText}
+      />
     {/if}
-  </label>
-  {#if isKeyed}
-    <TextField
-      label="Correlation key"
-      class="mono"
-      required
-      suggestions={awaitedKeys}
-      hint="The oldest wait for this key gets the signal, in any execution of {workflow}."
-      bind:value={keyText}
-    />
-  {/if}
-  {#key name}<SchemaForm label="Payload" schema={schemas?.[name]} bind:text />{/key}
-  {#if !isKeyed}
-    <CommandPreview
-      request={isComplete ? { action: "signal", signal: name, payload: parseJson(payload) } : undefined}
-    />
-    <Command text={run.command("signal", [], [name, argument])} />
-  {:else if formatKey(key) === key}
-    <!-- Other keys can have control characters, which are not safe to paste into a terminal. -->
-    <Command text="{orbit()} signal {formatArguments([workflow, name, argument], [`--key=${key}`])}" />
-  {/if}
-</ActionDialog>
+    {#key name}<SchemaForm label="Payload" schema={schemas?.[name]} bind:text />{/key}
+    {#if !isKeyed}
+      {#if canCall("waitReply") && mayReply(run.document.data)}
+        <label class="row"><input type="checkbox" bind:checked={wantsReply} />Wait for the reply</label>
+      {/if}
+      <CommandPreview
+        request={isComplete ? { action: "signal", signal: name, payload: parseJson(payload) } : undefined}
+      />
+      <Command text={run.command("signal", wantsReply ? ["--wait", "60s"] : [], [name, argument])} />
+    {:else if formatKey(key) === key}
+      <!-- Other keys can have control characters, which are not safe to paste into a terminal. -->
+      <Command text="{orbit()} signal {formatArguments([workflow, name, argument], [`--key=${key}`])}" />
+    {/if}
+  </ActionDialog>
+{/if}

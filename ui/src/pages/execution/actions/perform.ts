@@ -10,14 +10,15 @@ interface Write {
 }
 
 /** Sends a write for the execution, reports its success and reloads the page's state. */
-export async function perform(
+export async function perform<T>(
   run: Run,
   { method = "POST", route, body, query }: Write,
   success: string,
-): Promise<void> {
+): Promise<T> {
   try {
-    await send(method, route ? `${run.path}/${route}` : run.path, body, query);
+    const response = await send<T>(method, route ? `${run.path}/${route}` : run.path, body, query);
     toast(success);
+    return response;
   } finally {
     // A refusal often means that the page is out of date.
     void run.source.refresh();

@@ -1,14 +1,24 @@
 // The actions that fit the state of a run. The node has the last word on each.
 
 import type { Explanation, UnitSummary, Wait } from "../../../lib/schemas";
-import { isAddedStep, isPlainStep } from "../keys";
+import { isActivation, isAddedStep, isPlainStep } from "../keys";
 
 export type RedriveKind = "retry" | "resolve" | "fail";
 export type ControlKind = "pause" | "resume" | "delete";
 export type DeferredKind = "complete_task" | "fail_task";
 
 export interface Action {
-  kind: RedriveKind | ControlKind | DeferredKind | "cancel" | "signal" | "retry_now" | "migrate" | "stay" | "rerun";
+  kind:
+    | RedriveKind
+    | ControlKind
+    | DeferredKind
+    | "cancel"
+    | "signal"
+    | "retry_now"
+    | "end_attempt"
+    | "migrate"
+    | "stay"
+    | "rerun";
   /** The only unit to redrive, the step to rerun from, or the deferred task. */
   unit?: UnitSummary;
   /** The signal to offer first. */
@@ -29,7 +39,7 @@ export function operationOf({ kind }: Action): string {
   if (kind === "migrate" || kind === "stay") return "migrateExecution";
   if (kind === "rerun") return "rerunExecution";
   if (isDeferredResult(kind)) return kind === "complete_task" ? "completeDeferred" : "failDeferred";
-  return isRedrive(kind) || kind === "retry_now" ? "redrive" : kind;
+  return isRedrive(kind) || kind === "retry_now" || kind === "end_attempt" ? "redrive" : kind;
 }
 
 export function hasFailed({ summary }: Explanation): boolean {
@@ -49,6 +59,8 @@ export function isPossible(action: Action, explanation: Explanation): boolean {
   if (action.kind === "pause") return status === "RUNNING";
   if (action.kind === "resume") return status === "PAUSED";
   const unfinished = status === "RUNNING" || status === "PAUSED";
+  if (action.kind === "end_attempt")
+    return unfinished && action.unit?.status === "DISPATCHED" && !isActivation(action.unit.key);
   if (action.kind === "rerun") return !unfinished && (!action.unit || canRerunFrom(action.unit.key));
   return action.kind === "delete" ? !unfinished : unfinished;
 }

@@ -13,6 +13,7 @@
   import RemotePayload from "../RemotePayload.svelte";
   import { getRun } from "../run.svelte";
   import UnitLink from "../unit/UnitLink.svelte";
+  import CorrectionNote from "./CorrectionNote.svelte";
   import { describeEvent, readEvent } from "./events";
   import { findEvents, MAX_SCANNED, type Matches } from "./filter";
 
@@ -111,7 +112,10 @@
             <td>
               {#if key}<UnitLink {key} text={shortKey(event.step ?? "")} />{/if}
             </td>
-            <td class="details muted minor">{describeEvent(event)}</td>
+            <td class="details muted minor">
+              {describeEvent(event)}
+              {#if event.type === "WorkflowRedriven"}<CorrectionNote seq={event.seq} />{/if}
+            </td>
             <td class="muted minor"><Time ms={event.timestamp_ms} /></td>
             <td class="number muted minor">{formatDuration(event.timestamp_ms - run.summary.created_at_ms)}</td>
           </tr>

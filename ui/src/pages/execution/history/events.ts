@@ -24,6 +24,7 @@ export function describeEvent(event: HistoryEvent, maxLength = 200): string {
     event.worker_id && `worker ${event.worker_id}`,
     typeof signal === "string" ? signal : signal?.name,
     event.signal_seq && `signal of event ${event.signal_seq}`,
+    event.reply_to && `reply to ${event.reply_to}`,
     fire_at_ms && `due after ${formatDuration(fire_at_ms - event.timestamp_ms)}`,
     event.action,
     event.reason,

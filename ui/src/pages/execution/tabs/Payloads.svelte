@@ -1,12 +1,20 @@
 <!-- @component The run's input, and its output or error. -->
 <script lang="ts">
+  import Loaded from "../../../components/Loaded.svelte";
+  import Payload from "../../../components/Payload.svelte";
   import ErrorPayload from "../ErrorPayload.svelte";
   import RemotePayload from "../RemotePayload.svelte";
   import { get } from "../../../lib/api";
   import { getRun } from "../run.svelte";
+  import { unitRevision } from "../unit/phases";
 
   const run = getRun();
   const { status, error, finished_at_ms } = $derived(run.summary);
+  // A redrive can correct the input. It also changes the units that have an error.
+  const input = run.watch(
+    (signal) => run.get("input", {}, signal),
+    () => `${status} ${run.explanation.units?.filter((unit) => unit.error).map(unitRevision)}`,
+  );
 
   /** The explanation has neither the whole message nor the details. */
   async function readError(signal: AbortSignal) {
@@ -17,7 +25,7 @@
 <div class="card-grid">
   <section class="card">
     <div class="card-header"><h2>Input</h2></div>
-    <div class="card-body"><RemotePayload name="input" load={(signal) => run.get("input", {}, signal)} /></div>
+    <div class="card-body"><Loaded resource={input}><Payload name="input" value={input.data} /></Loaded></div>
   </section>
   <section class="card">
     <div class="card-header"><h2>{error ? "Error" : "Output"}</h2></div>

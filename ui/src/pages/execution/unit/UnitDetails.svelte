@@ -19,7 +19,16 @@
   import UnitFacts from "./UnitFacts.svelte";
   import WaitDetails from "./WaitDetails.svelte";
 
-  const ACTIONS = ["retry", "retry_now", "resolve", "fail", "complete_task", "fail_task", "rerun"] as const;
+  const ACTIONS = [
+    "retry",
+    "retry_now",
+    "resolve",
+    "fail",
+    "complete_task",
+    "fail_task",
+    "end_attempt",
+    "rerun",
+  ] as const;
   type PayloadName = "input" | "output" | "error_details" | "heartbeat_details";
 
   const PAYLOADS: [PayloadName, string][] = [

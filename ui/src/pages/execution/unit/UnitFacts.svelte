@@ -12,6 +12,7 @@
   let { unit, idempotencyKey }: { unit: UnitSummary; idempotencyKey?: string } = $props();
   const run = getRun();
   const spec = loadSpec(run, () => unit);
+  const replyTo = $derived(run.definitions.get(unit.step)?.reply_to);
   const compensated = $derived(compensatedKey(unit.key));
   const hasCompensation = $derived(run.steps.some((step) => step.unit?.key === COMPENSATE + unit.key));
   const history = $derived(href(["executions", run.id], { run: run.pinned, tab: "history", from: unit.first_seq }));
@@ -34,6 +35,8 @@
     <dd><UnitLink key={COMPENSATE + unit.key} /></dd>{/if}
   {#if unit.task_name && unit.task_name !== spec.data?.target}<dt>Task</dt>
     <dd class="mono">{unit.task_name}</dd>{/if}
+  {#if replyTo}<dt>Replies to</dt>
+    <dd class="mono">{replyTo}</dd>{/if}
   {#if unit.worker_id}<dt>Worker</dt>
     <dd>{unit.worker_id}</dd>{/if}
   <dt>Started</dt>
