@@ -117,7 +117,7 @@ async def test_large_updates_and_journals_are_split(app, caplog):
         execution = await app.start()
         assert await execution.query("ready", wait=100)
     seen = []
-    async with app.serve(code, GO, worker=app.worker(on_event=seen.append)):
+    async with app.serve(code, GO, worker=app.worker(on_replay=seen.append)):
         await execution.signal("go", 1)
         assert await execution.result() == 1
     assert "use ctx.repeat" in caplog.text

@@ -19,7 +19,7 @@ export type { Contract, Dependency, FunctionDefinition, FunctionOptions } from "
 export type { HttpRequest, HttpResponse, SignalRef, Target, TargetRef } from "./functions/definition.js";
 export type { Call, Interceptor } from "./interceptor.js";
 export type { Count, ExecutionSummary, Filter, Page, RunSummary } from "./listing.js";
-export type { CallOptions, ConnectionOptions, Logger, Metric, TlsOptions } from "./options.js";
+export type { CallOptions, ConnectionOptions, FunctionReplayed, Logger, Metric, TlsOptions } from "./options.js";
 export { Schedule } from "./schedule.js";
 export type { BackfillOptions, Occurrence, ScheduleSettings, ScheduleState } from "./schedule.js";
 export type { Schema } from "./schema.js";

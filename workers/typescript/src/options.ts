@@ -34,8 +34,13 @@ export interface Logger {
 export type Metric =
   | { type: "slots"; busy: number; total: number }
   | { type: "task"; task: string; durationMs: number; errorCode?: string }
-  | { type: "replay"; function: string; steps: number }
   | { type: "connected"; address: string; reconnect: boolean };
+
+/** A durable function ran again from the top, against this many recorded steps. */
+export interface FunctionReplayed {
+  function: string;
+  steps: number;
+}
 
 /** Node.js fires a timer with a longer delay immediately. */
 export const MAX_TIMER_MS = 2 ** 31 - 1;

@@ -13,7 +13,7 @@ import { inspection } from "./functions/inspection.js";
 import { checkName } from "./functions/spec.js";
 import { WorkerService } from "./gen/orbit/worker/v1/worker_pb.js";
 import { checkInteger, connectionOptions, MAX_TIMER_MS, parseAddresses } from "./options.js";
-import type { ConnectionOptions, Logger, Metric } from "./options.js";
+import type { ConnectionOptions, FunctionReplayed, Logger, Metric } from "./options.js";
 import { Runner } from "./runner.js";
 import type { Schema } from "./schema.js";
 import { containUncaughtErrors } from "./scope.js";
@@ -33,6 +33,7 @@ export interface WorkerOptions extends ConnectionOptions, ExecuteOptions {
   /** Defaults to standard error. */
   logger?: Logger;
   onMetric?: (metric: Metric) => void;
+  onReplay?: (replay: FunctionReplayed) => void;
   /** Idle time after which a durable function leaves this worker's memory. Defaults to 300,000. */
   parkAfterMs?: number;
   /** Maximum number of idle functions in memory. Defaults to 1,000. */
@@ -196,7 +197,8 @@ export class Worker {
       },
       send,
     });
-    const host = new FunctionHost({ ...limits, ...shared, guards, functions: this.#functions, runner, post: send });
+    const [functions, onReplay] = [this.#functions, this.#onReplay.bind(this)];
+    const host = new FunctionHost({ ...limits, ...shared, guards, functions, onReplay, runner, post: send });
     const stop = (): void => {
       send({ type: "stop", graceMs });
       runner.announceShutdown();
@@ -266,6 +268,14 @@ export class Worker {
         case "stopped":
           return;
       }
+    }
+  }
+
+  #onReplay(replay: FunctionReplayed): void {
+    try {
+      this.#options.onReplay?.(replay);
+    } catch (error) {
+      this.#logger.warn(`onReplay threw: ${messageOf(error)}`);
     }
   }
 

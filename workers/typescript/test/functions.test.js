@@ -81,8 +81,8 @@ test("tasks and inline steps share the slots", async (t) => {
 
 test("large updates and journals are split, and a long replay advises repeat", async (t) => {
   const [warnings, replays] = [[], []];
-  const onMetric = (metric) => metric.type === "replay" && replays.push(metric);
-  const worker = node.worker({ onMetric, logger: { info() {}, warn: (message) => warnings.push(message) } });
+  const onReplay = (replay) => replays.push(replay);
+  const worker = node.worker({ onReplay, logger: { info() {}, warn: (message) => warnings.push(message) } });
   const large = worker.function("large", { version, uses: [go] }, async (_, ctx) => {
     await Promise.all(range(1_010).map((n) => ctx.publish("value", n < 5 ? "x".repeat(900_000) : n)));
     await ctx.waitForSignal("wait", go);
@@ -94,7 +94,7 @@ test("large updates and journals are split, and a long replay advises repeat", a
   await execution.signal("go");
   await execution.result();
   assert.match(warnings.join(), /replaying 1011 steps; use ctx.repeat/);
-  assert.deepEqual(replays.at(-1), { type: "replay", function: "large", steps: 1_011 });
+  assert.deepEqual(replays.at(-1), { function: "large", steps: 1_011 });
 });
 
 test("an inline step is retried, times out, and fails with an unusable output", async (t) => {

@@ -26,7 +26,7 @@ from ._handler import Handler, Options
 from ._interceptor import Interceptor
 from ._session import Session
 from ._transport import Addresses, Tls, Token, Transport
-from .events import Event
+from .events import Event, FunctionReplayed
 
 log = logging.getLogger("orbit_sdk")
 
@@ -58,6 +58,7 @@ class Worker:
         token_file: str | Path | None = None,
         session_file: str | Path | None = None,
         on_event: Callable[[Event], object] | None = None,
+        on_replay: Callable[[FunctionReplayed], object] | None = None,
         interceptors: Sequence[Interceptor] = (),
         stack_traces: bool = True,
         blobs: Blobs | None = None,
@@ -68,7 +69,7 @@ class Worker:
         self.__completion_tokens = CompletionTokens(Transport(address, tls, token, token_file, random_start=True))
         self._options = Options(tuple(interceptors), stack_traces, check_option(blobs))
         self._id = socket.gethostname() if id is None else id
-        self._slots, self._on_event = slots, on_event
+        self._slots, self._on_event, self.__on_replay = slots, on_event, on_replay
         self._session_file = Path(session_file) if session_file else None
         self._session = Session(slots)
         self._handlers: dict[tuple[str, str], Handler] = {}
@@ -227,7 +228,7 @@ class Worker:
     def _supervise(self, loop: asyncio.AbstractEventLoop, grace: float) -> None:
         session = self._session
         executor = Executor(self._handlers, session, loop, self._emit, self.__completion_tokens)
-        runner = Runner(self._functions, session, executor.start, self._emit, has_tasks=bool(self._handlers))
+        runner = Runner(self._functions, session, executor.start, self.__emit_replay, has_tasks=bool(self._handlers))
         connection = Connection(self._transport, self._hello(), session, self._session_file, runner.start, self._emit)
         connection.start()
         try:
@@ -263,3 +264,10 @@ class Worker:
                 self._on_event(event)
             except BaseException:
                 log.exception("the on_event hook raised an exception")
+
+    def __emit_replay(self, replay: FunctionReplayed) -> None:
+        if self.__on_replay:
+            try:
+                self.__on_replay(replay)
+            except BaseException:
+                log.exception("the on_replay hook raised an exception")

@@ -1,4 +1,4 @@
-"""Events for a worker's `on_event` hook."""
+"""Events for a worker's hooks `on_event` and `on_replay`."""
 
 from dataclasses import dataclass
 
@@ -39,10 +39,10 @@ class TaskFinished:
 
 @dataclass(frozen=True)
 class FunctionReplayed:
-    """A durable function ran again from the top, against this many recorded steps."""
+    """For `on_replay`: a durable function ran again from the top, against this many recorded steps."""
 
     function: str
     steps: int
 
 
-Event = Connected | Disconnected | TaskStarted | TaskFinished | FunctionReplayed
+Event = Connected | Disconnected | TaskStarted | TaskFinished

@@ -115,7 +115,7 @@ export class Activation implements Runnable {
     const records = this.#journal.splice(0);
     this.#replay = new Replay(definition, task, records, host.options, () => host.wake(this));
     this.#state = "running";
-    if (records.length > 0) host.options.record({ type: "replay", function: definition.name, steps: records.length });
+    if (records.length > 0) host.options.onReplay({ function: definition.name, steps: records.length });
     if (records.length > LONG_REPLAY_STEPS) {
       this.#replay.warn(`replaying ${records.length} steps; use ctx.repeat, which resumes at its open iteration`);
     }

@@ -1,5 +1,5 @@
 import type { Task } from "../gen/orbit/worker/v1/worker_pb.js";
-import type { Metric } from "../options.js";
+import type { FunctionReplayed } from "../options.js";
 import { type Outcome, sdkFailure } from "../outcome.js";
 import type { Runner } from "../runner.js";
 import { LastOutput } from "../session/last-output.js";
@@ -26,7 +26,7 @@ interface HostOptions extends ReplayOptions {
   progress: Int32Array;
   lastOutput: SharedArrayBuffer;
   runner: Runner;
-  record: (metric: Metric) => void;
+  onReplay: (replay: FunctionReplayed) => void;
   post: (commands: Command[]) => void;
 }
 

@@ -14,7 +14,7 @@ from .. import _failures
 from .._errors import Failure
 from .._gen import worker_pb2 as pb
 from .._session import Job, Session
-from ..events import Event
+from ..events import FunctionReplayed
 from . import replay
 from .activation import Activation
 from .definition import Function
@@ -39,7 +39,7 @@ class Runner:
         functions: Mapping[tuple[str, str], Function[Any, Any]],
         session: Session,
         start_jobs: Callable[[list[Job]], None],
-        emit: Callable[[Event], None],
+        emit: Callable[[FunctionReplayed], None],
         *,
         has_tasks: bool,
     ) -> None:
