@@ -157,18 +157,14 @@ type SignalWithStartOptions struct {
 func (c *Client) SignalWithStart(
 	ctx context.Context, workflow string, input any, options SignalWithStartOptions,
 ) (*Execution, error) {
-	data, inputErr := payload(input)
+	start, inputErr := (&SignalStart{workflow, input, options.Version, options.Priority, options.FairnessKey}).message()
 	value, valueErr := payload(options.Payload)
 	if err := errors.Join(inputErr, valueErr); err != nil {
 		return nil, err
 	}
 	request := &apipb.SignalExecutionRequest{
 		ExecutionId: options.ID, Signal: options.Signal, Payload: value,
-		DedupId: optional(cmp.Or(options.DedupID, rand.Text())),
-		Start: &apipb.SignalStart{
-			Workflow: workflow, Version: optional(options.Version), Input: data,
-			Priority: optional(options.Priority), FairnessKey: optional(options.FairnessKey),
-		},
+		DedupId: optional(cmp.Or(options.DedupID, rand.Text())), Start: start,
 	}
 	var response apipb.SignalExecutionResponse
 	if err := c.call(ctx, apipb.OrbitService_SignalExecution_FullMethodName, request, &response); err != nil {

@@ -71,12 +71,19 @@ func (e *Execution) Result(ctx context.Context, target any) error {
 		case "COMPLETED", "FAILED", "CANCELLED", "TIMED_OUT":
 			return e.output(ctx, &response, target)
 		}
-		// A draining node answers immediately.
-		select {
-		case <-time.After(50 * time.Millisecond):
-		case <-ctx.Done():
-			return ctx.Err()
+		if err := pauseBetweenPolls(ctx); err != nil {
+			return err
 		}
+	}
+}
+
+// pauseBetweenPolls prevents a busy loop, because a draining node answers immediately.
+func pauseBetweenPolls(ctx context.Context) error {
+	select {
+	case <-time.After(50 * time.Millisecond):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
 	}
 }
 

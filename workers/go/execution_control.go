@@ -50,15 +50,32 @@ type RedriveOptions struct {
 // Redrive continues a failed execution, or acts on the suspended units of a running one. It is not idempotent, so a
 // request with an unknown outcome is not retried. Check the state before repeating it.
 func (e *Execution) Redrive(ctx context.Context, options RedriveOptions) error {
+	return e.RedriveWith(ctx, options, Correction{})
+}
+
+// Correction holds the changes that [Execution.RedriveWith] makes first. Nodes up to 0.8.0 ignore it.
+type Correction struct {
+	// Input replaces the workflow's input, unless it is nil.
+	Input any
+	// ChangeCompensations lets Input change the compensation of work that began with the old input.
+	ChangeCompensations bool
+	// EndAttempt ends the running attempts of the steps, with an unknown outcome.
+	EndAttempt bool
+}
+
+// RedriveWith is like [Execution.Redrive], but first corrects the input or ends attempts.
+func (e *Execution) RedriveWith(ctx context.Context, options RedriveOptions, correction Correction) error {
 	if options.Steps != nil && len(options.Steps) == 0 {
 		return errors.New("orbit: Steps is empty; pass nil to redrive all eligible units")
 	}
-	data, err := payload(options.Output)
-	if err != nil {
+	data, outputErr := payload(options.Output)
+	input, inputErr := payload(correction.Input)
+	if err := errors.Join(outputErr, inputErr); err != nil {
 		return err
 	}
 	request := &apipb.RedriveExecutionRequest{
 		ExecutionId: e.ID, Steps: options.Steps, Action: optional(string(options.Action)), Output: data,
+		Input: input, ChangeCompensations: correction.ChangeCompensations, EndAttempt: correction.EndAttempt,
 	}
 	return e.client.callOnce(ctx, apipb.OrbitService_RedriveExecution_FullMethodName, request, &apipb.ExecutionState{})
 }

@@ -113,19 +113,7 @@ public final class Client implements AutoCloseable {
         if (!options.hasId()) {
             throw new IllegalArgumentException("signal-with-start needs an id");
         }
-        if (settings.hasStartAtMs() || settings.hasStartAfterMs()) {
-            throw new IllegalArgumentException("signal-with-start cannot be delayed");
-        }
-        var start = Orbit.SignalStart.newBuilder().setWorkflow(workflow).setInput(Payloads.encode(codec, input));
-        if (settings.hasVersion()) {
-            start.setVersion(settings.getVersion());
-        }
-        if (settings.hasPriority()) {
-            start.setPriority(settings.getPriority());
-        }
-        if (settings.hasFairnessKey()) {
-            start.setFairnessKey(settings.getFairnessKey());
-        }
+        var start = options.newSignalStart(workflow).setInput(Payloads.encode(codec, input));
         var request = execution(settings.getExecutionId())
                 .signalRequest(signal, payload, dedupId)
                 .setStart(start);

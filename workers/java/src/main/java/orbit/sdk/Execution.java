@@ -1,11 +1,13 @@
 package orbit.sdk;
 
 import com.google.protobuf.ByteString;
+import io.grpc.Deadline;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.UUID;
+import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
 import orbit.api.v1.Orbit;
 import orbit.api.v1.OrbitServiceGrpc;
@@ -13,8 +15,8 @@ import orbit.api.v1.PayloadServiceGrpc;
 
 /** A handle for one execution. Interrupting a call does not cancel the execution. */
 public final class Execution {
-    private static final long LONG_POLL_MS = 20_000;
-    private static final long POLL_PAUSE_MS = 100;
+    static final long LONG_POLL_MS = 20_000;
+    static final long POLL_PAUSE_MS = 100;
     private static final Set<String> UNFINISHED = Set.of("RUNNING", "PAUSED", "CONTINUED");
 
     private final Client client;
@@ -48,6 +50,23 @@ public final class Execution {
                 OrbitServiceGrpc.getSignalExecutionMethod(),
                 signalRequest(name, payload, dedupId).build(),
                 0);
+    }
+
+    /** Sends a signal and returns its reply. Throws {@link SignalUnansweredException} if no reply can follow. */
+    public <T> T signalAndWait(String name, Object payload, Class<T> type) throws InterruptedException {
+        return signalAndWait(name, payload, type, new ReplyOptions());
+    }
+
+    /** Sends a signal and returns its reply. Throws {@link ReplyTimeoutException} after the options' timeout. */
+    public <T> T signalAndWait(String name, Object payload, Class<T> type, ReplyOptions options)
+            throws InterruptedException {
+        String dedupId = options.dedupId == null ? UUID.randomUUID().toString() : options.dedupId;
+        var request = signalRequest(name, payload, dedupId);
+        if (options.start != null) {
+            request.setStart(options.start.toBuilder().setInput(Payloads.encode(client.codec(), options.input)));
+        }
+        var deadline = Deadline.after(options.timeoutMs, TimeUnit.MILLISECONDS);
+        return Payloads.decode(client.codec(), new ReplyCall(client, request.build(), deadline).run(), type);
     }
 
     Orbit.SignalExecutionRequest.Builder signalRequest(String name, Object payload, String dedupId) {
@@ -100,22 +119,22 @@ public final class Execution {
      * unknown outcome throws {@link OrbitException}; check the state before repeating it.
      */
     public void redrive(String... steps) throws InterruptedException {
-        redrive(Orbit.RedriveExecutionRequest.newBuilder(), steps);
+        redriveWith(new RedriveOptions(), steps);
     }
 
     /** Like {@link #redrive}, but makes the units succeed with the given output. */
     public void resolveSteps(Object output, String... steps) throws InterruptedException {
-        var request = Orbit.RedriveExecutionRequest.newBuilder().setAction("resolve");
-        redrive(request.setOutput(Payloads.encode(client.codec(), output)), steps);
+        redriveWith(new RedriveOptions().resolve(output), steps);
     }
 
     /** Like {@link #redrive}, but fails suspended units permanently. */
     public void failSteps(String... steps) throws InterruptedException {
-        redrive(Orbit.RedriveExecutionRequest.newBuilder().setAction("fail"), steps);
+        redriveWith(new RedriveOptions().fail(), steps);
     }
 
-    private void redrive(Orbit.RedriveExecutionRequest.Builder request, String[] steps) throws InterruptedException {
-        request.setExecutionId(id).addAllSteps(List.of(steps));
+    /** Like {@link #redrive}, but can first correct the input or end attempts. */
+    public void redriveWith(RedriveOptions options, String... steps) throws InterruptedException {
+        var request = options.newRequest(client.codec()).setExecutionId(id).addAllSteps(List.of(steps));
         client.callAtMostOnce(OrbitServiceGrpc.getRedriveExecutionMethod(), request.build());
     }
 

@@ -21,6 +21,16 @@ public final class OrbitException extends RuntimeException {
         this.code = code;
     }
 
+    private OrbitException(OrbitException original, String note) {
+        super(original.getMessage() + "; " + note, original.getCause());
+        code = original.code;
+        fromNode = original.fromNode;
+    }
+
+    OrbitException withNote(String note) {
+        return new OrbitException(this, note);
+    }
+
     static OrbitException of(Status status, Metadata trailers, String address) {
         String code = trailers == null ? null : trailers.get(Endpoint.header("orbit-error-code"));
         String message = Objects.requireNonNullElse(status.getDescription(), "the call ended");

@@ -51,6 +51,23 @@ public final class StartOptions {
         return this;
     }
 
+    Orbit.SignalStart.Builder newSignalStart(String workflow) {
+        if (request.hasStartAtMs() || request.hasStartAfterMs()) {
+            throw new IllegalArgumentException("signal-with-start cannot be delayed");
+        }
+        var start = Orbit.SignalStart.newBuilder().setWorkflow(workflow);
+        if (request.hasVersion()) {
+            start.setVersion(request.getVersion());
+        }
+        if (request.hasPriority()) {
+            start.setPriority(request.getPriority());
+        }
+        if (request.hasFairnessKey()) {
+            start.setFairnessKey(request.getFairnessKey());
+        }
+        return start;
+    }
+
     boolean hasId() {
         return request.hasExecutionId();
     }
