@@ -3,10 +3,11 @@
 import os
 import sys
 
-from orbit_sdk import Done, Task, Worker
+from orbit_sdk import Done, Signal, Task, Worker
 
 worker = Worker("127.0.0.1:1")
 BOOK, CANCEL, REFUND = Task("hotel.book", output=None), Task("hotel.cancel"), Task("bank.refund")
+ADD = Signal("add", int, reply=int)
 
 
 def charge(cents: int) -> int:
@@ -56,3 +57,11 @@ def make_noise():
 async def noisy(input, ctx):
     make_noise()
     return input["value"]
+
+
+@worker.function("till", uses=[ADD])
+async def till(_, ctx):
+    message = await ctx.receive_signal("add", ADD, key="first")
+    await ctx.sleep("count", "1d")
+    await message.reply(message.payload)
+    return message.payload

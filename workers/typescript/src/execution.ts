@@ -4,10 +4,13 @@ import { backoffMs } from "./backoff.js";
 import type { Payloads } from "./blobs/transfer.js";
 import { ExecutionError, OrbitError } from "./errors.js";
 import type { Failover } from "./failover.js";
+import type { Fixed } from "./functions/context.js";
+import type { SignalRef } from "./functions/definition.js";
 import { type GetHistoryResponse, OrbitService, PayloadService } from "./gen/orbit/api/v1/orbit_pb.js";
 import { decode } from "./json.js";
 import { runSummary, type RunSummary } from "./listing.js";
 import { type CallOptions, checkInteger } from "./options.js";
+import { type ReplyOptions, sendAndWait } from "./reply.js";
 import { type Schema, validate } from "./schema.js";
 import { follow, type StreamOptions, type Update } from "./updates.js";
 
@@ -47,6 +50,12 @@ export interface RedriveOptions extends CallOptions {
   /** `retry`, the default, runs the units again. `resolve` makes them succeed with `output`. */
   action?: "retry" | "resolve" | "fail";
   output?: unknown;
+  /** Replaces the workflow's input. Nodes up to 0.8.0 ignore it, and the next two options. */
+  input?: unknown;
+  /** Lets `input` change the compensation of work that began with the old input. */
+  changeCompensations?: boolean;
+  /** First ends the running attempts of `steps`, with an unknown outcome. */
+  endAttempt?: boolean;
 }
 
 /** A handle for one execution. */
@@ -74,6 +83,25 @@ export class Execution {
     const data = await this.#payloads.encode(payload, options.signal);
     const request = { executionId: this.id, signal: name, payload: data, dedupId };
     await this.#nodes.call(api.signalExecution, request, options);
+  }
+
+  /**
+   * Sends a signal and returns its reply.
+   * Throws a SignalUnansweredError if no reply can follow, and a ReplyTimeoutError after `timeoutMs`.
+   */
+  async signalAndWait<T = unknown, R = unknown>(
+    signal: SignalRef<T, R> | string,
+    payload?: Fixed<T>,
+    options: ReplyOptions = {},
+  ): Promise<R> {
+    const [name, schema] = typeof signal === "string" ? [signal] : [signal.name, signal.reply];
+    if (options.start?.priority !== undefined) checkInteger("priority", options.start.priority, 1, 5);
+    const encode = (value: unknown = {}): Promise<Uint8Array> => this.#payloads.encode(value, options.signal);
+    const start = options.start && { ...options.start, input: await encode(options.start.input) };
+    const dedupId = options.dedupId ?? randomUUID();
+    const request = { executionId: this.id, signal: name, payload: await encode(payload), dedupId, start };
+    const reply = decode(await sendAndWait(this.#nodes, request, options));
+    return validate(schema, await this.#payloads.load(reply, "reply", options.signal), "reply");
   }
 
   /** Evaluates a query, waiting up to `waitMs` for a non-null value. */
@@ -106,11 +134,13 @@ export class Execution {
    * A redrive is not idempotent, so an unknown outcome throws. Check the state before you repeat it.
    */
   async redrive(options: RedriveOptions = {}): Promise<void> {
-    const { steps, action } = options;
+    const { steps, action, changeCompensations, endAttempt } = options;
     if (steps?.length === 0) throw new TypeError("steps is empty; omit it to redrive all eligible units");
     const output =
       options.output === undefined ? undefined : await this.#payloads.encode(options.output, options.signal);
-    const request = { executionId: this.id, steps: [steps ?? []].flat(), action, output };
+    const input = options.input === undefined ? undefined : await this.#payloads.encode(options.input, options.signal);
+    const correction = { input, changeCompensations, endAttempt };
+    const request = { executionId: this.id, steps: [steps ?? []].flat(), action, output, ...correction };
     await this.#nodes.call(api.redriveExecution, request, options, { idempotent: false });
   }
 

@@ -54,3 +54,8 @@ test("a missing module or binary is named", async () => {
   await assert.rejects(runCase("missing.js", { expect: { status: "completed" } }), /Cannot find module .*missing.js/);
   await assert.rejects(runCase(trial, {}, { binary: join(tempDir(), "orbit") }), /set ORBIT_BIN/);
 });
+
+test("a case runs and replays replies", async () => {
+  const signals = [{ at: "1s", name: "quit", payload: 5 }];
+  await runCase(trial, { workflow: "farewell", signals, expect: { status: "completed", output: 5 } });
+});

@@ -12,10 +12,12 @@ from ._execution import Execution
 from ._functions.context import FunctionContext
 from ._functions.definition import Function
 from ._functions.options import Compensation, Retry
+from ._functions.received import ReceivedSignal
 from ._functions.step import Done, RaceResult, Step, StepFailed
 from ._functions.targets import HTTP, Sends, Signal, Task, Workflow
 from ._interceptor import Call, Interceptor
 from ._listing import Count, ExecutionSummary, Filter, Page, RunSummary
+from ._reply import ReplyTimeout, SignalStart, SignalUnanswered
 from ._schedule import Occurrence, Schedule, ScheduleSettings, ScheduleState
 from ._stream import Update
 from ._sync_client import SyncClient, SyncExecution, SyncSchedule
@@ -51,6 +53,8 @@ __all__ = [
     "OrbitError",
     "Page",
     "RaceResult",
+    "ReceivedSignal",
+    "ReplyTimeout",
     "Retry",
     "RunSummary",
     "S3Store",
@@ -59,6 +63,8 @@ __all__ = [
     "ScheduleState",
     "Sends",
     "Signal",
+    "SignalStart",
+    "SignalUnanswered",
     "Step",
     "StepFailed",
     "SyncClient",

@@ -3,11 +3,13 @@
 import asyncio
 import uuid
 from collections.abc import AsyncGenerator, AsyncIterator, Sequence
-from typing import TYPE_CHECKING, Any, Literal, TypeVar, overload
+from typing import TYPE_CHECKING, Any, Literal, TypeVar, Unpack, overload
 
 from . import _json, _listing, _stream
 from ._errors import ExecutionFailed, OrbitError
+from ._functions.targets import R, Signal
 from ._gen import orbit_pb2 as pb
+from ._reply import ReplyOptions, SignalStart, send_and_wait
 from ._rpc import ATTEMPT_SECONDS
 
 if TYPE_CHECKING:
@@ -46,6 +48,32 @@ class Execution:
         request = signal_request(self.id, name, await self.__payloads.encode(payload), dedup_id)
         await self._call("OrbitService/SignalExecution", request, pb.SignalExecutionResponse)
 
+    @overload
+    async def signal_and_wait(self, signal: Signal[T, R], payload: T = ..., **options: Unpack[ReplyOptions]) -> R: ...
+    @overload
+    async def signal_and_wait(self, signal: str, payload: Any = None, **options: Unpack[ReplyOptions]) -> Any: ...
+    async def signal_and_wait(
+        self,
+        signal: Signal[Any, Any] | str,
+        payload: Any = None,
+        *,
+        start: SignalStart | None = None,
+        dedup_id: str | None = None,
+        timeout: float | None = None,
+    ) -> Any:
+        """Sends a signal and returns its reply. A repeat with the same `dedup_id` gets the same reply.
+
+        Raises `SignalUnanswered` if no reply can follow, and `ReplyTimeout` after `timeout` seconds.
+        """
+        signal = Signal(signal) if isinstance(signal, str) else signal
+        decode = _json.decoder(signal.reply)
+        request = signal_request(self.id, signal.name, await self.__payloads.encode(payload), dedup_id)
+        if start is not None:
+            fields: dict[str, Any] = {**vars(start), "input": await self.__payloads.encode(start.input)}
+            request.start.CopyFrom(pb.SignalStart(**fields))
+        reply = _json.parse(await send_and_wait(self.__rpc, request, timeout))
+        return decode(await self.__payloads.load(reply, "reply"), "reply")
+
     async def cancel(self, reason: str = "", *, force: bool = False) -> None:
         """Cancels the execution. `force` skips its compensations."""
         request = pb.CancelExecutionRequest(execution_id=self.id, reason=reason, force=force)
@@ -67,17 +95,31 @@ class Execution:
         *,
         action: Literal["retry", "resolve", "fail"] = "retry",
         output: Any = None,
+        input: Any = None,
+        change_compensations: bool = False,
+        end_attempt: bool = False,
     ) -> None:
         """Continues a failed execution, or acts on the suspended units of a running one.
 
         `steps` are unit keys, and default to all eligible units. `resolve` makes them succeed with `output`. A redrive
         is not idempotent, so an unknown outcome raises `OrbitError`; check the state before repeating it.
+
+        `input` replaces the workflow's input. With `change_compensations`, it may change the compensation of earlier
+        work. `end_attempt` first ends the running attempts of `steps`. Nodes up to 0.8.0 ignore these three.
         """
         if steps is not None and not steps:
             raise ValueError("steps is empty; pass None to redrive all eligible units")
         keys = [steps] if isinstance(steps, str) else steps
         data = await self.__payloads.encode(output)
-        request = pb.RedriveExecutionRequest(execution_id=self.id, steps=keys, action=action, output=data)
+        request = pb.RedriveExecutionRequest(
+            execution_id=self.id,
+            steps=keys,
+            action=action,
+            output=data,
+            input=await self.__payloads.encode(input),
+            change_compensations=change_compensations,
+            end_attempt=end_attempt,
+        )
         await self._call("OrbitService/RedriveExecution", request, pb.ExecutionState, idempotent=False)
 
     async def delete(self) -> None:

@@ -6,12 +6,14 @@ import threading
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequence
 from concurrent.futures import Future
 from pathlib import Path
-from typing import Any, Concatenate, ParamSpec, Self, TypeVar, overload
+from typing import Any, Concatenate, ParamSpec, Self, TypeVar, Unpack, overload
 
 from ._blobs.transfer import Blobs
 from ._client import Client
 from ._execution import Execution
+from ._functions.targets import R, Signal
 from ._interceptor import Interceptor
+from ._reply import ReplyOptions
 from ._rpc import ThreadedChannel
 from ._schedule import Schedule
 from ._stub import Stub
@@ -198,6 +200,14 @@ class SyncExecution:
     stream = _iterating(Execution.stream)
     runs = _iterating(Execution.runs)
     units = _iterating(Execution.units)
+
+    @overload
+    def signal_and_wait(self, signal: Signal[T, R], payload: T = ..., **options: Unpack[ReplyOptions]) -> R: ...
+    @overload
+    def signal_and_wait(self, signal: str, payload: Any = None, **options: Unpack[ReplyOptions]) -> Any: ...
+    def signal_and_wait(self, signal: Any, payload: Any = None, **options: Unpack[ReplyOptions]) -> Any:
+        """Sends a signal and returns its reply. Raises `SignalUnanswered` or `ReplyTimeout`."""
+        return self._loop.run(lambda: self._async.signal_and_wait(signal, payload, **options))
 
     @overload
     def query(self, name: str, type: type[T], *, wait: float = 0) -> T | None: ...

@@ -10,7 +10,7 @@ export type Late = "run" | "skip";
 /** A skipped step returns null. */
 type Result<T, L> = StepPromise<L extends "skip" ? T | null : T>;
 /** Like `NoInfer`, which compilers before 5.4 lack. */
-type Fixed<T> = [T][T extends unknown ? 0 : never];
+export type Fixed<T> = [T][T extends unknown ? 0 : never];
 
 export interface IdentityOptions<L extends Late = Late> {
   /** Identifies this use of the name in place of its position. */
@@ -92,6 +92,13 @@ export interface StepPromise<T> extends Promise<T> {
   cancel(): void;
 }
 
+/** A signal whose sender can wait for a reply. It is not JSON, so it cannot leave the scope of its wait. */
+export interface ReceivedSignal<T = unknown, R = unknown> {
+  readonly payload: T;
+  /** Gives the sender this value, in a step named after the wait: `NAME_reply`. */
+  readonly reply: (value: R, options?: IdentityOptions) => StepPromise<null>;
+}
+
 /** The next state of a `repeat`, or its result. */
 export type Iteration<S, R = S> = { done: false; value: S } | { done: true; value: R };
 export type RaceResult<B extends Record<string, () => unknown>> = {
@@ -123,6 +130,12 @@ export interface FunctionContext<Input = unknown> {
   sleep(name: string, duration: Duration, options?: IdentityOptions): StepPromise<null>;
   sleepUntil(name: string, time: Date | number, options?: IdentityOptions): StepPromise<null>;
   waitForSignal<T, L extends Late = "run">(name: string, signal: SignalRef<T>, options?: WaitOptions<L>): Result<T, L>;
+  /** Like `waitForSignal`, but the code can reply to the sender. */
+  receiveSignal<T, R, L extends Late = "run">(
+    name: string,
+    signal: SignalRef<T, R>,
+    options?: Omit<WaitOptions<L>, "correlationKey">,
+  ): Result<ReceivedSignal<T, R>, L>;
   sendSignal<T>(
     name: string,
     signal: SignalRef<T>,

@@ -31,10 +31,12 @@ export interface TargetRef<I = unknown, O = unknown> extends Contract<I, O> {
   readonly name: string;
 }
 
-export interface SignalRef<T = unknown> {
+export interface SignalRef<T = unknown, R = unknown> {
   readonly kind: "signal";
   readonly name: string;
   readonly payload?: Schema<T>;
+  /** The sender validates the reply with it. */
+  readonly reply?: Schema<R>;
   /** The function awaits it by correlation key. */
   readonly keyed?: boolean;
 }
@@ -74,7 +76,10 @@ export function workflowRef<I = unknown, O = unknown>(name: string, contract: Co
 }
 
 /** Declares a signal. In `uses`, it lets the function wait for that signal. */
-export function signalRef<T = unknown>(name: string, options?: { payload?: Schema<T>; keyed?: boolean }): SignalRef<T> {
+export function signalRef<T = unknown, R = unknown>(
+  name: string,
+  options?: { payload?: Schema<T>; reply?: Schema<R>; keyed?: boolean },
+): SignalRef<T, R> {
   return { ...options, kind: "signal", name };
 }
 

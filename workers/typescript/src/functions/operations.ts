@@ -8,6 +8,7 @@ import { checkInput, type Handler } from "../task.js";
 import type { Duration, FunctionContext, IdentityOptions, Iteration, StepOptions, WaitOptions } from "./context.js";
 import type { SignalRef, Target } from "./definition.js";
 import { noteRequest } from "./guards.js";
+import { nameOf as stepNameOf } from "./journal.js";
 import { opaque } from "./opaque-references.js";
 import type { Replay, StepRequest } from "./replay.js";
 import { sourceLine } from "./source-line.js";
@@ -80,13 +81,21 @@ export class Operations implements FunctionContext {
   }
 
   waitForSignal(name: string, signal: SignalRef, options?: WaitOptions): Handle {
+    return this.#add(name, options, () => waitFor(signal, options));
+  }
+
+  receiveSignal(name: string, signal: SignalRef, options?: WaitOptions): Handle {
     return this.#add(name, options, () => {
-      const key = options?.correlationKey;
-      const spec = { kind: "await", target: nameOf(signal), digest: key === undefined ? undefined : hash(String(key)) };
-      if (Boolean(signal.keyed) !== (key !== undefined)) {
-        throw new TypeError('"correlationKey" on the wait and "keyed" on the signal must be set together');
-      }
-      return { spec, convert: validator(signal.payload, signal.name) };
+      if (signal?.keyed) throw new TypeError("a keyed signal has no reply; use waitForSignal");
+      const [wait, key] = [waitFor(signal, options), options?.key];
+      const convert: Convert = async (value, result) => ({
+        payload: wait.convert ? await wait.convert(value, result) : opaque(value),
+        reply: (reply: unknown, identity?: IdentityOptions) => this.#reply(result.step, reply, { key, ...identity }),
+        toJSON() {
+          throw new TypeError("a received signal cannot leave its scope; reply there, and pass on its payload");
+        },
+      });
+      return { ...wait, convert };
     });
   }
 
@@ -194,6 +203,14 @@ export class Operations implements FunctionContext {
     }
   }
 
+  /** The name derives from the wait's recorded key, so that it stays the same when the wait is renamed. */
+  #reply(wait: string, value: unknown, options: IdentityOptions): Handle {
+    return this.#add(`${stepNameOf(wait).slice(0, 58)}_reply`, options, () => ({
+      ...this.#withInput({ kind: "reply", target: wait }, value),
+      convert: () => null,
+    }));
+  }
+
   #checkName(name: string): void {
     checkName(name);
     if (this.#replay.definition.retired?.includes(name)) throw new Error(`the name "${name}" is listed in "retired"`);
@@ -230,6 +247,15 @@ export class Operations implements FunctionContext {
 
 function checkBody(body: unknown): void {
   if (typeof body !== "function") throw new TypeError("the body must be a function, not the result of calling one");
+}
+
+function waitFor(signal: SignalRef, options?: WaitOptions): Operation {
+  const key = options?.correlationKey;
+  const spec = { kind: "await", target: nameOf(signal), digest: key === undefined ? undefined : hash(String(key)) };
+  if (Boolean(signal.keyed) !== (key !== undefined)) {
+    throw new TypeError('"correlationKey" on the wait and "keyed" on the signal must be set together');
+  }
+  return { spec, convert: validator(signal.payload, signal.name) };
 }
 
 function nameOf(signal: SignalRef): string {

@@ -25,6 +25,13 @@ worker.function("trial", { version, uses: [refund, quit] }, async ({ cents }, ct
   return { paid, day: (await ctx.now()).toISOString().slice(0, 10) };
 });
 
+worker.function("farewell", { version, uses: [quit] }, async (_, ctx) => {
+  const { payload, reply } = await ctx.receiveSignal("quit", quit, { key: "first" });
+  await ctx.sleep("notice", "1d");
+  await reply("bye");
+  return payload;
+});
+
 worker.function("noisy", { version }, () => {
   console.log("through the console");
   writeSync(process.stdout.fd, "through the descriptor\n");

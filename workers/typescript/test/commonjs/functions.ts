@@ -1,10 +1,11 @@
 // Type-checked against the packed SDK, and never run.
-import { httpTask, signalRef, taskRef, Worker } from "orbit-sdk";
+import { type Execution, httpTask, signalRef, taskRef, Worker } from "orbit-sdk";
 
 const worker = new Worker("127.0.0.1:7401");
 const version = "1.0.0";
 const count = taskRef<string, number>("count", { version });
 const approved = signalRef<{ by: string }>("approved");
+const ask = signalRef<string, number>("ask");
 const child = worker.function("child", { version }, async (n: number, ctx) => (n > 0 ? ctx.continueAsNew(n - 1) : ""));
 
 worker.function("typed", { version, uses: [count, approved, child, httpTask] }, async (text: string, ctx) => {
@@ -28,6 +29,17 @@ worker.function("typed", { version, uses: [count, approved, child, httpTask] }, 
   await ctx.sendSignal("send", approved, "other", { by: 1 });
   // @ts-expect-error: a sleep has no retries
   await ctx.sleep("nap", "1s", { retry: {} });
+  const message = await ctx.receiveSignal("ask", ask);
+  await message.reply(message.payload.length);
+  // @ts-expect-error: the wrong reply
+  await message.reply(message.payload);
   const first = await ctx.race("race", { a: () => ctx.waitForSignal("wait", approved), b: () => 1 });
   return first.winner === "a" ? first.value.by : first.value.toFixed();
 });
+
+export async function send(execution: Execution): Promise<string> {
+  // @ts-expect-error: the wrong payload
+  await execution.signalAndWait(ask, 1);
+  await execution.signalAndWait("ask", 1);
+  return (await execution.signalAndWait(ask, "text")).toFixed();
+}

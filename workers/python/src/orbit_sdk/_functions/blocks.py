@@ -68,6 +68,8 @@ class Race:
         self._replay, self._requests = replay, [step._take() for step in steps]
         if len({request.name for request in self._requests}) < len(steps):
             raise ValueError("the steps of a race need different names")
+        if any(request.can_reply for request in self._requests):
+            raise ValueError("no reply can follow a race; give receive_signal a timeout, or reply inside a ctx.scope")
         if any(request.late for request in self._requests):
             raise ValueError("a step of a race cannot be late; a new one joins the open races by itself")
 

@@ -33,9 +33,10 @@ from .options import (
     milliseconds,
     spec_fields,
 )
+from .received import ReceivedSignal
 from .replay import Replay
 from .step import Abort, Done, RaceResult, Request, Step, source_line
-from .targets import In, Out, Signal, Target
+from .targets import In, Out, R, Signal, Target
 
 T = TypeVar("T")
 Body = Callable[[In], Out] | Callable[[In, Context], Out]
@@ -107,7 +108,12 @@ class FunctionContext:
         return Step(self._replay, request)
 
     def wait_for_signal(
-        self, name: str, signal: Signal[T], *, correlation_key: str | int | None = None, **options: Unpack[WaitOptions]
+        self,
+        name: str,
+        signal: Signal[T, Any],
+        *,
+        correlation_key: str | int | None = None,
+        **options: Unpack[WaitOptions],
     ) -> Step[T]:
         """Returns the payload of the next signal. A keyed signal needs a `correlation_key`."""
         with self._request("await", name, options, WaitOptions) as request:
@@ -121,8 +127,20 @@ class FunctionContext:
                 request.spec["key"] = key_text(correlation_key)
         return Step(self._replay, request)
 
+    def receive_signal(
+        self, name: str, signal: Signal[T, R], **options: Unpack[WaitOptions]
+    ) -> Step[ReceivedSignal[T, R]]:
+        """Like `wait_for_signal`, but the result has the `payload`, and a `reply` for its sender."""
+        if isinstance(signal, Signal) and signal.keyed:
+            self._replay.refuse(f"step {name!r}: a keyed signal has no reply; use wait_for_signal")
+        step: Step[Any] = self.wait_for_signal(name, signal, **options)
+        wait, decode = step._request, step._request.decode
+        add_reply = partial(self._reply, wait.key, wait.user_key)
+        wait.decode, wait.can_reply = lambda value, path: ReceivedSignal(decode(value, path), add_reply), True
+        return step
+
     def send_signal(
-        self, name: str, signal: Signal[T], payload: T, *, execution: str, **options: Unpack[SendOptions]
+        self, name: str, signal: Signal[T, Any], payload: T, *, execution: str, **options: Unpack[SendOptions]
     ) -> Step[Any]:
         """Sends a signal to the execution with this id. `Sends(signal)` must be in `uses`."""
         with self._request("signal", name, options, SendOptions, payload) as request:
@@ -187,6 +205,13 @@ class FunctionContext:
             request.scope, pb.FunctionEntry(action="add", step=request.key, spec=spec, payload=request.input)
         )
         raise Abort("the function continues as new")
+
+    def _reply(self, wait: str, key: str | None, value: object, options: NameOptions) -> Step[None]:
+        """The name derives from the wait's recorded key, so that it stays the same when the wait is renamed."""
+        name = f"{journal.name_of(wait)[:58]}_reply"
+        with self._request("reply", name, {"key": key, **options}, NameOptions, value) as request:
+            request.spec["target"], request.decode = wait, lambda value, path: None
+        return Step(self._replay, request)
 
     def _derive(self, kind: str, name: str) -> int:
         scope, label = self._replay.current_scope(), f"{kind}({name})"

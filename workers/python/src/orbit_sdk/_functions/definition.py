@@ -11,7 +11,7 @@ from .targets import In, Out, Sends, Signal, Target, Task
 if TYPE_CHECKING:
     from .context import FunctionContext
 
-Use = Target[Any, Any] | Signal[Any] | Sends | Callable[..., Any]
+Use = Target[Any, Any] | Signal[Any, Any] | Sends | Callable[..., Any]
 
 
 class Function(Target[In, Out]):

@@ -66,6 +66,8 @@ class Request:
     # True if `was` has matched a recorded step, whose input then may differ.
     accepts_recorded: bool = False
     is_skipped: bool = False
+    # True for a wait whose result has `reply`.
+    can_reply: bool = False
     decode: _json.Decoder = field(default=lambda value, path: value)
     # The body of an inline step.
     handler: Handler | None = None

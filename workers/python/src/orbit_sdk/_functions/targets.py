@@ -6,6 +6,7 @@ from typing import Any, Generic, TypeVar, overload
 In = TypeVar("In")
 Out = TypeVar("Out")
 T = TypeVar("T")
+R = TypeVar("R")
 
 
 class Target(Generic[In, Out]):
@@ -56,15 +57,23 @@ HTTP: Task[dict[str, Any], dict[str, Any]] = Task("orbit.http.request")
 """The built-in HTTP task."""
 
 
-class Signal(Generic[T]):
-    """A signal and the type of its payload. A `keyed` signal is awaited by correlation key."""
+class Signal(Generic[T, R]):
+    """A signal and the types of its payload and reply. A `keyed` signal is awaited by correlation key."""
 
     @overload
-    def __init__(self, name: str, payload: type[T], *, keyed: bool = ...) -> None: ...
+    def __init__(self, name: str, payload: type[T], *, reply: type[R]) -> None: ...
     @overload
-    def __init__(self: "Signal[Any]", name: str, payload: Any = ..., *, keyed: bool = ...) -> None: ...
-    def __init__(self, name: str, payload: Any = Any, *, keyed: bool = False) -> None:
-        self.name, self.payload, self.keyed = name, payload, keyed
+    def __init__(
+        self: "Signal[In, Any]", name: str, payload: type[In], *, reply: Any = ..., keyed: bool = ...
+    ) -> None: ...
+    @overload
+    def __init__(self: "Signal[Any, Out]", name: str, payload: Any = ..., *, reply: type[Out]) -> None: ...
+    @overload
+    def __init__(
+        self: "Signal[Any, Any]", name: str, payload: Any = ..., *, reply: Any = ..., keyed: bool = ...
+    ) -> None: ...
+    def __init__(self, name: str, payload: Any = Any, *, reply: Any = Any, keyed: bool = False) -> None:
+        self.name, self.payload, self.reply, self.keyed = name, payload, reply, keyed
 
     def __repr__(self) -> str:
         return f"Signal({self.name!r})"
@@ -74,4 +83,4 @@ class Signal(Generic[T]):
 class Sends:
     """An entry of `uses` that lets the function send a signal to other executions."""
 
-    signal: Signal[Any]
+    signal: Signal[Any, Any]
