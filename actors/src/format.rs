@@ -22,7 +22,8 @@
 //!                   schemas with an older draft, look-around or numbers beyond 2^53;
 //!                   runs that receive their carried signals, or stop their children, in several commits;
 //!                   in table 37, the backup policy, the record of a resume, and the last time that the cluster ran;
-//!                   table 25, the watermarks of single receivers; batches that filter by the problem `stalled`
+//!                   table 25, the watermarks of single receivers; batches that filter by the problem `stalled`;
+//!                   batches that delete children; id patterns of webhooks; confined and locked limits
 //! ```
 //!
 //! The format is in the cluster record in the metadata group. A new cluster starts with the newest. An operator
@@ -129,6 +130,10 @@ pub(crate) const LINGERING_STARTS: u32 = 5;
 pub(crate) const FAIR_DISPATCH: u32 = 5;
 /// The first format whose batches may filter by the problem `stalled`.
 pub(crate) const STALLED_FILTER: u32 = 5;
+/// The first format in which children and keyed signals can be deleted on request.
+pub(crate) const DEEP_DELETES: u32 = 5;
+/// The first format whose webhooks may be confined to ids, and whose limits may be confined to workflows or locked.
+pub(crate) const TEAM_SCOPES: u32 = 5;
 /// The first format whose batches may exclude the executions that need attention.
 pub(crate) const NO_ATTENTION_FILTER: u32 = 5;
 /// The first format whose webhooks may have a priority, a fairness key, `start_input`, `slack` or `twilio`.

@@ -24,7 +24,7 @@
 //! - `webhook`: the settings and expressions of webhooks
 //! - `schedule`: the rules of schedules, as a pure state machine; `limit`: the settings and keys of limits
 //! - `expression_cache`: the compiled expressions of limits and webhooks
-//! - `settings`, [`mod@format`], `failure`, [`api`], [`health`], [`disk`], `id`, `random`: shared types
+//! - `settings`, [`mod@format`], `failure`, [`api`], [`health`], [`disk`], `id`, `pattern`, `random`: shared types
 //! - `wire_format`: the encoding of forwarded reads; [`error`]: the errors that callers receive
 
 #![warn(missing_docs, unreachable_pub)]
@@ -58,6 +58,7 @@ mod id;
 #[doc(hidden)]
 pub mod internal;
 mod limit;
+mod pattern;
 mod peer;
 mod permits;
 mod random;

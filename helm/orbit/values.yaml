@@ -28,6 +28,8 @@ persistence:
   size: 20Gi
   # Empty selects the default storage class.
   storageClass: ""
+  # Time between erasures of deleted data, such as 7d. Each rewrites the store. Empty turns them off.
+  eraseInterval: ""
 
 auth:
   # Secret with the keys admin-token, worker-token and cluster-secret. If empty, the chart generates one.

@@ -14,10 +14,23 @@ pub(crate) struct Spec {
     /// Paths of the gRPC methods.
     pub(crate) grpc: &'static [&'static str],
     pub(crate) permission: Permission,
+    pub(crate) payloads: Payloads,
     /// The action in the audit log. Every operation that changes something has one.
     pub(crate) audit: Option<&'static str>,
     /// The error codes specific to this operation, in addition to those that any request can get.
     pub(crate) errors: &'static [Code],
+}
+
+/// The users' data in an operation's responses and errors. It decides what a client with `payloads = false` gets, and
+/// which reads are audited.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Payloads {
+    /// There is none, so the response is passed on unchanged.
+    None,
+    /// Such a client gets only the fields that `api::redaction` lists.
+    Redacted,
+    /// The operation returns payloads or computes on them, so such a client is refused.
+    Needed,
 }
 
 /// The callers that may use an operation. The permission is checked before the request's body is read.
@@ -41,7 +54,16 @@ impl Permission {
 impl Spec {
     /// A placeholder spec for requests that match no operation.
     pub(crate) const fn unknown(permission: Permission) -> Self {
-        Self { id: "", summary: "", http: "", grpc: &[], permission, audit: None, errors: &[] }
+        Self {
+            id: "",
+            summary: "",
+            http: "",
+            grpc: &[],
+            permission,
+            payloads: Payloads::None,
+            audit: None,
+            errors: &[],
+        }
     }
 
     pub(crate) fn method(&self) -> &'static str {

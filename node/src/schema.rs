@@ -24,6 +24,12 @@ pub(crate) fn public_services() -> impl Iterator<Item = ServiceDescriptor> {
     POOL.services().filter(|service| orbit_wire::PUBLIC.iter().any(|(file, _)| *file == service.parent_file().name()))
 }
 
+/// The fields of all messages of the client API.
+pub(crate) fn api_fields() -> impl Iterator<Item = FieldDescriptor> {
+    let messages = POOL.all_messages().filter(|message| message.package_name() == "orbit.api.v1");
+    messages.flat_map(|message| message.fields().collect::<Vec<_>>())
+}
+
 /// The methods of the public services, with their paths.
 pub(crate) fn public_methods() -> impl Iterator<Item = (String, MethodDescriptor)> {
     let methods = public_services().flat_map(|service| service.methods().collect::<Vec<_>>());

@@ -44,6 +44,7 @@ mod contract;
 mod dev;
 mod dev_cluster;
 mod dev_watch;
+mod erasure;
 mod full_disk;
 mod grpc_methods;
 mod grpc_standards;

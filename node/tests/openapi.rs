@@ -167,6 +167,9 @@ async fn nodes(fixture: &mut Fixture) {
     let left = fixture.post("/v1/cluster/leave", json!({"node_id": joined.unwrap().node.0, "lost": true})).await;
     assert_eq!(left["nodes"].as_array().unwrap().len(), 1, "{left}");
     fixture.get("/v1/cluster/placement", "/v1/cluster/placement").await;
+    fixture.post("/v1/admin/erasure", json!({})).await;
+    fixture.get("/v1/admin/erasure", "/v1/admin/erasure").await;
+    fixture.get("/v1/usage", "/v1/usage").await;
     fixture.ask("PUT", "/v1/cluster/replicas", "/v1/cluster/replicas", Some(json!({"replicas": 3}))).await;
     fixture.post("/v1/cluster/raise", json!({"dry_run": true})).await;
     fixture.post("/v1/cluster/drain", json!({})).await;

@@ -20,6 +20,7 @@ use crate::consensus::{RaftVote, Types, log_id_public};
 use crate::disk::{self, StateDisk};
 use crate::heartbeat::LearnerThrottle;
 use crate::log_reader::{self, LogEntry};
+use crate::log_retention::SnapshotTransfers;
 use crate::log_store::{self, GroupLog};
 use crate::member::MemberId;
 use crate::network::AwaitedCommits;
@@ -118,6 +119,7 @@ pub(crate) struct Inner<E: Environment> {
     pub(crate) state: E::StateDisk,
     pub(crate) barriers: Arc<Barriers<E::StateDisk>>,
     pub(crate) durable: DurableIndex,
+    pub(crate) transfers: Arc<SnapshotTransfers>,
     pub(crate) clock: Arc<GroupClock>,
     pub(crate) proposals: Proposals,
     pub(crate) reads: Reads,

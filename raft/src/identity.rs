@@ -201,7 +201,7 @@ impl StorageOptions {
             return Err(Error::NotEmpty { path: path.to_owned() });
         }
         let failed = |source| Error::Io { path: path.to_owned(), source };
-        fs::create_dir_all(path).map_err(failed)?;
+        crate::options::create_data_dir(path).map_err(failed)?;
         restore_staging::discard(path)?;
         write_synced(&creating, b"")?;
         let open = |name: &str, role| {

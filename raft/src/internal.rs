@@ -9,6 +9,6 @@ pub use crate::handle::snapshot::{PendingSnapshot, SnapshotHandle};
 pub use crate::log_retention::ArchivePin;
 pub use crate::membership::MembershipChange;
 pub use crate::network::grpc::GrpcConnector;
-pub use crate::options::{NodeOptions, StorageOptions};
+pub use crate::options::{NodeOptions, StorageOptions, create_data_dir};
 pub use crate::part_kind::PartKind;
 pub use crate::registry::{ReplicaRecord, record as replica_record};

@@ -17,7 +17,7 @@
 //! - [`network`]: peer connections and RPCs;
 //! - [`propose`]: batches proposals into entries; `part_kind`: the labels of their parts;
 //! - [`read_index`]: linearizable reads;
-//! - `log_retention`: snapshot and purge policy;
+//! - `log_retention`: snapshot and purge policy; `erasure`: removes deleted data from the files;
 //! - `heartbeat` and `runtime`: batched heartbeats and timer coalescing;
 //! - [`group`]: the handle to one group; `membership`: its members;
 //! - [`node`]: all groups of a node; `handle`: nodes and groups as trait objects;
@@ -45,6 +45,7 @@ pub mod clock;
 mod consensus;
 mod deprecated;
 pub mod disk;
+mod erasure;
 pub mod failpoint;
 pub mod format_gate;
 pub mod group;

@@ -70,7 +70,7 @@ impl SnapshotTransfers {
     }
 
     /// The lowest pinned index.
-    fn first_needed(&self) -> Option<u64> {
+    pub(crate) fn first_needed(&self) -> Option<u64> {
         self.lock().needs.values().min().copied()
     }
 }

@@ -18,3 +18,10 @@ pub struct StorageOptions {
     /// Size of the state database's block cache. The default is 64 MiB.
     pub state_cache_bytes: Option<usize>,
 }
+
+/// Creates a data directory that other users cannot read. An existing directory keeps its mode.
+pub fn create_data_dir(path: &std::path::Path) -> std::io::Result<()> {
+    use std::os::unix::fs::DirBuilderExt;
+    path.parent().map_or(Ok(()), std::fs::create_dir_all)?;
+    std::fs::DirBuilder::new().recursive(true).mode(0o750).create(path)
+}

@@ -31,6 +31,8 @@ const NOT_MIGRATABLE: &str = "NOT_MIGRATABLE";
 /// An action that is ready to be sent to executions.
 enum Command {
     Request(Request),
+    /// A deletion with the descendants, whose workflows must match one of these patterns.
+    DeleteFamily(Vec<String>),
     Redrive(Redrive),
     Migrate(Migrate),
 }
@@ -99,7 +101,9 @@ async fn was_already_applied(shard: &ShardClient, command: &Command, id: &str, c
         (Command::Migrate(migrate), Code::NotRedrivable) => {
             shard.run_record(id, None).await?.definition_hash == migrate.definition.hash
         }
-        (Command::Request(Request::Remove), Code::NotFound) | (_, Code::NotRedrivable) => true,
+        (Command::Request(Request::Remove) | Command::DeleteFamily(_), Code::NotFound) | (_, Code::NotRedrivable) => {
+            true
+        }
         _ => false,
     })
 }
@@ -127,6 +131,10 @@ async fn apply_with_retries(
         let warnings = redrive_warnings(router, command, id).await?;
         let outcome = match command {
             Command::Request(request) => shard.request(id, request.clone()).await.map(|_| None),
+            Command::DeleteFamily(patterns) => match router.delete_descendants(id, patterns).await {
+                Ok(()) => shard.request(id, Request::Remove).await.map(|_| None),
+                Err(error) => Err(error),
+            },
             Command::Redrive(redrive) => {
                 let command::Redrive { steps, action, output } = redrive_command(redrive)?;
                 shard
@@ -199,7 +207,8 @@ async fn command(router: &Router, batch: &str, action: Option<&Action>) -> Resul
             dedup_id: Some(format!("batch:{batch}")),
             start: None,
         })),
-        Action::Delete(_) => Request::Remove,
+        Action::Delete(delete) if delete.child_workflows.is_empty() => Request::Remove,
+        Action::Delete(delete) => return Ok(Command::DeleteFamily(delete.child_workflows.clone())),
         Action::Migrate(target) => return migration(router, target, None).await,
     }))
 }

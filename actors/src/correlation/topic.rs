@@ -3,13 +3,14 @@
 //! The commit records new signals, waits and receipts, and offers the next signal to a wait if possible.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::ControlFlow;
 
 use bytes::Bytes;
 use orbit_raft::failpoint::named as failpoints;
 use orbit_raft::internal::PartKind;
 use orbit_raft::state_store::read::Reader;
 use orbit_raft::{Part, Write};
-use orbit_wire::api::SignalByKeyResponse;
+use orbit_wire::api::{DeleteKeyedSignalsResponse, SignalByKeyResponse};
 use orbit_wire::engine::message::Body;
 use orbit_wire::engine::{
     KeyedSignalRecord, KeyedSignalState, Message, QueuedSignal, SignalOffer, SignalReceipt, Subscription, TopicState,
@@ -270,6 +271,32 @@ impl<'a> Topic<'a> {
         }
         self.rows.extend([(key, None), (correlation::undelivered_key(&self.id, id, &record), None)]);
         Ok(None)
+    }
+
+    /// Drops the queued signals, except one that is offered, and the error messages that may quote a payload. The
+    /// records stay, so that a repeated signal is still a duplicate.
+    pub(crate) fn delete_undelivered(&mut self) -> Result<DeleteKeyedSignalsResponse> {
+        let (mut response, mut rejected) = (DeleteKeyedSignalsResponse::default(), Vec::new());
+        let scanned = self.reader.scan(&Kind::Signal.range(&[&self.id]), |key, row| {
+            let record = decode::<KeyedSignalRecord>(row).ok().filter(|record| record.error.is_some());
+            rejected.extend(record.map(|record| (key.to_vec(), KeyedSignalRecord { error: None, ..record })));
+            if rejected.len() < QUEUE_MAX { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+        });
+        scanned.map_err(of_storage)?;
+        for (key, record) in rejected {
+            self.guard(key.clone())?;
+            self.rows.insert(key, Some(table::encode(&record)));
+            response.deleted += 1;
+        }
+        for (index, queued) in self.state.queue.clone().into_iter().enumerate().rev() {
+            if let Some(wait) = queued.offered_to {
+                response.delivering_to = Some(wait.execution_id);
+            } else {
+                self.dequeue(index, KeyedSignalState::Expired, self.record(&queued.id)?);
+                response.deleted += 1;
+            }
+        }
+        Ok(response)
     }
 
     /// Removes all waits, and the offer unless its signal id is `in_transit`. Only a quorum recovery may do this.

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use orbit_wire::api as pb;
+use orbit_wire::engine::batch_record::Action;
 use orbit_wire::engine::{BatchMigrate, BatchRecord};
 use workflow::internal::working::LoadedDefinition;
 
@@ -37,6 +38,8 @@ pub struct BatchRequest {
     pub execution_ids: Option<Vec<String>>,
     /// With `execution_ids`: the only workflows that the batch acts on.
     pub workflows: Vec<String>,
+    /// If set, a deletion includes the descendants. Their workflows must match one of these patterns.
+    pub child_workflows: Option<Vec<String>>,
     pub list_ids: bool,
     pub note: Option<String>,
 }
@@ -83,7 +86,11 @@ impl EngineCore {
         require_selection(&request)?;
         request.action.iter().try_for_each(valid_action)?;
         let migration = self.stored_migration(&request).await?;
-        let action = batch::stored_action(request.action.clone(), migration)?;
+        let mut action = batch::stored_action(request.action.clone(), migration)?;
+        if let (Action::Delete(delete), Some(patterns)) = (&mut action, request.child_workflows.take()) {
+            self.router()?.formats.allows(format::DEEP_DELETES)?;
+            delete.child_workflows = patterns;
+        }
         if request.execution_ids.is_none() {
             request.query = batch::query_for(Some(&action), request.query);
         }

@@ -56,6 +56,20 @@ impl EngineCore {
         }
     }
 
+    /// Deletes the payloads of a key's undelivered signals.
+    pub async fn delete_keyed_signals(&self, workflow: &str, key: &str) -> Result<pb::DeleteKeyedSignalsResponse> {
+        check_key(key)?;
+        let (router, topic) = (self.router()?, correlation::topic_of(workflow, key));
+        router.definitions.versions(workflow).await?;
+        let address = correlation::address(&topic);
+        let shard = router.shard(&address);
+        shard.require_format(format::DEEP_DELETES)?;
+        match shard.request(&address, Request::DeleteSignals(topic)).await? {
+            Response::SignalsDeleted(response) => Ok(response),
+            _ => Err(unexpected_response()),
+        }
+    }
+
     /// The undelivered signals of a workflow, or all signals and waits of one key.
     pub async fn keyed_signals(&self, request: &pb::ListKeyedSignalsRequest) -> Result<pb::ListKeyedSignalsResponse> {
         let (router, workflow) = (self.router()?, &request.workflow);

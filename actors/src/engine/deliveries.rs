@@ -19,6 +19,7 @@ use crate::api::{SendSignal, StartExecution};
 use crate::error::{Code, Error, Result};
 use crate::failure::shutting_down;
 use crate::format;
+use crate::pattern::matches_pattern;
 use crate::storage::{correlation, read, webhooks};
 use crate::webhook::Webhook;
 use crate::webhook::mapping::{Effect, StartOptions, WebhookRequest};
@@ -176,6 +177,9 @@ impl EngineCore {
         delivery: &mut WebhookDelivery,
     ) -> Result<Outcome> {
         let settings = webhook.settings();
+        if settings.signal.is_none() || input.is_some() {
+            delivery.execution_id.iter().try_for_each(|id| check_new_id(webhook, id))?;
+        }
         let (workflow, version, ttl_ms) = (settings.workflow.clone(), settings.version.clone(), settings.ttl_ms);
         let start =
             StartExecution { workflow: workflow.clone(), version, fairness_key, priority, ..Default::default() };
@@ -227,6 +231,17 @@ impl EngineCore {
         }
         shard.write_delivery(webhooks::delivery_part(delivery, key, None)).await.map(drop).map_err(unrecorded)
     }
+}
+
+/// Checks a computed id against the `ids` of the webhook's author.
+fn check_new_id(webhook: &Webhook, id: &str) -> Result<()> {
+    let patterns = &webhook.record.id_patterns;
+    if patterns.is_empty() || patterns.iter().any(|pattern| matches_pattern(pattern, id)) {
+        return Ok(());
+    }
+    let message =
+        format!("this webhook may only start ids that match {}; change its `execution_id`", patterns.join(", "));
+    Err(Error::new(Code::InvalidExecutionId, message))
 }
 
 fn with_error(delivery: WebhookDelivery, outcome: &str, code: &str, message: &str) -> WebhookDelivery {

@@ -224,6 +224,18 @@ impl EngineCore {
         self.shard(id)?.request(id, Request::Remove).await.map(drop)
     }
 
+    /// Like [`Self::delete`], with all descendants. Their workflows must match one of `patterns`.
+    pub async fn delete_with_children(&self, id: &str, patterns: &[String]) -> Result<()> {
+        self.shard(id)?.require_format(crate::format::DEEP_DELETES)?;
+        self.router()?.delete_descendants(id, patterns).await?;
+        self.delete(id).await
+    }
+
+    /// The executions, queued tasks and stored bytes of each workflow.
+    pub async fn usage(&self) -> Result<orbit_wire::api::Usage> {
+        self.router()?.usage().await
+    }
+
     /// Requests that an execution stop and compensate.
     ///
     /// # Errors

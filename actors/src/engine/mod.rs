@@ -4,6 +4,7 @@
 //! - `versions`, `migration`, `migration_check`, `rerun`, `backtest`: the operations for shipping a fix
 //! - `webhooks`, `deliveries`: webhooks, and the requests to them
 //! - `stream`: the live stream of an execution
+//! - `erasure`: removes deleted data from the nodes' files
 //! - `status`, `telemetry`, `ownership`: health, trace ids and lookups for access control
 //! - `open`: start-up; shutdown is in this file; `replica_manager`: creates and deletes replicas
 //! - `peer_server`: passes requests from other nodes to the layers below
@@ -38,6 +39,7 @@ mod correlation;
 mod deferred;
 mod definitions;
 mod deliveries;
+mod erasure;
 mod executions;
 mod inspection;
 pub(crate) mod limits;
@@ -107,6 +109,7 @@ struct Running {
     router: Arc<Router>,
     cluster: Arc<Cluster>,
     backups: Arc<Backups>,
+    eraser: Arc<erasure::Eraser>,
     /// Hashes of local replicas for the consistency checks of other nodes.
     replicas: Replicas,
     /// The background tasks that belong to no replica.

@@ -9,6 +9,7 @@ use orbit_raft::PeerAddress;
 use orbit_raft::internal::{ArchivePin, NodeHandle};
 use tokio::sync::{Mutex, watch};
 
+use super::erasure::Eraser;
 use super::peer_server::PeerServer;
 use super::replica_manager::{ReplicaManager, ReplicaParts};
 use super::{EngineCore, Inner, Running};
@@ -45,7 +46,7 @@ pub struct EngineOptions {
     pub tracing: Option<Tracing>,
     /// Size of the execution cache for all shards together. If set, it overrides [`Settings::alive_bytes_max`].
     pub cache_bytes: Option<usize>,
-    /// The directory of the crash journal.
+    /// The directory of the crash journal and of the time of the last erasure.
     pub data_dir: Option<PathBuf>,
     /// Backup targets and schedules.
     pub backup: BackupSettings,
@@ -53,6 +54,8 @@ pub struct EngineOptions {
     pub placement: PlacementOptions,
     /// The limits of the stall detector.
     pub progress: ProgressOptions,
+    /// Time between automatic erasures.
+    pub erase_interval: Option<Duration>,
 }
 
 impl EngineCore {
@@ -73,7 +76,7 @@ impl EngineCore {
         node: NodeHandle,
         settings: Settings,
         create: Option<PeerAddress>,
-        EngineOptions { tracing, cache_bytes, data_dir, backup, placement, progress }: EngineOptions,
+        EngineOptions { tracing, cache_bytes, data_dir, backup, placement, progress, erase_interval }: EngineOptions,
     ) -> Result<Self> {
         let telemetry = Arc::new(Telemetry::new(node.instruments().clone(), tracing));
         let (identity, stale, pool) = (*node.identity(), node.stale(), node.blocking_pool());
@@ -119,7 +122,9 @@ impl EngineCore {
             manager.node().set_call_handler(Arc::new(PeerServer(engine.clone())));
             let (replica_manager, meta) = (Arc::new(Mutex::new(Some(manager))), router.definitions.meta().clone());
             tasks.push(tokio::spawn(ReplicaManager::run(Arc::clone(&replica_manager), meta)));
-            let running = Running { router, cluster, backups, replicas: Replicas::default(), tasks };
+            let (eraser, erasures) = Eraser::new(router.clone(), replica_manager.clone(), data_dir, erase_interval);
+            tasks.push(tokio::spawn(erasures));
+            let running = Running { router, cluster, backups, eraser, replicas: Replicas::default(), tasks };
             let running = RwLock::new(Some(Arc::new(running)));
             Inner { replica_manager, running, random, checker, identity, pool, ready, incompatible, stale }
         })))

@@ -104,6 +104,7 @@ impl EngineCore {
                 }
                 Ok(answer::What::Done(Done {}))
             }
+            question::What::Erase(step) => running.eraser.handle(step).map(answer::What::Erasure),
             question::What::Groups(_) => Ok(answer::What::Groups(running.cluster.groups_led())),
             question::What::Transfer(question) => {
                 let done = Box::pin(running.cluster.handle_transfer(&group(&running, question.group)?, question)).await;

@@ -100,6 +100,9 @@ async fn commit(router: &Router, catalog: &Catalog, name: &str, record: Option<&
     if record.and_then(|record| record.settings.as_ref()).is_some_and(settings::has_newer_options) {
         format::require(format::WEBHOOK_OPTIONS, cluster.as_deref())?;
     }
+    if record.is_some_and(|record| !record.id_patterns.is_empty()) {
+        format::require(format::TEAM_SCOPES, cluster.as_deref())?;
+    }
     // When the disks are full, refuse only new webhooks, so that a secret can always be revoked.
     if !catalog.webhooks.contains_key(name) {
         check_writable(router)?;

@@ -94,7 +94,9 @@ impl ExecutionActorState {
             Request::UpdateFunction(it) => self.update_function(commit, &it).map(Box::new).map(Response::Function),
             Request::Defer(token) => self.defer(commit, &token).map(Response::from),
             Request::Callback(callback) => self.receive_callback(commit, *callback).map(Response::from),
-            Request::SignalByKey(_) => Err(Error::new(Code::Internal, "a keyed signal was sent to an execution")),
+            Request::SignalByKey(_) | Request::DeleteSignals(_) => {
+                Err(Error::new(Code::Internal, "a keyed signal was sent to an execution"))
+            }
             Request::Cancel { reason, force } => self.cancel(commit, Cancel { reason, force }).map(done),
             Request::Signal(signal) => self.signal(*signal, commit).map(Response::Signalled),
             Request::Pause => self.pause(commit).map(done),

@@ -48,7 +48,9 @@ impl Obligation {
         match request {
             Request::Start(_) | Request::Rerun(_) | Request::SetSuccessor(_) => Self::None,
             Request::Cancel { .. } | Request::Pause => Self::None,
-            Request::Remove | Request::TaskHeartbeat { .. } | Request::SignalByKey(_) => Self::None,
+            Request::Remove | Request::TaskHeartbeat { .. } | Request::SignalByKey(_) | Request::DeleteSignals(_) => {
+                Self::None
+            }
             Request::Signal(_) | Request::Resume | Request::Redrive { .. } | Request::Migrate(_) => Self::Expected,
             Request::Complete { .. } | Request::Fail { .. } | Request::Callback(_) => Self::Required,
             Request::CreateCompletionToken(_) | Request::Defer(_) | Request::UpdateFunction(_) => Self::Required,

@@ -136,6 +136,8 @@ pub(crate) enum Request {
     Callback(Box<Callback>),
     /// Queues a signal in a topic.
     SignalByKey(Box<KeyedSignal>),
+    /// Deletes the undelivered signals of a topic.
+    DeleteSignals(bytes::Bytes),
     /// Cancels the execution.
     Cancel { reason: String, force: bool },
     /// Delivers a signal.
@@ -182,6 +184,7 @@ impl Request {
             Self::Rerun(rerun) => rerun.start.request.input.len() + rerun.kept.iter().map(Event::weight).sum::<usize>(),
             Self::UpdateFunction(update) => update.request.encoded_len(),
             Self::SignalByKey(signal) => signal.payload.len(),
+            Self::DeleteSignals(topic) => topic.len(),
             Self::Callback(callback) => match &callback.outcome {
                 TaskOutcome::Success(output) => output.len(),
                 TaskOutcome::Failure { error, .. } => optional(&error.details),
@@ -210,6 +213,8 @@ impl Request {
             Self::Start(_) | Self::Rerun(_) | Self::Redrive { .. } | Self::Remove => false,
             // A retry could undo another migration that happened after the first attempt.
             Self::Migrate(_) => false,
+            // A retry could delete a signal that arrived after the first attempt.
+            Self::DeleteSignals(_) => false,
         }
     }
 }
@@ -223,6 +228,7 @@ pub(crate) enum Response {
     /// The signal has been recorded in the history.
     Signalled(api::Signalled),
     SignalledByKey(orbit_wire::api::SignalByKeyResponse),
+    SignalsDeleted(orbit_wire::api::DeleteKeyedSignalsResponse),
     CompletionToken(String),
     Function(Box<FunctionProgress>),
     Migrated(Box<orbit_wire::api::MigrateExecutionResponse>),

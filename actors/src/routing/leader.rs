@@ -181,7 +181,7 @@ fn may_be_from_memory(answer: &Result<Response>) -> bool {
         Ok(Response::Removed(removed)) => !removed,
         // Even the response to a duplicate signal cannot be stale: the signal is in every future leader's history.
         Ok(Response::Signalled(_) | Response::Heartbeat(_) | Response::Delivered { .. } | Response::Done) => false,
-        Ok(Response::SignalledByKey(_) | Response::CompletionToken(_)) => false,
+        Ok(Response::SignalledByKey(_) | Response::SignalsDeleted(_) | Response::CompletionToken(_)) => false,
     }
 }
 

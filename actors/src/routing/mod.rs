@@ -30,6 +30,7 @@ use worker_directory::WorkerDirectory;
 mod client;
 mod correlation;
 mod demand_schedule;
+mod descendants;
 mod epoch;
 mod forward;
 mod function;
@@ -53,6 +54,7 @@ mod shard_read;
 mod starts;
 pub(crate) mod stream;
 mod undelivered;
+mod usage;
 pub(crate) mod wait;
 mod watermarks;
 mod webhooks;
@@ -80,6 +82,8 @@ pub(crate) fn read_registry() -> ReadRegistry {
     watermarks::register(&mut registry);
     stream::register(&mut registry);
     correlation::register(&mut registry);
+    descendants::register(&mut registry);
+    usage::register(&mut registry);
     webhooks::register(&mut registry);
     registry
 }

@@ -79,6 +79,7 @@ pub(crate) fn encode_request(id: &str, request: &Request) -> wire::Ask {
         Request::Migrate(migrate) => What::Migrate(encode_migrate(migrate)),
         Request::Rerun(rerun) => What::Rerun(encode_rerun(rerun)),
         Request::SetSuccessor(request) => What::SetSuccessor((**request).clone()),
+        Request::DeleteSignals(topic) => What::DeleteSignals(topic.clone()),
         Request::Remove => What::Remove(wire::Remove {}),
         Request::Messages(batch) => What::Messages(encode_messages(batch)),
         Request::Requeue { token, reason } => {
@@ -144,6 +145,7 @@ pub(crate) fn decode_request(what: wire::ask::What, id: &str, definitions: &impl
         What::Migrate(migrate) => Request::Migrate(Box::new(decode_migrate(migrate, id, definitions)?)),
         What::Rerun(rerun) => Request::Rerun(Box::new(decode_rerun(rerun, id, definitions)?)),
         What::SetSuccessor(request) => Request::SetSuccessor(Box::new(request)),
+        What::DeleteSignals(topic) => Request::DeleteSignals(topic),
         What::Remove(_) => Request::Remove,
         What::Messages(messages) => Request::Messages(Box::new(decode_messages(messages)?)),
         What::TakeBack(back) => Request::Requeue {
@@ -351,6 +353,7 @@ pub(crate) fn encode_response(response: Response) -> wire::AskAnswer {
         Response::CompletionToken(token) => What::CompletionToken(token),
         Response::Migrated(response) => What::Migrated(*response),
         Response::Function(progress) => What::Function(encode_progress(*progress)),
+        Response::SignalsDeleted(response) => What::SignalsDeleted(response),
         Response::Removed(removed) => What::Removed(removed),
         Response::Delivered { epoch } => What::DeliveredInEpoch(epoch),
         Response::Done => What::Done(wire::Done {}),
@@ -386,6 +389,7 @@ pub(crate) fn decode_response(answer: wire::AskAnswer) -> Result<Response> {
         What::CompletionToken(token) => Response::CompletionToken(token),
         What::Migrated(response) => Response::Migrated(Box::new(response)),
         What::Function(response) => Response::Function(Box::new(FunctionProgress { response, tasks: Vec::new() })),
+        What::SignalsDeleted(response) => Response::SignalsDeleted(response),
         What::Removed(removed) => Response::Removed(removed),
         What::DeliveredInEpoch(epoch) => Response::Delivered { epoch },
         What::Done(_) => Response::Done,

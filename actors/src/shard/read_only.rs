@@ -39,9 +39,10 @@ pub(crate) enum ReadOnlyPolicy {
 pub(crate) fn policy_for(input: &Input) -> ReadOnlyPolicy {
     match input {
         Input::Request(request) => match request {
-            Request::Remove | Request::Cancel { force: true, .. } | Request::TaskHeartbeat { .. } => {
-                ReadOnlyPolicy::Accept
-            }
+            Request::Remove
+            | Request::DeleteSignals(_)
+            | Request::Cancel { force: true, .. }
+            | Request::TaskHeartbeat { .. } => ReadOnlyPolicy::Accept,
             Request::Start(_) | Request::Signal(_) | Request::Cancel { .. } => ReadOnlyPolicy::Reject,
             Request::Pause | Request::Resume | Request::Redrive { .. } | Request::SetSuccessor(_) => {
                 ReadOnlyPolicy::Reject

@@ -103,6 +103,10 @@ impl Shard {
             let topic = correlation::topic_of(&signal.workflow, &signal.key);
             return Box::pin(self.change_topic(topic, |topic| topic.send(signal))).await.map(Response::SignalledByKey);
         }
+        if let Input::Request(Request::DeleteSignals(topic)) = input {
+            let deleted = Box::pin(self.change_topic(topic, |topic| topic.delete_undelivered())).await;
+            return deleted.map(Response::SignalsDeleted);
+        }
         self.call(id, input, Some(Permit::new(permit, None))).await
     }
 

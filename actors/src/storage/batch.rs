@@ -67,8 +67,8 @@ impl BatchDetails {
     }
 }
 
-/// Drops the fields that can be large and that a list of batches does not show.
-fn outline(mut record: BatchRecord) -> BatchRecord {
+/// Drops the payloads and filter values, which only a running batch needs.
+fn without_values(mut record: BatchRecord) -> BatchRecord {
     match &mut record.action {
         Some(Action::Cancel(cancel)) => *cancel = BatchCancel::default(),
         Some(Action::Signal(signal)) => *signal = BatchSignal::default(),
@@ -76,7 +76,12 @@ fn outline(mut record: BatchRecord) -> BatchRecord {
         _ => {}
     }
     let filter = record.filter.map(|filter| BatchFilter { workflow: filter.workflow, ..BatchFilter::default() });
-    BatchRecord { filter, errors: Vec::new(), warnings: Vec::new(), under_way: Vec::new(), cursor: None, ..record }
+    BatchRecord { filter, cursor: None, ..record }
+}
+
+/// Drops the fields that can be large and that a list of batches does not show.
+fn outline(record: BatchRecord) -> BatchRecord {
+    BatchRecord { errors: Vec::new(), warnings: Vec::new(), under_way: Vec::new(), ..without_values(record) }
 }
 
 /// The outlines of the newest batches whose ids are below `before`. Batch ids sort by creation time.
@@ -148,7 +153,8 @@ pub(crate) fn count_open(group: &GroupHandle) -> Result<usize> {
 /// A log entry part that writes a batch if its row still equals `stored`.
 pub(crate) fn part(id: &str, stored: Option<Bytes>, record: &BatchRecord, retention_ms: u64) -> Part {
     let key = table::batch(id);
-    let mut writes = vec![table::put(key.clone(), table::encode(record))];
+    let finished = record.finished_at_ms.map(|_| without_values(record.clone()));
+    let mut writes = vec![table::put(key.clone(), table::encode(finished.as_ref().unwrap_or(record)))];
     if let Some(finished_at_ms) = record.finished_at_ms {
         let subject = expiry::Subject::Batch { id: id.to_owned() };
         writes.push(expiry::hint(finished_at_ms.saturating_add(retention_ms), &subject, finished_at_ms));
@@ -227,7 +233,7 @@ pub(crate) fn stored_action(action: Option<BatchAction>, migrate: Option<BatchMi
         BatchAction::Signal { name, payload } => {
             Action::Signal(BatchSignal { name, payload: payload.as_str().to_owned().into() })
         }
-        BatchAction::Delete => Action::Delete(BatchDelete {}),
+        BatchAction::Delete => Action::Delete(BatchDelete::default()),
     })
 }
 

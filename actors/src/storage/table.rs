@@ -178,6 +178,19 @@ pub(crate) fn start(id: &str) -> Vec<u8> {
     hashed(START, id.as_bytes(), &[])
 }
 
+pub(crate) fn all_starts() -> KeyRange {
+    KeyRange::prefix(&ordered(START, &[]))
+}
+
+/// The lowest start key of a slot whose id begins with `prefix`.
+pub(crate) fn starts_from(slot: u16, prefix: &str) -> Vec<u8> {
+    ordered(START, &[&slot.to_be_bytes(), prefix.as_bytes()].concat())
+}
+
+pub(crate) fn start_id(key: &[u8]) -> Option<&str> {
+    Some(text(key.get(5..)?)?.0)
+}
+
 /// The deduplication record of a signal.
 pub(crate) fn signal(id: &str, name: &str, dedup_id: &str) -> Vec<u8> {
     hashed(SIGNAL, id.as_bytes(), &[name.as_bytes(), &[0], dedup_id.as_bytes()].concat())

@@ -318,6 +318,17 @@ groups:
           runbook: docs/alerts.md#orbitrestorepointold
 
       # The default backup.interval, plus two hours for the backup to run.
+      # A node that has never erased reports 0, so it gets a day for its first erasure.
+      - alert: OrbitErasureOverdue
+        expr: |
+          time() - orbit_storage_erased_before_seconds > (orbit_storage_erase_interval_seconds > 0) + 86400
+          and (orbit_storage_erased_before_seconds != 0 or orbit_storage_erase_interval_seconds offset 1d > 0)
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: Node {{ $labels.instance }} has not erased its deleted data in time.
+          runbook: docs/alerts.md#orbiterasureoverdue
+
       - alert: OrbitBackupOld
         expr: time() - max by (job) (orbit_backup_last_timestamp_seconds != 0) > 26 * 3600
         for: 5m

@@ -33,6 +33,9 @@ http.names:
   - $(POD_NAME).{{ include "orbit.name" $ }}-peers{{ . }}
   {{- end }}
   {{- with .Values.extraHostNames }}{{ toYaml . | nindent 2 }}{{ end }}
+{{- with .Values.persistence.eraseInterval }}
+storage.erase_interval: {{ quote . }}
+{{- end }}
 limits.memory_bytes: $(MEMORY_LIMIT)
 auth.admin_token_file: /etc/orbit/auth/admin-token
 auth.worker_token_file: /etc/orbit/auth/worker-token

@@ -1,5 +1,6 @@
 //! The audit log: one record per requested change, written once its outcome is known.
 
+use std::collections::HashSet;
 use std::fs::File;
 use std::io::{self, Write};
 use std::net::SocketAddr;
@@ -18,7 +19,9 @@ use crate::util::unix_time;
 
 /// The audit actions that are always written to the node's log, because they are irreversible or affect many
 /// executions.
-const ALWAYS_LOGGED: [&str; 20] = [
+const ALWAYS_LOGGED: &[&str] = &[
+    "erase",
+    "delete-signals",
     "force-cancel",
     "delete",
     "batch-start",
@@ -43,10 +46,19 @@ const ALWAYS_LOGGED: [&str; 20] = [
 /// Maximum length of a value in an audit record. Longer values are truncated. The longest valid id has 1,000 bytes.
 const VALUE_BYTES_MAX: usize = 4_096;
 
+/// The action of a read of payloads.
+const READ: &str = "read";
+/// Maximum number of reads that are remembered per minute. Further ones are recorded every time.
+const READS_MAX: usize = 20_000;
+
 /// The description of a requested change in an audit record. It never includes a payload.
 #[derive(Debug, Default, Serialize)]
 pub(crate) struct Change {
     pub(crate) action: &'static str,
+    /// The operation that read payloads.
+    pub(crate) operation: Option<&'static str>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) with_children: bool,
     pub(crate) execution_id: Option<String>,
     pub(crate) workflow: Option<String>,
     /// The version that is migrated to, withdrawn or tested.
@@ -112,6 +124,16 @@ pub(crate) struct AuditLog {
     /// True if every change is written to the node's log. This is the case if the node has credentials but no audit
     /// file.
     logs_all: bool,
+    /// `None` unless reads are audited.
+    reads: Option<Mutex<RecentReads>>,
+}
+
+/// The reads that were recorded in one minute.
+#[derive(Default)]
+struct RecentReads {
+    minute: u64,
+    /// The caller, its subject, and the execution or else the route.
+    recorded: HashSet<[String; 3]>,
 }
 
 fn append_to(path: &Path) -> io::Result<File> {
@@ -120,8 +142,9 @@ fn append_to(path: &Path) -> io::Result<File> {
 
 impl AuditLog {
     pub(crate) fn open(options: &SecurityOptions, reloader: &mut Reloader) -> Result<Self, String> {
+        let reads = options.audit_reads.then(Mutex::default);
         let Some(path) = options.audit_file.clone() else {
-            return Ok(Self { file: None, logs_all: options.has_credentials() });
+            return Ok(Self { file: None, logs_all: options.has_credentials(), reads });
         };
         let file = append_to(&path).map_err(|error| format!("audit.file: cannot open {}: {error}", path.display()))?;
         let file = Arc::new(Mutex::new(file));
@@ -132,11 +155,35 @@ impl AuditLog {
                 *current.lock().unwrap_or_else(PoisonError::into_inner) = reopened;
             }
         });
-        Ok(Self { file: Some(file), logs_all: false })
+        Ok(Self { file: Some(file), logs_all: false, reads })
+    }
+
+    pub(super) fn records_reads(&self) -> bool {
+        self.reads.is_some()
+    }
+
+    /// Records a read of payloads, unless the caller has read the same execution in this minute.
+    pub(super) fn write_read(&self, origin: &Origin<'_>, spec: &Spec, execution_id: Option<String>) {
+        let Some(reads) = &self.reads else { return };
+        let target = execution_id.as_deref().unwrap_or(spec.http);
+        let key = [origin.caller, origin.subject.unwrap_or_default(), target].map(str::to_owned);
+        let (mut recent, minute) = (reads.lock().unwrap_or_else(PoisonError::into_inner), unix_time().as_secs() / 60);
+        if recent.minute != minute {
+            *recent = RecentReads { minute, recorded: HashSet::new() };
+        }
+        if recent.recorded.contains(&key) {
+            return;
+        }
+        if recent.recorded.len() < READS_MAX {
+            recent.recorded.insert(key);
+        }
+        drop(recent);
+        let read = Change { action: READ, operation: Some(spec.id), execution_id, ..Change::default() };
+        self.write(origin, &read, "DONE");
     }
 
     pub(super) fn write(&self, origin: &Origin<'_>, change: &Change, outcome: &str) {
-        if self.logs_all || ALWAYS_LOGGED.contains(&change.action) {
+        if self.logs_all || ALWAYS_LOGGED.contains(&change.action) || (change.action == READ && self.file.is_none()) {
             log(origin, change, outcome);
         }
         let Some(file) = &self.file else { return };
@@ -168,6 +215,8 @@ fn log(origin: &Origin<'_>, change: &Change, outcome: &str) {
     tracing::info!(
         target: "orbit::audit",
         action = change.action,
+        operation = change.operation,
+        with_children = change.with_children.then_some(true),
         of_each = change.of_each,
         execution_id = change.execution_id.as_deref().map(cut),
         workflow = change.workflow.as_deref().map(cut),

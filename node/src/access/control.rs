@@ -19,7 +19,7 @@ use super::body::discard;
 use crate::auth::{Authenticator, CLIENT_RIGHTS, ClientScope, Login, Right, Role, WorkerScope};
 use crate::connection::Connection;
 use crate::error::{Code, Error, Result};
-use crate::operation::{Permission, Spec};
+use crate::operation::{Payloads, Permission, Spec};
 
 /// Limits on reading the body of a refused request.
 const DISCARD_TIME_MAX: Duration = Duration::from_secs(1);
@@ -79,7 +79,7 @@ impl AccessControl {
         let is_callback = spec.permission == Permission::CompletionToken;
         let (audited, caller_left) = (is_callback.into(), CancellationToken::new());
         let access = Arc::new(Access { control, connection, login, is_callback, traceparent, audited, caller_left });
-        let allowed = if let Permission::Needs(right) = spec.permission { access.require(right) } else { Ok(()) };
+        let allowed = access.check_operation(spec);
         if spec.audit.is_none() {
             if let Err(error) = allowed {
                 return refuse(request, error);
@@ -186,6 +186,31 @@ impl Access {
         }
     }
 
+    pub(crate) fn check_operation(&self, spec: &Spec) -> Result<()> {
+        if let Permission::Needs(right) = spec.permission {
+            self.require(right)?;
+        }
+        if spec.payloads == Payloads::Needed && !self.sees_payloads() {
+            return Err(self.forbidden("see payloads, which this operation needs"));
+        }
+        Ok(())
+    }
+
+    pub(crate) fn sees_payloads(&self) -> bool {
+        self.client().is_none_or(|client| client.payloads)
+    }
+
+    /// True if a call of this operation must be recorded as a read. Changes have their own records, and histories name
+    /// the workers.
+    pub(crate) fn audits_read(&self, spec: &Spec) -> bool {
+        let is_read = spec.audit.is_none() && spec.permission != Permission::Needs(Right::Work);
+        self.control.audit.records_reads() && is_read && spec.payloads != Payloads::None && self.sees_payloads()
+    }
+
+    pub(crate) fn record_read(&self, spec: &Spec, execution_id: Option<String>) {
+        self.control.audit.write_read(&self.origin(), spec, execution_id);
+    }
+
     /// Resolves once the caller's credential no longer grants these rights. A streamed response must end at that point.
     pub(crate) async fn revoked(&self) -> Error {
         match (&self.control.authenticator, &self.login, &self.connection) {
@@ -228,11 +253,14 @@ impl Access {
     /// Writes the audit record of a change. `error` is the error code, or `None` if the change succeeded.
     pub(crate) fn record(&self, change: &Change, error: Option<Code>) {
         self.audited.store(true, Ordering::Relaxed);
-        let origin = Origin {
+        self.control.audit.write(&self.origin(), change, error.map_or("DONE", Code::as_str));
+    }
+
+    fn origin(&self) -> Origin<'_> {
+        Origin {
             caller: self.name(),
             subject: self.login.as_ref().and_then(|login| login.subject.as_deref()),
             from: self.connection.as_ref().map(|connection| connection.remote),
-        };
-        self.control.audit.write(&origin, change, error.map_or("DONE", Code::as_str));
+        }
     }
 }

@@ -8,7 +8,7 @@
 //!
 //! - [`resources`]: the operations, with one file per resource
 //! - `registry`: collects them, and builds both routers
-//! - `openapi`: describes them
+//! - `openapi`: describes them; `redaction`: hides payloads from a caller, or audits that it read them
 //! - [`service`]: the node as a handler sees it; `scope`: limits a caller to its workflows or tasks
 //! - `validate`, `filter`, `state`, `task_failure`: requests and responses that several operations share
 //! - [`hooks`]: receives the deliveries to webhooks
@@ -19,6 +19,7 @@ pub(crate) mod hooks;
 #[cfg(test)]
 mod manual;
 mod openapi;
+mod redaction;
 mod registry;
 mod relay;
 pub(crate) mod resources;

@@ -24,6 +24,31 @@ impl Service {
         if self.sees(name) { Ok(()) } else { Err(self.access().forbidden(format_args!("access the workflow {name}"))) }
     }
 
+    /// The patterns of the workflows that the caller may access.
+    pub(super) fn workflow_patterns(&self) -> Vec<String> {
+        self.access().client().map_or_else(|| vec!["*".to_owned()], |client| client.workflows.0.clone())
+    }
+
+    /// The patterns of the ids and names that the caller may create. `None` allows all.
+    pub(super) fn id_patterns(&self) -> Option<Vec<String>> {
+        Some(self.access().client()?.ids.as_ref()?.0.clone())
+    }
+
+    /// Checks the name of a new schedule, limit or webhook.
+    pub(super) fn check_new_name(&self, name: &str) -> Result<()> {
+        match self.access().client().and_then(|client| client.ids.as_ref()) {
+            Some(ids) if !ids.matches(name) => Err(self
+                .access()
+                .forbidden(format_args!("create {name:.200}; its ids must match {}", ids.0.join(", ")))),
+            _ => Ok(()),
+        }
+    }
+
+    /// Checks the id of a new execution. Any UUID is allowed, because the CLI and the SDKs generate them.
+    pub(super) fn check_new_id(&self, id: &str) -> Result<()> {
+        self.check_new_name(id).or_else(|error| id.parse::<uuid::fmt::Hyphenated>().map(drop).map_err(|_| error))
+    }
+
     pub(crate) async fn check_execution(&self, id: &str) -> Result<()> {
         super::validate::known_id(id)?;
         if self.sees_all_workflows() || self.sees(&self.engine().workflow_of(id).await?) {

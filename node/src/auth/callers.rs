@@ -4,11 +4,12 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::num::NonZeroU32;
 use std::sync::Arc;
 
+use orbit_actors::internal::matches_pattern;
 use serde::Deserialize;
 use serde_json::Value;
 use subtle::ConstantTimeEq;
 
-use super::principal::{CLIENT_RIGHTS, ClientScope, Patterns, Principal, Right, Role, WorkerScope, matches};
+use super::principal::{CLIENT_RIGHTS, ClientScope, Patterns, Principal, Right, Role, WorkerScope};
 use crate::config::SecurityOptions;
 use crate::util::read_text;
 
@@ -45,6 +46,8 @@ struct Entry {
     actions: Option<Vec<String>>,
     secrets: Option<Patterns>,
     signal_steps: Option<bool>,
+    payloads: Option<bool>,
+    ids: Option<Patterns>,
     tasks: Option<Patterns>,
     runtime: Option<String>,
 }
@@ -69,6 +72,8 @@ impl Entry {
                 tasks: self.tasks.take().unwrap_or_else(Patterns::all),
                 secrets: self.secrets.take().unwrap_or_default(),
                 signal_steps: self.signal_steps.take().unwrap_or(false),
+                payloads: self.payloads.take().unwrap_or(true),
+                ids: self.ids.take().filter(|ids| !ids.is_all()),
             }),
             _ => Role::Worker(WorkerScope {
                 id: self.id.clone(),
@@ -76,6 +81,9 @@ impl Entry {
                 runtime: self.runtime.take(),
             }),
         };
+        if let Role::Client(client) = &role {
+            check_client(client)?;
+        }
         if !names_tasks && role.allows(Right::Deploy) && matches!(&role, Role::Client(c) if !c.workflows.is_all()) {
             tracing::warn!(client = self.id, "this client may deploy workflows that use any task; set its `tasks`");
         }
@@ -84,10 +92,38 @@ impl Entry {
             ("actions", self.actions.is_some()),
             ("secrets", self.secrets.is_some()),
             ("signal_steps", self.signal_steps.is_some()),
+            ("payloads", self.payloads.is_some()),
+            ("ids", self.ids.is_some()),
             ("tasks", self.tasks.is_some()),
             ("runtime", self.runtime.is_some()),
         ];
         left.iter().find(|(_, is_set)| *is_set).map_or(Ok(role), |(key, _)| Err(format!("`{key}` is not allowed here")))
+    }
+}
+
+fn check_client(client: &ClientScope) -> Result<(), &'static str> {
+    let reveals = |right: &Right| matches!(right, Right::Correct | Right::Deploy | Right::Limit | Right::Webhook);
+    if !client.payloads && client.actions.iter().any(reveals) {
+        return Err("`payloads = false` excludes the actions correct, deploy, limit, webhook and *; remove them");
+    }
+    if client.ids.as_ref().is_some_and(|ids| ids.0.is_empty()) {
+        return Err("`ids` is empty; give a pattern, or remove it to allow all ids");
+    }
+    Ok(())
+}
+
+/// Warns about teams that may use the same worker task, because each one's worker could get the other's inputs.
+fn warn_about_shared_tasks(clients: &[Entry]) {
+    let teams = clients.iter().filter_map(|entry| Some((&entry.id, entry.workflows.as_ref()?, entry.tasks.as_ref()?)));
+    for (index, (client, workflows, tasks)) in teams.clone().enumerate() {
+        for (other, other_workflows, other_tasks) in teams.clone().skip(index + 1) {
+            let shared = |own: &Patterns, with| own.shared_with(with).find(|task| !task.starts_with("orbit.")).cloned();
+            if workflows.shared_with(other_workflows).next().is_none()
+                && let Some(task) = shared(other_tasks, tasks).and(shared(tasks, other_tasks))
+            {
+                tracing::warn!(client, other, task, "these clients share a task queue; give each its own `tasks`");
+            }
+        }
     }
 }
 
@@ -145,6 +181,7 @@ impl Callers {
             let before = text.bytes().take(error.span().map_or(0, |span| span.start));
             format!("line {}: {}", before.filter(|byte| *byte == b'\n').count() + 1, error.message())
         })?;
+        warn_about_shared_tasks(&file.client);
         let mut ids = HashSet::new();
         for (table, entries) in [("admin", file.admin), ("client", file.client), ("worker", file.worker)] {
             for entry in entries {
@@ -220,7 +257,8 @@ impl Callers {
             let claim = if name.starts_with('/') { claims.pointer(name) } else { claims.get(name) };
             let scopes = claim.and_then(Value::as_str).filter(|_| SCOPE_CLAIMS.contains(&name.trim_start_matches('/')));
             claim.is_some_and(|claim| claim_matches(pattern, claim))
-                || scopes.is_some_and(|scopes| scopes.split_ascii_whitespace().any(|scope| matches(pattern, scope)))
+                || scopes
+                    .is_some_and(|scopes| scopes.split_ascii_whitespace().any(|scope| matches_pattern(pattern, scope)))
         };
         let entries = self.claims.get(issuer)?;
         entries.iter().find(|(wanted, _)| wanted.iter().all(holds)).map(|(_, principal)| Arc::clone(principal))
@@ -229,8 +267,8 @@ impl Callers {
 
 fn claim_matches(pattern: &str, claim: &Value) -> bool {
     match claim {
-        Value::String(text) => matches(pattern, text),
-        Value::Bool(_) | Value::Number(_) => matches(pattern, &claim.to_string()),
+        Value::String(text) => matches_pattern(pattern, text),
+        Value::Bool(_) | Value::Number(_) => matches_pattern(pattern, &claim.to_string()),
         Value::Array(items) => items.iter().any(|item| claim_matches(pattern, item)),
         Value::Null | Value::Object(_) => false,
     }
@@ -274,6 +312,9 @@ mod tests {
             ("admin = [{id = 'a', claims = {a = 'b'}, issuer = 'c'}]", "unknown issuer"),
             ("admin = [{id = 'a', TOKEN, issuer = ''}]", "issuer needs claims"),
             ("admin = [{id = 'a', client_cert = 'a'}]", "needs auth.client_ca"),
+            ("admin = [{id = 'a', TOKEN, payloads = false}]", "`payloads` is not allowed"),
+            ("client = [{id = 'a', TOKEN, workflows = [], actions = ['*'], payloads = false}]", "excludes the actions"),
+            ("client = [{id = 'a', TOKEN, workflows = [], actions = [], ids = []}]", "`ids` is empty"),
             ("client = [{id = 'a', TOKEN, actions = []}]", "`workflows` is missing"),
             ("client = [{id = 'a', TOKEN, workflows = [], actions = ['work']}]", "not an action"),
         ] {

@@ -38,7 +38,7 @@ fn step(client: &ClientScope, step: &Step) -> Result<(), String> {
     match &step.kind {
         Kind::Task(work) => task(client, work)?,
         Kind::Workflow { name, .. } => child(client, name)?,
-        Kind::Signal(_) => signal(client)?,
+        Kind::Signal(spec) => signal_to(client, &spec.execution)?,
         Kind::Await(_)
         | Kind::Sleep(_)
         | Kind::SleepUntil(_)
@@ -50,7 +50,7 @@ fn step(client: &ClientScope, step: &Step) -> Result<(), String> {
     match step.compensate.as_ref().map(|compensate| &compensate.action) {
         Some(UndoAction::Task(work)) => task(client, work),
         Some(UndoAction::Workflow { name, .. }) => child(client, name),
-        Some(UndoAction::Signal(_)) => signal(client),
+        Some(UndoAction::Signal(spec)) => signal_to(client, &spec.execution),
         None => Ok(()),
     }
 }
@@ -75,6 +75,15 @@ fn task_name(client: &ClientScope, name: &str) -> Result<(), String> {
 /// the declared `workflows`, which are checked separately.
 fn child(client: &ClientScope, name: &Template) -> Result<(), String> {
     name.constant().and_then(|name| name.as_str()).map_or(Ok(()), |name| child_name(client, name))
+}
+
+/// Allows a signal whose target is among the client's own `ids`, whatever its expressions evaluate to.
+fn signal_to(client: &ClientScope, target: &Template) -> Result<(), String> {
+    let source = target.source();
+    let text = source.as_str().unwrap_or_default();
+    // Only a wildcard of a pattern matches the `*` that stands for the computed rest.
+    let targets = text.split_once('$').map_or_else(|| text.to_owned(), |(prefix, _)| format!("{prefix}*"));
+    if client.ids.as_ref().is_some_and(|ids| ids.matches(&targets)) { Ok(()) } else { signal(client) }
 }
 
 fn signal(client: &ClientScope) -> Result<(), String> {
@@ -128,7 +137,15 @@ mod tests {
     fn verdict(body: &str) -> String {
         let patterns = |text: &str| Patterns(text.split(' ').map(str::to_owned).collect());
         let (workflows, tasks, secrets) = (patterns("shop-*"), patterns("shop.* orbit.*"), patterns("shop_*"));
-        let client = ClientScope { workflows, tasks, secrets, actions: Vec::new(), signal_steps: false };
+        let client = ClientScope {
+            workflows,
+            tasks,
+            secrets,
+            actions: Vec::new(),
+            signal_steps: false,
+            payloads: true,
+            ids: None,
+        };
         let source = format!("{{name: shop-a, version: 1.0.0, {body}}}");
         let compiled = compile_documents(&source, Format::Yaml).unwrap_or_else(|faults| panic!("{source}: {faults}"));
         check(&client, &compiled[0]).err().unwrap_or_else(|| "allowed".to_owned())

@@ -2,6 +2,7 @@
 
 use std::num::NonZeroU32;
 
+use orbit_actors::internal::matches_pattern;
 use serde::Deserialize;
 
 /// A permission to call a group of operations. The callers file calls it an action.
@@ -81,6 +82,10 @@ pub(crate) struct ClientScope {
     pub(super) secrets: Patterns,
     /// If true, the client's workflow documents may signal any execution.
     pub(super) signal_steps: bool,
+    /// If false, payloads are hidden from the client.
+    pub(crate) payloads: bool,
+    /// The ids and names that the client may create. `None` allows all.
+    pub(crate) ids: Option<Patterns>,
 }
 
 #[derive(Debug, PartialEq, Eq)]
@@ -114,39 +119,21 @@ impl Patterns {
         self.0.iter().any(|pattern| pattern == "*")
     }
 
+    /// The patterns that match some name which `other` matches too.
+    pub(super) fn shared_with<'a>(&'a self, other: &'a Self) -> impl Iterator<Item = &'a String> {
+        self.0.iter().filter(|own| other.0.iter().any(|pattern| overlap(own, pattern)))
+    }
+
     pub(crate) fn matches(&self, name: &str) -> bool {
-        self.0.iter().any(|pattern| matches(pattern, name))
+        self.0.iter().any(|pattern| matches_pattern(pattern, name))
     }
 }
 
-pub(super) fn matches(pattern: &str, name: &str) -> bool {
-    let mut parts = pattern.split('*');
-    let (Some(first), Some(last)) = (parts.next(), parts.next_back()) else { return pattern == name };
-    let middle = name.strip_prefix(first).and_then(|rest| rest.strip_suffix(last));
-    middle.and_then(|middle| parts.try_fold(middle, |rest, part| Some(rest.split_once(part)?.1))).is_some()
-}
-
-#[cfg(test)]
-mod tests {
-    fn reference(pattern: &[char], name: &[char]) -> bool {
-        match pattern.split_first() {
-            None => name.is_empty(),
-            Some(('*', rest)) => (0..=name.len()).any(|skipped| reference(rest, &name[skipped..])),
-            Some((first, rest)) => name.first() == Some(first) && reference(rest, &name[1..]),
-        }
-    }
-
-    #[test]
-    fn all_short_patterns_agree_with_a_backtracking_matcher() {
-        let word =
-            |length, number: usize| (0..length).map(|at| ['a', 'é', '*'][number / 3_usize.pow(at) % 3]).collect();
-        let words: Vec<Vec<char>> =
-            (0..=5).flat_map(|length| (0..3_usize.pow(length)).map(move |n| word(length, n))).collect();
-        for pattern in &words {
-            for name in &words {
-                let found = super::matches(&String::from_iter(pattern), &String::from_iter(name));
-                assert_eq!(found, reference(pattern, name), "{pattern:?} {name:?}");
-            }
-        }
-    }
+fn overlap(one: &str, other: &str) -> bool {
+    let ends = [one, other].map(|pattern| Some((pattern.split_once('*')?.0, pattern.rsplit_once('*')?.1)));
+    let [Some((start, end)), Some((other_start, other_end))] = ends else {
+        return matches_pattern(one, other) || matches_pattern(other, one);
+    };
+    (start.starts_with(other_start) || other_start.starts_with(start))
+        && (end.ends_with(other_end) || other_end.ends_with(end))
 }

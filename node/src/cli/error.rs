@@ -42,6 +42,8 @@ pub(crate) enum Error {
     Declined,
     #[error("NOT_ACCEPTED: the task did not accept the result: {0}; check its execution with `orbit show`")]
     NotAccepted(String),
+    #[error("ERASURE_FAILED: {0}; then run the command again")]
+    ErasureFailed(String),
     #[error("BATCH_FAILED: {failed} of {total} failed; `orbit batch {id}` lists them")]
     BatchFailed { id: String, failed: u64, total: u64 },
     #[error("NOT_MIGRATABLE: {subject} cannot move to {version}; nothing was changed")]

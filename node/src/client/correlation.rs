@@ -35,3 +35,9 @@ pub(crate) struct KeyedWait {
     pub(crate) signals: Vec<String>,
     pub(crate) since_ms: u64,
 }
+
+#[derive(Debug, Deserialize)]
+pub(crate) struct DeletedSignals {
+    pub(crate) deleted: usize,
+    pub(crate) delivering_to: Option<String>,
+}

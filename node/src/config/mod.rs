@@ -20,6 +20,7 @@ mod key;
 mod otlp;
 mod placement;
 mod security;
+mod storage;
 mod ui;
 mod warnings;
 mod webhooks;
@@ -90,6 +91,7 @@ pub(crate) struct NodeConfig {
     pub(crate) batch_rate: u32,
     pub(crate) retention: Duration,
     pub(crate) stall_timeout: Duration,
+    pub(crate) erase_interval: Option<Duration>,
     /// Size of the block cache, and of the cache of executions.
     pub(crate) cache_bytes: Option<usize>,
     pub(crate) init_needs_all_seeds: bool,
@@ -183,6 +185,7 @@ impl Default for NodeConfig {
             batch_rate: 0,
             retention: Duration::ZERO,
             stall_timeout: Duration::ZERO,
+            erase_interval: None,
             cache_bytes: None,
             init_needs_all_seeds: false,
             security: SecurityOptions::default(),
@@ -250,6 +253,7 @@ fn keys() -> impl Iterator<Item = &'static Key<NodeConfig>> {
     [
         key::GENERAL_KEYS,
         placement::PLACEMENT_KEYS,
+        storage::STORAGE_KEYS,
         security::SECURITY_KEYS,
         otlp::OTLP_KEYS,
         backup::BACKUP_KEYS,

@@ -31,6 +31,7 @@ pub(crate) struct SecurityOptions {
     pub(crate) tls_peer_name: Option<String>,
     pub(crate) tls_optional: bool,
     pub(crate) audit_file: Option<PathBuf>,
+    pub(crate) audit_reads: bool,
     pub(crate) caller_rate: u32,
     pub(crate) caller_connections: u32,
 }
@@ -288,6 +289,13 @@ pub(super) const SECURITY_KEYS: &[Key<NodeConfig>] = &[
         default: "",
         help: "File to which every requested change is appended as a JSON line",
         set: |config, text| required(&mut config.security.audit_file, text),
+    },
+    Key {
+        name: "audit.reads",
+        kind: Kind::Switch,
+        default: "false",
+        help: "Also record who reads payloads, once per caller, execution and minute",
+        set: |config, text| switch(text).map(|on| config.security.audit_reads = on == Some(true)),
     },
     Key {
         name: "limits.caller_rate",

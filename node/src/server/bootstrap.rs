@@ -286,7 +286,7 @@ fn incarnation(data_dir: &Path) -> Result<Uuid, std::io::Error> {
         return Ok(known);
     }
     let incarnation = Uuid::now_v7();
-    std::fs::create_dir_all(data_dir)?;
+    orbit_raft::internal::create_data_dir(data_dir)?;
     let new = file.with_extension("json.new");
     std::fs::write(&new, json!(incarnation).to_string())?;
     std::fs::File::open(&new)?.sync_all()?;

@@ -63,6 +63,13 @@ pub(crate) fn run(
     for warning in config.warnings(environment, flags) {
         tracing::warn!("{warning}");
     }
+    // Warn only once the directory has proved to be this node's.
+    let on_ready = |addresses: &Addresses, webhooks| {
+        for warning in config.exposure_warnings() {
+            tracing::warn!("{warning}");
+        }
+        on_ready(addresses, webhooks);
+    };
     let node = async {
         let security = Security::start(config, telemetry.counters.instruments().meter()).map_err(invalid)?;
         let mut signals = Signals::listen(role == Role::Member { until_stdin_ends: true }).map_err(Failure::Runtime)?;

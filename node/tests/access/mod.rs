@@ -4,11 +4,14 @@ mod callbacks;
 mod clients;
 mod correlation;
 mod cors;
+mod deletion;
 mod lifecycle;
 mod limits;
 mod migration;
+mod payloads;
 mod streams;
 mod table;
+mod teams;
 mod webhooks;
 mod workers;
 

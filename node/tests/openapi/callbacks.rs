@@ -13,6 +13,7 @@ pub(super) async fn call_all(fixture: &mut Fixture) {
     fixture.get("/v1/executions/{id}/explanation", "/v1/executions/c/explanation").await;
     fixture.ask("POST", "/v1/signals/{workflow}/{signal}", "/v1/signals/c/s?key=k&dedup_id=d", Some(json!(1))).await;
     fixture.get("/v1/signals/{workflow}", "/v1/signals/c?key=k").await;
+    fixture.ask("DELETE", "/v1/signals/{workflow}", "/v1/signals/c?key=k", None).await;
 
     let contracts = json!([{"task_name": "c", "contract_version": "1.0.0"}]);
     let register = json!({"worker_id": "c", "runtime": "rust", "contracts": contracts});

@@ -21,6 +21,7 @@ mod recovery;
 mod rocks;
 mod rocks_blobs;
 mod rocks_compaction;
+mod rocks_erasure;
 mod rocks_held;
 mod rocks_image;
 mod rocks_options;
@@ -91,6 +92,13 @@ pub trait Disk: View + Clone + Send + Sync + 'static {
     /// Returns early once all other handles are dropped. This handle must then be dropped too.
     #[doc(hidden)]
     fn reclaim_range(&self, _range: &KeyRange) {}
+
+    /// Rewrites the files, so that none holds a row that was deleted or overwritten before this call. Call this on a
+    /// thread that may block. It stops early once the sender of `stop` is dropped. A failure leaves the store usable.
+    #[doc(hidden)]
+    fn erase_deleted(&self, _available_bytes: u64, _stop: &std::sync::mpsc::Receiver<()>) -> Result<(), String> {
+        Ok(())
+    }
 
     /// The last row of a range.
     fn last(&self, range: &KeyRange) -> Result<Option<(Vec<u8>, Bytes)>, Error>;

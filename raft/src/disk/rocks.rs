@@ -8,13 +8,14 @@ use bytes::Bytes;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use rocksdb::checkpoint::Checkpoint;
-use rocksdb::{DB, ErrorKind, Options, Range, WriteBatch, WriteOptions};
+use rocksdb::{BottommostLevelCompaction, DB, ErrorKind, Options, Range, WriteBatch, WriteOptions};
 use tokio::sync::watch;
 
 use super::blocking::{block_in_place, spawn_blocking};
 use super::recovery::{self, SyncMarker};
 use super::rocks_blobs::{AGE_SECONDS_MIN, BlobReclaimer};
 use super::rocks_compaction::compact;
+use super::rocks_erasure::Erasure;
 use super::rocks_held::RocksHeld;
 use super::rocks_image::{RocksFrozen, SstFile, SstWriter};
 use super::rocks_options::{options, size_thread_pools};
@@ -127,6 +128,15 @@ impl RocksDisk {
         self.db().set_options(options)
     }
 
+    /// Compacts a range, and aborts once this is the last handle.
+    pub(super) fn compact(&self, range: &KeyRange, last_level: BottommostLevelCompaction) {
+        compact(self.db(), range, last_level, || Arc::strong_count(&self.inner) == 1);
+    }
+
+    pub(super) fn blobs(&self) -> &BlobReclaimer {
+        &self.inner.blobs
+    }
+
     pub(super) fn scratch(&self) -> &Path {
         &self.inner.scratch
     }
@@ -233,8 +243,12 @@ impl Disk for RocksDisk {
     fn reclaim_range(&self, range: &KeyRange) {
         // Compact the range. Dropping whole table files would be cheaper, but would remove rows from views that are
         // still being read.
-        compact(self.db(), range, || Arc::strong_count(&self.inner) == 1);
+        self.compact(range, BottommostLevelCompaction::ForceOptimized);
         self.inner.blobs.begin_sweep(self);
+    }
+
+    fn erase_deleted(&self, available_bytes: u64, stop: &std::sync::mpsc::Receiver<()>) -> Result<(), String> {
+        Erasure { disk: self, stop }.run(available_bytes).map_err(|error| error.to_string())
     }
 
     fn last(&self, range: &KeyRange) -> Result<Option<(Vec<u8>, Bytes)>, Error> {

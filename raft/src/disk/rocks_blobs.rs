@@ -11,6 +11,7 @@
 //! limited time.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use super::{RocksDisk, RocksRole};
 
@@ -32,9 +33,18 @@ pub(super) struct BlobReclaimer {
     /// True if the options differ from those that the database was opened with.
     is_active: AtomicBool,
     sweep_runs_left: AtomicU64,
+    /// Held by whoever controls the options of the garbage collector.
+    options: Mutex<()>,
 }
 
 impl BlobReclaimer {
+    /// Leaves the options to the holder of the guard. The next run afterwards sets them again.
+    pub(super) fn suspend(&self) -> MutexGuard<'_, ()> {
+        let guard = self.options.lock().unwrap_or_else(PoisonError::into_inner);
+        self.is_active.store(true, Ordering::Relaxed);
+        guard
+    }
+
     pub(super) fn begin_sweep(&self, disk: &RocksDisk) {
         let files = disk.db().property_int_value("rocksdb.num-blob-files").ok().flatten().unwrap_or_default();
         self.sweep_runs_left.store(SWEEP_RUNS_MIN + files, Ordering::Relaxed);
@@ -42,6 +52,7 @@ impl BlobReclaimer {
 
     /// Sets the compaction options. That also makes an idle database start the compactions that are due.
     pub(super) fn run(&self, disk: &RocksDisk, age_seconds_min: u64) -> Result<(), rocksdb::Error> {
+        let Ok(_options) = self.options.try_lock() else { return Ok(()) };
         let property = |name| disk.db().property_int_value(name).map(Option::unwrap_or_default);
         let (blobs, tables) = (property("rocksdb.live-blob-file-size")?, property("rocksdb.live-sst-files-size")?);
         let compacts = disk.role() == RocksRole::State && blobs > tables.max(BYTES_MIN);

@@ -11,10 +11,15 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Compacts a range, and aborts once `is_unused` returns true. The bindings can only cancel all background work for
 /// good, which would fail the flushes of any remaining user.
-pub(super) fn compact(db: &DB, range: &KeyRange, is_unused: impl Fn() -> bool + Send) {
+pub(super) fn compact(
+    db: &DB,
+    range: &KeyRange,
+    last_level: BottommostLevelCompaction,
+    is_unused: impl Fn() -> bool + Send,
+) {
     let mut options = CompactOptions::default();
     options.set_exclusive_manual_compaction(false);
-    options.set_bottommost_level_compaction(BottommostLevelCompaction::ForceOptimized);
+    options.set_bottommost_level_compaction(last_level);
     std::thread::scope(|scope| {
         let (_running, finished) = mpsc::channel::<()>();
         scope.spawn(move || {
@@ -49,7 +54,9 @@ mod tests {
         });
         let db = DB::open(&options, dir.path()).unwrap();
         (0..ROWS).for_each(|row| db.put(format!("row {row}"), "value").unwrap());
-        compact(&db, &KeyRange::prefix(b"row"), || COMPACTED.load(Ordering::Relaxed) > 0);
+        compact(&db, &KeyRange::prefix(b"row"), BottommostLevelCompaction::Force, || {
+            COMPACTED.load(Ordering::Relaxed) > 0
+        });
         drop(db);
         assert!((1..ROWS).contains(&COMPACTED.load(Ordering::Relaxed)));
         let db = DB::open_default(dir.path()).unwrap();

@@ -20,6 +20,9 @@ const LARGE_ROWS: &str = "block_based_table_factory={block_size_deviation=99;ind
 /// Iterators see all keys in order, unless they ask for [prefix filters](rocks_prefix).
 const TOTAL_ORDER: &str = "prefix_seek_opt_in_only=true";
 
+/// The manifest is replaced once it has doubled, and exceeds 1 MiB. An erasure relies on this to remove deleted keys.
+const SMALL_MANIFEST: &str = "max_manifest_file_size=1048576;max_manifest_space_amp_pct=100";
+
 /// The state's block cache size if `StorageOptions` sets none. Only the deprecated `set_state_cache_bytes` changes it.
 pub(crate) static DEFAULT_STATE_CACHE_BYTES: AtomicUsize = AtomicUsize::new(64 << 20);
 
@@ -86,6 +89,6 @@ pub(super) fn options(role: RocksRole, storage: StorageOptions) -> Result<Option
         }
     }
     options.set_block_based_table_factory(&table);
-    let options = options.get_options_from_string(format!("{LARGE_ROWS};{TOTAL_ORDER}"));
+    let options = options.get_options_from_string(format!("{LARGE_ROWS};{TOTAL_ORDER};{SMALL_MANIFEST}"));
     options.map_err(|error| Error::failed("configuring the store", error))
 }

@@ -52,6 +52,8 @@ erase! {
         read_index_for(follower: NodeId, term: Option<Term>) -> Result<u64, ReadError>;
         wait_applied(index: u64) -> Option<()>;
         take_snapshot() -> Result<(), MembershipError>;
+        advance_purge(index: u64) -> Result<bool, String>;
+        erase_node_files(available_bytes: u64) -> Result<(), String>;
         transfer_leadership(to: NodeId) -> Result<(), MembershipError>;
         is_led_by(leader: NodeId, term: Term) -> ();
         is_led_by_replica(leader: NodeId, generation: u32, term: Term) -> ();

@@ -32,6 +32,7 @@
   let outcomeUnknown = $state(false);
   let note = $state("");
   let force = $state(initial.force ?? false);
+  let withChildren = $state(false);
   let signal = $state("");
   let payload = $state("{}");
   let workflow = $state(knownWorkflow);
@@ -69,6 +70,7 @@
       note: note.trim(),
       ...targetFields(migration),
       ...(action === "cancel" && { reason: note.trim(), force }),
+      ...(withChildren && { with_children: true }),
       ...(action === "signal" && { signal: signal.trim(), payload: parseJson(payload.trim() || "{}") }),
     };
     try {
@@ -134,6 +136,10 @@
   </label>
   {#if action === "cancel"}
     <label class="row"><input type="checkbox" bind:checked={force} /> Force: end without compensation</label>
+  {:else if action === "delete"}
+    <label class="row">
+      <input type="checkbox" bind:checked={withChildren} /> Include children and their descendants
+    </label>
   {/if}
   {#if outcomeUnknown}
     <Banner tone="warning">

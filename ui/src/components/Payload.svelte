@@ -3,7 +3,9 @@
   import { download } from "../lib/download";
   import { formatBytes, formatCount } from "../lib/format";
   import { formatJson } from "../lib/json";
+  import { seesPayloads } from "../lib/session.svelte";
   import CopyButton from "./CopyButton.svelte";
+  import Hidden from "./Hidden.svelte";
   import Icon from "./Icon.svelte";
 
   interface Props {
@@ -17,30 +19,33 @@
   let limit = $state(20_000);
   const text = $derived(plain ? String(value) : formatJson(value, 2));
   const file = $derived(name.endsWith(".json") ? name : `${name}.${plain ? "txt" : "json"}`);
+  const isHidden = $derived(!seesPayloads() && formatJson(value) === '{"redacted":true}');
 </script>
 
-<div class="payload">
-  <div class="body">
-    <!-- svelte-ignore a11y_no_noninteractive_tabindex (keyboard users must be able to scroll it) -->
-    <pre class={{ plain }} tabindex="0" role="group" aria-label={name}>{text.slice(0, limit)}</pre>
-    <CopyButton {text} label="Copy {name}" />
-    <button
-      type="button"
-      class="icon-button"
-      aria-label="Download {name}"
-      title="Download {name}"
-      onclick={() => download(file, [text, "\n"])}
-    >
-      <Icon name="download" size={14} />
-    </button>
-  </div>
-  {#if text.length > limit}
-    <div class="more row spread">
-      <span class="muted">First {formatCount(limit)} characters of {formatBytes(new Blob([text]).size)}</span>
-      <button type="button" class="button small" onclick={() => (limit *= 3)}>Show more</button>
+{#if isHidden}<Hidden />{:else}
+  <div class="payload">
+    <div class="body">
+      <!-- svelte-ignore a11y_no_noninteractive_tabindex (keyboard users must be able to scroll it) -->
+      <pre class={{ plain }} tabindex="0" role="group" aria-label={name}>{text.slice(0, limit)}</pre>
+      <CopyButton {text} label="Copy {name}" />
+      <button
+        type="button"
+        class="icon-button"
+        aria-label="Download {name}"
+        title="Download {name}"
+        onclick={() => download(file, [text, "\n"])}
+      >
+        <Icon name="download" size={14} />
+      </button>
     </div>
-  {/if}
-</div>
+    {#if text.length > limit}
+      <div class="more row spread">
+        <span class="muted">First {formatCount(limit)} characters of {formatBytes(new Blob([text]).size)}</span>
+        <button type="button" class="button small" onclick={() => (limit *= 3)}>Show more</button>
+      </div>
+    {/if}
+  </div>
+{/if}
 
 <style>
   .payload {

@@ -103,6 +103,7 @@ export interface components {
             steps?: string[] | null;
             update_queued_tasks?: boolean | null;
             version?: string | null;
+            with_children?: boolean | null;
         };
         BatchFault: {
             code: string;
@@ -159,8 +160,10 @@ export interface components {
         };
         Caller: {
             actions: string[];
+            ids?: string[];
             name?: string;
             operations: string[];
+            payloads?: boolean;
             workflows: string[];
         };
         CancelBody: {
@@ -291,6 +294,10 @@ export interface components {
             kind: string;
             step?: string;
         };
+        DeleteKeyedSignalsResponse: {
+            deleted: number;
+            delivering_to?: string;
+        };
         DeleteLimitResponse: {
             name: string;
         };
@@ -323,6 +330,12 @@ export interface components {
             kind: string;
             message: string;
             step?: string;
+        };
+        Erasure: {
+            erased_before_ms?: number;
+            nodes: components["schemas"]["NodeErasure"][];
+            requested_at_ms?: number;
+            running: boolean;
         };
         Error: {
             error: {
@@ -706,6 +719,13 @@ export interface components {
             clock_off: boolean;
             disk: "ok" | "warning" | "full" | "critical";
             disk_used_ratio: number;
+        };
+        NodeErasure: {
+            erased_before_ms?: number;
+            error?: string;
+            name: string;
+            node: number;
+            running: boolean;
         };
         NodePlacement: {
             leaders: number;
@@ -1123,6 +1143,7 @@ export interface components {
             wait_ms?: number | null;
             workflow: string;
         };
+        StartErasureRequest: Record<string, never>;
         Started: {
             created: boolean;
             execution_id: components["schemas"]["ExecutionId"];
@@ -1370,6 +1391,10 @@ export interface components {
             revision?: number | null;
             settings?: components["schemas"]["WebhookSettingsInput"];
         };
+        Usage: {
+            at_least: boolean;
+            workflows: components["schemas"]["WorkflowUsage"][];
+        };
         VerifyBackupRequest: {
             target?: string | null;
         };
@@ -1485,6 +1510,14 @@ export interface components {
             version: string;
             withdrawn_at_ms?: components["schemas"]["Time"];
         };
+        WorkflowUsage: {
+            estimated: boolean;
+            executions: number;
+            open: number;
+            queued_tasks: number;
+            stored_bytes: number;
+            workflow: string;
+        };
         Workflows: {
             next_cursor?: string;
             workflows: components["schemas"]["WorkflowSummary"][];
@@ -1535,6 +1568,7 @@ export type CreateWebhookRequest = components['schemas']['CreateWebhookRequest']
 export type DeferRequest = components['schemas']['DeferRequest'];
 export type DeferredResultResponse = components['schemas']['DeferredResultResponse'];
 export type DefinitionChange = components['schemas']['DefinitionChange'];
+export type DeleteKeyedSignalsResponse = components['schemas']['DeleteKeyedSignalsResponse'];
 export type DeleteLimitResponse = components['schemas']['DeleteLimitResponse'];
 export type DeleteScheduleResponse = components['schemas']['DeleteScheduleResponse'];
 export type DeleteWebhookResponse = components['schemas']['DeleteWebhookResponse'];
@@ -1543,6 +1577,7 @@ export type Document = components['schemas']['Document'];
 export type DrainWorkerRequest = components['schemas']['DrainWorkerRequest'];
 export type DrainWorkerResponse = components['schemas']['DrainWorkerResponse'];
 export type Effect = components['schemas']['Effect'];
+export type Erasure = components['schemas']['Erasure'];
 export type Error = components['schemas']['Error'];
 export type ErrorMessage = components['schemas']['ErrorMessage'];
 export type ErrorSummary = components['schemas']['ErrorSummary'];
@@ -1599,6 +1634,7 @@ export type MigrateExecutionResponse = components['schemas']['MigrateExecutionRe
 export type MigrationFinding = components['schemas']['MigrationFinding'];
 export type NoBody = components['schemas']['NoBody'];
 export type NodeCondition = components['schemas']['NodeCondition'];
+export type NodeErasure = components['schemas']['NodeErasure'];
 export type NodePlacement = components['schemas']['NodePlacement'];
 export type Parent = components['schemas']['Parent'];
 export type PauseScheduleRequest = components['schemas']['PauseScheduleRequest'];
@@ -1659,6 +1695,7 @@ export type Signalled = components['schemas']['Signalled'];
 export type Span = components['schemas']['Span'];
 export type StalledWork = components['schemas']['StalledWork'];
 export type StartBody = components['schemas']['StartBody'];
+export type StartErasureRequest = components['schemas']['StartErasureRequest'];
 export type Started = components['schemas']['Started'];
 export type State = components['schemas']['State'];
 export type Status = components['schemas']['Status'];
@@ -1689,6 +1726,7 @@ export type UpdateFunctionRequest = components['schemas']['UpdateFunctionRequest
 export type UpdateFunctionResponse = components['schemas']['UpdateFunctionResponse'];
 export type UpdateScheduleRequest = components['schemas']['UpdateScheduleRequest'];
 export type UpdateWebhookRequest = components['schemas']['UpdateWebhookRequest'];
+export type Usage = components['schemas']['Usage'];
 export type VerifyBackupRequest = components['schemas']['VerifyBackupRequest'];
 export type VerifyBackupResponse = components['schemas']['VerifyBackupResponse'];
 export type Wait = components['schemas']['Wait'];
@@ -1702,6 +1740,7 @@ export type WithdrawWorkflowResponse = components['schemas']['WithdrawWorkflowRe
 export type WorkerSummary = components['schemas']['WorkerSummary'];
 export type Workers = components['schemas']['Workers'];
 export type WorkflowSummary = components['schemas']['WorkflowSummary'];
+export type WorkflowUsage = components['schemas']['WorkflowUsage'];
 export type Workflows = components['schemas']['Workflows'];
 export type $defs = Record<string, never>;
 export type operations = Record<string, never>;

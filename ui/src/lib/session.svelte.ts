@@ -34,6 +34,7 @@ export interface Caller {
   actions?: string[];
   workflows?: string[];
   operations?: string[];
+  payloads?: boolean;
 }
 
 class Session {
@@ -51,6 +52,10 @@ credential.onrefused = () => (session.needsSignIn = true);
 
 export function can(action: string): boolean {
   return session.caller?.actions?.includes(action) ?? false;
+}
+
+export function seesPayloads(): boolean {
+  return session.caller?.payloads !== false;
 }
 
 export function canCall(operationId: string): boolean {

@@ -8,7 +8,7 @@ const ADMIN_TOKEN = "test-token-of-the-admin";
 export const READER_TOKEN = "test-token-of-the-reader";
 
 /** The flags of a node with an admin, and a reader who has `actions` on one workflow. */
-export function accessFlags(workflow: string, actions: string[]) {
+export function accessFlags(workflow: string, actions: string[], payloads = true) {
   const callers = join(temporaryDirectory(), "callers.toml");
   writeFileSync(
     callers,
@@ -16,6 +16,7 @@ export function accessFlags(workflow: string, actions: string[]) {
     id = "reader"
     token_sha256 = "${createHash("sha256").update(READER_TOKEN).digest("hex")}"
     workflows = ["${workflow}"]
+    payloads = ${payloads}
     actions = ${JSON.stringify(actions)}`,
   );
   return { "auth-admin-token": ADMIN_TOKEN, "auth-callers-file": callers };

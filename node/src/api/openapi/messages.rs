@@ -15,9 +15,10 @@ use crate::operation::Spec;
 use crate::schema::{comment, is_required};
 
 /// Fields that were added to released responses. They are not required, because an older node omits them.
-const ADDED_FIELDS: [(&str, &[&str]); 7] = [
+const ADDED_FIELDS: [(&str, &[&str]); 8] = [
     ("BackfillScheduleResponse", &["warnings"]),
     ("Batch", &["warnings", "warned"]),
+    ("Caller", &["ids"]),
     ("Explanation", &["uncertain_effects", "uncertain_effects_omitted"]),
     ("ListProblemsResponse", &["other_stalls", "limit_backlogs"]),
     ("PreviewCommandResponse", &["warnings", "repeats", "also_redriven"]),

@@ -7,24 +7,25 @@ use axum::Router;
 use axum::extract::Request;
 use axum::http::StatusCode;
 use axum::response::Response;
-use futures::FutureExt;
 use futures::future::{BoxFuture, ready};
 use futures::stream::BoxStream;
+use futures::{FutureExt, StreamExt};
 use prost::Name;
 use prost_reflect::MessageDescriptor;
 use tonic::{Status, Streaming};
 
+use super::redaction::PayloadGuard;
 use crate::access::{Access, Gateway};
 use crate::connection::streams::StreamSlot;
 use crate::error::{Error, Result};
 use crate::grpc::{self, Replies};
 use crate::http::{self, BodyKind, Call, response, transcode};
-use crate::operation::Spec;
+use crate::operation::{Payloads, Spec};
 use crate::schema;
 
 type HttpHandler<S> = Arc<dyn Fn(S, Call) -> BoxFuture<'static, Result<Response>> + Send + Sync>;
 /// The handler of a gRPC method. Its `usize` argument is the size limit of a request message.
-type GrpcHandler<S> = Arc<dyn Fn(S, Request, usize) -> BoxFuture<'static, Response> + Send + Sync>;
+type GrpcHandler<S> = Arc<dyn Fn(S, Request, usize, PayloadGuard) -> BoxFuture<'static, Response> + Send + Sync>;
 type Descriptor = fn() -> Result<MessageDescriptor>;
 
 /// The operations that a node serves. `S` is the state that handlers get.
@@ -84,7 +85,7 @@ impl<S: Clone + Send + Sync + 'static> Registry<S> {
     pub(super) fn add<Req, Resp, Fut>(&mut self, spec: &'static Spec, handler: fn(S, Req) -> Fut) -> &mut Entry<S>
     where
         Req: Name + Default + 'static,
-        Resp: Name + 'static,
+        Resp: Name + Default + 'static,
         Fut: Future<Output = Result<Resp>> + Send + 'static,
     {
         self.add_creating(spec, handler, None)
@@ -99,7 +100,7 @@ impl<S: Clone + Send + Sync + 'static> Registry<S> {
     ) -> &mut Entry<S>
     where
         Req: Name + Default + 'static,
-        Resp: Name + 'static,
+        Resp: Name + Default + 'static,
         Fut: Future<Output = Result<Resp>> + Send + 'static,
     {
         let http = move |state, call| async move {
@@ -162,11 +163,17 @@ impl<S: Clone + Send + Sync + 'static> Registry<S> {
         for Entry { spec, shape, http, grpc } in self.0 {
             for (path, handler) in spec.grpc.iter().zip(grpc) {
                 let state = state.clone();
-                let handler = Arc::new(move |access, request| handler(state(access), request, bytes_max));
+                let handler = Arc::new(move |access, request| {
+                    let guard = PayloadGuard::new(spec, &access);
+                    handler(state(access), request, bytes_max, guard)
+                });
                 methods.push(grpc::Method { spec, path, handler });
             }
             let state = state.clone();
-            let handler = Arc::new(move |access, call| http(state(access), call));
+            let handler = Arc::new(move |access, call| {
+                let guard = PayloadGuard::new(spec, &access).for_call(&call);
+                http(state(access), call).then(|result| guard.response(result)).boxed()
+            });
             routes.push(http::Route { spec, body: shape.body_kind.unwrap_or(BodyKind::None), handler });
         }
         let gateway = Arc::new(gateway);
@@ -202,12 +209,16 @@ impl<S: Clone + Send + Sync + 'static> Entry<S> {
     pub(super) fn grpc<Req, Resp, Fut>(&mut self, handler: fn(S, Req) -> Fut) -> &mut Self
     where
         Req: Name + Default + 'static,
-        Resp: Name + 'static,
+        Resp: Name + Default + 'static,
         Fut: Future<Output = Result<Resp>> + Send + 'static,
     {
         self.check_messages::<Req, Resp>();
-        self.grpc.push(Arc::new(move |state: S, request, bytes_max| {
-            grpc::unary(request, bytes_max, move |message| handler(state.clone(), message)).boxed()
+        self.grpc.push(Arc::new(move |state: S, request, bytes_max, guard| {
+            let handler = move |message| {
+                let guard = guard.for_request(&message);
+                handler(state.clone(), message).map(move |result| guard.message(result))
+            };
+            grpc::unary(request, bytes_max, handler).boxed()
         }));
         self
     }
@@ -216,11 +227,12 @@ impl<S: Clone + Send + Sync + 'static> Entry<S> {
     pub(super) fn grpc_stream<Req, Resp, Fut>(&mut self, handler: fn(S, Streaming<Req>) -> Fut) -> &mut Self
     where
         Req: Name + Default + 'static,
-        Resp: Name + 'static,
+        Resp: Name + Default + 'static,
         Fut: Future<Output = Result<Replies<Resp>, Status>> + Send + 'static,
     {
         self.check_messages::<Req, Resp>();
-        self.grpc.push(Arc::new(move |state: S, request, bytes_max| {
+        debug_assert_ne!(self.spec.payloads, Payloads::Redacted, "this kind of handler cannot be redacted");
+        self.grpc.push(Arc::new(move |state: S, request, bytes_max, _| {
             grpc::streaming(request, bytes_max, move |messages| handler(state.clone(), messages)).boxed()
         }));
         self
@@ -230,12 +242,18 @@ impl<S: Clone + Send + Sync + 'static> Entry<S> {
     pub(super) fn grpc_server_stream<Req, Resp, Fut>(&mut self, handler: fn(S, Req, StreamSlot) -> Fut) -> &mut Self
     where
         Req: Name + Default + 'static,
-        Resp: Name + 'static,
+        Resp: Name + Default + 'static,
         Fut: Future<Output = Result<BoxStream<'static, Result<Resp>>>> + Send + 'static,
     {
         self.check_messages::<Req, Resp>();
-        self.grpc.push(Arc::new(move |state: S, request, bytes_max| {
-            let handler = move |message, slot| handler(state.clone(), message, slot);
+        self.grpc.push(Arc::new(move |state: S, request, bytes_max, guard| {
+            let handler = move |message, slot| {
+                let guard = guard.for_request(&message);
+                let guarded = |opened: Result<BoxStream<'static, _>>| {
+                    Ok(guard.outcome(opened)?.map(move |result| guard.message(result)).boxed())
+                };
+                handler(state.clone(), message, slot).map(guarded)
+            };
             grpc::server_streaming(request, bytes_max, handler).boxed()
         }));
         self
@@ -246,7 +264,7 @@ impl<S: Clone + Send + Sync + 'static> Entry<S> {
     where
         Fut: Future<Output = Response> + Send + 'static,
     {
-        self.grpc.push(Arc::new(move |state, request, _| service(state, request).boxed()));
+        self.grpc.push(Arc::new(move |state, request, _, _| service(state, request).boxed()));
         self
     }
 

@@ -8,7 +8,7 @@ use crate::api::validate::Bounds;
 use crate::api::{Registry, Service, filter};
 use crate::auth::Right;
 use crate::error::{Code, Result};
-use crate::operation::{Permission, Spec};
+use crate::operation::{Payloads, Permission, Spec};
 
 const EXECUTIONS_PER_PAGE: Bounds = Bounds { default: 1_000, max: 1_000 };
 
@@ -19,6 +19,7 @@ const BACKTEST: Spec = Spec {
     http: "POST /v1/backtests",
     grpc: &["/orbit.api.v1.OrbitService/BacktestWorkflow"],
     permission: Permission::Needs(Right::Read),
+    payloads: Payloads::Needed,
     audit: Some("backtest"),
     errors: &[Code::InvalidIr],
 };

@@ -10,7 +10,7 @@ use crate::access::audit::Change;
 use crate::api::{Registry, Service};
 use crate::auth::Right;
 use crate::error::{Code, Result};
-use crate::operation::{Permission, Spec};
+use crate::operation::{Payloads, Permission, Spec};
 
 const CREATE: Spec = Spec {
     id: "createBackup",
@@ -18,6 +18,7 @@ const CREATE: Spec = Spec {
     http: "POST /v1/backups",
     grpc: &["/orbit.api.v1.OrbitService/CreateBackup"],
     permission: Permission::Needs(Right::Backup),
+    payloads: Payloads::None,
     audit: Some("backup-create"),
     errors: &[Code::ClusterFormat, Code::BackupTarget, Code::BackupDamaged],
 };
@@ -28,6 +29,7 @@ const LIST: Spec = Spec {
     http: "GET /v1/backups",
     grpc: &["/orbit.api.v1.OrbitService/ListBackups"],
     permission: Permission::Needs(Right::Backup),
+    payloads: Payloads::None,
     audit: None,
     errors: &[Code::BackupTarget],
 };
@@ -38,6 +40,7 @@ const GET: Spec = Spec {
     http: "GET /v1/backups/{id}",
     grpc: &["/orbit.api.v1.OrbitService/GetBackup"],
     permission: Permission::Needs(Right::Backup),
+    payloads: Payloads::None,
     audit: None,
     errors: &[Code::NotFound, Code::BackupTarget],
 };
@@ -48,6 +51,7 @@ const VERIFY: Spec = Spec {
     http: "POST /v1/backups/{id}/verify",
     grpc: &["/orbit.api.v1.OrbitService/VerifyBackup"],
     permission: Permission::Needs(Right::Backup),
+    payloads: Payloads::None,
     audit: None,
     errors: &[Code::NotFound, Code::ClusterFormat, Code::BackupTarget, Code::BackupDamaged],
 };
@@ -58,6 +62,7 @@ const PRUNE: Spec = Spec {
     http: "POST /v1/backups/prune",
     grpc: &["/orbit.api.v1.OrbitService/PruneBackups"],
     permission: Permission::Needs(Right::Backup),
+    payloads: Payloads::None,
     audit: Some("backup-prune"),
     errors: &[Code::BackupTarget],
 };

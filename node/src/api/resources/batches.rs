@@ -21,7 +21,7 @@ use crate::error::{Code, Error, Result};
 use crate::grpc;
 use crate::http::json::{Input, present};
 use crate::http::{Call, Empty, response};
-use crate::operation::{Permission, Spec};
+use crate::operation::{Payloads, Permission, Spec};
 
 const NOTE_BYTES_MAX: usize = 1_000;
 
@@ -33,6 +33,7 @@ const START: Spec = Spec {
     http: "POST /v1/executions:batch",
     grpc: &["/orbit.api.v1.OrbitService/StartBatch"],
     permission: Permission::Needs(Right::List),
+    payloads: Payloads::None,
     audit: Some("batch-start"),
     errors: &[Code::InvalidExecutionId, Code::WorkflowNotFound, Code::ClusterFormat],
 };
@@ -43,6 +44,7 @@ const LIST: Spec = Spec {
     http: "GET /v1/batches",
     grpc: &["/orbit.api.v1.OrbitService/ListBatches"],
     permission: Permission::Needs(Right::List),
+    payloads: Payloads::Redacted,
     audit: None,
     errors: &[],
 };
@@ -53,6 +55,7 @@ const GET: Spec = Spec {
     http: "GET /v1/batches/{id}",
     grpc: &["/orbit.api.v1.OrbitService/GetBatch"],
     permission: Permission::Needs(Right::List),
+    payloads: Payloads::Redacted,
     audit: None,
     errors: &[Code::NotFound],
 };
@@ -63,6 +66,7 @@ const STOP: Spec = Spec {
     http: "POST /v1/batches/{id}/stop",
     grpc: &["/orbit.api.v1.OrbitService/StopBatch"],
     permission: Permission::Needs(Right::Cancel),
+    payloads: Payloads::Redacted,
     audit: Some("batch-stop"),
     errors: &[Code::NotFound],
 };
@@ -209,6 +213,8 @@ pub(crate) async fn start(service: &Service, mut request: BatchRequest) -> Resul
     let (right, name) = request.action.as_ref().map_or((Right::Migrate, "migrate"), right_and_name);
     service.access().require(right)?;
     validate_options(&request)?;
+    let with_children = request.child_workflows.is_some();
+    validate::own_fields(name, &[("with_children", "delete", with_children)])?;
     match &request.execution_ids {
         Some(ids) => request.workflows = service.check_batch_ids(ids).await?,
         None => service.check_batch_filter(request.query.filter.workflow.as_deref())?,
@@ -235,7 +241,8 @@ pub(crate) async fn start(service: &Service, mut request: BatchRequest) -> Resul
         return Ok(started?);
     }
     let batch_id = Some(started.as_ref().ok().and_then(|started| started.batch_id.clone()).unwrap_or_default());
-    service.access().audit(&Change { batch_id, of_each: Some(name), workflow, version, ..Change::of(&START) }, started)
+    let change = Change { batch_id, of_each: Some(name), with_children, workflow, version, ..Change::of(&START) };
+    service.access().audit(&change, started)
 }
 
 #[derive(Deserialize)]
@@ -244,6 +251,7 @@ struct StartBody {
     filter: Option<Filter>,
     execution_ids: Option<Vec<String>>,
     list_ids: Option<bool>,
+    with_children: Option<bool>,
     note: Option<String>,
     action: String,
     dry_run: Option<bool>,
@@ -296,8 +304,18 @@ async fn start_http(service: Service, call: Call) -> Result<Response> {
     let fields = Fields { action, reason, force, steps, redrive_action, output, signal, payload };
     let (action, migration) =
         fields.with_migration(MigrationFields { version, at, drop_compensations, update_queued_tasks })?;
-    let request =
-        BatchRequest { query, action, migration, dry_run, execution_ids, workflows: Vec::new(), list_ids, note };
+    let child_workflows = (body.with_children == Some(true)).then(|| service.workflow_patterns());
+    let request = BatchRequest {
+        child_workflows,
+        query,
+        action,
+        migration,
+        dry_run,
+        execution_ids,
+        workflows: Vec::new(),
+        list_ids,
+        note,
+    };
     let pb::StartBatchResponse { batch_id, total, at_least, execution_ids } = start(&service, request).await?;
     let status = if batch_id.is_some() { StatusCode::ACCEPTED } else { StatusCode::OK };
     let started = BatchStarted { batch_id, total, at_least };
@@ -327,6 +345,7 @@ async fn start_grpc(service: Service, request: pb::StartBatchRequest) -> Result<
             dry_run: request.dry_run,
             execution_ids: grpc::list(request.execution_ids, request.has_execution_ids),
             workflows: Vec::new(),
+            child_workflows: request.with_children.then(|| service.workflow_patterns()),
             list_ids: request.list_ids,
             note: request.note,
         })

@@ -14,7 +14,7 @@ use crate::api::{Registry, Service};
 use crate::auth::Right;
 use crate::error::{Code, Error, Result};
 use crate::http::{Call, Empty, response};
-use crate::operation::{Permission, Spec};
+use crate::operation::{Payloads, Permission, Spec};
 
 const INIT: Spec = Spec {
     id: "init",
@@ -22,6 +22,7 @@ const INIT: Spec = Spec {
     http: "POST /v1/cluster/init",
     grpc: &["/orbit.api.v1.OrbitService/InitCluster"],
     permission: Permission::Needs(Right::Administer),
+    payloads: Payloads::None,
     audit: Some("init"),
     errors: &[Code::ClusterExists],
 };
@@ -32,6 +33,7 @@ const JOIN: Spec = Spec {
     http: "POST /v1/cluster/join",
     grpc: &["/orbit.api.v1.OrbitService/JoinCluster"],
     permission: Permission::Needs(Right::Administer),
+    payloads: Payloads::None,
     audit: Some("join"),
     errors: &[Code::ClusterExists],
 };

@@ -11,7 +11,7 @@ use crate::access::audit::Change;
 use crate::api::{Registry, Service, task_failure};
 use crate::error::{Code, Error, Result};
 use crate::grpc;
-use crate::operation::{Permission, Spec};
+use crate::operation::{Payloads, Permission, Spec};
 
 const COMPLETE: Spec = Spec {
     id: "completeDeferred",
@@ -19,6 +19,7 @@ const COMPLETE: Spec = Spec {
     http: "POST /v1/callbacks/{token}/complete",
     grpc: &["/orbit.api.v1.OrbitService/CompleteDeferred"],
     permission: Permission::CompletionToken,
+    payloads: Payloads::None,
     audit: Some("task-complete"),
     errors: &[Code::NotFound],
 };
@@ -29,6 +30,7 @@ const FAIL: Spec = Spec {
     http: "POST /v1/callbacks/{token}/fail",
     grpc: &["/orbit.api.v1.OrbitService/FailDeferred"],
     permission: Permission::CompletionToken,
+    payloads: Payloads::None,
     audit: Some("task-fail"),
     errors: &[Code::NotFound],
 };

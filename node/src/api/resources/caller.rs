@@ -5,7 +5,7 @@ use orbit_wire::api as pb;
 use crate::api::{Registry, Service};
 use crate::auth::{CLIENT_RIGHTS, Right};
 use crate::error::Result;
-use crate::operation::{Permission, Spec};
+use crate::operation::{Payloads, Permission, Spec};
 
 const GET: Spec = Spec {
     id: "getCaller",
@@ -13,6 +13,7 @@ const GET: Spec = Spec {
     http: "GET /v1/caller",
     grpc: &["/orbit.api.v1.OrbitService/GetCaller"],
     permission: Permission::Authenticated,
+    payloads: Payloads::None,
     audit: None,
     errors: &[],
 };
@@ -24,14 +25,13 @@ pub(super) fn register(registry: &mut Registry<Service>) {
 async fn get(service: Service, _: pb::GetCallerRequest) -> Result<pb::Caller> {
     let access = service.access();
     let rights = CLIENT_RIGHTS.iter().chain(&[("work", Right::Work), ("administer", Right::Administer)]);
-    let may_call = |spec: &&Spec| match spec.permission {
-        Permission::Needs(right) => access.allows(right),
-        Permission::Public | Permission::CompletionToken | Permission::Authenticated => true,
-    };
+    let may_call = |spec: &&Spec| access.check_operation(spec).is_ok();
     Ok(pb::Caller {
         name: access.caller().map(str::to_owned),
         actions: rights.filter(|(_, right)| access.allows(*right)).map(|(name, _)| (*name).to_owned()).collect(),
-        workflows: access.client().map_or_else(|| vec!["*".to_owned()], |client| client.workflows.0.clone()),
+        workflows: service.workflow_patterns(),
+        payloads: (!access.sees_payloads()).then_some(false),
+        ids: service.id_patterns().unwrap_or_default(),
         operations: super::all().specs().filter(may_call).map(|spec| spec.id.to_owned()).collect(),
     })
 }

@@ -11,7 +11,7 @@ use crate::api::{Registry, Service};
 use crate::auth::Right;
 use crate::error::{Code, Result};
 use crate::http::{Call, Empty, Number, response};
-use crate::operation::{Permission, Spec};
+use crate::operation::{Payloads, Permission, Spec};
 
 const CHECK: Spec = Spec {
     id: "check",
@@ -19,6 +19,7 @@ const CHECK: Spec = Spec {
     http: "POST /v1/admin/check",
     grpc: &["/orbit.api.v1.OrbitService/CheckCluster"],
     permission: Permission::Needs(Right::Administer),
+    payloads: Payloads::Needed,
     audit: None,
     errors: &[Code::NotFound, Code::ClusterFormat],
 };

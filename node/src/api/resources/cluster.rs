@@ -15,7 +15,7 @@ use crate::api::{Registry, Service};
 use crate::auth::Right;
 use crate::error::{Code, Result};
 use crate::http::{Call, Empty, Number, response};
-use crate::operation::{Permission, Spec};
+use crate::operation::{Payloads, Permission, Spec};
 
 /// Default time for which leadership stays pinned to the target node after a transfer.
 const HOLD: Duration = Duration::from_secs(3600);
@@ -26,6 +26,7 @@ const GET: Spec = Spec {
     http: "GET /v1/cluster",
     grpc: &["/orbit.api.v1.OrbitService/GetCluster"],
     permission: Permission::Needs(Right::Inspect),
+    payloads: Payloads::None,
     audit: None,
     errors: &[],
 };
@@ -36,6 +37,7 @@ const PLAN: Spec = Spec {
     http: "GET /v1/cluster/plan",
     grpc: &["/orbit.api.v1.OrbitService/GetClusterPlan"],
     permission: Permission::Needs(Right::Inspect),
+    payloads: Payloads::None,
     audit: None,
     errors: &[Code::NotFound],
 };
@@ -46,6 +48,7 @@ const TRANSFER: Spec = Spec {
     http: "POST /v1/cluster/transfer",
     grpc: &["/orbit.api.v1.OrbitService/TransferLeadership"],
     permission: Permission::Needs(Right::Administer),
+    payloads: Payloads::None,
     audit: Some("transfer"),
     errors: &[Code::NotFound, Code::ClusterFormat],
 };
@@ -56,6 +59,7 @@ const LEAVE: Spec = Spec {
     http: "POST /v1/cluster/leave",
     grpc: &["/orbit.api.v1.OrbitService/LeaveCluster"],
     permission: Permission::Needs(Right::Administer),
+    payloads: Payloads::None,
     audit: Some("leave"),
     errors: &[Code::NotFound, Code::ClusterFormat],
 };
@@ -66,6 +70,7 @@ const UPGRADE: Spec = Spec {
     http: "POST /v1/cluster/raise",
     grpc: &["/orbit.api.v1.OrbitService/RaiseCluster"],
     permission: Permission::Needs(Right::Administer),
+    payloads: Payloads::None,
     audit: Some("raise"),
     errors: &[Code::ClusterFormat],
 };

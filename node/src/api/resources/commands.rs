@@ -19,7 +19,7 @@ use crate::error::{Code, Result};
 use crate::grpc;
 use crate::http::json::Input;
 use crate::http::{Call, Empty, response};
-use crate::operation::{Permission, Spec};
+use crate::operation::{Payloads, Permission, Spec};
 
 /// The audit action of a cancel with `force`.
 pub(super) const FORCE_CANCEL: &str = "force-cancel";
@@ -30,6 +30,7 @@ const CANCEL: Spec = Spec {
     http: "POST /v1/executions/{id}/cancel",
     grpc: &["/orbit.api.v1.OrbitService/CancelExecution"],
     permission: Permission::Needs(Right::Cancel),
+    payloads: Payloads::Redacted,
     audit: Some("cancel"),
     errors: &[Code::NotFound, Code::ExecutionFinished],
 };
@@ -40,6 +41,7 @@ const PAUSE: Spec = Spec {
     http: "POST /v1/executions/{id}/pause",
     grpc: &["/orbit.api.v1.OrbitService/PauseExecution"],
     permission: Permission::Needs(Right::Pause),
+    payloads: Payloads::Redacted,
     audit: Some("pause"),
     errors: &[Code::NotFound, Code::ExecutionFinished],
 };
@@ -50,6 +52,7 @@ const RESUME: Spec = Spec {
     http: "POST /v1/executions/{id}/resume",
     grpc: &["/orbit.api.v1.OrbitService/ResumeExecution"],
     permission: Permission::Needs(Right::Pause),
+    payloads: Payloads::Redacted,
     audit: Some("resume"),
     errors: &[Code::NotFound],
 };
@@ -60,6 +63,7 @@ const REDRIVE: Spec = Spec {
     http: "POST /v1/executions/{id}/redrive",
     grpc: &["/orbit.api.v1.OrbitService/RedriveExecution"],
     permission: Permission::Needs(Right::Redrive),
+    payloads: Payloads::Redacted,
     audit: Some("redrive"),
     errors: &[
         Code::InvalidInput,
@@ -77,8 +81,9 @@ const DELETE: Spec = Spec {
     http: "DELETE /v1/executions/{id}",
     grpc: &["/orbit.api.v1.OrbitService/DeleteExecution"],
     permission: Permission::Needs(Right::Delete),
+    payloads: Payloads::Redacted,
     audit: Some("delete"),
-    errors: &[Code::NotFound, Code::ExecutionRunning],
+    errors: &[Code::NotFound, Code::ExecutionRunning, Code::ClusterFormat],
 };
 
 pub(super) fn register(registry: &mut Registry<Service>) {
@@ -107,7 +112,11 @@ pub(super) fn register(registry: &mut Registry<Service>) {
         .body(Optional("RedriveBody"))
         .returns(&[200], state)
         .grpc(redrive_grpc);
-    registry.add_http(&DELETE, delete_http).parameters(id).returns(&[204], Content::None("Deleted")).grpc(delete_grpc);
+    registry
+        .add_http(&DELETE, delete_http)
+        .parameters(&["id", "with_children"])
+        .returns(&[204], Content::None("Deleted"))
+        .grpc(delete_grpc);
 }
 
 /// Runs a command if the caller may access the execution, and audits it.
@@ -271,10 +280,24 @@ pub(crate) async fn delete(service: &Service, id: &str) -> Result<()> {
 }
 
 async fn delete_http(service: Service, call: Call) -> Result<Response> {
-    let Empty {} = call.query()?;
-    delete(&service, call.path("id")).await.map(|()| response::empty())
+    #[derive(Deserialize)]
+    #[serde(deny_unknown_fields)]
+    struct Query {
+        #[serde(default)]
+        with_children: bool,
+    }
+    let Query { with_children } = call.query()?;
+    let request = pb::DeleteExecutionRequest { execution_id: call.path("id").to_owned(), with_children };
+    delete_grpc(service, request).await.map(|_| response::empty())
 }
 
 async fn delete_grpc(service: Service, request: pb::DeleteExecutionRequest) -> Result<pb::DeleteExecutionResponse> {
-    delete(&service, &request.execution_id).await.map(|()| pb::DeleteExecutionResponse {})
+    let id = &request.execution_id;
+    if request.with_children {
+        let family = async { Ok(service.engine().delete_with_children(id, &service.workflow_patterns()).await?) };
+        audited(&service, Change { with_children: true, ..Change::of_execution(&DELETE, id) }, family).await?;
+    } else {
+        delete(&service, id).await?;
+    }
+    Ok(pb::DeleteExecutionResponse {})
 }

@@ -8,7 +8,7 @@ use crate::api::{Registry, Service};
 use crate::auth::Right;
 use crate::error::{Code, Result};
 use crate::grpc;
-use crate::operation::{Permission, Spec};
+use crate::operation::{Payloads, Permission, Spec};
 
 const SIGNALS_PER_RESPONSE: Bounds = Bounds { default: 100, max: 1_000 };
 
@@ -18,6 +18,7 @@ const SIGNAL: Spec = Spec {
     http: "POST /v1/signals/{workflow}/{signal}",
     grpc: &["/orbit.api.v1.OrbitService/SignalByKey"],
     permission: Permission::Needs(Right::Signal),
+    payloads: Payloads::Redacted,
     audit: Some("signal-by-key"),
     errors: &[
         Code::InvalidSignal,
@@ -34,13 +35,26 @@ const LIST: Spec = Spec {
     http: "GET /v1/signals/{workflow}",
     grpc: &["/orbit.api.v1.OrbitService/ListKeyedSignals"],
     permission: Permission::Needs(Right::Read),
+    payloads: Payloads::Redacted,
     audit: None,
     errors: &[Code::WorkflowNotFound],
+};
+
+const DELETE: Spec = Spec {
+    id: "deleteKeyedSignals",
+    summary: "Delete the payloads of a key's undelivered signals",
+    http: "DELETE /v1/signals/{workflow}",
+    grpc: &["/orbit.api.v1.OrbitService/DeleteKeyedSignals"],
+    permission: Permission::Needs(Right::Delete),
+    payloads: Payloads::None,
+    audit: Some("delete-signals"),
+    errors: &[Code::WorkflowNotFound, Code::ClusterFormat],
 };
 
 pub(super) fn register(registry: &mut Registry<Service>) {
     registry.add(&SIGNAL, signal);
     registry.add(&LIST, list);
+    registry.add(&DELETE, delete);
 }
 
 async fn signal(service: Service, request: pb::SignalByKeyRequest) -> Result<pb::SignalByKeyResponse> {
@@ -77,4 +91,11 @@ async fn list(service: Service, mut request: pb::ListKeyedSignalsRequest) -> Res
     }
     request.limit = Some(SIGNALS_PER_RESPONSE.count("limit", request.limit.map(u64::from))? as u32);
     Ok(service.engine().keyed_signals(&request).await?)
+}
+
+async fn delete(service: Service, request: pb::DeleteKeyedSignalsRequest) -> Result<pb::DeleteKeyedSignalsResponse> {
+    validate::name("workflow", &request.workflow)?;
+    service.check_workflow(&request.workflow)?;
+    let deleted = service.engine().delete_keyed_signals(&request.workflow, &request.key).await;
+    service.access().audit(&Change { workflow: Some(request.workflow), ..Change::of(&DELETE) }, deleted)
 }

@@ -13,7 +13,7 @@ use crate::api::{Registry, Service};
 use crate::auth::Right;
 use crate::error::{Code, Result};
 use crate::http::{Call, Empty, response};
-use crate::operation::{Permission, Spec};
+use crate::operation::{Payloads, Permission, Spec};
 
 const CREATE_TOKEN: Spec = Spec {
     id: "createCompletionToken",
@@ -21,6 +21,7 @@ const CREATE_TOKEN: Spec = Spec {
     http: "POST /v1/tasks/completion-token",
     grpc: &["/orbit.worker.v1.WorkerService/CreateCompletionToken"],
     permission: Permission::Needs(Right::Work),
+    payloads: Payloads::None,
     audit: None,
     errors: &[Code::NotFound, Code::ClusterFormat],
 };
@@ -31,6 +32,7 @@ const DEFER: Spec = Spec {
     http: "POST /v1/tasks/defer",
     grpc: &["/orbit.worker.v1.WorkerService/Defer"],
     permission: Permission::Needs(Right::Work),
+    payloads: Payloads::None,
     audit: None,
     errors: &[Code::ClusterFormat],
 };

@@ -20,7 +20,7 @@ use crate::auth::Right;
 use crate::error::{Code, Error, Result};
 use crate::http::json::Input;
 use crate::http::{Call, Empty, Number, response, transcode};
-use crate::operation::{Permission, Spec};
+use crate::operation::{Payloads, Permission, Spec};
 use crate::{grpc, schema};
 
 pub(super) const PAGE_SIZE: Bounds = Bounds { default: 50, max: 1_000 };
@@ -33,6 +33,7 @@ const START: Spec = Spec {
     http: "POST /v1/executions",
     grpc: &["/orbit.api.v1.OrbitService/StartExecution"],
     permission: Permission::Needs(Right::Start),
+    payloads: Payloads::Redacted,
     audit: Some("start"),
     errors: &[
         Code::InvalidExecutionId,
@@ -49,6 +50,7 @@ const LIST: Spec = Spec {
     http: "GET /v1/executions",
     grpc: &["/orbit.api.v1.OrbitService/ListExecutions"],
     permission: Permission::Needs(Right::List),
+    payloads: Payloads::Redacted,
     audit: None,
     errors: &[],
 };
@@ -59,6 +61,7 @@ const COUNT: Spec = Spec {
     http: "GET /v1/executions:count",
     grpc: &["/orbit.api.v1.OrbitService/CountExecutions"],
     permission: Permission::Needs(Right::List),
+    payloads: Payloads::None,
     audit: None,
     errors: &[],
 };
@@ -69,6 +72,7 @@ const SHOW: Spec = Spec {
     http: "GET /v1/executions/{id}",
     grpc: &["/orbit.api.v1.OrbitService/GetExecution"],
     permission: Permission::Needs(Right::Read),
+    payloads: Payloads::Redacted,
     audit: None,
     errors: &[Code::NotFound],
 };
@@ -79,6 +83,7 @@ const WAIT: Spec = Spec {
     http: "GET /v1/executions/{id}/wait",
     grpc: &["/orbit.api.v1.OrbitService/WaitExecution"],
     permission: Permission::Needs(Right::Read),
+    payloads: Payloads::Redacted,
     audit: None,
     errors: &[Code::NotFound],
 };
@@ -168,6 +173,7 @@ async fn state_after(service: &Service, started: &Started, wait_ms: Option<u64>)
 pub(super) fn check_start(service: &Service, request: &StartExecution) -> Result<()> {
     validate::start(request)?;
     service.check_workflow(&request.workflow)?;
+    request.execution_id.iter().try_for_each(|id| service.check_new_id(id))?;
     service.check_payload("input", &request.input)
 }
 

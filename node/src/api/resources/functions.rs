@@ -8,7 +8,7 @@ use crate::api::{Registry, Service, task_failure};
 use crate::auth::Right;
 use crate::error::{Code, Result};
 use crate::grpc;
-use crate::operation::{Permission, Spec};
+use crate::operation::{Payloads, Permission, Spec};
 
 const UPDATE: Spec = Spec {
     id: "updateFunction",
@@ -16,6 +16,7 @@ const UPDATE: Spec = Spec {
     http: "POST /v1/tasks/update-function",
     grpc: &["/orbit.worker.v1.WorkerService/UpdateFunction"],
     permission: Permission::Needs(Right::Work),
+    payloads: Payloads::Needed,
     audit: None,
     errors: &[Code::ClusterFormat],
 };

@@ -6,7 +6,7 @@ use crate::api::validate::{self, Bounds};
 use crate::api::{Registry, Service};
 use crate::auth::Right;
 use crate::error::{Code, Result};
-use crate::operation::{Permission, Spec};
+use crate::operation::{Payloads, Permission, Spec};
 
 const UNITS_PER_PAGE: Bounds = Bounds { default: 100, max: 1_000 };
 const PAYLOADS: &[&str] = &["input", "output", "error_details", "heartbeat_details"];
@@ -30,6 +30,7 @@ const EXPLAIN: Spec = Spec {
     http: "GET /v1/executions/{id}/explanation",
     grpc: &["/orbit.api.v1.OrbitService/ExplainExecution"],
     permission: Permission::Needs(Right::Read),
+    payloads: Payloads::Redacted,
     audit: None,
     errors: &[Code::NotFound],
 };
@@ -40,6 +41,7 @@ const SEARCH_UNITS: Spec = Spec {
     http: "GET /v1/executions/{id}/units:search",
     grpc: &["/orbit.api.v1.OrbitService/SearchUnits"],
     permission: Permission::Needs(Right::Read),
+    payloads: Payloads::Redacted,
     audit: None,
     errors: &[Code::NotFound],
 };
@@ -50,6 +52,7 @@ const GET_UNIT: Spec = Spec {
     http: "GET /v1/executions/{id}/unit",
     grpc: &["/orbit.api.v1.OrbitService/GetUnit"],
     permission: Permission::Needs(Right::Read),
+    payloads: Payloads::Redacted,
     audit: None,
     errors: &[Code::NotFound],
 };
@@ -60,6 +63,7 @@ const EVALUATE: Spec = Spec {
     http: "POST /v1/executions/{id}/evaluate",
     grpc: &["/orbit.api.v1.OrbitService/EvaluateExpression"],
     permission: Permission::Needs(Right::Read),
+    payloads: Payloads::Needed,
     audit: None,
     errors: &[Code::NotFound, Code::ExpressionError],
 };

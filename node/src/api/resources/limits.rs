@@ -6,7 +6,7 @@ use crate::access::audit::Change;
 use crate::api::{Registry, Service};
 use crate::auth::Right;
 use crate::error::{Code, Error, Result};
-use crate::operation::{Permission, Spec};
+use crate::operation::{Payloads, Permission, Spec};
 
 const SET: Spec = Spec {
     id: "setLimit",
@@ -14,6 +14,7 @@ const SET: Spec = Spec {
     http: "PUT /v1/limits/{name}",
     grpc: &["/orbit.api.v1.OrbitService/SetLimit"],
     permission: Permission::Needs(Right::Limit),
+    payloads: Payloads::None,
     audit: Some("limit-set"),
     errors: &[Code::LimitConflict, Code::ClusterFormat],
 };
@@ -24,6 +25,7 @@ const LIST: Spec = Spec {
     http: "GET /v1/limits",
     grpc: &["/orbit.api.v1.OrbitService/ListLimits"],
     permission: Permission::Needs(Right::Read),
+    payloads: Payloads::Redacted,
     audit: None,
     errors: &[],
 };
@@ -34,6 +36,7 @@ const GET: Spec = Spec {
     http: "GET /v1/limits/{name}",
     grpc: &["/orbit.api.v1.OrbitService/GetLimit"],
     permission: Permission::Needs(Right::Read),
+    payloads: Payloads::Redacted,
     audit: None,
     errors: &[Code::LimitNotFound],
 };
@@ -44,6 +47,7 @@ const DELETE: Spec = Spec {
     http: "DELETE /v1/limits/{name}",
     grpc: &["/orbit.api.v1.OrbitService/DeleteLimit"],
     permission: Permission::Needs(Right::Limit),
+    payloads: Payloads::None,
     audit: Some("limit-delete"),
     errors: &[Code::LimitNotFound],
 };
@@ -56,6 +60,12 @@ pub(super) fn register(registry: &mut Registry<Service>) {
 }
 
 async fn set(service: Service, request: pb::SetLimitRequest) -> Result<pb::SetLimitResponse> {
+    if let Err(refusal) = service.check_new_name(&request.name) {
+        // An existing limit of the caller may be changed, whatever its name.
+        get(service.clone(), pb::GetLimitRequest { name: request.name.clone(), key: None })
+            .await
+            .map_err(|_| refusal)?;
+    }
     let result = service.engine().set_limit_in(&request, &|workflow| service.sees_limits_of(workflow)).await;
     let pb::LimitSettings { task, workflow, concurrency, rate, .. } = request.settings.unwrap_or_default();
     let (limit, dry_run) = (Some(request.name), request.dry_run);

@@ -11,7 +11,7 @@ use crate::auth::Right;
 use crate::error::{Code, Error, Result};
 use crate::grpc;
 use crate::http::transcode;
-use crate::operation::{Permission, Spec};
+use crate::operation::{Payloads, Permission, Spec};
 
 const MIGRATE: Spec = Spec {
     id: "migrateExecution",
@@ -19,6 +19,7 @@ const MIGRATE: Spec = Spec {
     http: "POST /v1/executions/{id}/migrate",
     grpc: &["/orbit.api.v1.OrbitService/MigrateExecution"],
     permission: Permission::Needs(Right::Migrate),
+    payloads: Payloads::Needed,
     audit: Some("migrate"),
     errors: &[Code::NotFound, Code::WorkflowNotFound, Code::NotMigratable, Code::ClusterFormat],
 };
@@ -30,6 +31,7 @@ const CHECK: Spec = Spec {
     http: "POST /v1/migrations/check",
     grpc: &["/orbit.api.v1.OrbitService/CheckMigration"],
     permission: Permission::Needs(Right::Migrate),
+    payloads: Payloads::Needed,
     audit: Some("migration-check"),
     errors: &[Code::InvalidExecutionId, Code::WorkflowNotFound],
 };

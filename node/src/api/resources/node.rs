@@ -14,7 +14,7 @@ use crate::auth::Right;
 use crate::error::Result;
 use crate::health::{Health, is_remote};
 use crate::http::{Call, Empty, response};
-use crate::operation::{Permission, Spec};
+use crate::operation::{Payloads, Permission, Spec};
 use crate::telemetry::counters::METRICS_MEDIA_TYPE;
 use crate::{grpc, log};
 
@@ -24,6 +24,7 @@ const HEALTH: Spec = Spec {
     http: "GET /v1/health",
     grpc: &["/grpc.health.v1.Health/Check", "/grpc.health.v1.Health/Watch"],
     permission: Permission::Public,
+    payloads: Payloads::None,
     audit: None,
     errors: &[],
 };
@@ -34,6 +35,7 @@ const METRICS: Spec = Spec {
     http: "GET /v1/metrics",
     grpc: &["/orbit.api.v1.OrbitService/GetMetrics"],
     permission: Permission::Needs(Right::Inspect),
+    payloads: Payloads::None,
     audit: None,
     errors: &[],
 };
@@ -47,6 +49,7 @@ const DESCRIBE: Spec = Spec {
         "/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo",
     ],
     permission: Permission::Authenticated,
+    payloads: Payloads::None,
     audit: None,
     errors: &[],
 };
@@ -57,6 +60,7 @@ const DRAIN: Spec = Spec {
     http: "POST /v1/cluster/drain",
     grpc: &["/orbit.api.v1.OrbitService/DrainNode"],
     permission: Permission::Needs(Right::Administer),
+    payloads: Payloads::None,
     audit: Some("drain"),
     errors: &[],
 };
@@ -67,6 +71,7 @@ const SET_LOG_LEVEL: Spec = Spec {
     http: "POST /v1/admin/log-level",
     grpc: &["/orbit.api.v1.OrbitService/SetLogLevel"],
     permission: Permission::Needs(Right::Administer),
+    payloads: Payloads::None,
     audit: Some("log-level"),
     errors: &[],
 };

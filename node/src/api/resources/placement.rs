@@ -6,7 +6,7 @@ use crate::access::audit::Change;
 use crate::api::{Registry, Service};
 use crate::auth::Right;
 use crate::error::{Code, Error, Result};
-use crate::operation::{Permission, Spec};
+use crate::operation::{Payloads, Permission, Spec};
 use crate::replicas::{REPLICA_COUNTS, redundancy_loss};
 
 const GET: Spec = Spec {
@@ -15,6 +15,7 @@ const GET: Spec = Spec {
     http: "GET /v1/cluster/placement",
     grpc: &["/orbit.api.v1.OrbitService/GetClusterPlacement"],
     permission: Permission::Needs(Right::Inspect),
+    payloads: Payloads::None,
     audit: None,
     errors: &[],
 };
@@ -25,6 +26,7 @@ const SET_REPLICAS: Spec = Spec {
     http: "PUT /v1/cluster/replicas",
     grpc: &["/orbit.api.v1.OrbitService/SetClusterReplicas"],
     permission: Permission::Needs(Right::Administer),
+    payloads: Payloads::None,
     audit: Some("replicas-set"),
     errors: &[Code::ClusterFormat],
 };

@@ -10,7 +10,7 @@ use crate::api::{Registry, Service, validate};
 use crate::auth::Right;
 use crate::error::{Code, Result};
 use crate::grpc;
-use crate::operation::{Permission, Spec};
+use crate::operation::{Payloads, Permission, Spec};
 
 const PREVIEW: Spec = Spec {
     id: "previewCommand",
@@ -18,6 +18,7 @@ const PREVIEW: Spec = Spec {
     http: "POST /v1/executions/{id}/preview",
     grpc: &["/orbit.api.v1.OrbitService/PreviewCommand"],
     permission: Permission::Needs(Right::Read),
+    payloads: Payloads::Needed,
     audit: Some("preview"),
     errors: &[
         Code::InvalidInput,

@@ -6,7 +6,7 @@ use orbit_wire::api as pb;
 use crate::api::{Registry, Service, validate};
 use crate::auth::Right;
 use crate::error::{Code, Result};
-use crate::operation::{Permission, Spec};
+use crate::operation::{Payloads, Permission, Spec};
 
 const LIST: Spec = Spec {
     id: "listProblems",
@@ -14,6 +14,7 @@ const LIST: Spec = Spec {
     http: "GET /v1/problems",
     grpc: &["/orbit.api.v1.OrbitService/ListProblems"],
     permission: Permission::Needs(Right::List),
+    payloads: Payloads::Redacted,
     audit: None,
     errors: &[],
 };
@@ -24,6 +25,7 @@ const COUNT_STEPS: Spec = Spec {
     http: "GET /v1/workflows/{name}/{version}/steps",
     grpc: &["/orbit.api.v1.OrbitService/CountSteps"],
     permission: Permission::Needs(Right::List),
+    payloads: Payloads::None,
     audit: None,
     errors: &[Code::WorkflowNotFound],
 };

@@ -6,7 +6,7 @@ use orbit_wire::api as pb;
 use crate::api::{Registry, Service};
 use crate::auth::Right;
 use crate::error::Result;
-use crate::operation::{Permission, Spec};
+use crate::operation::{Payloads, Permission, Spec};
 
 const LIST: Spec = Spec {
     id: "listQueues",
@@ -14,6 +14,7 @@ const LIST: Spec = Spec {
     http: "GET /v1/queues",
     grpc: &["/orbit.api.v1.OrbitService/ListQueues"],
     permission: Permission::Needs(Right::Inspect),
+    payloads: Payloads::None,
     audit: None,
     errors: &[],
 };

@@ -8,7 +8,7 @@ use crate::api::validate::{self, Bounds};
 use crate::api::{Registry, Service};
 use crate::auth::Right;
 use crate::error::{Code, Result};
-use crate::operation::{Permission, Spec};
+use crate::operation::{Payloads, Permission, Spec};
 
 const WAIT_MS: Bounds = Bounds { default: 30_000, max: 300_000 };
 
@@ -18,6 +18,7 @@ const WAIT_REPLY: Spec = Spec {
     http: "GET /v1/executions/{id}/reply",
     grpc: &["/orbit.api.v1.OrbitService/WaitReply"],
     permission: Permission::Needs(Right::Query),
+    payloads: Payloads::Needed,
     audit: None,
     errors: &[Code::NotFound, Code::ClusterFormat],
 };

@@ -8,7 +8,7 @@ use crate::api::{Registry, Service, validate};
 use crate::auth::Right;
 use crate::error::{Code, Result};
 use crate::grpc;
-use crate::operation::{Permission, Spec};
+use crate::operation::{Payloads, Permission, Spec};
 
 /// A rerun also needs the `read` right, because it copies the data of an execution.
 const RERUN: Spec = Spec {
@@ -17,6 +17,7 @@ const RERUN: Spec = Spec {
     http: "POST /v1/executions/{id}/rerun",
     grpc: &["/orbit.api.v1.OrbitService/RerunExecution"],
     permission: Permission::Needs(Right::Start),
+    payloads: Payloads::Needed,
     audit: Some("rerun"),
     errors: &[
         Code::InvalidExecutionId,
@@ -50,7 +51,7 @@ async fn start(service: &Service, request: pb::RerunExecutionRequest) -> Result<
     service.check_execution(&request.execution_id).await?;
     validate::name("from_step", &request.from_step)?;
     request.version.iter().try_for_each(|version| validate::name("version", version))?;
-    request.new_execution_id.iter().try_for_each(|id| validate::new_id(id))?;
+    request.new_execution_id.iter().try_for_each(|id| validate::new_id(id).and_then(|()| service.check_new_id(id)))?;
     let check_input = |mut request: pb::RerunExecutionRequest| {
         if let Some(json) = &mut request.input {
             let input = grpc::payload("input", json, "{}")?;

@@ -10,7 +10,7 @@ use crate::api::filter::time_ms;
 use crate::api::{Registry, Service};
 use crate::auth::Right;
 use crate::error::{Code, Error, Result};
-use crate::operation::{Permission, Spec};
+use crate::operation::{Payloads, Permission, Spec};
 
 const RESTORE: Spec = Spec {
     id: "restoreCluster",
@@ -18,6 +18,7 @@ const RESTORE: Spec = Spec {
     http: "POST /v1/cluster/restore",
     grpc: &["/orbit.api.v1.OrbitService/RestoreCluster"],
     permission: Permission::Needs(Right::Administer),
+    payloads: Payloads::None,
     audit: Some("restore"),
     errors: &[Code::NotFound, Code::ClusterExists, Code::ClusterFormat, Code::BackupTarget, Code::BackupDamaged],
 };
@@ -28,6 +29,7 @@ const GET: Spec = Spec {
     http: "GET /v1/cluster/restore",
     grpc: &["/orbit.api.v1.OrbitService/GetRestore"],
     permission: Permission::Needs(Right::Inspect),
+    payloads: Payloads::None,
     audit: None,
     errors: &[],
 };
@@ -38,6 +40,7 @@ const RESUME: Spec = Spec {
     http: "POST /v1/cluster/resume",
     grpc: &["/orbit.api.v1.OrbitService/ResumeCluster"],
     permission: Permission::Needs(Right::Administer),
+    payloads: Payloads::None,
     audit: Some("resume-cluster"),
     errors: &[Code::ClusterFormat],
 };

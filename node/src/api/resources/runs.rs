@@ -19,7 +19,7 @@ use crate::auth::Right;
 use crate::error::{Code, Result};
 use crate::grpc;
 use crate::http::{Call, Number, response, transcode};
-use crate::operation::{Permission, Spec};
+use crate::operation::{Payloads, Permission, Spec};
 
 const EVENTS_PER_PAGE: Bounds = Bounds { default: 1_000, max: 10_000 };
 const RUNS_PER_PAGE: Bounds = Bounds { default: RunPage::RUNS_MAX as u64, max: RunPage::RUNS_MAX as u64 };
@@ -30,6 +30,7 @@ const UNITS: Spec = Spec {
     http: "GET /v1/executions/{id}/units",
     grpc: &["/orbit.api.v1.OrbitService/ListUnits"],
     permission: Permission::Needs(Right::Read),
+    payloads: Payloads::Redacted,
     audit: None,
     errors: &[Code::NotFound],
 };
@@ -40,6 +41,7 @@ const INPUT: Spec = Spec {
     http: "GET /v1/executions/{id}/input",
     grpc: &["/orbit.api.v1.PayloadService/GetInput"],
     permission: Permission::Needs(Right::Read),
+    payloads: Payloads::Needed,
     audit: None,
     errors: &[Code::NotFound],
 };
@@ -50,6 +52,7 @@ const OUTPUT: Spec = Spec {
     http: "GET /v1/executions/{id}/output",
     grpc: &["/orbit.api.v1.PayloadService/GetOutput"],
     permission: Permission::Needs(Right::Read),
+    payloads: Payloads::Needed,
     audit: None,
     errors: &[Code::NotFound],
 };
@@ -60,6 +63,7 @@ const HISTORY: Spec = Spec {
     http: "GET /v1/executions/{id}/history",
     grpc: &["/orbit.api.v1.OrbitService/GetHistory"],
     permission: Permission::Needs(Right::Read),
+    payloads: Payloads::Redacted,
     audit: None,
     errors: &[Code::NotFound],
 };
@@ -70,6 +74,7 @@ const RUNS: Spec = Spec {
     http: "GET /v1/executions/{id}/runs",
     grpc: &["/orbit.api.v1.OrbitService/ListRuns"],
     permission: Permission::Needs(Right::Read),
+    payloads: Payloads::None,
     audit: None,
     errors: &[Code::NotFound],
 };

@@ -10,7 +10,7 @@ use crate::api::{Registry, Service, filter, validate};
 use crate::auth::Right;
 use crate::error::{Code, Error, Result};
 use crate::grpc;
-use crate::operation::{Permission, Spec};
+use crate::operation::{Payloads, Permission, Spec};
 
 const CREATE: Spec = Spec {
     id: "createSchedule",
@@ -18,6 +18,7 @@ const CREATE: Spec = Spec {
     http: "POST /v1/schedules",
     grpc: &["/orbit.api.v1.OrbitService/CreateSchedule"],
     permission: Permission::Needs(Right::Schedule),
+    payloads: Payloads::Redacted,
     audit: Some("schedule-create"),
     errors: &[Code::InvalidInput, Code::WorkflowNotFound, Code::ScheduleConflict, Code::ClusterFormat],
 };
@@ -28,6 +29,7 @@ const LIST: Spec = Spec {
     http: "GET /v1/schedules",
     grpc: &["/orbit.api.v1.OrbitService/ListSchedules"],
     permission: Permission::Needs(Right::Schedule),
+    payloads: Payloads::Redacted,
     audit: None,
     errors: &[],
 };
@@ -38,6 +40,7 @@ const GET: Spec = Spec {
     http: "GET /v1/schedules/{id}",
     grpc: &["/orbit.api.v1.OrbitService/GetSchedule"],
     permission: Permission::Needs(Right::Schedule),
+    payloads: Payloads::Redacted,
     audit: None,
     errors: &[Code::ScheduleNotFound],
 };
@@ -48,6 +51,7 @@ const UPDATE: Spec = Spec {
     http: "PATCH /v1/schedules/{id}",
     grpc: &["/orbit.api.v1.OrbitService/UpdateSchedule"],
     permission: Permission::Needs(Right::Schedule),
+    payloads: Payloads::Needed,
     audit: Some("schedule-update"),
     errors: &[Code::InvalidInput, Code::WorkflowNotFound, Code::ScheduleNotFound, Code::ScheduleConflict],
 };
@@ -58,6 +62,7 @@ const DELETE: Spec = Spec {
     http: "DELETE /v1/schedules/{id}",
     grpc: &["/orbit.api.v1.OrbitService/DeleteSchedule"],
     permission: Permission::Needs(Right::Schedule),
+    payloads: Payloads::None,
     audit: Some("schedule-delete"),
     errors: &[Code::ScheduleNotFound],
 };
@@ -68,6 +73,7 @@ const PAUSE: Spec = Spec {
     http: "POST /v1/schedules/{id}/pause",
     grpc: &["/orbit.api.v1.OrbitService/PauseSchedule"],
     permission: Permission::Needs(Right::Schedule),
+    payloads: Payloads::Redacted,
     audit: Some("schedule-pause"),
     errors: &[Code::ScheduleNotFound],
 };
@@ -78,6 +84,7 @@ const RESUME: Spec = Spec {
     http: "POST /v1/schedules/{id}/resume",
     grpc: &["/orbit.api.v1.OrbitService/ResumeSchedule"],
     permission: Permission::Needs(Right::Schedule),
+    payloads: Payloads::Redacted,
     audit: Some("schedule-resume"),
     errors: &[Code::ScheduleNotFound],
 };
@@ -88,6 +95,7 @@ const TRIGGER: Spec = Spec {
     http: "POST /v1/schedules/{id}/trigger",
     grpc: &["/orbit.api.v1.OrbitService/TriggerSchedule"],
     permission: Permission::Needs(Right::Schedule),
+    payloads: Payloads::Redacted,
     audit: Some("schedule-trigger"),
     errors: &[Code::InvalidInput, Code::ScheduleNotFound],
 };
@@ -98,6 +106,7 @@ const BACKFILL: Spec = Spec {
     http: "POST /v1/schedules/{id}/backfill",
     grpc: &["/orbit.api.v1.OrbitService/BackfillSchedule"],
     permission: Permission::Needs(Right::Schedule),
+    payloads: Payloads::Redacted,
     audit: Some("schedule-backfill"),
     errors: &[Code::InvalidInput, Code::ScheduleNotFound],
 };
@@ -108,6 +117,7 @@ const PREVIEW: Spec = Spec {
     http: "POST /v1/schedules:preview",
     grpc: &["/orbit.api.v1.OrbitService/PreviewSchedule"],
     permission: Permission::Authenticated,
+    payloads: Payloads::None,
     audit: None,
     errors: &[],
 };
@@ -134,6 +144,10 @@ async fn create(service: Service, request: pb::CreateScheduleRequest) -> Result<
     let created = async {
         check_names(Some(&request.workflow), request.version(), request.fairness_key())?;
         check_input(&service, request.input.clone()).await?;
+        if let Err(refusal) = service.check_new_name(&request.schedule_id) {
+            // An existing schedule of the caller may be replaced, whatever its id.
+            service.engine().schedule(&request.schedule_id, &|name| service.sees(name)).await.map_err(|_| refusal)?;
+        }
         service.engine().create_schedule(request, &|name| service.sees(name)).await.map_err(schedule_error)
     };
     let created = created.await;

@@ -20,7 +20,7 @@ use crate::error::{Code, Error, Result};
 use crate::grpc;
 use crate::http::json::Input;
 use crate::http::{Call, Empty, Number, response};
-use crate::operation::{Permission, Spec};
+use crate::operation::{Payloads, Permission, Spec};
 
 const QUERY_WAIT_MS: Bounds = Bounds { default: 0, max: 300_000 };
 
@@ -30,6 +30,7 @@ const SIGNAL: Spec = Spec {
     http: "POST /v1/executions/{id}/signals/{name}",
     grpc: &["/orbit.api.v1.OrbitService/SignalExecution"],
     permission: Permission::Needs(Right::Signal),
+    payloads: Payloads::Redacted,
     audit: Some("signal"),
     errors: &[Code::InvalidSignal, Code::NotFound, Code::UnknownSignal, Code::ExecutionFinished, Code::DedupConflict],
 };
@@ -40,6 +41,7 @@ const SIGNAL_WITH_START: Spec = Spec {
     http: "POST /v1/executions/{id}/signals/{name}:start",
     grpc: &["/orbit.api.v1.OrbitService/SignalExecution"],
     permission: Permission::Needs(Right::Signal),
+    payloads: Payloads::Redacted,
     audit: Some("signal"),
     errors: &[
         Code::InvalidExecutionId,
@@ -59,6 +61,7 @@ const QUERY: Spec = Spec {
     http: "GET /v1/executions/{id}/queries/{name}",
     grpc: &["/orbit.api.v1.OrbitService/QueryExecution"],
     permission: Permission::Needs(Right::Query),
+    payloads: Payloads::Needed,
     audit: None,
     errors: &[Code::NotFound, Code::UnknownQuery, Code::ExpressionError],
 };
@@ -94,6 +97,7 @@ async fn send(service: &Service, request: SendSignal) -> Result<Signalled> {
         service.access().require(Right::Start)?;
         validate::new_id(&request.execution_id)?;
         check_start(service, start)?;
+        service.check_new_id(&request.execution_id)?;
     }
     match service.check_execution(&request.execution_id).await {
         Err(Error { code: Code::NotFound, .. }) if request.start.is_some() => {}

@@ -18,7 +18,7 @@ use crate::auth::Right;
 use crate::connection::streams::StreamSlot;
 use crate::error::{Code, Error, Result};
 use crate::http::{Call, response, sse, transcode};
-use crate::operation::{Permission, Spec};
+use crate::operation::{Payloads, Permission, Spec};
 use crate::{grpc, schema};
 
 /// A keepalive is sent after this time without a message.
@@ -32,6 +32,7 @@ const STREAM: Spec = Spec {
     http: "GET /v1/executions/{id}/stream",
     grpc: &["/orbit.api.v1.OrbitService/StreamExecution"],
     permission: Permission::Needs(Right::Read),
+    payloads: Payloads::Redacted,
     audit: None,
     errors: &[Code::NotFound],
 };

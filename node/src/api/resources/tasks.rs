@@ -17,7 +17,7 @@ use crate::auth::Right;
 use crate::error::{Code, Result};
 use crate::grpc;
 use crate::http::{Call, Empty, Number, response};
-use crate::operation::{Permission, Spec};
+use crate::operation::{Payloads, Permission, Spec};
 
 const POLL_WAIT_MS: Bounds = Bounds { default: 20_000, max: 60_000 };
 const TASKS_PER_RESPONSE: Bounds = Bounds { default: 1, max: 100 };
@@ -28,6 +28,7 @@ const POLL: Spec = Spec {
     http: "POST /v1/workers/poll",
     grpc: &["/orbit.worker.v1.WorkerService/Poll", "/orbit.worker.v1.WorkerService/Work"],
     permission: Permission::Needs(Right::Work),
+    payloads: Payloads::Needed,
     audit: None,
     errors: &[Code::UnknownSession],
 };
@@ -38,6 +39,7 @@ const COMPLETE: Spec = Spec {
     http: "POST /v1/tasks/complete",
     grpc: &["/orbit.worker.v1.WorkerService/Complete"],
     permission: Permission::Needs(Right::Work),
+    payloads: Payloads::Needed,
     audit: None,
     errors: &[Code::UnknownSession],
 };
@@ -48,6 +50,7 @@ const FAIL: Spec = Spec {
     http: "POST /v1/tasks/fail",
     grpc: &["/orbit.worker.v1.WorkerService/Fail"],
     permission: Permission::Needs(Right::Work),
+    payloads: Payloads::Needed,
     audit: None,
     errors: &[Code::UnknownSession],
 };
@@ -58,6 +61,7 @@ const HEARTBEAT: Spec = Spec {
     http: "POST /v1/tasks/heartbeat",
     grpc: &["/orbit.worker.v1.WorkerService/TaskHeartbeat"],
     permission: Permission::Needs(Right::Work),
+    payloads: Payloads::None,
     audit: None,
     errors: &[],
 };

@@ -6,7 +6,7 @@ use crate::access::audit::Change;
 use crate::api::{Registry, Service, validate};
 use crate::auth::Right;
 use crate::error::{Code, Error, Result};
-use crate::operation::{Permission, Spec};
+use crate::operation::{Payloads, Permission, Spec};
 
 const WITHDRAW: Spec = Spec {
     id: "withdrawWorkflow",
@@ -14,6 +14,7 @@ const WITHDRAW: Spec = Spec {
     http: "POST /v1/workflows/{name}/versions/{version}/withdraw",
     grpc: &["/orbit.api.v1.OrbitService/WithdrawWorkflow"],
     permission: Permission::Needs(Right::Deploy),
+    payloads: Payloads::None,
     audit: Some("withdraw"),
     errors: &[Code::WorkflowNotFound, Code::ClusterFormat],
 };
@@ -24,6 +25,7 @@ const REINSTATE: Spec = Spec {
     http: "POST /v1/workflows/{name}/versions/{version}/reinstate",
     grpc: &["/orbit.api.v1.OrbitService/ReinstateWorkflow"],
     permission: Permission::Needs(Right::Deploy),
+    payloads: Payloads::None,
     audit: Some("reinstate"),
     errors: &[Code::WorkflowNotFound],
 };
@@ -35,6 +37,7 @@ const DIFF: Spec = Spec {
     http: "GET /v1/workflows/{name}/diff",
     grpc: &["/orbit.api.v1.OrbitService/DiffWorkflow"],
     permission: Permission::Needs(Right::Read),
+    payloads: Payloads::None,
     audit: Some("diff"),
     errors: &[Code::WorkflowNotFound],
 };

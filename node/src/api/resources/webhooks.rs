@@ -13,7 +13,7 @@ use crate::api::validate::{self, Bounds};
 use crate::api::{Registry, Service, hooks};
 use crate::auth::Right;
 use crate::error::{Code, Error, Result};
-use crate::operation::{Permission, Spec};
+use crate::operation::{Payloads, Permission, Spec};
 use crate::protocol::secret_issuer;
 
 const PAGE: Bounds = Bounds { default: 100, max: 1_000 };
@@ -26,6 +26,7 @@ const CREATE: Spec = Spec {
     http: "POST /v1/webhooks",
     grpc: &["/orbit.api.v1.OrbitService/CreateWebhook"],
     permission: Permission::Needs(Right::Webhook),
+    payloads: Payloads::None,
     audit: Some("webhook-create"),
     errors: &[Code::WorkflowNotFound, Code::UnknownSignal, Code::WebhookConflict, Code::ClusterFormat],
 };
@@ -36,6 +37,7 @@ const LIST: Spec = Spec {
     http: "GET /v1/webhooks",
     grpc: &["/orbit.api.v1.OrbitService/ListWebhooks"],
     permission: Permission::Needs(Right::Webhook),
+    payloads: Payloads::None,
     audit: None,
     errors: &[],
 };
@@ -46,6 +48,7 @@ const GET: Spec = Spec {
     http: "GET /v1/webhooks/{name}",
     grpc: &["/orbit.api.v1.OrbitService/GetWebhook"],
     permission: Permission::Needs(Right::Webhook),
+    payloads: Payloads::None,
     audit: None,
     errors: &[Code::WebhookNotFound],
 };
@@ -56,6 +59,7 @@ const UPDATE: Spec = Spec {
     http: "PUT /v1/webhooks/{name}",
     grpc: &["/orbit.api.v1.OrbitService/UpdateWebhook"],
     permission: Permission::Needs(Right::Webhook),
+    payloads: Payloads::None,
     audit: Some("webhook-update"),
     errors: &[Code::WebhookNotFound, Code::WorkflowNotFound, Code::UnknownSignal, Code::WebhookConflict],
 };
@@ -66,6 +70,7 @@ const ROTATE: Spec = Spec {
     http: "POST /v1/webhooks/{name}/rotate",
     grpc: &["/orbit.api.v1.OrbitService/RotateWebhookSecret"],
     permission: Permission::Needs(Right::Webhook),
+    payloads: Payloads::None,
     audit: Some("webhook-rotate"),
     errors: &[Code::WebhookNotFound],
 };
@@ -76,6 +81,7 @@ const DELETE: Spec = Spec {
     http: "DELETE /v1/webhooks/{name}",
     grpc: &["/orbit.api.v1.OrbitService/DeleteWebhook"],
     permission: Permission::Needs(Right::Webhook),
+    payloads: Payloads::None,
     audit: Some("webhook-delete"),
     errors: &[Code::WebhookNotFound],
 };
@@ -86,6 +92,7 @@ const DELIVERIES: Spec = Spec {
     http: "GET /v1/webhooks/{name}/deliveries",
     grpc: &["/orbit.api.v1.OrbitService/ListWebhookDeliveries"],
     permission: Permission::Needs(Right::Webhook),
+    payloads: Payloads::Needed,
     audit: None,
     errors: &[Code::WebhookNotFound],
 };
@@ -105,7 +112,9 @@ async fn create(service: Service, request: pb::CreateWebhookRequest) -> Result<p
     let created = async {
         let settings = Some(check_settings(&service, request.settings.clone()).await?);
         let secret = given_or_new(request.secret.clone())?;
-        let record = WebhookRecord { settings, secret: secret.clone(), ..WebhookRecord::default() };
+        service.check_new_name(name)?;
+        let id_patterns = service.id_patterns().unwrap_or_default();
+        let record = WebhookRecord { settings, secret: secret.clone(), id_patterns, ..WebhookRecord::default() };
         let insert = |old: Option<&Webhook>, _| match old {
             Some(_) => Err(conflict(name, "already exists; choose another name, or update that webhook")),
             None => Ok(record.clone()),
@@ -145,7 +154,8 @@ async fn update(service: Service, request: pb::UpdateWebhookRequest) -> Result<p
             if old.settings.as_ref().is_some_and(|old| old.workflow != settings.workflow) {
                 return Err(Error::invalid("the workflow of a webhook cannot change; create another webhook"));
             }
-            Ok(WebhookRecord { settings: Some(settings.clone()), ..old })
+            let id_patterns = service.id_patterns().unwrap_or_default();
+            Ok(WebhookRecord { settings: Some(settings.clone()), id_patterns, ..old })
         };
         write(&service, name, replace).await
     };

@@ -16,7 +16,7 @@ use crate::api::{Registry, Service, validate};
 use crate::auth::Right;
 use crate::error::{Code, Error, Result};
 use crate::http::{Call, Empty, Number, response};
-use crate::operation::{Permission, Spec};
+use crate::operation::{Payloads, Permission, Spec};
 use crate::protocol::WARNING_HEADER;
 
 const DISK_FULL: &str = "DISK_FULL: some or all shards dispatch no tasks and accept no results, because the disks of \
@@ -28,6 +28,7 @@ const LIST: Spec = Spec {
     http: "GET /v1/workers",
     grpc: &["/orbit.api.v1.OrbitService/ListWorkers"],
     permission: Permission::Needs(Right::Inspect),
+    payloads: Payloads::None,
     audit: None,
     errors: &[],
 };
@@ -38,6 +39,7 @@ const DRAIN: Spec = Spec {
     http: "POST /v1/workers/drain",
     grpc: &["/orbit.api.v1.OrbitService/DrainWorker"],
     permission: Permission::Needs(Right::Administer),
+    payloads: Payloads::None,
     audit: Some("worker-drain"),
     errors: &[Code::ClusterFormat],
 };
@@ -48,6 +50,7 @@ const REGISTER: Spec = Spec {
     http: "POST /v1/workers/register",
     grpc: &["/orbit.worker.v1.WorkerService/Register"],
     permission: Permission::Needs(Right::Work),
+    payloads: Payloads::None,
     audit: None,
     errors: &[Code::ReservedTask],
 };
@@ -58,6 +61,7 @@ const HEARTBEAT: Spec = Spec {
     http: "POST /v1/workers/heartbeat",
     grpc: &["/orbit.worker.v1.WorkerService/Heartbeat"],
     permission: Permission::Needs(Right::Work),
+    payloads: Payloads::None,
     audit: None,
     errors: &[Code::UnknownSession],
 };
@@ -68,6 +72,7 @@ const UNREGISTER: Spec = Spec {
     http: "POST /v1/workers/unregister",
     grpc: &["/orbit.worker.v1.WorkerService/Unregister"],
     permission: Permission::Needs(Right::Work),
+    payloads: Payloads::None,
     audit: None,
     errors: &[],
 };

@@ -16,7 +16,7 @@ use crate::api::{Registry, Service, validate};
 use crate::auth::Right;
 use crate::error::{Code, Error, Result};
 use crate::http::{Call, response};
-use crate::operation::{Permission, Spec};
+use crate::operation::{Payloads, Permission, Spec};
 
 const PAGE_SIZE: Bounds = Bounds { default: 1_000, max: 1_000 };
 
@@ -26,6 +26,7 @@ const DEPLOY: Spec = Spec {
     http: "POST /v1/workflows",
     grpc: &["/orbit.api.v1.OrbitService/RegisterWorkflows"],
     permission: Permission::Needs(Right::Deploy),
+    payloads: Payloads::None,
     audit: Some("deploy"),
     errors: &[Code::InvalidIr, Code::ChildNotRegistered, Code::DefinitionConflict, Code::ClusterFormat],
 };
@@ -36,6 +37,7 @@ const LIST: Spec = Spec {
     http: "GET /v1/workflows",
     grpc: &["/orbit.api.v1.OrbitService/ListWorkflows"],
     permission: Permission::Needs(Right::List),
+    payloads: Payloads::None,
     audit: None,
     errors: &[],
 };
@@ -46,6 +48,7 @@ const GET_LATEST: Spec = Spec {
     http: "GET /v1/workflows/{name}",
     grpc: &["/orbit.api.v1.OrbitService/GetWorkflow"],
     permission: Permission::Needs(Right::Read),
+    payloads: Payloads::None,
     audit: None,
     errors: &[Code::WorkflowNotFound],
 };
@@ -56,6 +59,7 @@ const GET: Spec = Spec {
     http: "GET /v1/workflows/{name}/{version}",
     grpc: &["/orbit.api.v1.OrbitService/GetWorkflow"],
     permission: Permission::Needs(Right::Read),
+    payloads: Payloads::None,
     audit: None,
     errors: &[Code::WorkflowNotFound],
 };

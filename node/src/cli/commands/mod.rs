@@ -97,6 +97,7 @@ commands! {
         Batch(execution::batch::Batch),
         Batches(execution::batches::Batches),
         Limit(limit::Limit),
+        Usage(workflow::usage::Usage),
     }
     "Workers" {
         Worker(worker::exec::Worker),

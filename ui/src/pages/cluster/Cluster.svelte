@@ -2,6 +2,7 @@
   import Page from "../../components/Page.svelte";
   import { canCall } from "../../lib/session.svelte";
   import Backups from "./Backups.svelte";
+  import Erasure from "./Erasure.svelte";
   import RestoreState from "./RestoreState.svelte";
   import Topology from "./Topology.svelte";
 </script>
@@ -10,4 +11,5 @@
   {#if canCall("getRestore")}<RestoreState />{/if}
   {#if canCall("cluster")}<Topology />{/if}
   {#if canCall("listBackups")}<Backups />{/if}
+  {#if canCall("getErasure")}<Erasure />{/if}
 </Page>

@@ -2,8 +2,9 @@
 <script lang="ts">
   import Key from "../../components/Key.svelte";
   import { href } from "../../lib/router.svelte";
+  import { seesPayloads } from "../../lib/session.svelte";
 
   let { name, key, row = false }: { name: string; key: string; row?: boolean } = $props();
 </script>
 
-<Key {key} href={href(["limits", name], { key })} {row} />
+<Key {key} href={href(["limits", name], seesPayloads() ? { key } : {})} {row} />

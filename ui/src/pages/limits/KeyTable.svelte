@@ -6,6 +6,7 @@
   import Table from "../../components/Table.svelte";
   import { formatCount } from "../../lib/format";
   import { href } from "../../lib/router.svelte";
+  import { seesPayloads } from "../../lib/session.svelte";
   import type { Limit, LimitKey } from "../../lib/schemas";
   import { can } from "../../lib/session.svelte";
   import HolderLinks from "./HolderLinks.svelte";
@@ -33,7 +34,7 @@
         </tr>
       </thead>
       <tbody>
-        {#each keys as usage (usage.key)}
+        {#each keys as usage, index (seesPayloads() ? usage.key : index)}
           <tr>
             <td><KeyLink name={limit.name} key={usage.key} row /></td>
             <td class="nowrap">{formatCapacity({ ...usage, quiet_period: limit.settings.quiet_period })}</td>

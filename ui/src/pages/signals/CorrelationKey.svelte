@@ -2,7 +2,7 @@
 <script lang="ts">
   import Key from "../../components/Key.svelte";
   import { href } from "../../lib/router.svelte";
-  import { canCall } from "../../lib/session.svelte";
+  import { canCall, seesPayloads } from "../../lib/session.svelte";
 
   let { workflow, key, row }: { workflow: string; key: string; row?: boolean } = $props();
 </script>
@@ -10,5 +10,7 @@
 <Key
   {key}
   {row}
-  href={canCall("listKeyedSignals") ? href(["workflows", workflow], { tab: "signals", key }) : undefined}
+  href={canCall("listKeyedSignals") && seesPayloads()
+    ? href(["workflows", workflow], { tab: "signals", key })
+    : undefined}
 />

@@ -9,7 +9,8 @@
   import { resource } from "../../lib/resource.svelte";
   import { route, setQuery } from "../../lib/router.svelte";
   import type { ListKeyedSignalsResponse } from "../../lib/schemas";
-  import { can } from "../../lib/session.svelte";
+  import { can, canCall } from "../../lib/session.svelte";
+  import DeleteSignals from "./DeleteSignals.svelte";
   import SignalTable from "./SignalTable.svelte";
   import Waits from "./Waits.svelte";
 
@@ -35,6 +36,9 @@
   {#if selected && can("list")}<button class="button" onclick={() => setQuery({ key: undefined })}>
       All keys
     </button>{/if}
+  {#if selected && canCall("deleteKeyedSignals")}
+    <DeleteSignals {workflow} key={selected} onchange={list.refresh} />
+  {/if}
 </div>
 <Loaded resource={list}>
   {#snippet children({ key, signals = [], waits = [], truncated })}

@@ -6,8 +6,9 @@
   import { orbit } from "../../lib/cli";
   import { resource } from "../../lib/resource.svelte";
   import { route, setQuery } from "../../lib/router.svelte";
-  import { can } from "../../lib/session.svelte";
+  import { can, canCall } from "../../lib/session.svelte";
   import { latest, loadWorkflows } from "./load";
+  import Usage from "./Usage.svelte";
   import WorkflowTable from "./WorkflowTable.svelte";
 
   const workflows = resource(loadWorkflows, { intervalMs: 10_000 });
@@ -47,4 +48,5 @@
       {/snippet}
     </Loaded>
   </div>
+  {#if rows.length > 0 && canCall("getUsage")}<Usage />{/if}
 </Page>

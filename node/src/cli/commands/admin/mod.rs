@@ -1,6 +1,7 @@
 //! `orbit admin` and its subcommands.
 
 mod check;
+mod erase;
 mod log_level;
 
 use super::subcommands;
@@ -8,7 +9,7 @@ use crate::cli::Error;
 use crate::cli::args::remote::RemoteCommand as _;
 use crate::cli::output::Output;
 
-/// Check stored data, or change the log level.
+/// Check stored data, erase deleted data, or change the log level.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Admin {
     #[command(subcommand)]
@@ -17,6 +18,7 @@ pub(crate) struct Admin {
 
 subcommands! {
     Check(check::Check),
+    Erase(erase::Erase),
     LogLevel(log_level::LogLevel),
 }
 

@@ -48,7 +48,7 @@ impl Backup {
 }
 
 /// Formats a size in bytes with a binary unit.
-fn size(bytes: u64) -> String {
+pub(super) fn size(bytes: u64) -> String {
     match [(30, "GiB"), (20, "MiB"), (10, "KiB")].into_iter().find(|(shift, _)| bytes >> shift > 0) {
         Some((shift, unit)) => format!("{:.1} {unit}", bytes as f64 / f64::from(1 << shift)),
         None => format!("{bytes} B"),

@@ -76,7 +76,7 @@ fn create_directories(nodes: &[NewNode]) -> Result<(), Error> {
         if !restore_staging::is_unused(dir).map_err(failed)? {
             return Err(Error::Usage(format!("{} is not empty, and was not changed", dir.display())));
         }
-        let path = std::fs::create_dir_all(dir).and_then(|()| dir.canonicalize());
+        let path = orbit_raft::internal::create_data_dir(dir).and_then(|()| dir.canonicalize());
         let path = path.map_err(|error| failed(format!("{} cannot be created: {error}", dir.display())))?;
         if seen
             .iter()

@@ -19,6 +19,9 @@ struct Caller {
     name: Option<String>,
     actions: Vec<String>,
     workflows: Vec<String>,
+    #[serde(default)]
+    ids: Vec<String>,
+    payloads: Option<bool>,
 }
 
 impl RemoteCommand for Whoami {
@@ -32,6 +35,12 @@ impl RemoteCommand for Whoami {
             output.line(format_args!("caller     {}", caller.name.as_deref().unwrap_or("anonymous")));
             output.line(format_args!("actions    {}", caller.actions.join(", ")));
             output.line(format_args!("workflows  {}", caller.workflows.join(", ")));
+            if !caller.ids.is_empty() {
+                output.line(format_args!("ids        {}", caller.ids.join(", ")));
+            }
+            if caller.payloads == Some(false) {
+                output.line("payloads   hidden");
+            }
         })
     }
 }

@@ -75,6 +75,8 @@ pub(crate) struct BulkAction<'a> {
     pub(crate) reason: Option<&'a str>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) force: bool,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) with_children: bool,
     #[serde(skip_serializing_if = "<[String]>::is_empty")]
     pub(crate) steps: &'a [String],
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -236,6 +238,7 @@ fn question(action: &BulkAction<'_>, found: &BatchStarted) -> String {
     let name = action.action;
     let verb = name[..1].to_uppercase() + &name[1..];
     let with = match (action.force, action.signal) {
+        _ if action.with_children => " and all descendants".to_owned(),
         (true, _) => ", without undoing anything".to_owned(),
         (false, Some(signal)) => format!(" with {signal}"),
         (false, None) => action.migration.map(|target| format!(" on version {}", target.version)).unwrap_or_default(),

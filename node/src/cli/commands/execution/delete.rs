@@ -7,9 +7,12 @@ use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::output::{Output, OutputFormat};
 use crate::client::{Call, Client};
 
-/// Delete a finished execution with all its runs and histories; child executions are kept.
+/// Delete a finished execution with all its runs and histories.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Delete {
+    /// Also delete its children and their descendants, which are otherwise kept.
+    #[arg(long)]
+    with_children: bool,
     #[command(flatten)]
     remote: Remote,
     #[command(flatten)]
@@ -22,7 +25,7 @@ impl RemoteCommand for Delete {
     }
 
     async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
-        let action = BulkAction { action: "delete", ..BulkAction::default() };
+        let action = BulkAction { action: "delete", with_children: self.with_children, ..BulkAction::default() };
         let one = async |id: &str, output: &mut Output| self.delete(client, id, output).await;
         self.targets.act(&self.remote, client, output, &action, one).await
     }
@@ -31,7 +34,8 @@ impl RemoteCommand for Delete {
 impl Delete {
     async fn delete(&self, client: &Client, id: &str, output: &mut Output) -> Result<(), Error> {
         let next = || format!("check with `orbit show {id}` whether it still exists");
-        let deleted = client.send(&Call::delete(["v1", "executions", id])).await;
+        let call = Call::delete(["v1", "executions", id]).query("with_children", self.with_children.then_some(true));
+        let deleted = client.send(&call).await;
         deleted.map_err(|error| Error::from(error).with_next_step(next))?;
         if self.remote.output == OutputFormat::Table {
             output.line(format_args!("{id} deleted"));

@@ -3,11 +3,11 @@
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::values;
-use crate::cli::output::{Output, permit, table, time};
-use crate::client::correlation::{KeyedSignal, KeyedSignals, KeyedWait};
+use crate::cli::output::{Output, counted, permit, table, time};
+use crate::client::correlation::{DeletedSignals, KeyedSignal, KeyedSignals, KeyedWait};
 use crate::client::{Call, Client};
 
-/// List a workflow's undelivered keyed signals.
+/// List or delete a workflow's undelivered keyed signals.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Signals {
     /// Workflow name.
@@ -19,6 +19,9 @@ pub(crate) struct Signals {
     /// Maximum number of signals and of waits, up to 1,000; defaults to 100.
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..))]
     limit: Option<u32>,
+    /// Delete the payloads of the key's undelivered signals, so that no wait gets them.
+    #[arg(long, requires = "key", conflicts_with = "limit")]
+    delete: bool,
     #[command(flatten)]
     remote: Remote,
 }
@@ -29,6 +32,10 @@ impl RemoteCommand for Signals {
     }
 
     async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
+        if self.delete {
+            let call = Call::delete(["v1", "signals", &self.workflow]).query("key", self.key.as_ref());
+            return self.remote.show(&client.send(&call).await?, output, print_deleted);
+        }
         let call = Call::get(["v1", "signals", &self.workflow]).query("key", self.key.as_ref());
         let response = client.send(&call.query("limit", self.limit)).await?;
         self.remote.show(&response, output, |output, KeyedSignals { signals, waits, truncated }| {
@@ -64,4 +71,11 @@ impl Signals {
 
 fn wait_row(wait: KeyedWait) -> Vec<String> {
     vec![time::seconds(wait.since_ms), wait.signals.join(", "), wait.unit, wait.execution_id]
+}
+
+fn print_deleted(output: &mut Output, DeletedSignals { deleted, delivering_to }: DeletedSignals) {
+    output.line(format_args!("{} deleted", counted(deleted, "signal")));
+    if let Some(id) = delivering_to {
+        output.note(format_args!("one signal is being delivered to {id}, and was kept; run the command again"));
+    }
 }

@@ -12,4 +12,5 @@ pub(crate) mod order;
 pub(crate) mod schema;
 pub(crate) mod steps;
 pub(crate) mod test;
+pub(super) mod usage;
 pub(crate) mod withdraw;

@@ -47,6 +47,9 @@ const (
 	OrbitService_RaiseCluster_FullMethodName          = "/orbit.api.v1.OrbitService/RaiseCluster"
 	OrbitService_DrainNode_FullMethodName             = "/orbit.api.v1.OrbitService/DrainNode"
 	OrbitService_CheckCluster_FullMethodName          = "/orbit.api.v1.OrbitService/CheckCluster"
+	OrbitService_StartErasure_FullMethodName          = "/orbit.api.v1.OrbitService/StartErasure"
+	OrbitService_GetErasure_FullMethodName            = "/orbit.api.v1.OrbitService/GetErasure"
+	OrbitService_GetUsage_FullMethodName              = "/orbit.api.v1.OrbitService/GetUsage"
 	OrbitService_CountExecutions_FullMethodName       = "/orbit.api.v1.OrbitService/CountExecutions"
 	OrbitService_ListUnits_FullMethodName             = "/orbit.api.v1.OrbitService/ListUnits"
 	OrbitService_ListRuns_FullMethodName              = "/orbit.api.v1.OrbitService/ListRuns"
@@ -97,6 +100,7 @@ const (
 	OrbitService_DeleteLimit_FullMethodName           = "/orbit.api.v1.OrbitService/DeleteLimit"
 	OrbitService_SignalByKey_FullMethodName           = "/orbit.api.v1.OrbitService/SignalByKey"
 	OrbitService_ListKeyedSignals_FullMethodName      = "/orbit.api.v1.OrbitService/ListKeyedSignals"
+	OrbitService_DeleteKeyedSignals_FullMethodName    = "/orbit.api.v1.OrbitService/DeleteKeyedSignals"
 	OrbitService_CompleteDeferred_FullMethodName      = "/orbit.api.v1.OrbitService/CompleteDeferred"
 	OrbitService_FailDeferred_FullMethodName          = "/orbit.api.v1.OrbitService/FailDeferred"
 	OrbitService_StreamExecution_FullMethodName       = "/orbit.api.v1.OrbitService/StreamExecution"
@@ -141,6 +145,9 @@ type OrbitServiceClient interface {
 	RaiseCluster(ctx context.Context, in *RaiseClusterRequest, opts ...grpc.CallOption) (*RaiseClusterResponse, error)
 	DrainNode(ctx context.Context, in *DrainNodeRequest, opts ...grpc.CallOption) (*DrainNodeResponse, error)
 	CheckCluster(ctx context.Context, in *CheckClusterRequest, opts ...grpc.CallOption) (*CheckReport, error)
+	StartErasure(ctx context.Context, in *StartErasureRequest, opts ...grpc.CallOption) (*Erasure, error)
+	GetErasure(ctx context.Context, in *GetErasureRequest, opts ...grpc.CallOption) (*Erasure, error)
+	GetUsage(ctx context.Context, in *GetUsageRequest, opts ...grpc.CallOption) (*Usage, error)
 	CountExecutions(ctx context.Context, in *CountExecutionsRequest, opts ...grpc.CallOption) (*CountExecutionsResponse, error)
 	ListUnits(ctx context.Context, in *ListUnitsRequest, opts ...grpc.CallOption) (*ListUnitsResponse, error)
 	ListRuns(ctx context.Context, in *ListRunsRequest, opts ...grpc.CallOption) (*ListRunsResponse, error)
@@ -191,6 +198,7 @@ type OrbitServiceClient interface {
 	DeleteLimit(ctx context.Context, in *DeleteLimitRequest, opts ...grpc.CallOption) (*DeleteLimitResponse, error)
 	SignalByKey(ctx context.Context, in *SignalByKeyRequest, opts ...grpc.CallOption) (*SignalByKeyResponse, error)
 	ListKeyedSignals(ctx context.Context, in *ListKeyedSignalsRequest, opts ...grpc.CallOption) (*ListKeyedSignalsResponse, error)
+	DeleteKeyedSignals(ctx context.Context, in *DeleteKeyedSignalsRequest, opts ...grpc.CallOption) (*DeleteKeyedSignalsResponse, error)
 	CompleteDeferred(ctx context.Context, in *CompleteDeferredRequest, opts ...grpc.CallOption) (*DeferredResultResponse, error)
 	FailDeferred(ctx context.Context, in *FailDeferredRequest, opts ...grpc.CallOption) (*DeferredResultResponse, error)
 	StreamExecution(ctx context.Context, in *StreamExecutionRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ExecutionUpdate], error)
@@ -485,6 +493,36 @@ func (c *orbitServiceClient) CheckCluster(ctx context.Context, in *CheckClusterR
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(CheckReport)
 	err := c.cc.Invoke(ctx, OrbitService_CheckCluster_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *orbitServiceClient) StartErasure(ctx context.Context, in *StartErasureRequest, opts ...grpc.CallOption) (*Erasure, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(Erasure)
+	err := c.cc.Invoke(ctx, OrbitService_StartErasure_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *orbitServiceClient) GetErasure(ctx context.Context, in *GetErasureRequest, opts ...grpc.CallOption) (*Erasure, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(Erasure)
+	err := c.cc.Invoke(ctx, OrbitService_GetErasure_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *orbitServiceClient) GetUsage(ctx context.Context, in *GetUsageRequest, opts ...grpc.CallOption) (*Usage, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(Usage)
+	err := c.cc.Invoke(ctx, OrbitService_GetUsage_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -991,6 +1029,16 @@ func (c *orbitServiceClient) ListKeyedSignals(ctx context.Context, in *ListKeyed
 	return out, nil
 }
 
+func (c *orbitServiceClient) DeleteKeyedSignals(ctx context.Context, in *DeleteKeyedSignalsRequest, opts ...grpc.CallOption) (*DeleteKeyedSignalsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DeleteKeyedSignalsResponse)
+	err := c.cc.Invoke(ctx, OrbitService_DeleteKeyedSignals_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *orbitServiceClient) CompleteDeferred(ctx context.Context, in *CompleteDeferredRequest, opts ...grpc.CallOption) (*DeferredResultResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(DeferredResultResponse)
@@ -1132,6 +1180,9 @@ type OrbitServiceServer interface {
 	RaiseCluster(context.Context, *RaiseClusterRequest) (*RaiseClusterResponse, error)
 	DrainNode(context.Context, *DrainNodeRequest) (*DrainNodeResponse, error)
 	CheckCluster(context.Context, *CheckClusterRequest) (*CheckReport, error)
+	StartErasure(context.Context, *StartErasureRequest) (*Erasure, error)
+	GetErasure(context.Context, *GetErasureRequest) (*Erasure, error)
+	GetUsage(context.Context, *GetUsageRequest) (*Usage, error)
 	CountExecutions(context.Context, *CountExecutionsRequest) (*CountExecutionsResponse, error)
 	ListUnits(context.Context, *ListUnitsRequest) (*ListUnitsResponse, error)
 	ListRuns(context.Context, *ListRunsRequest) (*ListRunsResponse, error)
@@ -1182,6 +1233,7 @@ type OrbitServiceServer interface {
 	DeleteLimit(context.Context, *DeleteLimitRequest) (*DeleteLimitResponse, error)
 	SignalByKey(context.Context, *SignalByKeyRequest) (*SignalByKeyResponse, error)
 	ListKeyedSignals(context.Context, *ListKeyedSignalsRequest) (*ListKeyedSignalsResponse, error)
+	DeleteKeyedSignals(context.Context, *DeleteKeyedSignalsRequest) (*DeleteKeyedSignalsResponse, error)
 	CompleteDeferred(context.Context, *CompleteDeferredRequest) (*DeferredResultResponse, error)
 	FailDeferred(context.Context, *FailDeferredRequest) (*DeferredResultResponse, error)
 	StreamExecution(*StreamExecutionRequest, grpc.ServerStreamingServer[ExecutionUpdate]) error
@@ -1285,6 +1337,15 @@ func (UnimplementedOrbitServiceServer) DrainNode(context.Context, *DrainNodeRequ
 }
 func (UnimplementedOrbitServiceServer) CheckCluster(context.Context, *CheckClusterRequest) (*CheckReport, error) {
 	return nil, status.Error(codes.Unimplemented, "method CheckCluster not implemented")
+}
+func (UnimplementedOrbitServiceServer) StartErasure(context.Context, *StartErasureRequest) (*Erasure, error) {
+	return nil, status.Error(codes.Unimplemented, "method StartErasure not implemented")
+}
+func (UnimplementedOrbitServiceServer) GetErasure(context.Context, *GetErasureRequest) (*Erasure, error) {
+	return nil, status.Error(codes.Unimplemented, "method GetErasure not implemented")
+}
+func (UnimplementedOrbitServiceServer) GetUsage(context.Context, *GetUsageRequest) (*Usage, error) {
+	return nil, status.Error(codes.Unimplemented, "method GetUsage not implemented")
 }
 func (UnimplementedOrbitServiceServer) CountExecutions(context.Context, *CountExecutionsRequest) (*CountExecutionsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method CountExecutions not implemented")
@@ -1435,6 +1496,9 @@ func (UnimplementedOrbitServiceServer) SignalByKey(context.Context, *SignalByKey
 }
 func (UnimplementedOrbitServiceServer) ListKeyedSignals(context.Context, *ListKeyedSignalsRequest) (*ListKeyedSignalsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListKeyedSignals not implemented")
+}
+func (UnimplementedOrbitServiceServer) DeleteKeyedSignals(context.Context, *DeleteKeyedSignalsRequest) (*DeleteKeyedSignalsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DeleteKeyedSignals not implemented")
 }
 func (UnimplementedOrbitServiceServer) CompleteDeferred(context.Context, *CompleteDeferredRequest) (*DeferredResultResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method CompleteDeferred not implemented")
@@ -1987,6 +2051,60 @@ func _OrbitService_CheckCluster_Handler(srv interface{}, ctx context.Context, de
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(OrbitServiceServer).CheckCluster(ctx, req.(*CheckClusterRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _OrbitService_StartErasure_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(StartErasureRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OrbitServiceServer).StartErasure(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: OrbitService_StartErasure_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OrbitServiceServer).StartErasure(ctx, req.(*StartErasureRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _OrbitService_GetErasure_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(GetErasureRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OrbitServiceServer).GetErasure(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: OrbitService_GetErasure_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OrbitServiceServer).GetErasure(ctx, req.(*GetErasureRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _OrbitService_GetUsage_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(GetUsageRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OrbitServiceServer).GetUsage(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: OrbitService_GetUsage_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OrbitServiceServer).GetUsage(ctx, req.(*GetUsageRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -2891,6 +3009,24 @@ func _OrbitService_ListKeyedSignals_Handler(srv interface{}, ctx context.Context
 	return interceptor(ctx, in, info, handler)
 }
 
+func _OrbitService_DeleteKeyedSignals_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DeleteKeyedSignalsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OrbitServiceServer).DeleteKeyedSignals(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: OrbitService_DeleteKeyedSignals_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OrbitServiceServer).DeleteKeyedSignals(ctx, req.(*DeleteKeyedSignalsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _OrbitService_CompleteDeferred_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(CompleteDeferredRequest)
 	if err := dec(in); err != nil {
@@ -3184,6 +3320,18 @@ var OrbitService_ServiceDesc = grpc.ServiceDesc{
 			Handler:    _OrbitService_CheckCluster_Handler,
 		},
 		{
+			MethodName: "StartErasure",
+			Handler:    _OrbitService_StartErasure_Handler,
+		},
+		{
+			MethodName: "GetErasure",
+			Handler:    _OrbitService_GetErasure_Handler,
+		},
+		{
+			MethodName: "GetUsage",
+			Handler:    _OrbitService_GetUsage_Handler,
+		},
+		{
 			MethodName: "CountExecutions",
 			Handler:    _OrbitService_CountExecutions_Handler,
 		},
@@ -3382,6 +3530,10 @@ var OrbitService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ListKeyedSignals",
 			Handler:    _OrbitService_ListKeyedSignals_Handler,
+		},
+		{
+			MethodName: "DeleteKeyedSignals",
+			Handler:    _OrbitService_DeleteKeyedSignals_Handler,
 		},
 		{
 			MethodName: "CompleteDeferred",

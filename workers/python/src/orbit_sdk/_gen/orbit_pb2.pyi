@@ -452,10 +452,12 @@ class RedriveExecutionRequest(_message.Message):
     def __init__(self, execution_id: _Optional[str] = ..., steps: _Optional[_Iterable[str]] = ..., action: _Optional[str] = ..., output: _Optional[bytes] = ..., version: _Optional[str] = ..., drop_compensations: bool = ..., has_steps: bool = ..., input: _Optional[bytes] = ..., change_compensations: bool = ..., end_attempt: bool = ...) -> None: ...
 
 class DeleteExecutionRequest(_message.Message):
-    __slots__ = ("execution_id",)
+    __slots__ = ("execution_id", "with_children")
     EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
+    WITH_CHILDREN_FIELD_NUMBER: _ClassVar[int]
     execution_id: str
-    def __init__(self, execution_id: _Optional[str] = ...) -> None: ...
+    with_children: bool
+    def __init__(self, execution_id: _Optional[str] = ..., with_children: bool = ...) -> None: ...
 
 class DeleteExecutionResponse(_message.Message):
     __slots__ = ()
@@ -499,7 +501,7 @@ class ExecutionFilter(_message.Message):
     def __init__(self, status: _Optional[str] = ..., workflow: _Optional[str] = ..., version: _Optional[str] = ..., since_ms: _Optional[int] = ..., until_ms: _Optional[int] = ..., attention: bool = ..., attributes: _Optional[_Mapping[str, str]] = ..., schedule: _Optional[str] = ..., problem: _Optional[str] = ..., error_code: _Optional[str] = ..., parent: _Optional[str] = ..., id_prefix: _Optional[str] = ..., without_attention: bool = ...) -> None: ...
 
 class StartBatchRequest(_message.Message):
-    __slots__ = ("filter", "action", "dry_run", "reason", "force", "steps", "redrive_action", "output", "signal", "payload", "execution_ids", "list_ids", "note", "version", "at", "drop_compensations", "update_queued_tasks", "has_execution_ids", "has_steps")
+    __slots__ = ("filter", "action", "dry_run", "reason", "force", "steps", "redrive_action", "output", "signal", "payload", "execution_ids", "list_ids", "note", "version", "at", "drop_compensations", "update_queued_tasks", "has_execution_ids", "has_steps", "with_children")
     FILTER_FIELD_NUMBER: _ClassVar[int]
     ACTION_FIELD_NUMBER: _ClassVar[int]
     DRY_RUN_FIELD_NUMBER: _ClassVar[int]
@@ -519,6 +521,7 @@ class StartBatchRequest(_message.Message):
     UPDATE_QUEUED_TASKS_FIELD_NUMBER: _ClassVar[int]
     HAS_EXECUTION_IDS_FIELD_NUMBER: _ClassVar[int]
     HAS_STEPS_FIELD_NUMBER: _ClassVar[int]
+    WITH_CHILDREN_FIELD_NUMBER: _ClassVar[int]
     filter: ExecutionFilter
     action: str
     dry_run: bool
@@ -538,7 +541,8 @@ class StartBatchRequest(_message.Message):
     update_queued_tasks: bool
     has_execution_ids: bool
     has_steps: bool
-    def __init__(self, filter: _Optional[_Union[ExecutionFilter, _Mapping]] = ..., action: _Optional[str] = ..., dry_run: bool = ..., reason: _Optional[str] = ..., force: bool = ..., steps: _Optional[_Iterable[str]] = ..., redrive_action: _Optional[str] = ..., output: _Optional[bytes] = ..., signal: _Optional[str] = ..., payload: _Optional[bytes] = ..., execution_ids: _Optional[_Iterable[str]] = ..., list_ids: bool = ..., note: _Optional[str] = ..., version: _Optional[str] = ..., at: _Optional[str] = ..., drop_compensations: bool = ..., update_queued_tasks: bool = ..., has_execution_ids: bool = ..., has_steps: bool = ...) -> None: ...
+    with_children: bool
+    def __init__(self, filter: _Optional[_Union[ExecutionFilter, _Mapping]] = ..., action: _Optional[str] = ..., dry_run: bool = ..., reason: _Optional[str] = ..., force: bool = ..., steps: _Optional[_Iterable[str]] = ..., redrive_action: _Optional[str] = ..., output: _Optional[bytes] = ..., signal: _Optional[str] = ..., payload: _Optional[bytes] = ..., execution_ids: _Optional[_Iterable[str]] = ..., list_ids: bool = ..., note: _Optional[str] = ..., version: _Optional[str] = ..., at: _Optional[str] = ..., drop_compensations: bool = ..., update_queued_tasks: bool = ..., has_execution_ids: bool = ..., has_steps: bool = ..., with_children: bool = ...) -> None: ...
 
 class StartBatchResponse(_message.Message):
     __slots__ = ("batch_id", "total", "at_least", "execution_ids")
@@ -889,6 +893,68 @@ class ReplicaCheck(_message.Message):
     hash: str
     not_compared: str
     def __init__(self, node: _Optional[int] = ..., name: _Optional[str] = ..., hash: _Optional[str] = ..., not_compared: _Optional[str] = ...) -> None: ...
+
+class StartErasureRequest(_message.Message):
+    __slots__ = ()
+    def __init__(self) -> None: ...
+
+class GetErasureRequest(_message.Message):
+    __slots__ = ()
+    def __init__(self) -> None: ...
+
+class Erasure(_message.Message):
+    __slots__ = ("running", "requested_at_ms", "erased_before_ms", "nodes")
+    RUNNING_FIELD_NUMBER: _ClassVar[int]
+    REQUESTED_AT_MS_FIELD_NUMBER: _ClassVar[int]
+    ERASED_BEFORE_MS_FIELD_NUMBER: _ClassVar[int]
+    NODES_FIELD_NUMBER: _ClassVar[int]
+    running: bool
+    requested_at_ms: int
+    erased_before_ms: int
+    nodes: _containers.RepeatedCompositeFieldContainer[NodeErasure]
+    def __init__(self, running: bool = ..., requested_at_ms: _Optional[int] = ..., erased_before_ms: _Optional[int] = ..., nodes: _Optional[_Iterable[_Union[NodeErasure, _Mapping]]] = ...) -> None: ...
+
+class NodeErasure(_message.Message):
+    __slots__ = ("node", "name", "running", "erased_before_ms", "error")
+    NODE_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    RUNNING_FIELD_NUMBER: _ClassVar[int]
+    ERASED_BEFORE_MS_FIELD_NUMBER: _ClassVar[int]
+    ERROR_FIELD_NUMBER: _ClassVar[int]
+    node: int
+    name: str
+    running: bool
+    erased_before_ms: int
+    error: str
+    def __init__(self, node: _Optional[int] = ..., name: _Optional[str] = ..., running: bool = ..., erased_before_ms: _Optional[int] = ..., error: _Optional[str] = ...) -> None: ...
+
+class GetUsageRequest(_message.Message):
+    __slots__ = ()
+    def __init__(self) -> None: ...
+
+class Usage(_message.Message):
+    __slots__ = ("workflows", "at_least")
+    WORKFLOWS_FIELD_NUMBER: _ClassVar[int]
+    AT_LEAST_FIELD_NUMBER: _ClassVar[int]
+    workflows: _containers.RepeatedCompositeFieldContainer[WorkflowUsage]
+    at_least: bool
+    def __init__(self, workflows: _Optional[_Iterable[_Union[WorkflowUsage, _Mapping]]] = ..., at_least: bool = ...) -> None: ...
+
+class WorkflowUsage(_message.Message):
+    __slots__ = ("workflow", "executions", "open", "queued_tasks", "stored_bytes", "estimated")
+    WORKFLOW_FIELD_NUMBER: _ClassVar[int]
+    EXECUTIONS_FIELD_NUMBER: _ClassVar[int]
+    OPEN_FIELD_NUMBER: _ClassVar[int]
+    QUEUED_TASKS_FIELD_NUMBER: _ClassVar[int]
+    STORED_BYTES_FIELD_NUMBER: _ClassVar[int]
+    ESTIMATED_FIELD_NUMBER: _ClassVar[int]
+    workflow: str
+    executions: int
+    open: int
+    queued_tasks: int
+    stored_bytes: int
+    estimated: bool
+    def __init__(self, workflow: _Optional[str] = ..., executions: _Optional[int] = ..., open: _Optional[int] = ..., queued_tasks: _Optional[int] = ..., stored_bytes: _Optional[int] = ..., estimated: bool = ...) -> None: ...
 
 class CountExecutionsRequest(_message.Message):
     __slots__ = ("filter", "statuses", "group_by")
@@ -1903,16 +1969,20 @@ class GetCallerRequest(_message.Message):
     def __init__(self) -> None: ...
 
 class Caller(_message.Message):
-    __slots__ = ("name", "actions", "workflows", "operations")
+    __slots__ = ("name", "actions", "workflows", "operations", "payloads", "ids")
     NAME_FIELD_NUMBER: _ClassVar[int]
     ACTIONS_FIELD_NUMBER: _ClassVar[int]
     WORKFLOWS_FIELD_NUMBER: _ClassVar[int]
     OPERATIONS_FIELD_NUMBER: _ClassVar[int]
+    PAYLOADS_FIELD_NUMBER: _ClassVar[int]
+    IDS_FIELD_NUMBER: _ClassVar[int]
     name: str
     actions: _containers.RepeatedScalarFieldContainer[str]
     workflows: _containers.RepeatedScalarFieldContainer[str]
     operations: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, name: _Optional[str] = ..., actions: _Optional[_Iterable[str]] = ..., workflows: _Optional[_Iterable[str]] = ..., operations: _Optional[_Iterable[str]] = ...) -> None: ...
+    payloads: bool
+    ids: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, name: _Optional[str] = ..., actions: _Optional[_Iterable[str]] = ..., workflows: _Optional[_Iterable[str]] = ..., operations: _Optional[_Iterable[str]] = ..., payloads: bool = ..., ids: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class Annotation(_message.Message):
     __slots__ = ("type", "seq", "timestamp_ms", "from_version", "from_definition_hash", "version", "definition_hash", "revised_steps", "message", "origin_execution_id", "origin_run", "from_step")
@@ -2554,6 +2624,22 @@ class KeyedWait(_message.Message):
     signals: _containers.RepeatedScalarFieldContainer[str]
     since_ms: int
     def __init__(self, execution_id: _Optional[str] = ..., run: _Optional[int] = ..., unit: _Optional[str] = ..., signals: _Optional[_Iterable[str]] = ..., since_ms: _Optional[int] = ...) -> None: ...
+
+class DeleteKeyedSignalsRequest(_message.Message):
+    __slots__ = ("workflow", "key")
+    WORKFLOW_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    workflow: str
+    key: str
+    def __init__(self, workflow: _Optional[str] = ..., key: _Optional[str] = ...) -> None: ...
+
+class DeleteKeyedSignalsResponse(_message.Message):
+    __slots__ = ("deleted", "delivering_to")
+    DELETED_FIELD_NUMBER: _ClassVar[int]
+    DELIVERING_TO_FIELD_NUMBER: _ClassVar[int]
+    deleted: int
+    delivering_to: str
+    def __init__(self, deleted: _Optional[int] = ..., delivering_to: _Optional[str] = ...) -> None: ...
 
 class CompleteDeferredRequest(_message.Message):
     __slots__ = ("token", "output")

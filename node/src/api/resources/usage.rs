@@ -1,0 +1,29 @@
+//! The share of the cluster that each workflow uses.
+
+use orbit_wire::api as pb;
+
+use crate::api::{Registry, Service};
+use crate::auth::Right;
+use crate::error::Result;
+use crate::operation::{Payloads, Permission, Spec};
+
+const GET: Spec = Spec {
+    id: "getUsage",
+    summary: "Get the executions, queued tasks and stored bytes of each workflow",
+    http: "GET /v1/usage",
+    grpc: &["/orbit.api.v1.OrbitService/GetUsage"],
+    permission: Permission::Needs(Right::List),
+    payloads: Payloads::None,
+    audit: None,
+    errors: &[],
+};
+
+pub(super) fn register(registry: &mut Registry<Service>) {
+    registry.add(&GET, get);
+}
+
+async fn get(service: Service, _: pb::GetUsageRequest) -> Result<pb::Usage> {
+    let mut usage = service.engine().usage().await?;
+    usage.workflows.retain(|one| service.sees(&one.workflow));
+    Ok(usage)
+}
