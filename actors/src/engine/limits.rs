@@ -32,15 +32,27 @@ use crate::storage::table;
 pub const LIMITS_MAX: usize = 200;
 /// Maximum stored size of all limits. Every node reloads them after a change, and one response lists them.
 const CATALOG_BYTES_MAX: usize = 1 << 20;
+/// Further room that only locked limits can use, so that clients cannot keep an admin from adding one.
+const LOCKED_RESERVE: usize = 50;
+const LOCKED_RESERVE_BYTES: usize = 256 << 10;
 /// Maximum time that a change waits for the nodes to apply it.
 const ANNOUNCE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Returns true if the caller may access the limits of a workflow. `None` stands for task limits.
 type Scope<'a> = dyn Fn(Option<&str>) -> bool + Sync + 'a;
 
+/// The kind of caller that changes a limit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LimitEditor {
+    /// May lock limits, and change locked ones.
+    Admin,
+    /// May do neither.
+    Client,
+}
+
 impl EngineCore {
     pub async fn set_limit(&self, request: &pb::SetLimitRequest) -> Result<pb::SetLimitResponse> {
-        self.set_limit_in(request, &|_| true).await
+        self.set_limit_in(request, &|_| true, LimitEditor::Admin).await
     }
 
     pub async fn limits(&self) -> Result<pb::ListLimitsResponse> {
@@ -52,10 +64,15 @@ impl EngineCore {
     }
 
     pub async fn delete_limit(&self, name: &str) -> Result<()> {
-        self.delete_limit_in(name, &|_| true).await
+        self.delete_limit_in(name, &|_| true, LimitEditor::Admin).await
     }
 
-    pub async fn set_limit_in(&self, request: &pb::SetLimitRequest, scope: &Scope<'_>) -> Result<pb::SetLimitResponse> {
+    pub async fn set_limit_in(
+        &self,
+        request: &pb::SetLimitRequest,
+        scope: &Scope<'_>,
+        editor: LimitEditor,
+    ) -> Result<pb::SetLimitResponse> {
         settings::check_name(&request.name)?;
         let (router, name, given) = (self.router()?, request.name.clone(), request.settings.clone());
         let parse = move || settings::parse(&given.unwrap_or_default()).map(|record| Limit::new(name, record));
@@ -67,6 +84,7 @@ impl EngineCore {
             let (catalog, meta) = (current(&router).await?, router.definitions.meta());
             let cluster = meta.read(|reader| reader.get(&table::cluster())).map_err(of_storage)?;
             let needed = match limit.record {
+                LimitRecord { within: Some(_), .. } | LimitRecord { locked: true, .. } => format::TEAM_SCOPES,
                 LimitRecord { fair: true, .. } => format::FAIR_DISPATCH,
                 LimitRecord { key_per_run: true, .. } => format::LIMIT_KEYS,
                 LimitRecord { quiet_period_ms: Some(_), .. } | LimitRecord { queue_timeout_ms: Some(_), .. } => {
@@ -77,6 +95,7 @@ impl EngineCore {
             };
             format::require(needed, cluster.as_deref())?;
             let old = find(&catalog, &limit.name, scope)?.map(|old| &old.record);
+            old.into_iter().chain([&limit.record]).try_for_each(|record| check_lock(&limit.name, record, editor))?;
             check_revision(request, old)?;
             let mut limit = limit.clone();
             limit.record = next_record(limit.record, old, catalog.revision + 1, meta.now_ms());
@@ -104,7 +123,7 @@ impl EngineCore {
     pub async fn limits_in(&self, scope: &Scope<'_>) -> Result<pb::ListLimitsResponse> {
         let router = self.router()?;
         let catalog = current(&router).await?;
-        let mut visible: Vec<_> = catalog.limits.iter().filter(|one| scope(one.record.workflow.as_deref())).collect();
+        let mut visible: Vec<_> = catalog.limits.iter().filter(|one| scope(one.workflows())).collect();
         visible.sort_unstable_by(|one, other| one.name.cmp(&other.name));
         let usage = router.limit_usage(&visible).await?;
         let view = |(limit, usage)| pb::Limit { usage: Some(usage), ..settings::view(limit) };
@@ -127,12 +146,12 @@ impl EngineCore {
         Ok(pb::GetLimitResponse { limit: Some(limit), keys, sampled })
     }
 
-    pub async fn delete_limit_in(&self, name: &str, scope: &Scope<'_>) -> Result<()> {
+    pub async fn delete_limit_in(&self, name: &str, scope: &Scope<'_>, editor: LimitEditor) -> Result<()> {
         settings::check_name(name)?;
         let router = self.router()?;
         let attempt = || async {
             let catalog = current(&router).await?;
-            find(&catalog, name, scope)?.ok_or_else(|| missing(name))?;
+            check_lock(name, &find(&catalog, name, scope)?.ok_or_else(|| missing(name))?.record, editor)?;
             let is_applied = commit(&router, catalog.revision, name, None).await?;
             Ok(is_applied.then_some(()))
         };
@@ -155,8 +174,9 @@ fn find<'c>(catalog: &'c Catalog, name: &str, scope: &Scope<'_>) -> Result<Optio
 fn next_record(new: LimitRecord, old: Option<&LimitRecord>, revision: u64, now_ms: u64) -> LimitRecord {
     let kept = old
         .filter(|old| (&old.task, &old.workflow, &old.key, old.fair) == (&new.task, &new.workflow, &new.key, new.fair));
-    // A debounce has another place in the order of acquisition.
-    let kept = kept.filter(|old| old.quiet_period_ms.is_some() == new.quiet_period_ms.is_some());
+    // A debounce or a confined limit has another place in the order of acquisition.
+    let kept =
+        kept.filter(|old| old.quiet_period_ms.is_some() == new.quiet_period_ms.is_some() && old.within == new.within);
     let settings =
         |it: &LimitRecord| LimitRecord { id: 0, revision: 0, created_at_ms: 0, updated_at_ms: 0, ..it.clone() };
     if let Some(same) = kept.filter(|old| settings(old) == new) {
@@ -189,11 +209,18 @@ async fn announce(router: &Router, revision: u64) {
 }
 
 fn check_scope(limit: &Limit, scope: &Scope<'_>) -> Result<()> {
-    if scope(limit.record.workflow.as_deref()) {
+    if scope(limit.workflows()) {
         return Ok(());
     }
     let message = format!("the caller may not access limit {}, which covers other workflows than its own", limit.name);
     Err(Error::new(Code::Forbidden, message))
+}
+
+fn check_lock(name: &str, record: &LimitRecord, editor: LimitEditor) -> Result<()> {
+    if record.locked && editor != LimitEditor::Admin {
+        return Err(Error::new(Code::Forbidden, format!("only admins may set or delete the locked limit {name}")));
+    }
+    Ok(())
 }
 
 fn check_revision(request: &pb::SetLimitRequest, old: Option<&LimitRecord>) -> Result<()> {
@@ -209,10 +236,14 @@ fn check_revision(request: &pb::SetLimitRequest, old: Option<&LimitRecord>) -> R
 
 fn check_size(catalog: &Catalog, limit: &Limit) -> Result<()> {
     let all = || catalog.limits.iter().filter(|other| other.name != limit.name).chain([limit]);
-    if all().count() > LIMITS_MAX {
+    let exceeds = |size: fn(&Limit) -> usize, max, reserve| {
+        all().map(size).sum::<usize>() > max + reserve
+            || all().filter(|one| !one.record.locked).map(size).sum::<usize>() > max
+    };
+    if exceeds(|_| 1, LIMITS_MAX, LOCKED_RESERVE) {
         return refused(format!("a cluster can have {LIMITS_MAX} limits; delete one, or combine several with a `key`"));
     }
-    if all().map(|one| one.record.encoded_len()).sum::<usize>() > CATALOG_BYTES_MAX {
+    if exceeds(|one| one.record.encoded_len(), CATALOG_BYTES_MAX, LOCKED_RESERVE_BYTES) {
         return refused(format!("all limits together can have {CATALOG_BYTES_MAX} bytes; remove some overrides"));
     }
     Ok(())
@@ -231,6 +262,11 @@ fn override_warning(record: &LimitRecord) -> Option<String> {
 
 /// A warning about a limit that applies to no registered workflow.
 async fn unused_warning(limit: &Limit, definitions: &Definitions) -> Result<Option<String>> {
+    if let Some(pattern) = &limit.record.within
+        && !definitions.names().await?.iter().any(|name| limit.covers(name))
+    {
+        return Ok(Some(format!("no workflow {pattern} is registered; check `within`, or deploy one")));
+    }
     let is_used = if let Some(pattern) = &limit.record.task {
         definitions.catch_up().await?;
         // Only the code knows the names of a function's inline steps.

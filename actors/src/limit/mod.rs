@@ -50,6 +50,15 @@ impl Limit {
         pattern.as_deref().is_some_and(|it| it.strip_suffix('*').map_or(it == name, |prefix| name.starts_with(prefix)))
     }
 
+    /// The pattern of the workflows that the limit affects. `None` stands for all.
+    pub(crate) fn workflows(&self) -> Option<&str> {
+        self.record.workflow.as_deref().or(self.record.within.as_deref())
+    }
+
+    pub(crate) fn covers(&self, workflow: &str) -> bool {
+        self.workflows().is_none_or(|pattern| crate::pattern::matches_pattern(pattern, workflow))
+    }
+
     /// The values that apply to a key, with its override.
     pub(crate) fn capacity(&self, key: &str) -> Capacity {
         let default = self.record.capacity.unwrap_or_default();
@@ -85,8 +94,10 @@ impl Limit {
     /// rules out deadlocks. A debounce precedes all others, because it must see each execution as it arrives.
     fn order(&self) -> impl Ord + '_ {
         let record = &self.record;
-        let prefix = record.task.as_ref().or(record.workflow.as_ref()).and_then(|it| it.strip_suffix('*'));
-        (record.quiet_period_ms.is_none(), record.key.is_none(), prefix.map(|prefix| Reverse(prefix.len())), &self.name)
+        let breadth = |pattern: Option<&String>| Some(Reverse(pattern?.strip_suffix('*')?.len()));
+        let team = (record.within.is_none(), breadth(record.within.as_ref()));
+        let target = breadth(record.task.as_ref().or(record.workflow.as_ref()));
+        (record.quiet_period_ms.is_none(), team, record.key.is_none(), target, &self.name)
     }
 }
 

@@ -35,6 +35,7 @@ pub(crate) fn check_name(name: &str) -> Result<()> {
 pub(crate) fn parse(settings: &pb::LimitSettings) -> Result<LimitRecord> {
     let (task, workflow) = (given(&settings.task), given(&settings.workflow));
     check_target(task, workflow)?;
+    check_within(settings)?;
     if settings.key_per_run() && workflow.and(given(&settings.key)).is_none() {
         return refused("`key_per_run` needs `workflow` and `key`");
     }
@@ -57,6 +58,8 @@ pub(crate) fn parse(settings: &pb::LimitSettings) -> Result<LimitRecord> {
         when_full: when_full(settings)?.into(),
         key_per_run: settings.key_per_run(),
         fair: settings.fair(),
+        within: given(&settings.within).map(str::to_owned),
+        locked: settings.locked(),
         ..timing
     })
 }
@@ -107,6 +110,8 @@ pub(crate) fn view(limit: &Limit) -> pb::Limit {
         key: record.key.clone(),
         key_per_run: record.key_per_run.then_some(true),
         fair: record.fair.then_some(true),
+        within: record.within.clone(),
+        locked: record.locked.then_some(true),
         quiet_period: record.quiet_period_ms.map(duration_text),
         max_delay: record.max_delay_ms.map(duration_text),
         queue_timeout: record.queue_timeout_ms.map(duration_text),
@@ -144,6 +149,16 @@ fn check_target(task: Option<&str>, workflow: Option<&str>) -> Result<()> {
         (None, Some(name)) if !is_pattern(name) || name.bytes().any(|byte| byte.is_ascii_uppercase()) => refused(
             format!("`workflow` is {}; expected one workflow name, of a-z 0-9 - _ . or a prefix and *", quoted(name)),
         ),
+        _ => Ok(()),
+    }
+}
+
+fn check_within(settings: &pb::LimitSettings) -> Result<()> {
+    match given(&settings.within) {
+        Some(_) if given(&settings.task).is_none() => refused("`within` needs `task`"),
+        Some(pattern) if check_target(None, Some(pattern)).is_err() => {
+            refused(format!("`within` is {}; expected a workflow name, or a prefix and *", quoted(pattern)))
+        }
         _ => Ok(()),
     }
 }

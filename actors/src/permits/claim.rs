@@ -23,6 +23,12 @@ pub(crate) struct Work<'a> {
 }
 
 impl Work<'_> {
+    fn limits(&self) -> impl Iterator<Item = &Limit> {
+        self.catalog.matching(self.target).filter(|limit| limit.covers(&self.run.definition().name))
+    }
+}
+
+impl Work<'_> {
     fn evaluate_key(&self, limit: &Limit) -> Result<String, String> {
         let key = limit.key_of(self.run, self.input)?;
         match key.len() {
@@ -67,7 +73,7 @@ impl Requests {
         if awaited(claim).is_some() || claim.revision > work.catalog.revision {
             return;
         }
-        let limits: Vec<_> = work.catalog.matching(work.target).collect();
+        let limits: Vec<_> = work.limits().collect();
         let is_current = |(permit, limit): &(&ClaimedPermit, &&Limit)| {
             is_of(permit, limit) && permit.granted_revision >= Some(limit.record.revision)
         };
@@ -100,7 +106,7 @@ impl Requests {
             return;
         }
         let mut former = std::mem::take(&mut claim.permits);
-        for limit in work.catalog.matching(work.target) {
+        for limit in work.limits() {
             let held = former.iter().position(|permit| is_of(permit, limit)).map(|index| former.remove(index));
             let permit = held.unwrap_or_else(|| {
                 let granted_revision = Some(work.catalog.revision);

@@ -12,11 +12,15 @@ pub(crate) struct Settings {
     pub(crate) task: Option<String>,
     pub(crate) workflow: Option<String>,
     pub(crate) key: Option<String>,
-    /// This field and the next four are omitted unless they are set, because an older node refuses them.
+    /// This field and the next six are omitted unless they are set, because an older node refuses them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) key_per_run: Option<bool>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) fair: Option<bool>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) within: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) locked: Option<bool>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) quiet_period: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]

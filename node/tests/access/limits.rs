@@ -80,3 +80,39 @@ fn waits_reveal_only_the_work_that_the_caller_may_list() {
     assert_eq!(shown("limits/mutex?key=all", "order-2"), [true, true, false]);
     assert_eq!(shown("limits/mutex", r#""key":"all""#), [true, true, false]);
 }
+
+#[test]
+fn a_team_limits_only_its_own_tasks_and_holds_no_shared_permit_meanwhile() {
+    let node = node();
+    let set_own = |flags| node.cli(&format!("limit set z --concurrency 0 --token token-for-tests-shop {flags}"));
+    for (flags, code) in [("--task * --within s*", "FORBIDDEN"), ("--task * --within shop-*-a", "INVALID_REQUEST")] {
+        assert!(set_own(flags).unwrap_err().contains(code), "{flags}");
+    }
+    assert!(set_own("--task * --within shop-*").unwrap().contains("shop-*"));
+    assert_eq!(set(&node, "admin", "shared", ("task", "*")), 200);
+    let sessions =
+        ["shop-a", "bank"].map(|task| call(&node, "admin", "POST /v1/workers/register", registration(task, task)));
+    start(&node, "shop", "shop-a", "held");
+    eventually("the waiter", || {
+        (get(&node, "shop", "/v1/limits/z").json()["limit"]["usage"]["waiting"] == 1).then_some(())
+    });
+    start(&node, "admin", "bank", "free");
+    let poll = json!({"worker_session_id": sessions[1].json()["worker_session_id"], "max_tasks": 1, "wait_ms": 50_000});
+    assert_eq!(call(&node, "admin", "POST /v1/workers/poll", poll).json()["tasks"][0]["execution_id"], "free");
+    node.cli("admin check --token token-for-tests-admin").unwrap();
+}
+
+#[test]
+fn only_admins_change_a_locked_limit_and_there_is_always_room_for_one() {
+    let (node, own) = (node(), ("workflow", "shop-a"));
+    let run = |caller, command| node.cli(&format!("limit {command} --token token-for-tests-{caller}"));
+    assert_eq!((0..=200).position(|number| set(&node, "shop", &format!("n{number}"), own) == 400), Some(200));
+    run("admin", "set cap --workflow shop-a --concurrency 1 --locked").unwrap();
+    for command in ["set cap --concurrency 9", "set cap --clear locked", "set n0 --locked"] {
+        assert!(run("shop", command).unwrap_err().contains("only admins"), "{command}");
+    }
+    let delete = |name| call(&node, "shop", &format!("DELETE /v1/limits/{name}"), Value::Null).status;
+    assert_eq!(["cap", "n0"].map(delete), [403, 200]);
+    run("admin", "set cap --clear locked").unwrap();
+    assert_eq!(delete("cap"), 200);
+}

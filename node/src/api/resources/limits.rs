@@ -1,5 +1,6 @@
 //! Concurrency and rate limits.
 
+use orbit_actors::internal::LimitEditor;
 use orbit_wire::api as pb;
 
 use crate::access::audit::Change;
@@ -66,7 +67,8 @@ async fn set(service: Service, request: pb::SetLimitRequest) -> Result<pb::SetLi
             .await
             .map_err(|_| refusal)?;
     }
-    let result = service.engine().set_limit_in(&request, &|workflow| service.sees_limits_of(workflow)).await;
+    let result =
+        service.engine().set_limit_in(&request, &|workflow| service.sees_limits_of(workflow), editor(&service)).await;
     let pb::LimitSettings { task, workflow, concurrency, rate, .. } = request.settings.unwrap_or_default();
     let (limit, dry_run) = (Some(request.name), request.dry_run);
     let change = Change { limit, task, workflow, concurrency, rate, dry_run, ..Change::of(&SET) };
@@ -90,10 +92,17 @@ async fn get(service: Service, request: pb::GetLimitRequest) -> Result<pb::GetLi
 }
 
 async fn delete(service: Service, request: pb::DeleteLimitRequest) -> Result<pb::DeleteLimitResponse> {
-    let deleted = service.engine().delete_limit_in(&request.name, &|workflow| service.sees_limits_of(workflow)).await;
+    let deleted = service
+        .engine()
+        .delete_limit_in(&request.name, &|workflow| service.sees_limits_of(workflow), editor(&service))
+        .await;
     let change = Change { limit: Some(request.name.clone()), ..Change::of(&DELETE) };
     service.access().audit(&change, deleted.map_err(limit_error))?;
     Ok(pb::DeleteLimitResponse { name: request.name })
+}
+
+fn editor(service: &Service) -> LimitEditor {
+    if service.access().allows(Right::Administer) { LimitEditor::Admin } else { LimitEditor::Client }
 }
 
 /// Converts an engine error to an API error with a limit-specific code. The engine cannot return such codes itself,

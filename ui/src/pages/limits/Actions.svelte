@@ -7,7 +7,7 @@
   import { plural } from "../../lib/format";
   import { href, navigate } from "../../lib/router.svelte";
   import type { Limit } from "../../lib/schemas";
-  import { canCall } from "../../lib/session.svelte";
+  import { can, canCall } from "../../lib/session.svelte";
   import { toast } from "../../lib/toast.svelte";
   import EditDialog from "./EditDialog.svelte";
 
@@ -23,8 +23,10 @@
   }
 </script>
 
+{#if !settings.locked || can("administer")}
 {#if canCall("setLimit")}<button class="button" onclick={() => (open = "edit")}>Edit</button>{/if}
 {#if canCall("deleteLimit")}<button class="button danger" onclick={() => (open = "delete")}>Delete</button>{/if}
+{/if}
 
 {#if open === "edit"}
   <EditDialog {limit} onsaved={onchange} {onclose} />

@@ -6,7 +6,7 @@ import { toDraft, toOverrideDraft, toSettings } from "./draft";
 test("an unedited form keeps all settings", () => {
   const overrides = Object.fromEntries(["", " a\n", "__proto__"].map((key) => [key, { concurrency: 0 }]));
   for (const settings of [
-    { task: "mail.*", concurrency: 0, fair: true, overrides: {} },
+    { task: "mail.*", concurrency: 0, fair: true, within: "shop-*", locked: true, overrides: {} },
     { workflow: "sync", key: "input.id", key_per_run: true, rate: "5/s", burst: 2, when_full: "skip", overrides },
     { workflow: "sync-*", when_full: "debounce", quiet_period: "30s", max_delay: "5m", queue_timeout: "1h", overrides },
   ]) {

@@ -18,7 +18,7 @@ use crate::client::limits::{LimitChange, Limits};
 use crate::client::{self, Call, Client, Response};
 use crate::parse_error;
 
-const FIELDS: [&str; 14] = [
+const FIELDS: [&str; 16] = [
     "name",
     "task",
     "workflow",
@@ -33,6 +33,8 @@ const FIELDS: [&str; 14] = [
     "quiet_period",
     "max_delay",
     "queue_timeout",
+    "within",
+    "locked",
 ];
 
 const EXAMPLES: &str = "\

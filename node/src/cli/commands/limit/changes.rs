@@ -15,6 +15,8 @@ enum Field {
     Overrides,
     MaxDelay,
     QueueTimeout,
+    Within,
+    Locked,
 }
 
 #[derive(Debug, Default, PartialEq, Eq, clap::Args)]
@@ -34,6 +36,13 @@ pub(super) struct Changes {
     /// Let the waiters of a task limit take turns by fairness key.
     #[arg(long, conflicts_with = "workflow")]
     fair: bool,
+    /// Confine a task limit to a workflow, or to the beginning of workflow names followed by *, in quotes.
+    #[arg(long, value_name = "WORKFLOW", conflicts_with_all = ["workflow", "override_key"])]
+    #[arg(value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    within: Option<String>,
+    /// Let only admins change or delete the limit.
+    #[arg(long, conflicts_with = "override_key")]
+    locked: bool,
     /// Maximum running tasks or executions; with 0, all new ones wait.
     #[arg(long, value_name = "COUNT", allow_negative_numbers = true)]
     concurrency: Option<u32>,
@@ -110,6 +119,9 @@ impl Changes {
         settings.key_per_run = self.key_per_run.then_some(true).or(self.kept(Field::KeyPerRun, key_per_run));
         let fair = settings.fair.filter(|_| settings.task.is_some());
         settings.fair = self.fair.then_some(true).or(self.kept(Field::Fair, fair));
+        let within = settings.within.filter(|_| settings.task.is_some());
+        settings.within = self.within.clone().or(self.kept(Field::Within, within));
+        settings.locked = self.locked.then_some(true).or(self.kept(Field::Locked, settings.locked));
         let clears_overrides = self.clear.contains(&Field::Overrides);
         settings.overrides.retain(|key, _| !clears_overrides && !self.remove_override.contains(key));
         let capacity = match &self.override_key {

@@ -24,6 +24,8 @@ pub(super) fn print_settings(output: &mut Output, now: &Settings, before: &Setti
         [
             ("task", settings.task.clone()),
             ("workflow", settings.workflow.clone()),
+            ("within", settings.within.clone()),
+            ("locked", (settings.locked == Some(true)).then(|| "yes".to_owned())),
             ("key", settings.key.clone()),
             ("key per", (settings.key_per_run == Some(true)).then(|| "run".to_owned())),
             ("order", (settings.fair == Some(true)).then(|| "fair".to_owned())),
