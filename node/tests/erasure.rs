@@ -106,7 +106,7 @@ fn deleted_data_leaves_every_file_of_five_nodes_despite_a_crash_and_moving_repli
 
     cli(&nodes[0], "cluster replicas 5");
     // A replica that has not caught up yet fails the erasure.
-    eventually("the erasure", || nodes[3].cli("admin erase").ok());
+    assert!((0..5).any(|_| nodes[3].cli("admin erase --retry-for 60s").is_ok()));
     cli(&nodes[0], "cluster replicas --wait --timeout 120s");
     assert_eq!([found(&nodes, "old"), found(&nodes, "new")], [BTreeSet::new(), BTreeSet::new()]);
     assert!(found(&nodes, "live").is_superset(&compressed));

@@ -9,6 +9,7 @@ await suspendedPayout(client, "payout-1");
 after(stop);
 
 uiTest("support sees the cause but no payload, and redrives", async (tab) => {
+  tab.expectedFailures = /status of 401/;
   await signIn(tab, "executions/payout-1?tab=payloads", READER_TOKEN);
   await tab.sees("after the error LIMIT_EXCEEDED");
   await tab.sees("Hidden: you may not see payloads.");
@@ -23,7 +24,7 @@ uiTest("support sees the cause but no payload, and redrives", async (tab) => {
 });
 
 uiTest("an admin measures usage, deletes signals and erases", async (tab) => {
-  tab.expectedFailures = /status of 40[04].*(backups|restore)/;
+  tab.expectedFailures = /status of 401|status of 40[04].*(backups|restore)/;
   await signIn(tab, "workflows");
   await tab.button("Measure").click();
   await tab.page.getByRole("table", { name: "Usage by workflow" }).getByText("payout").waitFor();

@@ -630,6 +630,7 @@ export interface components {
             fair?: boolean;
             key?: string;
             key_per_run?: boolean;
+            locked?: boolean;
             max_delay?: string;
             overrides: {
                 [key: string]: components["schemas"]["LimitOverride"];
@@ -639,6 +640,7 @@ export interface components {
             rate?: string;
             task?: string;
             when_full?: string;
+            within?: string;
             workflow?: string;
         };
         LimitUsage: {
@@ -1047,6 +1049,7 @@ export interface components {
             fair?: boolean | null;
             key?: string | null;
             key_per_run?: boolean | null;
+            locked?: boolean | null;
             max_delay?: string | null;
             overrides?: {
                 [key: string]: components["schemas"]["LimitOverrideInput"];
@@ -1057,6 +1060,7 @@ export interface components {
             revision?: number | null;
             task?: string | null;
             when_full?: string | null;
+            within?: string | null;
             workflow?: string | null;
         };
         SetLimitResponse: {

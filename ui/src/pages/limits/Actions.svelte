@@ -24,8 +24,8 @@
 </script>
 
 {#if !settings.locked || can("administer")}
-{#if canCall("setLimit")}<button class="button" onclick={() => (open = "edit")}>Edit</button>{/if}
-{#if canCall("deleteLimit")}<button class="button danger" onclick={() => (open = "delete")}>Delete</button>{/if}
+  {#if canCall("setLimit")}<button class="button" onclick={() => (open = "edit")}>Edit</button>{/if}
+  {#if canCall("deleteLimit")}<button class="button danger" onclick={() => (open = "delete")}>Delete</button>{/if}
 {/if}
 
 {#if open === "edit"}

@@ -127,11 +127,16 @@
   {/if}
   {#if draft.kind === "task"}
     <label class="row"><input type="checkbox" bind:checked={draft.fair} />Waiters take turns by fairness key</label>
-<TextField label="Within" placeholder="All workflows" hint="A name, or a prefix such as billing-*" bind:value={draft.within} />
+    <TextField
+      label="Within"
+      placeholder="All workflows"
+      hint="A name, or a prefix such as billing-*"
+      bind:value={draft.within}
+    />
   {/if}
-{#if can("administer")}
-<label class="row"><input type="checkbox" bind:checked={draft.locked} />Only admins may change it</label>
-{/if}
+  {#if can("administer")}
+    <label class="row"><input type="checkbox" bind:checked={draft.locked} />Only admins may change it</label>
+  {/if}
   {#if draft.key || draft.overrides.length}<OverrideFields bind:rows={draft.overrides} />{/if}
   <DryRun result={preview} hint="A limit needs a name, a task or workflow, and a concurrency, rate or quiet period.">
     {#snippet children({ limit: { settings }, warnings = [] })}

@@ -26,14 +26,14 @@
         <dt>Task</dt>
         <dd class="mono">{settings.task}</dd>
       {/if}
-{#if settings.within}
-<dt>Within</dt>
-<dd class="mono">{settings.within}</dd>
-{/if}
-{#if settings.locked}
-<dt>Locked</dt>
-<dd>Only admins may change it</dd>
-{/if}
+      {#if settings.within}
+        <dt>Within</dt>
+        <dd class="mono">{settings.within}</dd>
+      {/if}
+      {#if settings.locked}
+        <dt>Locked</dt>
+        <dd>Only admins may change it</dd>
+      {/if}
       {#if settings.key}
         <dt>Key expression</dt>
         <dd class="mono">{settings.key}</dd>

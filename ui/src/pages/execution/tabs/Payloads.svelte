@@ -5,6 +5,7 @@
   import ErrorPayload from "../ErrorPayload.svelte";
   import RemotePayload from "../RemotePayload.svelte";
   import { get } from "../../../lib/api";
+  import { seesPayloads } from "../../../lib/session.svelte";
   import { getRun } from "../run.svelte";
   import { unitRevision } from "../unit/phases";
 
@@ -12,7 +13,7 @@
   const { status, error, finished_at_ms } = $derived(run.summary);
   // A redrive can correct the input. It also changes the units that have an error.
   const input = run.watch(
-    (signal) => run.get("input", {}, signal),
+    async (signal) => (seesPayloads() ? run.get("input", {}, signal) : { redacted: true }),
     () => `${status} ${run.explanation.units?.filter((unit) => unit.error).map(unitRevision)}`,
   );
 

@@ -2444,6 +2444,7 @@ func (x *RedriveExecutionRequest) GetEndAttempt() bool {
 type DeleteExecutionRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	ExecutionId   string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
+	WithChildren  bool                   `protobuf:"varint,2,opt,name=with_children,json=withChildren,proto3" json:"with_children,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2483,6 +2484,13 @@ func (x *DeleteExecutionRequest) GetExecutionId() string {
 		return x.ExecutionId
 	}
 	return ""
+}
+
+func (x *DeleteExecutionRequest) GetWithChildren() bool {
+	if x != nil {
+		return x.WithChildren
+	}
+	return false
 }
 
 type DeleteExecutionResponse struct {
@@ -2682,6 +2690,7 @@ type StartBatchRequest struct {
 	UpdateQueuedTasks *bool                  `protobuf:"varint,17,opt,name=update_queued_tasks,json=updateQueuedTasks,proto3,oneof" json:"update_queued_tasks,omitempty"`
 	HasExecutionIds   bool                   `protobuf:"varint,18,opt,name=has_execution_ids,json=hasExecutionIds,proto3" json:"has_execution_ids,omitempty"`
 	HasSteps          bool                   `protobuf:"varint,19,opt,name=has_steps,json=hasSteps,proto3" json:"has_steps,omitempty"`
+	WithChildren      bool                   `protobuf:"varint,20,opt,name=with_children,json=withChildren,proto3" json:"with_children,omitempty"`
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -2845,6 +2854,13 @@ func (x *StartBatchRequest) GetHasExecutionIds() bool {
 func (x *StartBatchRequest) GetHasSteps() bool {
 	if x != nil {
 		return x.HasSteps
+	}
+	return false
+}
+
+func (x *StartBatchRequest) GetWithChildren() bool {
+	if x != nil {
+		return x.WithChildren
 	}
 	return false
 }
@@ -4877,6 +4893,394 @@ func (x *ReplicaCheck) GetNotCompared() string {
 	return ""
 }
 
+type StartErasureRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StartErasureRequest) Reset() {
+	*x = StartErasureRequest{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[68]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StartErasureRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StartErasureRequest) ProtoMessage() {}
+
+func (x *StartErasureRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[68]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StartErasureRequest.ProtoReflect.Descriptor instead.
+func (*StartErasureRequest) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{68}
+}
+
+type GetErasureRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetErasureRequest) Reset() {
+	*x = GetErasureRequest{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[69]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetErasureRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetErasureRequest) ProtoMessage() {}
+
+func (x *GetErasureRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[69]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetErasureRequest.ProtoReflect.Descriptor instead.
+func (*GetErasureRequest) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{69}
+}
+
+type Erasure struct {
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Running        bool                   `protobuf:"varint,1,opt,name=running,proto3" json:"running,omitempty"`
+	RequestedAtMs  *uint64                `protobuf:"varint,2,opt,name=requested_at_ms,json=requestedAtMs,proto3,oneof" json:"requested_at_ms,omitempty"`
+	ErasedBeforeMs *uint64                `protobuf:"varint,3,opt,name=erased_before_ms,json=erasedBeforeMs,proto3,oneof" json:"erased_before_ms,omitempty"`
+	Nodes          []*NodeErasure         `protobuf:"bytes,4,rep,name=nodes,proto3" json:"nodes,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *Erasure) Reset() {
+	*x = Erasure{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[70]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Erasure) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Erasure) ProtoMessage() {}
+
+func (x *Erasure) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[70]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Erasure.ProtoReflect.Descriptor instead.
+func (*Erasure) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{70}
+}
+
+func (x *Erasure) GetRunning() bool {
+	if x != nil {
+		return x.Running
+	}
+	return false
+}
+
+func (x *Erasure) GetRequestedAtMs() uint64 {
+	if x != nil && x.RequestedAtMs != nil {
+		return *x.RequestedAtMs
+	}
+	return 0
+}
+
+func (x *Erasure) GetErasedBeforeMs() uint64 {
+	if x != nil && x.ErasedBeforeMs != nil {
+		return *x.ErasedBeforeMs
+	}
+	return 0
+}
+
+func (x *Erasure) GetNodes() []*NodeErasure {
+	if x != nil {
+		return x.Nodes
+	}
+	return nil
+}
+
+type NodeErasure struct {
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Node           uint64                 `protobuf:"varint,1,opt,name=node,proto3" json:"node,omitempty"`
+	Name           string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Running        bool                   `protobuf:"varint,3,opt,name=running,proto3" json:"running,omitempty"`
+	ErasedBeforeMs *uint64                `protobuf:"varint,4,opt,name=erased_before_ms,json=erasedBeforeMs,proto3,oneof" json:"erased_before_ms,omitempty"`
+	Error          *string                `protobuf:"bytes,5,opt,name=error,proto3,oneof" json:"error,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *NodeErasure) Reset() {
+	*x = NodeErasure{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[71]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NodeErasure) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NodeErasure) ProtoMessage() {}
+
+func (x *NodeErasure) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[71]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NodeErasure.ProtoReflect.Descriptor instead.
+func (*NodeErasure) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{71}
+}
+
+func (x *NodeErasure) GetNode() uint64 {
+	if x != nil {
+		return x.Node
+	}
+	return 0
+}
+
+func (x *NodeErasure) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *NodeErasure) GetRunning() bool {
+	if x != nil {
+		return x.Running
+	}
+	return false
+}
+
+func (x *NodeErasure) GetErasedBeforeMs() uint64 {
+	if x != nil && x.ErasedBeforeMs != nil {
+		return *x.ErasedBeforeMs
+	}
+	return 0
+}
+
+func (x *NodeErasure) GetError() string {
+	if x != nil && x.Error != nil {
+		return *x.Error
+	}
+	return ""
+}
+
+type GetUsageRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetUsageRequest) Reset() {
+	*x = GetUsageRequest{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[72]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetUsageRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetUsageRequest) ProtoMessage() {}
+
+func (x *GetUsageRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[72]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetUsageRequest.ProtoReflect.Descriptor instead.
+func (*GetUsageRequest) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{72}
+}
+
+type Usage struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Workflows     []*WorkflowUsage       `protobuf:"bytes,1,rep,name=workflows,proto3" json:"workflows,omitempty"`
+	AtLeast       bool                   `protobuf:"varint,2,opt,name=at_least,json=atLeast,proto3" json:"at_least,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Usage) Reset() {
+	*x = Usage{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[73]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Usage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Usage) ProtoMessage() {}
+
+func (x *Usage) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[73]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Usage.ProtoReflect.Descriptor instead.
+func (*Usage) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{73}
+}
+
+func (x *Usage) GetWorkflows() []*WorkflowUsage {
+	if x != nil {
+		return x.Workflows
+	}
+	return nil
+}
+
+func (x *Usage) GetAtLeast() bool {
+	if x != nil {
+		return x.AtLeast
+	}
+	return false
+}
+
+type WorkflowUsage struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Workflow      string                 `protobuf:"bytes,1,opt,name=workflow,proto3" json:"workflow,omitempty"`
+	Executions    uint64                 `protobuf:"varint,2,opt,name=executions,proto3" json:"executions,omitempty"`
+	Open          uint64                 `protobuf:"varint,3,opt,name=open,proto3" json:"open,omitempty"`
+	QueuedTasks   uint64                 `protobuf:"varint,4,opt,name=queued_tasks,json=queuedTasks,proto3" json:"queued_tasks,omitempty"`
+	StoredBytes   uint64                 `protobuf:"varint,5,opt,name=stored_bytes,json=storedBytes,proto3" json:"stored_bytes,omitempty"`
+	Estimated     bool                   `protobuf:"varint,6,opt,name=estimated,proto3" json:"estimated,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WorkflowUsage) Reset() {
+	*x = WorkflowUsage{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[74]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WorkflowUsage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WorkflowUsage) ProtoMessage() {}
+
+func (x *WorkflowUsage) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[74]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WorkflowUsage.ProtoReflect.Descriptor instead.
+func (*WorkflowUsage) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{74}
+}
+
+func (x *WorkflowUsage) GetWorkflow() string {
+	if x != nil {
+		return x.Workflow
+	}
+	return ""
+}
+
+func (x *WorkflowUsage) GetExecutions() uint64 {
+	if x != nil {
+		return x.Executions
+	}
+	return 0
+}
+
+func (x *WorkflowUsage) GetOpen() uint64 {
+	if x != nil {
+		return x.Open
+	}
+	return 0
+}
+
+func (x *WorkflowUsage) GetQueuedTasks() uint64 {
+	if x != nil {
+		return x.QueuedTasks
+	}
+	return 0
+}
+
+func (x *WorkflowUsage) GetStoredBytes() uint64 {
+	if x != nil {
+		return x.StoredBytes
+	}
+	return 0
+}
+
+func (x *WorkflowUsage) GetEstimated() bool {
+	if x != nil {
+		return x.Estimated
+	}
+	return false
+}
+
 type CountExecutionsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Filter        *ExecutionFilter       `protobuf:"bytes,1,opt,name=filter,proto3" json:"filter,omitempty"`
@@ -4888,7 +5292,7 @@ type CountExecutionsRequest struct {
 
 func (x *CountExecutionsRequest) Reset() {
 	*x = CountExecutionsRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[68]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4900,7 +5304,7 @@ func (x *CountExecutionsRequest) String() string {
 func (*CountExecutionsRequest) ProtoMessage() {}
 
 func (x *CountExecutionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[68]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4913,7 +5317,7 @@ func (x *CountExecutionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountExecutionsRequest.ProtoReflect.Descriptor instead.
 func (*CountExecutionsRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{68}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *CountExecutionsRequest) GetFilter() *ExecutionFilter {
@@ -4948,7 +5352,7 @@ type CountExecutionsResponse struct {
 
 func (x *CountExecutionsResponse) Reset() {
 	*x = CountExecutionsResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[69]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4960,7 +5364,7 @@ func (x *CountExecutionsResponse) String() string {
 func (*CountExecutionsResponse) ProtoMessage() {}
 
 func (x *CountExecutionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[69]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4973,7 +5377,7 @@ func (x *CountExecutionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountExecutionsResponse.ProtoReflect.Descriptor instead.
 func (*CountExecutionsResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{69}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *CountExecutionsResponse) GetCount() uint64 {
@@ -5009,7 +5413,7 @@ type ListUnitsRequest struct {
 
 func (x *ListUnitsRequest) Reset() {
 	*x = ListUnitsRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[70]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5021,7 +5425,7 @@ func (x *ListUnitsRequest) String() string {
 func (*ListUnitsRequest) ProtoMessage() {}
 
 func (x *ListUnitsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[70]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5034,7 +5438,7 @@ func (x *ListUnitsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUnitsRequest.ProtoReflect.Descriptor instead.
 func (*ListUnitsRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{70}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *ListUnitsRequest) GetExecutionId() string {
@@ -5075,7 +5479,7 @@ type ListUnitsResponse struct {
 
 func (x *ListUnitsResponse) Reset() {
 	*x = ListUnitsResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[71]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5087,7 +5491,7 @@ func (x *ListUnitsResponse) String() string {
 func (*ListUnitsResponse) ProtoMessage() {}
 
 func (x *ListUnitsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[71]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5100,7 +5504,7 @@ func (x *ListUnitsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUnitsResponse.ProtoReflect.Descriptor instead.
 func (*ListUnitsResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{71}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *ListUnitsResponse) GetUnits() []byte {
@@ -5128,7 +5532,7 @@ type ListRunsRequest struct {
 
 func (x *ListRunsRequest) Reset() {
 	*x = ListRunsRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[72]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5140,7 +5544,7 @@ func (x *ListRunsRequest) String() string {
 func (*ListRunsRequest) ProtoMessage() {}
 
 func (x *ListRunsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[72]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5153,7 +5557,7 @@ func (x *ListRunsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRunsRequest.ProtoReflect.Descriptor instead.
 func (*ListRunsRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{72}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *ListRunsRequest) GetExecutionId() string {
@@ -5187,7 +5591,7 @@ type ListRunsResponse struct {
 
 func (x *ListRunsResponse) Reset() {
 	*x = ListRunsResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[73]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5199,7 +5603,7 @@ func (x *ListRunsResponse) String() string {
 func (*ListRunsResponse) ProtoMessage() {}
 
 func (x *ListRunsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[73]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5212,7 +5616,7 @@ func (x *ListRunsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRunsResponse.ProtoReflect.Descriptor instead.
 func (*ListRunsResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{73}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *ListRunsResponse) GetRuns() []*RunSummary {
@@ -5241,7 +5645,7 @@ type RunSummary struct {
 
 func (x *RunSummary) Reset() {
 	*x = RunSummary{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[74]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5253,7 +5657,7 @@ func (x *RunSummary) String() string {
 func (*RunSummary) ProtoMessage() {}
 
 func (x *RunSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[74]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5266,7 +5670,7 @@ func (x *RunSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunSummary.ProtoReflect.Descriptor instead.
 func (*RunSummary) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{74}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *RunSummary) GetRun() uint32 {
@@ -5305,7 +5709,7 @@ type ListWorkersRequest struct {
 
 func (x *ListWorkersRequest) Reset() {
 	*x = ListWorkersRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[75]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5317,7 +5721,7 @@ func (x *ListWorkersRequest) String() string {
 func (*ListWorkersRequest) ProtoMessage() {}
 
 func (x *ListWorkersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[75]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5330,7 +5734,7 @@ func (x *ListWorkersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWorkersRequest.ProtoReflect.Descriptor instead.
 func (*ListWorkersRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{75}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{82}
 }
 
 type ListWorkersResponse struct {
@@ -5342,7 +5746,7 @@ type ListWorkersResponse struct {
 
 func (x *ListWorkersResponse) Reset() {
 	*x = ListWorkersResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[76]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5354,7 +5758,7 @@ func (x *ListWorkersResponse) String() string {
 func (*ListWorkersResponse) ProtoMessage() {}
 
 func (x *ListWorkersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[76]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5367,7 +5771,7 @@ func (x *ListWorkersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWorkersResponse.ProtoReflect.Descriptor instead.
 func (*ListWorkersResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{76}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *ListWorkersResponse) GetWorkers() []*WorkerSummary {
@@ -5396,7 +5800,7 @@ type WorkerSummary struct {
 
 func (x *WorkerSummary) Reset() {
 	*x = WorkerSummary{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[77]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5408,7 +5812,7 @@ func (x *WorkerSummary) String() string {
 func (*WorkerSummary) ProtoMessage() {}
 
 func (x *WorkerSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[77]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5421,7 +5825,7 @@ func (x *WorkerSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerSummary.ProtoReflect.Descriptor instead.
 func (*WorkerSummary) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{77}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *WorkerSummary) GetWorkerId() string {
@@ -5511,7 +5915,7 @@ type DrainWorkerRequest struct {
 
 func (x *DrainWorkerRequest) Reset() {
 	*x = DrainWorkerRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[78]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5523,7 +5927,7 @@ func (x *DrainWorkerRequest) String() string {
 func (*DrainWorkerRequest) ProtoMessage() {}
 
 func (x *DrainWorkerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[78]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5536,7 +5940,7 @@ func (x *DrainWorkerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainWorkerRequest.ProtoReflect.Descriptor instead.
 func (*DrainWorkerRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{78}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *DrainWorkerRequest) GetWorkerId() string {
@@ -5565,7 +5969,7 @@ type DrainWorkerResponse struct {
 
 func (x *DrainWorkerResponse) Reset() {
 	*x = DrainWorkerResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[79]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5577,7 +5981,7 @@ func (x *DrainWorkerResponse) String() string {
 func (*DrainWorkerResponse) ProtoMessage() {}
 
 func (x *DrainWorkerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[79]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5590,7 +5994,7 @@ func (x *DrainWorkerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainWorkerResponse.ProtoReflect.Descriptor instead.
 func (*DrainWorkerResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{79}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *DrainWorkerResponse) GetWorkerId() string {
@@ -5631,7 +6035,7 @@ type WorkerContract struct {
 
 func (x *WorkerContract) Reset() {
 	*x = WorkerContract{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[80]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5643,7 +6047,7 @@ func (x *WorkerContract) String() string {
 func (*WorkerContract) ProtoMessage() {}
 
 func (x *WorkerContract) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[80]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5656,7 +6060,7 @@ func (x *WorkerContract) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerContract.ProtoReflect.Descriptor instead.
 func (*WorkerContract) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{80}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *WorkerContract) GetTaskName() string {
@@ -5681,7 +6085,7 @@ type ListQueuesRequest struct {
 
 func (x *ListQueuesRequest) Reset() {
 	*x = ListQueuesRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[81]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5693,7 +6097,7 @@ func (x *ListQueuesRequest) String() string {
 func (*ListQueuesRequest) ProtoMessage() {}
 
 func (x *ListQueuesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[81]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5706,7 +6110,7 @@ func (x *ListQueuesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListQueuesRequest.ProtoReflect.Descriptor instead.
 func (*ListQueuesRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{81}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{88}
 }
 
 type ListQueuesResponse struct {
@@ -5719,7 +6123,7 @@ type ListQueuesResponse struct {
 
 func (x *ListQueuesResponse) Reset() {
 	*x = ListQueuesResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[82]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5731,7 +6135,7 @@ func (x *ListQueuesResponse) String() string {
 func (*ListQueuesResponse) ProtoMessage() {}
 
 func (x *ListQueuesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[82]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5744,7 +6148,7 @@ func (x *ListQueuesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListQueuesResponse.ProtoReflect.Descriptor instead.
 func (*ListQueuesResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{82}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *ListQueuesResponse) GetQueues() []*QueueSummary {
@@ -5781,7 +6185,7 @@ type QueueSummary struct {
 
 func (x *QueueSummary) Reset() {
 	*x = QueueSummary{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[83]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5793,7 +6197,7 @@ func (x *QueueSummary) String() string {
 func (*QueueSummary) ProtoMessage() {}
 
 func (x *QueueSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[83]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5806,7 +6210,7 @@ func (x *QueueSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueueSummary.ProtoReflect.Descriptor instead.
 func (*QueueSummary) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{83}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *QueueSummary) GetTaskName() string {
@@ -5901,7 +6305,7 @@ type InitClusterRequest struct {
 
 func (x *InitClusterRequest) Reset() {
 	*x = InitClusterRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[84]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5913,7 +6317,7 @@ func (x *InitClusterRequest) String() string {
 func (*InitClusterRequest) ProtoMessage() {}
 
 func (x *InitClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[84]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5926,7 +6330,7 @@ func (x *InitClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitClusterRequest.ProtoReflect.Descriptor instead.
 func (*InitClusterRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{84}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{91}
 }
 
 type InitClusterResponse struct {
@@ -5940,7 +6344,7 @@ type InitClusterResponse struct {
 
 func (x *InitClusterResponse) Reset() {
 	*x = InitClusterResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[85]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5952,7 +6356,7 @@ func (x *InitClusterResponse) String() string {
 func (*InitClusterResponse) ProtoMessage() {}
 
 func (x *InitClusterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[85]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5965,7 +6369,7 @@ func (x *InitClusterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitClusterResponse.ProtoReflect.Descriptor instead.
 func (*InitClusterResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{85}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *InitClusterResponse) GetCluster() string {
@@ -5998,7 +6402,7 @@ type JoinClusterRequest struct {
 
 func (x *JoinClusterRequest) Reset() {
 	*x = JoinClusterRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[86]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6010,7 +6414,7 @@ func (x *JoinClusterRequest) String() string {
 func (*JoinClusterRequest) ProtoMessage() {}
 
 func (x *JoinClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[86]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6023,7 +6427,7 @@ func (x *JoinClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinClusterRequest.ProtoReflect.Descriptor instead.
 func (*JoinClusterRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{86}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *JoinClusterRequest) GetSeeds() []string {
@@ -6042,7 +6446,7 @@ type JoinClusterResponse struct {
 
 func (x *JoinClusterResponse) Reset() {
 	*x = JoinClusterResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[87]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6054,7 +6458,7 @@ func (x *JoinClusterResponse) String() string {
 func (*JoinClusterResponse) ProtoMessage() {}
 
 func (x *JoinClusterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[87]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6067,7 +6471,7 @@ func (x *JoinClusterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinClusterResponse.ProtoReflect.Descriptor instead.
 func (*JoinClusterResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{87}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *JoinClusterResponse) GetSeeds() []string {
@@ -6086,7 +6490,7 @@ type SetLogLevelRequest struct {
 
 func (x *SetLogLevelRequest) Reset() {
 	*x = SetLogLevelRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[88]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6098,7 +6502,7 @@ func (x *SetLogLevelRequest) String() string {
 func (*SetLogLevelRequest) ProtoMessage() {}
 
 func (x *SetLogLevelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[88]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6111,7 +6515,7 @@ func (x *SetLogLevelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLogLevelRequest.ProtoReflect.Descriptor instead.
 func (*SetLogLevelRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{88}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *SetLogLevelRequest) GetLevel() string {
@@ -6130,7 +6534,7 @@ type SetLogLevelResponse struct {
 
 func (x *SetLogLevelResponse) Reset() {
 	*x = SetLogLevelResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[89]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6142,7 +6546,7 @@ func (x *SetLogLevelResponse) String() string {
 func (*SetLogLevelResponse) ProtoMessage() {}
 
 func (x *SetLogLevelResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[89]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6155,7 +6559,7 @@ func (x *SetLogLevelResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLogLevelResponse.ProtoReflect.Descriptor instead.
 func (*SetLogLevelResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{89}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *SetLogLevelResponse) GetLevel() string {
@@ -6173,7 +6577,7 @@ type GetMetricsRequest struct {
 
 func (x *GetMetricsRequest) Reset() {
 	*x = GetMetricsRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[90]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6185,7 +6589,7 @@ func (x *GetMetricsRequest) String() string {
 func (*GetMetricsRequest) ProtoMessage() {}
 
 func (x *GetMetricsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[90]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6198,7 +6602,7 @@ func (x *GetMetricsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMetricsRequest.ProtoReflect.Descriptor instead.
 func (*GetMetricsRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{90}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{97}
 }
 
 type GetMetricsResponse struct {
@@ -6210,7 +6614,7 @@ type GetMetricsResponse struct {
 
 func (x *GetMetricsResponse) Reset() {
 	*x = GetMetricsResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[91]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6222,7 +6626,7 @@ func (x *GetMetricsResponse) String() string {
 func (*GetMetricsResponse) ProtoMessage() {}
 
 func (x *GetMetricsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[91]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6235,7 +6639,7 @@ func (x *GetMetricsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMetricsResponse.ProtoReflect.Descriptor instead.
 func (*GetMetricsResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{91}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *GetMetricsResponse) GetText() string {
@@ -6254,7 +6658,7 @@ type CreateBackupRequest struct {
 
 func (x *CreateBackupRequest) Reset() {
 	*x = CreateBackupRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[92]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6266,7 +6670,7 @@ func (x *CreateBackupRequest) String() string {
 func (*CreateBackupRequest) ProtoMessage() {}
 
 func (x *CreateBackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[92]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6279,7 +6683,7 @@ func (x *CreateBackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateBackupRequest.ProtoReflect.Descriptor instead.
 func (*CreateBackupRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{92}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *CreateBackupRequest) GetTarget() string {
@@ -6308,7 +6712,7 @@ type Backup struct {
 
 func (x *Backup) Reset() {
 	*x = Backup{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[93]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6320,7 +6724,7 @@ func (x *Backup) String() string {
 func (*Backup) ProtoMessage() {}
 
 func (x *Backup) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[93]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6333,7 +6737,7 @@ func (x *Backup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Backup.ProtoReflect.Descriptor instead.
 func (*Backup) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{93}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *Backup) GetId() string {
@@ -6422,7 +6826,7 @@ type ListBackupsRequest struct {
 
 func (x *ListBackupsRequest) Reset() {
 	*x = ListBackupsRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[94]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6434,7 +6838,7 @@ func (x *ListBackupsRequest) String() string {
 func (*ListBackupsRequest) ProtoMessage() {}
 
 func (x *ListBackupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[94]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6447,7 +6851,7 @@ func (x *ListBackupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBackupsRequest.ProtoReflect.Descriptor instead.
 func (*ListBackupsRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{94}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *ListBackupsRequest) GetTarget() string {
@@ -6468,7 +6872,7 @@ type ListBackupsResponse struct {
 
 func (x *ListBackupsResponse) Reset() {
 	*x = ListBackupsResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[95]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6480,7 +6884,7 @@ func (x *ListBackupsResponse) String() string {
 func (*ListBackupsResponse) ProtoMessage() {}
 
 func (x *ListBackupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[95]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6493,7 +6897,7 @@ func (x *ListBackupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBackupsResponse.ProtoReflect.Descriptor instead.
 func (*ListBackupsResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{95}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *ListBackupsResponse) GetBackups() []*Backup {
@@ -6527,7 +6931,7 @@ type GetBackupRequest struct {
 
 func (x *GetBackupRequest) Reset() {
 	*x = GetBackupRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[96]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6539,7 +6943,7 @@ func (x *GetBackupRequest) String() string {
 func (*GetBackupRequest) ProtoMessage() {}
 
 func (x *GetBackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[96]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6552,7 +6956,7 @@ func (x *GetBackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBackupRequest.ProtoReflect.Descriptor instead.
 func (*GetBackupRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{96}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *GetBackupRequest) GetBackupId() string {
@@ -6579,7 +6983,7 @@ type VerifyBackupRequest struct {
 
 func (x *VerifyBackupRequest) Reset() {
 	*x = VerifyBackupRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[97]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6591,7 +6995,7 @@ func (x *VerifyBackupRequest) String() string {
 func (*VerifyBackupRequest) ProtoMessage() {}
 
 func (x *VerifyBackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[97]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6604,7 +7008,7 @@ func (x *VerifyBackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyBackupRequest.ProtoReflect.Descriptor instead.
 func (*VerifyBackupRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{97}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *VerifyBackupRequest) GetBackupId() string {
@@ -6635,7 +7039,7 @@ type VerifyBackupResponse struct {
 
 func (x *VerifyBackupResponse) Reset() {
 	*x = VerifyBackupResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[98]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6647,7 +7051,7 @@ func (x *VerifyBackupResponse) String() string {
 func (*VerifyBackupResponse) ProtoMessage() {}
 
 func (x *VerifyBackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[98]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6660,7 +7064,7 @@ func (x *VerifyBackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyBackupResponse.ProtoReflect.Descriptor instead.
 func (*VerifyBackupResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{98}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *VerifyBackupResponse) GetId() string {
@@ -6716,7 +7120,7 @@ type PruneBackupsRequest struct {
 
 func (x *PruneBackupsRequest) Reset() {
 	*x = PruneBackupsRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[99]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6728,7 +7132,7 @@ func (x *PruneBackupsRequest) String() string {
 func (*PruneBackupsRequest) ProtoMessage() {}
 
 func (x *PruneBackupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[99]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6741,7 +7145,7 @@ func (x *PruneBackupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PruneBackupsRequest.ProtoReflect.Descriptor instead.
 func (*PruneBackupsRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{99}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *PruneBackupsRequest) GetTarget() string {
@@ -6774,7 +7178,7 @@ type PruneBackupsResponse struct {
 
 func (x *PruneBackupsResponse) Reset() {
 	*x = PruneBackupsResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[100]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6786,7 +7190,7 @@ func (x *PruneBackupsResponse) String() string {
 func (*PruneBackupsResponse) ProtoMessage() {}
 
 func (x *PruneBackupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[100]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6799,7 +7203,7 @@ func (x *PruneBackupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PruneBackupsResponse.ProtoReflect.Descriptor instead.
 func (*PruneBackupsResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{100}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *PruneBackupsResponse) GetDeleted() []string {
@@ -6821,7 +7225,7 @@ type RestoreClusterRequest struct {
 
 func (x *RestoreClusterRequest) Reset() {
 	*x = RestoreClusterRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[101]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6833,7 +7237,7 @@ func (x *RestoreClusterRequest) String() string {
 func (*RestoreClusterRequest) ProtoMessage() {}
 
 func (x *RestoreClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[101]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6846,7 +7250,7 @@ func (x *RestoreClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreClusterRequest.ProtoReflect.Descriptor instead.
 func (*RestoreClusterRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{101}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *RestoreClusterRequest) GetTarget() string {
@@ -6885,7 +7289,7 @@ type GetRestoreRequest struct {
 
 func (x *GetRestoreRequest) Reset() {
 	*x = GetRestoreRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[102]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6897,7 +7301,7 @@ func (x *GetRestoreRequest) String() string {
 func (*GetRestoreRequest) ProtoMessage() {}
 
 func (x *GetRestoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[102]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6910,7 +7314,7 @@ func (x *GetRestoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRestoreRequest.ProtoReflect.Descriptor instead.
 func (*GetRestoreRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{102}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{109}
 }
 
 type Restore struct {
@@ -6931,7 +7335,7 @@ type Restore struct {
 
 func (x *Restore) Reset() {
 	*x = Restore{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[103]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6943,7 +7347,7 @@ func (x *Restore) String() string {
 func (*Restore) ProtoMessage() {}
 
 func (x *Restore) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[103]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6956,7 +7360,7 @@ func (x *Restore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Restore.ProtoReflect.Descriptor instead.
 func (*Restore) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{103}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *Restore) GetStatus() string {
@@ -7039,7 +7443,7 @@ type ResumeClusterRequest struct {
 
 func (x *ResumeClusterRequest) Reset() {
 	*x = ResumeClusterRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[104]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7051,7 +7455,7 @@ func (x *ResumeClusterRequest) String() string {
 func (*ResumeClusterRequest) ProtoMessage() {}
 
 func (x *ResumeClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[104]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7064,7 +7468,7 @@ func (x *ResumeClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeClusterRequest.ProtoReflect.Descriptor instead.
 func (*ResumeClusterRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{104}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *ResumeClusterRequest) GetDryRun() bool {
@@ -7095,7 +7499,7 @@ type ResumeClusterResponse struct {
 
 func (x *ResumeClusterResponse) Reset() {
 	*x = ResumeClusterResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[105]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7107,7 +7511,7 @@ func (x *ResumeClusterResponse) String() string {
 func (*ResumeClusterResponse) ProtoMessage() {}
 
 func (x *ResumeClusterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[105]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7120,7 +7524,7 @@ func (x *ResumeClusterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeClusterResponse.ProtoReflect.Descriptor instead.
 func (*ResumeClusterResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{105}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *ResumeClusterResponse) GetWasPaused() bool {
@@ -7175,7 +7579,7 @@ type PendingWork struct {
 
 func (x *PendingWork) Reset() {
 	*x = PendingWork{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[106]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7187,7 +7591,7 @@ func (x *PendingWork) String() string {
 func (*PendingWork) ProtoMessage() {}
 
 func (x *PendingWork) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[106]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7200,7 +7604,7 @@ func (x *PendingWork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PendingWork.ProtoReflect.Descriptor instead.
 func (*PendingWork) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{106}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *PendingWork) GetCount() uint64 {
@@ -7239,7 +7643,7 @@ type CreateScheduleRequest struct {
 
 func (x *CreateScheduleRequest) Reset() {
 	*x = CreateScheduleRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[107]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7251,7 +7655,7 @@ func (x *CreateScheduleRequest) String() string {
 func (*CreateScheduleRequest) ProtoMessage() {}
 
 func (x *CreateScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[107]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7264,7 +7668,7 @@ func (x *CreateScheduleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateScheduleRequest.ProtoReflect.Descriptor instead.
 func (*CreateScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{107}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *CreateScheduleRequest) GetScheduleId() string {
@@ -7396,7 +7800,7 @@ type Schedule struct {
 
 func (x *Schedule) Reset() {
 	*x = Schedule{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[108]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7408,7 +7812,7 @@ func (x *Schedule) String() string {
 func (*Schedule) ProtoMessage() {}
 
 func (x *Schedule) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[108]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7421,7 +7825,7 @@ func (x *Schedule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Schedule.ProtoReflect.Descriptor instead.
 func (*Schedule) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{108}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *Schedule) GetScheduleId() string {
@@ -7596,7 +8000,7 @@ type ScheduleBacklog struct {
 
 func (x *ScheduleBacklog) Reset() {
 	*x = ScheduleBacklog{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[109]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7608,7 +8012,7 @@ func (x *ScheduleBacklog) String() string {
 func (*ScheduleBacklog) ProtoMessage() {}
 
 func (x *ScheduleBacklog) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[109]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7621,7 +8025,7 @@ func (x *ScheduleBacklog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScheduleBacklog.ProtoReflect.Descriptor instead.
 func (*ScheduleBacklog) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{109}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *ScheduleBacklog) GetCause() string {
@@ -7661,7 +8065,7 @@ type ScheduleOccurrence struct {
 
 func (x *ScheduleOccurrence) Reset() {
 	*x = ScheduleOccurrence{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[110]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7673,7 +8077,7 @@ func (x *ScheduleOccurrence) String() string {
 func (*ScheduleOccurrence) ProtoMessage() {}
 
 func (x *ScheduleOccurrence) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[110]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7686,7 +8090,7 @@ func (x *ScheduleOccurrence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScheduleOccurrence.ProtoReflect.Descriptor instead.
 func (*ScheduleOccurrence) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{110}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *ScheduleOccurrence) GetScheduledAtMs() uint64 {
@@ -7756,7 +8160,7 @@ type ListSchedulesRequest struct {
 
 func (x *ListSchedulesRequest) Reset() {
 	*x = ListSchedulesRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[111]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7768,7 +8172,7 @@ func (x *ListSchedulesRequest) String() string {
 func (*ListSchedulesRequest) ProtoMessage() {}
 
 func (x *ListSchedulesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[111]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7781,7 +8185,7 @@ func (x *ListSchedulesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSchedulesRequest.ProtoReflect.Descriptor instead.
 func (*ListSchedulesRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{111}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *ListSchedulesRequest) GetWorkflow() string {
@@ -7815,7 +8219,7 @@ type ListSchedulesResponse struct {
 
 func (x *ListSchedulesResponse) Reset() {
 	*x = ListSchedulesResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[112]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7827,7 +8231,7 @@ func (x *ListSchedulesResponse) String() string {
 func (*ListSchedulesResponse) ProtoMessage() {}
 
 func (x *ListSchedulesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[112]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7840,7 +8244,7 @@ func (x *ListSchedulesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSchedulesResponse.ProtoReflect.Descriptor instead.
 func (*ListSchedulesResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{112}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *ListSchedulesResponse) GetSchedules() []*Schedule {
@@ -7866,7 +8270,7 @@ type GetScheduleRequest struct {
 
 func (x *GetScheduleRequest) Reset() {
 	*x = GetScheduleRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[113]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7878,7 +8282,7 @@ func (x *GetScheduleRequest) String() string {
 func (*GetScheduleRequest) ProtoMessage() {}
 
 func (x *GetScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[113]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7891,7 +8295,7 @@ func (x *GetScheduleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetScheduleRequest.ProtoReflect.Descriptor instead.
 func (*GetScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{113}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *GetScheduleRequest) GetScheduleId() string {
@@ -7923,7 +8327,7 @@ type UpdateScheduleRequest struct {
 
 func (x *UpdateScheduleRequest) Reset() {
 	*x = UpdateScheduleRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[114]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7935,7 +8339,7 @@ func (x *UpdateScheduleRequest) String() string {
 func (*UpdateScheduleRequest) ProtoMessage() {}
 
 func (x *UpdateScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[114]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7948,7 +8352,7 @@ func (x *UpdateScheduleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateScheduleRequest.ProtoReflect.Descriptor instead.
 func (*UpdateScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{114}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *UpdateScheduleRequest) GetScheduleId() string {
@@ -8058,7 +8462,7 @@ type DeleteScheduleRequest struct {
 
 func (x *DeleteScheduleRequest) Reset() {
 	*x = DeleteScheduleRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[115]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8070,7 +8474,7 @@ func (x *DeleteScheduleRequest) String() string {
 func (*DeleteScheduleRequest) ProtoMessage() {}
 
 func (x *DeleteScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[115]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8083,7 +8487,7 @@ func (x *DeleteScheduleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteScheduleRequest.ProtoReflect.Descriptor instead.
 func (*DeleteScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{115}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *DeleteScheduleRequest) GetScheduleId() string {
@@ -8101,7 +8505,7 @@ type DeleteScheduleResponse struct {
 
 func (x *DeleteScheduleResponse) Reset() {
 	*x = DeleteScheduleResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[116]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8113,7 +8517,7 @@ func (x *DeleteScheduleResponse) String() string {
 func (*DeleteScheduleResponse) ProtoMessage() {}
 
 func (x *DeleteScheduleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[116]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8126,7 +8530,7 @@ func (x *DeleteScheduleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteScheduleResponse.ProtoReflect.Descriptor instead.
 func (*DeleteScheduleResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{116}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{123}
 }
 
 type PauseScheduleRequest struct {
@@ -8138,7 +8542,7 @@ type PauseScheduleRequest struct {
 
 func (x *PauseScheduleRequest) Reset() {
 	*x = PauseScheduleRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[117]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8150,7 +8554,7 @@ func (x *PauseScheduleRequest) String() string {
 func (*PauseScheduleRequest) ProtoMessage() {}
 
 func (x *PauseScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[117]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8163,7 +8567,7 @@ func (x *PauseScheduleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseScheduleRequest.ProtoReflect.Descriptor instead.
 func (*PauseScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{117}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *PauseScheduleRequest) GetScheduleId() string {
@@ -8182,7 +8586,7 @@ type ResumeScheduleRequest struct {
 
 func (x *ResumeScheduleRequest) Reset() {
 	*x = ResumeScheduleRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[118]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8194,7 +8598,7 @@ func (x *ResumeScheduleRequest) String() string {
 func (*ResumeScheduleRequest) ProtoMessage() {}
 
 func (x *ResumeScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[118]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8207,7 +8611,7 @@ func (x *ResumeScheduleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeScheduleRequest.ProtoReflect.Descriptor instead.
 func (*ResumeScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{118}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *ResumeScheduleRequest) GetScheduleId() string {
@@ -8226,7 +8630,7 @@ type TriggerScheduleRequest struct {
 
 func (x *TriggerScheduleRequest) Reset() {
 	*x = TriggerScheduleRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[119]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8238,7 +8642,7 @@ func (x *TriggerScheduleRequest) String() string {
 func (*TriggerScheduleRequest) ProtoMessage() {}
 
 func (x *TriggerScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[119]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8251,7 +8655,7 @@ func (x *TriggerScheduleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TriggerScheduleRequest.ProtoReflect.Descriptor instead.
 func (*TriggerScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{119}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *TriggerScheduleRequest) GetScheduleId() string {
@@ -8270,7 +8674,7 @@ type TriggerScheduleResponse struct {
 
 func (x *TriggerScheduleResponse) Reset() {
 	*x = TriggerScheduleResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[120]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8282,7 +8686,7 @@ func (x *TriggerScheduleResponse) String() string {
 func (*TriggerScheduleResponse) ProtoMessage() {}
 
 func (x *TriggerScheduleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[120]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8295,7 +8699,7 @@ func (x *TriggerScheduleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TriggerScheduleResponse.ProtoReflect.Descriptor instead.
 func (*TriggerScheduleResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{120}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *TriggerScheduleResponse) GetExecutionId() string {
@@ -8317,7 +8721,7 @@ type BackfillScheduleRequest struct {
 
 func (x *BackfillScheduleRequest) Reset() {
 	*x = BackfillScheduleRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[121]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8329,7 +8733,7 @@ func (x *BackfillScheduleRequest) String() string {
 func (*BackfillScheduleRequest) ProtoMessage() {}
 
 func (x *BackfillScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[121]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8342,7 +8746,7 @@ func (x *BackfillScheduleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackfillScheduleRequest.ProtoReflect.Descriptor instead.
 func (*BackfillScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{121}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *BackfillScheduleRequest) GetScheduleId() string {
@@ -8383,7 +8787,7 @@ type BackfillScheduleResponse struct {
 
 func (x *BackfillScheduleResponse) Reset() {
 	*x = BackfillScheduleResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[122]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8395,7 +8799,7 @@ func (x *BackfillScheduleResponse) String() string {
 func (*BackfillScheduleResponse) ProtoMessage() {}
 
 func (x *BackfillScheduleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[122]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8408,7 +8812,7 @@ func (x *BackfillScheduleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackfillScheduleResponse.ProtoReflect.Descriptor instead.
 func (*BackfillScheduleResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{122}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *BackfillScheduleResponse) GetOccurrences() uint64 {
@@ -8438,7 +8842,7 @@ type PreviewScheduleRequest struct {
 
 func (x *PreviewScheduleRequest) Reset() {
 	*x = PreviewScheduleRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[123]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8450,7 +8854,7 @@ func (x *PreviewScheduleRequest) String() string {
 func (*PreviewScheduleRequest) ProtoMessage() {}
 
 func (x *PreviewScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[123]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8463,7 +8867,7 @@ func (x *PreviewScheduleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewScheduleRequest.ProtoReflect.Descriptor instead.
 func (*PreviewScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{123}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *PreviewScheduleRequest) GetCron() string {
@@ -8511,7 +8915,7 @@ type PreviewScheduleResponse struct {
 
 func (x *PreviewScheduleResponse) Reset() {
 	*x = PreviewScheduleResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[124]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8523,7 +8927,7 @@ func (x *PreviewScheduleResponse) String() string {
 func (*PreviewScheduleResponse) ProtoMessage() {}
 
 func (x *PreviewScheduleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[124]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8536,7 +8940,7 @@ func (x *PreviewScheduleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewScheduleResponse.ProtoReflect.Descriptor instead.
 func (*PreviewScheduleResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{124}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *PreviewScheduleResponse) GetNextAtMs() []uint64 {
@@ -8563,7 +8967,7 @@ type ListProblemsRequest struct {
 
 func (x *ListProblemsRequest) Reset() {
 	*x = ListProblemsRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[125]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8575,7 +8979,7 @@ func (x *ListProblemsRequest) String() string {
 func (*ListProblemsRequest) ProtoMessage() {}
 
 func (x *ListProblemsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[125]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8588,7 +8992,7 @@ func (x *ListProblemsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListProblemsRequest.ProtoReflect.Descriptor instead.
 func (*ListProblemsRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{125}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *ListProblemsRequest) GetWorkflow() string {
@@ -8618,7 +9022,7 @@ type ListProblemsResponse struct {
 
 func (x *ListProblemsResponse) Reset() {
 	*x = ListProblemsResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[126]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8630,7 +9034,7 @@ func (x *ListProblemsResponse) String() string {
 func (*ListProblemsResponse) ProtoMessage() {}
 
 func (x *ListProblemsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[126]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8643,7 +9047,7 @@ func (x *ListProblemsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListProblemsResponse.ProtoReflect.Descriptor instead.
 func (*ListProblemsResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{126}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *ListProblemsResponse) GetGroups() []*ProblemGroup {
@@ -8695,7 +9099,7 @@ type LimitBacklog struct {
 
 func (x *LimitBacklog) Reset() {
 	*x = LimitBacklog{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[127]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8707,7 +9111,7 @@ func (x *LimitBacklog) String() string {
 func (*LimitBacklog) ProtoMessage() {}
 
 func (x *LimitBacklog) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[127]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8720,7 +9124,7 @@ func (x *LimitBacklog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitBacklog.ProtoReflect.Descriptor instead.
 func (*LimitBacklog) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{127}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *LimitBacklog) GetLimit() string {
@@ -8778,7 +9182,7 @@ type StalledWork struct {
 
 func (x *StalledWork) Reset() {
 	*x = StalledWork{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[128]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8790,7 +9194,7 @@ func (x *StalledWork) String() string {
 func (*StalledWork) ProtoMessage() {}
 
 func (x *StalledWork) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[128]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8803,7 +9207,7 @@ func (x *StalledWork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StalledWork.ProtoReflect.Descriptor instead.
 func (*StalledWork) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{128}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *StalledWork) GetKind() string {
@@ -8855,7 +9259,7 @@ type Problem struct {
 
 func (x *Problem) Reset() {
 	*x = Problem{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[129]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8867,7 +9271,7 @@ func (x *Problem) String() string {
 func (*Problem) ProtoMessage() {}
 
 func (x *Problem) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[129]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8880,7 +9284,7 @@ func (x *Problem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Problem.ProtoReflect.Descriptor instead.
 func (*Problem) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{129}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *Problem) GetKind() string {
@@ -8939,7 +9343,7 @@ type ProblemGroup struct {
 
 func (x *ProblemGroup) Reset() {
 	*x = ProblemGroup{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[130]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8951,7 +9355,7 @@ func (x *ProblemGroup) String() string {
 func (*ProblemGroup) ProtoMessage() {}
 
 func (x *ProblemGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[130]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8964,7 +9368,7 @@ func (x *ProblemGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProblemGroup.ProtoReflect.Descriptor instead.
 func (*ProblemGroup) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{130}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *ProblemGroup) GetKind() string {
@@ -9021,7 +9425,7 @@ type ProblemCause struct {
 
 func (x *ProblemCause) Reset() {
 	*x = ProblemCause{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[131]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9033,7 +9437,7 @@ func (x *ProblemCause) String() string {
 func (*ProblemCause) ProtoMessage() {}
 
 func (x *ProblemCause) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[131]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9046,7 +9450,7 @@ func (x *ProblemCause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProblemCause.ProtoReflect.Descriptor instead.
 func (*ProblemCause) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{131}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *ProblemCause) GetWorkflow() string {
@@ -9089,7 +9493,7 @@ type ExecutionCount struct {
 
 func (x *ExecutionCount) Reset() {
 	*x = ExecutionCount{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[132]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9101,7 +9505,7 @@ func (x *ExecutionCount) String() string {
 func (*ExecutionCount) ProtoMessage() {}
 
 func (x *ExecutionCount) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[132]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9114,7 +9518,7 @@ func (x *ExecutionCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecutionCount.ProtoReflect.Descriptor instead.
 func (*ExecutionCount) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{132}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *ExecutionCount) GetWorkflow() string {
@@ -9155,7 +9559,7 @@ type ListBatchesRequest struct {
 
 func (x *ListBatchesRequest) Reset() {
 	*x = ListBatchesRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[133]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9167,7 +9571,7 @@ func (x *ListBatchesRequest) String() string {
 func (*ListBatchesRequest) ProtoMessage() {}
 
 func (x *ListBatchesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[133]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9180,7 +9584,7 @@ func (x *ListBatchesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBatchesRequest.ProtoReflect.Descriptor instead.
 func (*ListBatchesRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{133}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *ListBatchesRequest) GetLimit() uint32 {
@@ -9207,7 +9611,7 @@ type ListBatchesResponse struct {
 
 func (x *ListBatchesResponse) Reset() {
 	*x = ListBatchesResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[134]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9219,7 +9623,7 @@ func (x *ListBatchesResponse) String() string {
 func (*ListBatchesResponse) ProtoMessage() {}
 
 func (x *ListBatchesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[134]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9232,7 +9636,7 @@ func (x *ListBatchesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBatchesResponse.ProtoReflect.Descriptor instead.
 func (*ListBatchesResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{134}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *ListBatchesResponse) GetBatches() []*Batch {
@@ -9259,7 +9663,7 @@ type ExplainExecutionRequest struct {
 
 func (x *ExplainExecutionRequest) Reset() {
 	*x = ExplainExecutionRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[135]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9271,7 +9675,7 @@ func (x *ExplainExecutionRequest) String() string {
 func (*ExplainExecutionRequest) ProtoMessage() {}
 
 func (x *ExplainExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[135]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9284,7 +9688,7 @@ func (x *ExplainExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainExecutionRequest.ProtoReflect.Descriptor instead.
 func (*ExplainExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{135}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *ExplainExecutionRequest) GetExecutionId() string {
@@ -9330,7 +9734,7 @@ type Explanation struct {
 
 func (x *Explanation) Reset() {
 	*x = Explanation{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[136]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9342,7 +9746,7 @@ func (x *Explanation) String() string {
 func (*Explanation) ProtoMessage() {}
 
 func (x *Explanation) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[136]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9355,7 +9759,7 @@ func (x *Explanation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Explanation.ProtoReflect.Descriptor instead.
 func (*Explanation) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{136}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *Explanation) GetSummary() *ExecutionSummary {
@@ -9516,7 +9920,7 @@ type RootCause struct {
 
 func (x *RootCause) Reset() {
 	*x = RootCause{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[137]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9528,7 +9932,7 @@ func (x *RootCause) String() string {
 func (*RootCause) ProtoMessage() {}
 
 func (x *RootCause) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[137]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9541,7 +9945,7 @@ func (x *RootCause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RootCause.ProtoReflect.Descriptor instead.
 func (*RootCause) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{137}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *RootCause) GetExecutionId() string {
@@ -9580,7 +9984,7 @@ type StepSummary struct {
 
 func (x *StepSummary) Reset() {
 	*x = StepSummary{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[138]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9592,7 +9996,7 @@ func (x *StepSummary) String() string {
 func (*StepSummary) ProtoMessage() {}
 
 func (x *StepSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[138]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9605,7 +10009,7 @@ func (x *StepSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepSummary.ProtoReflect.Descriptor instead.
 func (*StepSummary) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{138}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *StepSummary) GetStep() string {
@@ -9667,7 +10071,7 @@ type StatusCount struct {
 
 func (x *StatusCount) Reset() {
 	*x = StatusCount{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[139]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9679,7 +10083,7 @@ func (x *StatusCount) String() string {
 func (*StatusCount) ProtoMessage() {}
 
 func (x *StatusCount) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[139]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9692,7 +10096,7 @@ func (x *StatusCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusCount.ProtoReflect.Descriptor instead.
 func (*StatusCount) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{139}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *StatusCount) GetStatus() string {
@@ -9732,7 +10136,7 @@ type UnitSummary struct {
 
 func (x *UnitSummary) Reset() {
 	*x = UnitSummary{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[140]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9744,7 +10148,7 @@ func (x *UnitSummary) String() string {
 func (*UnitSummary) ProtoMessage() {}
 
 func (x *UnitSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[140]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9757,7 +10161,7 @@ func (x *UnitSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnitSummary.ProtoReflect.Descriptor instead.
 func (*UnitSummary) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{140}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *UnitSummary) GetKey() string {
@@ -9881,7 +10285,7 @@ type Wait struct {
 
 func (x *Wait) Reset() {
 	*x = Wait{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[141]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9893,7 +10297,7 @@ func (x *Wait) String() string {
 func (*Wait) ProtoMessage() {}
 
 func (x *Wait) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[141]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9906,7 +10310,7 @@ func (x *Wait) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Wait.ProtoReflect.Descriptor instead.
 func (*Wait) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{141}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *Wait) GetReason() string {
@@ -9975,7 +10379,7 @@ type BufferedSignal struct {
 
 func (x *BufferedSignal) Reset() {
 	*x = BufferedSignal{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[142]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9987,7 +10391,7 @@ func (x *BufferedSignal) String() string {
 func (*BufferedSignal) ProtoMessage() {}
 
 func (x *BufferedSignal) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[142]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10000,7 +10404,7 @@ func (x *BufferedSignal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BufferedSignal.ProtoReflect.Descriptor instead.
 func (*BufferedSignal) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{142}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *BufferedSignal) GetSignal() string {
@@ -10033,7 +10437,7 @@ type SearchUnitsRequest struct {
 
 func (x *SearchUnitsRequest) Reset() {
 	*x = SearchUnitsRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[143]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10045,7 +10449,7 @@ func (x *SearchUnitsRequest) String() string {
 func (*SearchUnitsRequest) ProtoMessage() {}
 
 func (x *SearchUnitsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[143]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10058,7 +10462,7 @@ func (x *SearchUnitsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchUnitsRequest.ProtoReflect.Descriptor instead.
 func (*SearchUnitsRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{143}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *SearchUnitsRequest) GetExecutionId() string {
@@ -10127,7 +10531,7 @@ type SearchUnitsResponse struct {
 
 func (x *SearchUnitsResponse) Reset() {
 	*x = SearchUnitsResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[144]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10139,7 +10543,7 @@ func (x *SearchUnitsResponse) String() string {
 func (*SearchUnitsResponse) ProtoMessage() {}
 
 func (x *SearchUnitsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[144]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10152,7 +10556,7 @@ func (x *SearchUnitsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchUnitsResponse.ProtoReflect.Descriptor instead.
 func (*SearchUnitsResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{144}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *SearchUnitsResponse) GetUnits() []*UnitSummary {
@@ -10181,7 +10585,7 @@ type GetUnitRequest struct {
 
 func (x *GetUnitRequest) Reset() {
 	*x = GetUnitRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[145]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10193,7 +10597,7 @@ func (x *GetUnitRequest) String() string {
 func (*GetUnitRequest) ProtoMessage() {}
 
 func (x *GetUnitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[145]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10206,7 +10610,7 @@ func (x *GetUnitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUnitRequest.ProtoReflect.Descriptor instead.
 func (*GetUnitRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{145}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *GetUnitRequest) GetExecutionId() string {
@@ -10252,7 +10656,7 @@ type Unit struct {
 
 func (x *Unit) Reset() {
 	*x = Unit{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[146]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10264,7 +10668,7 @@ func (x *Unit) String() string {
 func (*Unit) ProtoMessage() {}
 
 func (x *Unit) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[146]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10277,7 +10681,7 @@ func (x *Unit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unit.ProtoReflect.Descriptor instead.
 func (*Unit) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{146}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *Unit) GetSummary() *UnitSummary {
@@ -10339,7 +10743,7 @@ type EvaluateExpressionRequest struct {
 
 func (x *EvaluateExpressionRequest) Reset() {
 	*x = EvaluateExpressionRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[147]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10351,7 +10755,7 @@ func (x *EvaluateExpressionRequest) String() string {
 func (*EvaluateExpressionRequest) ProtoMessage() {}
 
 func (x *EvaluateExpressionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[147]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10364,7 +10768,7 @@ func (x *EvaluateExpressionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EvaluateExpressionRequest.ProtoReflect.Descriptor instead.
 func (*EvaluateExpressionRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{147}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *EvaluateExpressionRequest) GetExecutionId() string {
@@ -10390,7 +10794,7 @@ type EvaluateExpressionResponse struct {
 
 func (x *EvaluateExpressionResponse) Reset() {
 	*x = EvaluateExpressionResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[148]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10402,7 +10806,7 @@ func (x *EvaluateExpressionResponse) String() string {
 func (*EvaluateExpressionResponse) ProtoMessage() {}
 
 func (x *EvaluateExpressionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[148]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10415,7 +10819,7 @@ func (x *EvaluateExpressionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EvaluateExpressionResponse.ProtoReflect.Descriptor instead.
 func (*EvaluateExpressionResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{148}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *EvaluateExpressionResponse) GetValue() []byte {
@@ -10435,7 +10839,7 @@ type CountStepsRequest struct {
 
 func (x *CountStepsRequest) Reset() {
 	*x = CountStepsRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[149]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10447,7 +10851,7 @@ func (x *CountStepsRequest) String() string {
 func (*CountStepsRequest) ProtoMessage() {}
 
 func (x *CountStepsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[149]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10460,7 +10864,7 @@ func (x *CountStepsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountStepsRequest.ProtoReflect.Descriptor instead.
 func (*CountStepsRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{149}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *CountStepsRequest) GetName() string {
@@ -10488,7 +10892,7 @@ type CountStepsResponse struct {
 
 func (x *CountStepsResponse) Reset() {
 	*x = CountStepsResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[150]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10500,7 +10904,7 @@ func (x *CountStepsResponse) String() string {
 func (*CountStepsResponse) ProtoMessage() {}
 
 func (x *CountStepsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[150]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10513,7 +10917,7 @@ func (x *CountStepsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountStepsResponse.ProtoReflect.Descriptor instead.
 func (*CountStepsResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{150}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *CountStepsResponse) GetSteps() []*StepCount {
@@ -10548,7 +10952,7 @@ type StepCount struct {
 
 func (x *StepCount) Reset() {
 	*x = StepCount{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[151]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10560,7 +10964,7 @@ func (x *StepCount) String() string {
 func (*StepCount) ProtoMessage() {}
 
 func (x *StepCount) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[151]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10573,7 +10977,7 @@ func (x *StepCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepCount.ProtoReflect.Descriptor instead.
 func (*StepCount) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{151}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *StepCount) GetStep() string {
@@ -10605,7 +11009,7 @@ type GetCallerRequest struct {
 
 func (x *GetCallerRequest) Reset() {
 	*x = GetCallerRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[152]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10617,7 +11021,7 @@ func (x *GetCallerRequest) String() string {
 func (*GetCallerRequest) ProtoMessage() {}
 
 func (x *GetCallerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[152]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10630,7 +11034,7 @@ func (x *GetCallerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetCallerRequest.ProtoReflect.Descriptor instead.
 func (*GetCallerRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{152}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{159}
 }
 
 type Caller struct {
@@ -10639,13 +11043,15 @@ type Caller struct {
 	Actions       []string               `protobuf:"bytes,2,rep,name=actions,proto3" json:"actions,omitempty"`
 	Workflows     []string               `protobuf:"bytes,3,rep,name=workflows,proto3" json:"workflows,omitempty"`
 	Operations    []string               `protobuf:"bytes,4,rep,name=operations,proto3" json:"operations,omitempty"`
+	Payloads      *bool                  `protobuf:"varint,5,opt,name=payloads,proto3,oneof" json:"payloads,omitempty"`
+	Ids           []string               `protobuf:"bytes,6,rep,name=ids,proto3" json:"ids,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Caller) Reset() {
 	*x = Caller{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[153]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10657,7 +11063,7 @@ func (x *Caller) String() string {
 func (*Caller) ProtoMessage() {}
 
 func (x *Caller) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[153]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10670,7 +11076,7 @@ func (x *Caller) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Caller.ProtoReflect.Descriptor instead.
 func (*Caller) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{153}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *Caller) GetName() string {
@@ -10701,6 +11107,20 @@ func (x *Caller) GetOperations() []string {
 	return nil
 }
 
+func (x *Caller) GetPayloads() bool {
+	if x != nil && x.Payloads != nil {
+		return *x.Payloads
+	}
+	return false
+}
+
+func (x *Caller) GetIds() []string {
+	if x != nil {
+		return x.Ids
+	}
+	return nil
+}
+
 type Annotation struct {
 	state              protoimpl.MessageState `protogen:"open.v1"`
 	Type               string                 `protobuf:"bytes,1,opt,name=type,proto3" json:"type,omitempty"`
@@ -10721,7 +11141,7 @@ type Annotation struct {
 
 func (x *Annotation) Reset() {
 	*x = Annotation{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[154]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10733,7 +11153,7 @@ func (x *Annotation) String() string {
 func (*Annotation) ProtoMessage() {}
 
 func (x *Annotation) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[154]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10746,7 +11166,7 @@ func (x *Annotation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Annotation.ProtoReflect.Descriptor instead.
 func (*Annotation) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{154}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *Annotation) GetType() string {
@@ -10847,7 +11267,7 @@ type MigrateExecutionRequest struct {
 
 func (x *MigrateExecutionRequest) Reset() {
 	*x = MigrateExecutionRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[155]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10859,7 +11279,7 @@ func (x *MigrateExecutionRequest) String() string {
 func (*MigrateExecutionRequest) ProtoMessage() {}
 
 func (x *MigrateExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[155]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10872,7 +11292,7 @@ func (x *MigrateExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrateExecutionRequest.ProtoReflect.Descriptor instead.
 func (*MigrateExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{155}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *MigrateExecutionRequest) GetExecutionId() string {
@@ -10933,7 +11353,7 @@ type MigrateExecutionResponse struct {
 
 func (x *MigrateExecutionResponse) Reset() {
 	*x = MigrateExecutionResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[156]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10945,7 +11365,7 @@ func (x *MigrateExecutionResponse) String() string {
 func (*MigrateExecutionResponse) ProtoMessage() {}
 
 func (x *MigrateExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[156]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10958,7 +11378,7 @@ func (x *MigrateExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrateExecutionResponse.ProtoReflect.Descriptor instead.
 func (*MigrateExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{156}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *MigrateExecutionResponse) GetExecutionId() string {
@@ -11027,7 +11447,7 @@ type MigrationFinding struct {
 
 func (x *MigrationFinding) Reset() {
 	*x = MigrationFinding{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[157]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11039,7 +11459,7 @@ func (x *MigrationFinding) String() string {
 func (*MigrationFinding) ProtoMessage() {}
 
 func (x *MigrationFinding) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[157]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11052,7 +11472,7 @@ func (x *MigrationFinding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationFinding.ProtoReflect.Descriptor instead.
 func (*MigrationFinding) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{157}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *MigrationFinding) GetStep() string {
@@ -11085,7 +11505,7 @@ type CheckMigrationRequest struct {
 
 func (x *CheckMigrationRequest) Reset() {
 	*x = CheckMigrationRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[158]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11097,7 +11517,7 @@ func (x *CheckMigrationRequest) String() string {
 func (*CheckMigrationRequest) ProtoMessage() {}
 
 func (x *CheckMigrationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[158]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11110,7 +11530,7 @@ func (x *CheckMigrationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckMigrationRequest.ProtoReflect.Descriptor instead.
 func (*CheckMigrationRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{158}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *CheckMigrationRequest) GetFilter() *ExecutionFilter {
@@ -11184,7 +11604,7 @@ type CheckMigrationResponse struct {
 
 func (x *CheckMigrationResponse) Reset() {
 	*x = CheckMigrationResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[159]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11196,7 +11616,7 @@ func (x *CheckMigrationResponse) String() string {
 func (*CheckMigrationResponse) ProtoMessage() {}
 
 func (x *CheckMigrationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[159]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11209,7 +11629,7 @@ func (x *CheckMigrationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckMigrationResponse.ProtoReflect.Descriptor instead.
 func (*CheckMigrationResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{159}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *CheckMigrationResponse) GetVersion() string {
@@ -11273,7 +11693,7 @@ type FindingGroup struct {
 
 func (x *FindingGroup) Reset() {
 	*x = FindingGroup{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[160]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11285,7 +11705,7 @@ func (x *FindingGroup) String() string {
 func (*FindingGroup) ProtoMessage() {}
 
 func (x *FindingGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[160]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11298,7 +11718,7 @@ func (x *FindingGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindingGroup.ProtoReflect.Descriptor instead.
 func (*FindingGroup) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{160}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *FindingGroup) GetStep() string {
@@ -11344,7 +11764,7 @@ type RerunExecutionRequest struct {
 
 func (x *RerunExecutionRequest) Reset() {
 	*x = RerunExecutionRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[161]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11356,7 +11776,7 @@ func (x *RerunExecutionRequest) String() string {
 func (*RerunExecutionRequest) ProtoMessage() {}
 
 func (x *RerunExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[161]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11369,7 +11789,7 @@ func (x *RerunExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RerunExecutionRequest.ProtoReflect.Descriptor instead.
 func (*RerunExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{161}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *RerunExecutionRequest) GetExecutionId() string {
@@ -11436,7 +11856,7 @@ type RerunExecutionResponse struct {
 
 func (x *RerunExecutionResponse) Reset() {
 	*x = RerunExecutionResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[162]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11448,7 +11868,7 @@ func (x *RerunExecutionResponse) String() string {
 func (*RerunExecutionResponse) ProtoMessage() {}
 
 func (x *RerunExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[162]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11461,7 +11881,7 @@ func (x *RerunExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RerunExecutionResponse.ProtoReflect.Descriptor instead.
 func (*RerunExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{162}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *RerunExecutionResponse) GetExecutionId() string {
@@ -11524,7 +11944,7 @@ type RepeatedWork struct {
 
 func (x *RepeatedWork) Reset() {
 	*x = RepeatedWork{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[163]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11536,7 +11956,7 @@ func (x *RepeatedWork) String() string {
 func (*RepeatedWork) ProtoMessage() {}
 
 func (x *RepeatedWork) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[163]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11549,7 +11969,7 @@ func (x *RepeatedWork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RepeatedWork.ProtoReflect.Descriptor instead.
 func (*RepeatedWork) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{163}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *RepeatedWork) GetExecutionId() string {
@@ -11595,7 +12015,7 @@ type PreviewCommandRequest struct {
 
 func (x *PreviewCommandRequest) Reset() {
 	*x = PreviewCommandRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[164]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11607,7 +12027,7 @@ func (x *PreviewCommandRequest) String() string {
 func (*PreviewCommandRequest) ProtoMessage() {}
 
 func (x *PreviewCommandRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[164]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11620,7 +12040,7 @@ func (x *PreviewCommandRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewCommandRequest.ProtoReflect.Descriptor instead.
 func (*PreviewCommandRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{164}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *PreviewCommandRequest) GetExecutionId() string {
@@ -11740,7 +12160,7 @@ type PreviewCommandResponse struct {
 
 func (x *PreviewCommandResponse) Reset() {
 	*x = PreviewCommandResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[165]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11752,7 +12172,7 @@ func (x *PreviewCommandResponse) String() string {
 func (*PreviewCommandResponse) ProtoMessage() {}
 
 func (x *PreviewCommandResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[165]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11765,7 +12185,7 @@ func (x *PreviewCommandResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewCommandResponse.ProtoReflect.Descriptor instead.
 func (*PreviewCommandResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{165}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *PreviewCommandResponse) GetExecutionId() string {
@@ -11857,7 +12277,7 @@ type Effect struct {
 
 func (x *Effect) Reset() {
 	*x = Effect{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[166]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11869,7 +12289,7 @@ func (x *Effect) String() string {
 func (*Effect) ProtoMessage() {}
 
 func (x *Effect) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[166]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11882,7 +12302,7 @@ func (x *Effect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Effect.ProtoReflect.Descriptor instead.
 func (*Effect) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{166}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *Effect) GetKind() string {
@@ -11923,7 +12343,7 @@ type WithdrawWorkflowRequest struct {
 
 func (x *WithdrawWorkflowRequest) Reset() {
 	*x = WithdrawWorkflowRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[167]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11935,7 +12355,7 @@ func (x *WithdrawWorkflowRequest) String() string {
 func (*WithdrawWorkflowRequest) ProtoMessage() {}
 
 func (x *WithdrawWorkflowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[167]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11948,7 +12368,7 @@ func (x *WithdrawWorkflowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawWorkflowRequest.ProtoReflect.Descriptor instead.
 func (*WithdrawWorkflowRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{167}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *WithdrawWorkflowRequest) GetName() string {
@@ -11977,7 +12397,7 @@ type WithdrawWorkflowResponse struct {
 
 func (x *WithdrawWorkflowResponse) Reset() {
 	*x = WithdrawWorkflowResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[168]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11989,7 +12409,7 @@ func (x *WithdrawWorkflowResponse) String() string {
 func (*WithdrawWorkflowResponse) ProtoMessage() {}
 
 func (x *WithdrawWorkflowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[168]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12002,7 +12422,7 @@ func (x *WithdrawWorkflowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawWorkflowResponse.ProtoReflect.Descriptor instead.
 func (*WithdrawWorkflowResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{168}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *WithdrawWorkflowResponse) GetName() string {
@@ -12043,7 +12463,7 @@ type ReinstateWorkflowRequest struct {
 
 func (x *ReinstateWorkflowRequest) Reset() {
 	*x = ReinstateWorkflowRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[169]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12055,7 +12475,7 @@ func (x *ReinstateWorkflowRequest) String() string {
 func (*ReinstateWorkflowRequest) ProtoMessage() {}
 
 func (x *ReinstateWorkflowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[169]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12068,7 +12488,7 @@ func (x *ReinstateWorkflowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReinstateWorkflowRequest.ProtoReflect.Descriptor instead.
 func (*ReinstateWorkflowRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{169}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *ReinstateWorkflowRequest) GetName() string {
@@ -12096,7 +12516,7 @@ type ReinstateWorkflowResponse struct {
 
 func (x *ReinstateWorkflowResponse) Reset() {
 	*x = ReinstateWorkflowResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[170]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12108,7 +12528,7 @@ func (x *ReinstateWorkflowResponse) String() string {
 func (*ReinstateWorkflowResponse) ProtoMessage() {}
 
 func (x *ReinstateWorkflowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[170]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12121,7 +12541,7 @@ func (x *ReinstateWorkflowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReinstateWorkflowResponse.ProtoReflect.Descriptor instead.
 func (*ReinstateWorkflowResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{170}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *ReinstateWorkflowResponse) GetName() string {
@@ -12156,7 +12576,7 @@ type DiffWorkflowRequest struct {
 
 func (x *DiffWorkflowRequest) Reset() {
 	*x = DiffWorkflowRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[171]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12168,7 +12588,7 @@ func (x *DiffWorkflowRequest) String() string {
 func (*DiffWorkflowRequest) ProtoMessage() {}
 
 func (x *DiffWorkflowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[171]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12181,7 +12601,7 @@ func (x *DiffWorkflowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffWorkflowRequest.ProtoReflect.Descriptor instead.
 func (*DiffWorkflowRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{171}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *DiffWorkflowRequest) GetName() string {
@@ -12218,7 +12638,7 @@ type DiffWorkflowResponse struct {
 
 func (x *DiffWorkflowResponse) Reset() {
 	*x = DiffWorkflowResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[172]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12230,7 +12650,7 @@ func (x *DiffWorkflowResponse) String() string {
 func (*DiffWorkflowResponse) ProtoMessage() {}
 
 func (x *DiffWorkflowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[172]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12243,7 +12663,7 @@ func (x *DiffWorkflowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffWorkflowResponse.ProtoReflect.Descriptor instead.
 func (*DiffWorkflowResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{172}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *DiffWorkflowResponse) GetName() string {
@@ -12292,7 +12712,7 @@ type ComparedVersion struct {
 
 func (x *ComparedVersion) Reset() {
 	*x = ComparedVersion{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[173]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12304,7 +12724,7 @@ func (x *ComparedVersion) String() string {
 func (*ComparedVersion) ProtoMessage() {}
 
 func (x *ComparedVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[173]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12317,7 +12737,7 @@ func (x *ComparedVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ComparedVersion.ProtoReflect.Descriptor instead.
 func (*ComparedVersion) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{173}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *ComparedVersion) GetVersion() string {
@@ -12354,7 +12774,7 @@ type DefinitionChange struct {
 
 func (x *DefinitionChange) Reset() {
 	*x = DefinitionChange{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[174]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12366,7 +12786,7 @@ func (x *DefinitionChange) String() string {
 func (*DefinitionChange) ProtoMessage() {}
 
 func (x *DefinitionChange) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[174]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12379,7 +12799,7 @@ func (x *DefinitionChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DefinitionChange.ProtoReflect.Descriptor instead.
 func (*DefinitionChange) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{174}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *DefinitionChange) GetKind() string {
@@ -12430,7 +12850,7 @@ type BacktestWorkflowRequest struct {
 
 func (x *BacktestWorkflowRequest) Reset() {
 	*x = BacktestWorkflowRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[175]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12442,7 +12862,7 @@ func (x *BacktestWorkflowRequest) String() string {
 func (*BacktestWorkflowRequest) ProtoMessage() {}
 
 func (x *BacktestWorkflowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[175]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12455,7 +12875,7 @@ func (x *BacktestWorkflowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BacktestWorkflowRequest.ProtoReflect.Descriptor instead.
 func (*BacktestWorkflowRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{175}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *BacktestWorkflowRequest) GetSource() string {
@@ -12507,7 +12927,7 @@ type BacktestWorkflowResponse struct {
 
 func (x *BacktestWorkflowResponse) Reset() {
 	*x = BacktestWorkflowResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[176]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12519,7 +12939,7 @@ func (x *BacktestWorkflowResponse) String() string {
 func (*BacktestWorkflowResponse) ProtoMessage() {}
 
 func (x *BacktestWorkflowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[176]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12532,7 +12952,7 @@ func (x *BacktestWorkflowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BacktestWorkflowResponse.ProtoReflect.Descriptor instead.
 func (*BacktestWorkflowResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{176}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *BacktestWorkflowResponse) GetWorkflow() string {
@@ -12590,7 +13010,7 @@ type BacktestGroup struct {
 
 func (x *BacktestGroup) Reset() {
 	*x = BacktestGroup{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[177]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12602,7 +13022,7 @@ func (x *BacktestGroup) String() string {
 func (*BacktestGroup) ProtoMessage() {}
 
 func (x *BacktestGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[177]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12615,7 +13035,7 @@ func (x *BacktestGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BacktestGroup.ProtoReflect.Descriptor instead.
 func (*BacktestGroup) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{177}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *BacktestGroup) GetKind() string {
@@ -12663,7 +13083,7 @@ type BacktestExample struct {
 
 func (x *BacktestExample) Reset() {
 	*x = BacktestExample{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[178]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12675,7 +13095,7 @@ func (x *BacktestExample) String() string {
 func (*BacktestExample) ProtoMessage() {}
 
 func (x *BacktestExample) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[178]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12688,7 +13108,7 @@ func (x *BacktestExample) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BacktestExample.ProtoReflect.Descriptor instead.
 func (*BacktestExample) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{178}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *BacktestExample) GetExecutionId() string {
@@ -12720,13 +13140,15 @@ type LimitSettings struct {
 	QuietPeriod   *string                   `protobuf:"bytes,11,opt,name=quiet_period,json=quietPeriod,proto3,oneof" json:"quiet_period,omitempty"`
 	MaxDelay      *string                   `protobuf:"bytes,12,opt,name=max_delay,json=maxDelay,proto3,oneof" json:"max_delay,omitempty"`
 	QueueTimeout  *string                   `protobuf:"bytes,13,opt,name=queue_timeout,json=queueTimeout,proto3,oneof" json:"queue_timeout,omitempty"`
+	Within        *string                   `protobuf:"bytes,14,opt,name=within,proto3,oneof" json:"within,omitempty"`
+	Locked        *bool                     `protobuf:"varint,15,opt,name=locked,proto3,oneof" json:"locked,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *LimitSettings) Reset() {
 	*x = LimitSettings{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[179]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12738,7 +13160,7 @@ func (x *LimitSettings) String() string {
 func (*LimitSettings) ProtoMessage() {}
 
 func (x *LimitSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[179]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12751,7 +13173,7 @@ func (x *LimitSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitSettings.ProtoReflect.Descriptor instead.
 func (*LimitSettings) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{179}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *LimitSettings) GetTask() string {
@@ -12845,6 +13267,20 @@ func (x *LimitSettings) GetQueueTimeout() string {
 	return ""
 }
 
+func (x *LimitSettings) GetWithin() string {
+	if x != nil && x.Within != nil {
+		return *x.Within
+	}
+	return ""
+}
+
+func (x *LimitSettings) GetLocked() bool {
+	if x != nil && x.Locked != nil {
+		return *x.Locked
+	}
+	return false
+}
+
 type LimitOverride struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Concurrency   *uint32                `protobuf:"varint,1,opt,name=concurrency,proto3,oneof" json:"concurrency,omitempty"`
@@ -12856,7 +13292,7 @@ type LimitOverride struct {
 
 func (x *LimitOverride) Reset() {
 	*x = LimitOverride{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[180]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12868,7 +13304,7 @@ func (x *LimitOverride) String() string {
 func (*LimitOverride) ProtoMessage() {}
 
 func (x *LimitOverride) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[180]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12881,7 +13317,7 @@ func (x *LimitOverride) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitOverride.ProtoReflect.Descriptor instead.
 func (*LimitOverride) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{180}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *LimitOverride) GetConcurrency() uint32 {
@@ -12919,7 +13355,7 @@ type Limit struct {
 
 func (x *Limit) Reset() {
 	*x = Limit{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[181]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12931,7 +13367,7 @@ func (x *Limit) String() string {
 func (*Limit) ProtoMessage() {}
 
 func (x *Limit) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[181]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12944,7 +13380,7 @@ func (x *Limit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Limit.ProtoReflect.Descriptor instead.
 func (*Limit) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{181}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *Limit) GetName() string {
@@ -13002,7 +13438,7 @@ type LimitUsage struct {
 
 func (x *LimitUsage) Reset() {
 	*x = LimitUsage{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[182]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13014,7 +13450,7 @@ func (x *LimitUsage) String() string {
 func (*LimitUsage) ProtoMessage() {}
 
 func (x *LimitUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[182]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13027,7 +13463,7 @@ func (x *LimitUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitUsage.ProtoReflect.Descriptor instead.
 func (*LimitUsage) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{182}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *LimitUsage) GetHeld() uint64 {
@@ -13077,7 +13513,7 @@ type SetLimitRequest struct {
 
 func (x *SetLimitRequest) Reset() {
 	*x = SetLimitRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[183]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13089,7 +13525,7 @@ func (x *SetLimitRequest) String() string {
 func (*SetLimitRequest) ProtoMessage() {}
 
 func (x *SetLimitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[183]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13102,7 +13538,7 @@ func (x *SetLimitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLimitRequest.ProtoReflect.Descriptor instead.
 func (*SetLimitRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{183}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *SetLimitRequest) GetName() string {
@@ -13144,7 +13580,7 @@ type SetLimitResponse struct {
 
 func (x *SetLimitResponse) Reset() {
 	*x = SetLimitResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[184]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13156,7 +13592,7 @@ func (x *SetLimitResponse) String() string {
 func (*SetLimitResponse) ProtoMessage() {}
 
 func (x *SetLimitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[184]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13169,7 +13605,7 @@ func (x *SetLimitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLimitResponse.ProtoReflect.Descriptor instead.
 func (*SetLimitResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{184}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *SetLimitResponse) GetLimit() *Limit {
@@ -13201,7 +13637,7 @@ type ListLimitsRequest struct {
 
 func (x *ListLimitsRequest) Reset() {
 	*x = ListLimitsRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[185]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13213,7 +13649,7 @@ func (x *ListLimitsRequest) String() string {
 func (*ListLimitsRequest) ProtoMessage() {}
 
 func (x *ListLimitsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[185]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13226,7 +13662,7 @@ func (x *ListLimitsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLimitsRequest.ProtoReflect.Descriptor instead.
 func (*ListLimitsRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{185}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{192}
 }
 
 type ListLimitsResponse struct {
@@ -13238,7 +13674,7 @@ type ListLimitsResponse struct {
 
 func (x *ListLimitsResponse) Reset() {
 	*x = ListLimitsResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[186]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13250,7 +13686,7 @@ func (x *ListLimitsResponse) String() string {
 func (*ListLimitsResponse) ProtoMessage() {}
 
 func (x *ListLimitsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[186]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13263,7 +13699,7 @@ func (x *ListLimitsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLimitsResponse.ProtoReflect.Descriptor instead.
 func (*ListLimitsResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{186}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *ListLimitsResponse) GetLimits() []*Limit {
@@ -13283,7 +13719,7 @@ type GetLimitRequest struct {
 
 func (x *GetLimitRequest) Reset() {
 	*x = GetLimitRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[187]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13295,7 +13731,7 @@ func (x *GetLimitRequest) String() string {
 func (*GetLimitRequest) ProtoMessage() {}
 
 func (x *GetLimitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[187]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13308,7 +13744,7 @@ func (x *GetLimitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLimitRequest.ProtoReflect.Descriptor instead.
 func (*GetLimitRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{187}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *GetLimitRequest) GetName() string {
@@ -13336,7 +13772,7 @@ type GetLimitResponse struct {
 
 func (x *GetLimitResponse) Reset() {
 	*x = GetLimitResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[188]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13348,7 +13784,7 @@ func (x *GetLimitResponse) String() string {
 func (*GetLimitResponse) ProtoMessage() {}
 
 func (x *GetLimitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[188]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13361,7 +13797,7 @@ func (x *GetLimitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLimitResponse.ProtoReflect.Descriptor instead.
 func (*GetLimitResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{188}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *GetLimitResponse) GetLimit() *Limit {
@@ -13401,7 +13837,7 @@ type LimitKey struct {
 
 func (x *LimitKey) Reset() {
 	*x = LimitKey{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[189]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13413,7 +13849,7 @@ func (x *LimitKey) String() string {
 func (*LimitKey) ProtoMessage() {}
 
 func (x *LimitKey) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[189]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13426,7 +13862,7 @@ func (x *LimitKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitKey.ProtoReflect.Descriptor instead.
 func (*LimitKey) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{189}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *LimitKey) GetKey() string {
@@ -13497,7 +13933,7 @@ type Permit struct {
 
 func (x *Permit) Reset() {
 	*x = Permit{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[190]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13509,7 +13945,7 @@ func (x *Permit) String() string {
 func (*Permit) ProtoMessage() {}
 
 func (x *Permit) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[190]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13522,7 +13958,7 @@ func (x *Permit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Permit.ProtoReflect.Descriptor instead.
 func (*Permit) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{190}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *Permit) GetExecutionId() string {
@@ -13562,7 +13998,7 @@ type DeleteLimitRequest struct {
 
 func (x *DeleteLimitRequest) Reset() {
 	*x = DeleteLimitRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[191]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13574,7 +14010,7 @@ func (x *DeleteLimitRequest) String() string {
 func (*DeleteLimitRequest) ProtoMessage() {}
 
 func (x *DeleteLimitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[191]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13587,7 +14023,7 @@ func (x *DeleteLimitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteLimitRequest.ProtoReflect.Descriptor instead.
 func (*DeleteLimitRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{191}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *DeleteLimitRequest) GetName() string {
@@ -13606,7 +14042,7 @@ type DeleteLimitResponse struct {
 
 func (x *DeleteLimitResponse) Reset() {
 	*x = DeleteLimitResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[192]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13618,7 +14054,7 @@ func (x *DeleteLimitResponse) String() string {
 func (*DeleteLimitResponse) ProtoMessage() {}
 
 func (x *DeleteLimitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[192]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13631,7 +14067,7 @@ func (x *DeleteLimitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteLimitResponse.ProtoReflect.Descriptor instead.
 func (*DeleteLimitResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{192}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *DeleteLimitResponse) GetName() string {
@@ -13653,7 +14089,7 @@ type LimitWait struct {
 
 func (x *LimitWait) Reset() {
 	*x = LimitWait{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[193]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13665,7 +14101,7 @@ func (x *LimitWait) String() string {
 func (*LimitWait) ProtoMessage() {}
 
 func (x *LimitWait) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[193]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13678,7 +14114,7 @@ func (x *LimitWait) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitWait.ProtoReflect.Descriptor instead.
 func (*LimitWait) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{193}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{200}
 }
 
 func (x *LimitWait) GetName() string {
@@ -13723,7 +14159,7 @@ type SignalByKeyRequest struct {
 
 func (x *SignalByKeyRequest) Reset() {
 	*x = SignalByKeyRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[194]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13735,7 +14171,7 @@ func (x *SignalByKeyRequest) String() string {
 func (*SignalByKeyRequest) ProtoMessage() {}
 
 func (x *SignalByKeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[194]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13748,7 +14184,7 @@ func (x *SignalByKeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignalByKeyRequest.ProtoReflect.Descriptor instead.
 func (*SignalByKeyRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{194}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *SignalByKeyRequest) GetWorkflow() string {
@@ -13806,7 +14242,7 @@ type SignalByKeyResponse struct {
 
 func (x *SignalByKeyResponse) Reset() {
 	*x = SignalByKeyResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[195]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13818,7 +14254,7 @@ func (x *SignalByKeyResponse) String() string {
 func (*SignalByKeyResponse) ProtoMessage() {}
 
 func (x *SignalByKeyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[195]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13831,7 +14267,7 @@ func (x *SignalByKeyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignalByKeyResponse.ProtoReflect.Descriptor instead.
 func (*SignalByKeyResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{195}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{202}
 }
 
 func (x *SignalByKeyResponse) GetAccepted() bool {
@@ -13880,7 +14316,7 @@ type ListKeyedSignalsRequest struct {
 
 func (x *ListKeyedSignalsRequest) Reset() {
 	*x = ListKeyedSignalsRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[196]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13892,7 +14328,7 @@ func (x *ListKeyedSignalsRequest) String() string {
 func (*ListKeyedSignalsRequest) ProtoMessage() {}
 
 func (x *ListKeyedSignalsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[196]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13905,7 +14341,7 @@ func (x *ListKeyedSignalsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKeyedSignalsRequest.ProtoReflect.Descriptor instead.
 func (*ListKeyedSignalsRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{196}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{203}
 }
 
 func (x *ListKeyedSignalsRequest) GetWorkflow() string {
@@ -13940,7 +14376,7 @@ type ListKeyedSignalsResponse struct {
 
 func (x *ListKeyedSignalsResponse) Reset() {
 	*x = ListKeyedSignalsResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[197]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13952,7 +14388,7 @@ func (x *ListKeyedSignalsResponse) String() string {
 func (*ListKeyedSignalsResponse) ProtoMessage() {}
 
 func (x *ListKeyedSignalsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[197]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13965,7 +14401,7 @@ func (x *ListKeyedSignalsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKeyedSignalsResponse.ProtoReflect.Descriptor instead.
 func (*ListKeyedSignalsResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{197}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{204}
 }
 
 func (x *ListKeyedSignalsResponse) GetSignals() []*KeyedSignal {
@@ -14005,7 +14441,7 @@ type KeyedSignal struct {
 
 func (x *KeyedSignal) Reset() {
 	*x = KeyedSignal{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[198]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14017,7 +14453,7 @@ func (x *KeyedSignal) String() string {
 func (*KeyedSignal) ProtoMessage() {}
 
 func (x *KeyedSignal) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[198]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14030,7 +14466,7 @@ func (x *KeyedSignal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyedSignal.ProtoReflect.Descriptor instead.
 func (*KeyedSignal) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{198}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{205}
 }
 
 func (x *KeyedSignal) GetSignal() string {
@@ -14102,7 +14538,7 @@ type KeyedWait struct {
 
 func (x *KeyedWait) Reset() {
 	*x = KeyedWait{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[199]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[206]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14114,7 +14550,7 @@ func (x *KeyedWait) String() string {
 func (*KeyedWait) ProtoMessage() {}
 
 func (x *KeyedWait) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[199]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[206]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14127,7 +14563,7 @@ func (x *KeyedWait) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyedWait.ProtoReflect.Descriptor instead.
 func (*KeyedWait) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{199}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{206}
 }
 
 func (x *KeyedWait) GetExecutionId() string {
@@ -14165,6 +14601,110 @@ func (x *KeyedWait) GetSinceMs() uint64 {
 	return 0
 }
 
+type DeleteKeyedSignalsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Workflow      string                 `protobuf:"bytes,1,opt,name=workflow,proto3" json:"workflow,omitempty"`
+	Key           string                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeleteKeyedSignalsRequest) Reset() {
+	*x = DeleteKeyedSignalsRequest{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[207]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeleteKeyedSignalsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeleteKeyedSignalsRequest) ProtoMessage() {}
+
+func (x *DeleteKeyedSignalsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[207]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeleteKeyedSignalsRequest.ProtoReflect.Descriptor instead.
+func (*DeleteKeyedSignalsRequest) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{207}
+}
+
+func (x *DeleteKeyedSignalsRequest) GetWorkflow() string {
+	if x != nil {
+		return x.Workflow
+	}
+	return ""
+}
+
+func (x *DeleteKeyedSignalsRequest) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+type DeleteKeyedSignalsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Deleted       uint64                 `protobuf:"varint,1,opt,name=deleted,proto3" json:"deleted,omitempty"`
+	DeliveringTo  *string                `protobuf:"bytes,2,opt,name=delivering_to,json=deliveringTo,proto3,oneof" json:"delivering_to,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeleteKeyedSignalsResponse) Reset() {
+	*x = DeleteKeyedSignalsResponse{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[208]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeleteKeyedSignalsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeleteKeyedSignalsResponse) ProtoMessage() {}
+
+func (x *DeleteKeyedSignalsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[208]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeleteKeyedSignalsResponse.ProtoReflect.Descriptor instead.
+func (*DeleteKeyedSignalsResponse) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{208}
+}
+
+func (x *DeleteKeyedSignalsResponse) GetDeleted() uint64 {
+	if x != nil {
+		return x.Deleted
+	}
+	return 0
+}
+
+func (x *DeleteKeyedSignalsResponse) GetDeliveringTo() string {
+	if x != nil && x.DeliveringTo != nil {
+		return *x.DeliveringTo
+	}
+	return ""
+}
+
 type CompleteDeferredRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Token         string                 `protobuf:"bytes,1,opt,name=token,proto3" json:"token,omitempty"`
@@ -14175,7 +14715,7 @@ type CompleteDeferredRequest struct {
 
 func (x *CompleteDeferredRequest) Reset() {
 	*x = CompleteDeferredRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[200]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[209]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14187,7 +14727,7 @@ func (x *CompleteDeferredRequest) String() string {
 func (*CompleteDeferredRequest) ProtoMessage() {}
 
 func (x *CompleteDeferredRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[200]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[209]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14200,7 +14740,7 @@ func (x *CompleteDeferredRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompleteDeferredRequest.ProtoReflect.Descriptor instead.
 func (*CompleteDeferredRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{200}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{209}
 }
 
 func (x *CompleteDeferredRequest) GetToken() string {
@@ -14231,7 +14771,7 @@ type FailDeferredRequest struct {
 
 func (x *FailDeferredRequest) Reset() {
 	*x = FailDeferredRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[201]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[210]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14243,7 +14783,7 @@ func (x *FailDeferredRequest) String() string {
 func (*FailDeferredRequest) ProtoMessage() {}
 
 func (x *FailDeferredRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[201]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[210]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14256,7 +14796,7 @@ func (x *FailDeferredRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailDeferredRequest.ProtoReflect.Descriptor instead.
 func (*FailDeferredRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{201}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{210}
 }
 
 func (x *FailDeferredRequest) GetToken() string {
@@ -14311,7 +14851,7 @@ type DeferredResultResponse struct {
 
 func (x *DeferredResultResponse) Reset() {
 	*x = DeferredResultResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[202]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[211]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14323,7 +14863,7 @@ func (x *DeferredResultResponse) String() string {
 func (*DeferredResultResponse) ProtoMessage() {}
 
 func (x *DeferredResultResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[202]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[211]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14336,7 +14876,7 @@ func (x *DeferredResultResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeferredResultResponse.ProtoReflect.Descriptor instead.
 func (*DeferredResultResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{202}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{211}
 }
 
 func (x *DeferredResultResponse) GetAccepted() bool {
@@ -14365,7 +14905,7 @@ type StreamExecutionRequest struct {
 
 func (x *StreamExecutionRequest) Reset() {
 	*x = StreamExecutionRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[203]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[212]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14377,7 +14917,7 @@ func (x *StreamExecutionRequest) String() string {
 func (*StreamExecutionRequest) ProtoMessage() {}
 
 func (x *StreamExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[203]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[212]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14390,7 +14930,7 @@ func (x *StreamExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StreamExecutionRequest.ProtoReflect.Descriptor instead.
 func (*StreamExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{203}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{212}
 }
 
 func (x *StreamExecutionRequest) GetExecutionId() string {
@@ -14436,7 +14976,7 @@ type ExecutionUpdate struct {
 
 func (x *ExecutionUpdate) Reset() {
 	*x = ExecutionUpdate{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[204]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[213]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14448,7 +14988,7 @@ func (x *ExecutionUpdate) String() string {
 func (*ExecutionUpdate) ProtoMessage() {}
 
 func (x *ExecutionUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[204]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[213]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14461,7 +15001,7 @@ func (x *ExecutionUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecutionUpdate.ProtoReflect.Descriptor instead.
 func (*ExecutionUpdate) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{204}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{213}
 }
 
 func (x *ExecutionUpdate) GetKind() string {
@@ -14536,7 +15076,7 @@ type WebhookSettings struct {
 
 func (x *WebhookSettings) Reset() {
 	*x = WebhookSettings{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[205]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[214]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14548,7 +15088,7 @@ func (x *WebhookSettings) String() string {
 func (*WebhookSettings) ProtoMessage() {}
 
 func (x *WebhookSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[205]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[214]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14561,7 +15101,7 @@ func (x *WebhookSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookSettings.ProtoReflect.Descriptor instead.
 func (*WebhookSettings) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{205}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{214}
 }
 
 func (x *WebhookSettings) GetWorkflow() string {
@@ -14682,7 +15222,7 @@ type HmacSettings struct {
 
 func (x *HmacSettings) Reset() {
 	*x = HmacSettings{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[206]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[215]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14694,7 +15234,7 @@ func (x *HmacSettings) String() string {
 func (*HmacSettings) ProtoMessage() {}
 
 func (x *HmacSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[206]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[215]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14707,7 +15247,7 @@ func (x *HmacSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HmacSettings.ProtoReflect.Descriptor instead.
 func (*HmacSettings) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{206}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{215}
 }
 
 func (x *HmacSettings) GetHeader() string {
@@ -14762,7 +15302,7 @@ type Webhook struct {
 
 func (x *Webhook) Reset() {
 	*x = Webhook{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[207]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[216]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14774,7 +15314,7 @@ func (x *Webhook) String() string {
 func (*Webhook) ProtoMessage() {}
 
 func (x *Webhook) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[207]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[216]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14787,7 +15327,7 @@ func (x *Webhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Webhook.ProtoReflect.Descriptor instead.
 func (*Webhook) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{207}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{216}
 }
 
 func (x *Webhook) GetName() string {
@@ -14864,7 +15404,7 @@ type CreateWebhookRequest struct {
 
 func (x *CreateWebhookRequest) Reset() {
 	*x = CreateWebhookRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[208]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[217]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14876,7 +15416,7 @@ func (x *CreateWebhookRequest) String() string {
 func (*CreateWebhookRequest) ProtoMessage() {}
 
 func (x *CreateWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[208]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[217]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14889,7 +15429,7 @@ func (x *CreateWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateWebhookRequest.ProtoReflect.Descriptor instead.
 func (*CreateWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{208}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{217}
 }
 
 func (x *CreateWebhookRequest) GetName() string {
@@ -14922,7 +15462,7 @@ type ListWebhooksRequest struct {
 
 func (x *ListWebhooksRequest) Reset() {
 	*x = ListWebhooksRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[209]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[218]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14934,7 +15474,7 @@ func (x *ListWebhooksRequest) String() string {
 func (*ListWebhooksRequest) ProtoMessage() {}
 
 func (x *ListWebhooksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[209]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[218]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14947,7 +15487,7 @@ func (x *ListWebhooksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWebhooksRequest.ProtoReflect.Descriptor instead.
 func (*ListWebhooksRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{209}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{218}
 }
 
 func (x *ListWebhooksRequest) GetWorkflow() string {
@@ -14966,7 +15506,7 @@ type ListWebhooksResponse struct {
 
 func (x *ListWebhooksResponse) Reset() {
 	*x = ListWebhooksResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[210]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[219]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14978,7 +15518,7 @@ func (x *ListWebhooksResponse) String() string {
 func (*ListWebhooksResponse) ProtoMessage() {}
 
 func (x *ListWebhooksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[210]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[219]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14991,7 +15531,7 @@ func (x *ListWebhooksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWebhooksResponse.ProtoReflect.Descriptor instead.
 func (*ListWebhooksResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{210}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{219}
 }
 
 func (x *ListWebhooksResponse) GetWebhooks() []*Webhook {
@@ -15010,7 +15550,7 @@ type GetWebhookRequest struct {
 
 func (x *GetWebhookRequest) Reset() {
 	*x = GetWebhookRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[211]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[220]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15022,7 +15562,7 @@ func (x *GetWebhookRequest) String() string {
 func (*GetWebhookRequest) ProtoMessage() {}
 
 func (x *GetWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[211]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[220]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15035,7 +15575,7 @@ func (x *GetWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetWebhookRequest.ProtoReflect.Descriptor instead.
 func (*GetWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{211}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{220}
 }
 
 func (x *GetWebhookRequest) GetName() string {
@@ -15056,7 +15596,7 @@ type UpdateWebhookRequest struct {
 
 func (x *UpdateWebhookRequest) Reset() {
 	*x = UpdateWebhookRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[212]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[221]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15068,7 +15608,7 @@ func (x *UpdateWebhookRequest) String() string {
 func (*UpdateWebhookRequest) ProtoMessage() {}
 
 func (x *UpdateWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[212]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[221]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15081,7 +15621,7 @@ func (x *UpdateWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateWebhookRequest.ProtoReflect.Descriptor instead.
 func (*UpdateWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{212}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{221}
 }
 
 func (x *UpdateWebhookRequest) GetName() string {
@@ -15116,7 +15656,7 @@ type RotateWebhookSecretRequest struct {
 
 func (x *RotateWebhookSecretRequest) Reset() {
 	*x = RotateWebhookSecretRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[213]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[222]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15128,7 +15668,7 @@ func (x *RotateWebhookSecretRequest) String() string {
 func (*RotateWebhookSecretRequest) ProtoMessage() {}
 
 func (x *RotateWebhookSecretRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[213]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[222]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15141,7 +15681,7 @@ func (x *RotateWebhookSecretRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateWebhookSecretRequest.ProtoReflect.Descriptor instead.
 func (*RotateWebhookSecretRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{213}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{222}
 }
 
 func (x *RotateWebhookSecretRequest) GetName() string {
@@ -15174,7 +15714,7 @@ type DeleteWebhookRequest struct {
 
 func (x *DeleteWebhookRequest) Reset() {
 	*x = DeleteWebhookRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[214]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[223]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15186,7 +15726,7 @@ func (x *DeleteWebhookRequest) String() string {
 func (*DeleteWebhookRequest) ProtoMessage() {}
 
 func (x *DeleteWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[214]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[223]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15199,7 +15739,7 @@ func (x *DeleteWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteWebhookRequest.ProtoReflect.Descriptor instead.
 func (*DeleteWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{214}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{223}
 }
 
 func (x *DeleteWebhookRequest) GetName() string {
@@ -15218,7 +15758,7 @@ type DeleteWebhookResponse struct {
 
 func (x *DeleteWebhookResponse) Reset() {
 	*x = DeleteWebhookResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[215]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[224]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15230,7 +15770,7 @@ func (x *DeleteWebhookResponse) String() string {
 func (*DeleteWebhookResponse) ProtoMessage() {}
 
 func (x *DeleteWebhookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[215]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[224]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15243,7 +15783,7 @@ func (x *DeleteWebhookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteWebhookResponse.ProtoReflect.Descriptor instead.
 func (*DeleteWebhookResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{215}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{224}
 }
 
 func (x *DeleteWebhookResponse) GetName() string {
@@ -15263,7 +15803,7 @@ type ListWebhookDeliveriesRequest struct {
 
 func (x *ListWebhookDeliveriesRequest) Reset() {
 	*x = ListWebhookDeliveriesRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[216]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[225]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15275,7 +15815,7 @@ func (x *ListWebhookDeliveriesRequest) String() string {
 func (*ListWebhookDeliveriesRequest) ProtoMessage() {}
 
 func (x *ListWebhookDeliveriesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[216]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[225]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15288,7 +15828,7 @@ func (x *ListWebhookDeliveriesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWebhookDeliveriesRequest.ProtoReflect.Descriptor instead.
 func (*ListWebhookDeliveriesRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{216}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{225}
 }
 
 func (x *ListWebhookDeliveriesRequest) GetName() string {
@@ -15314,7 +15854,7 @@ type ListWebhookDeliveriesResponse struct {
 
 func (x *ListWebhookDeliveriesResponse) Reset() {
 	*x = ListWebhookDeliveriesResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[217]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[226]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15326,7 +15866,7 @@ func (x *ListWebhookDeliveriesResponse) String() string {
 func (*ListWebhookDeliveriesResponse) ProtoMessage() {}
 
 func (x *ListWebhookDeliveriesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[217]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[226]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15339,7 +15879,7 @@ func (x *ListWebhookDeliveriesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWebhookDeliveriesResponse.ProtoReflect.Descriptor instead.
 func (*ListWebhookDeliveriesResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{217}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{226}
 }
 
 func (x *ListWebhookDeliveriesResponse) GetDeliveries() []*WebhookDelivery {
@@ -15364,7 +15904,7 @@ type WebhookDelivery struct {
 
 func (x *WebhookDelivery) Reset() {
 	*x = WebhookDelivery{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[218]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[227]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15376,7 +15916,7 @@ func (x *WebhookDelivery) String() string {
 func (*WebhookDelivery) ProtoMessage() {}
 
 func (x *WebhookDelivery) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[218]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[227]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15389,7 +15929,7 @@ func (x *WebhookDelivery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookDelivery.ProtoReflect.Descriptor instead.
 func (*WebhookDelivery) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{218}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{227}
 }
 
 func (x *WebhookDelivery) GetReceivedAtMs() uint64 {
@@ -15717,9 +16257,10 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\a_outputB\n" +
 	"\n" +
 	"\b_versionB\b\n" +
-	"\x06_input\";\n" +
+	"\x06_input\"`\n" +
 	"\x16DeleteExecutionRequest\x12!\n" +
-	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\"\x19\n" +
+	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12#\n" +
+	"\rwith_children\x18\x02 \x01(\bR\fwithChildren\"\x19\n" +
 	"\x17DeleteExecutionResponse\"\xa9\x05\n" +
 	"\x0fExecutionFilter\x12\x1b\n" +
 	"\x06status\x18\x01 \x01(\tH\x00R\x06status\x88\x01\x01\x12\x1f\n" +
@@ -15754,7 +16295,7 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\v_error_codeB\t\n" +
 	"\a_parentB\f\n" +
 	"\n" +
-	"_id_prefix\"\xa2\x06\n" +
+	"_id_prefix\"\xc7\x06\n" +
 	"\x11StartBatchRequest\x125\n" +
 	"\x06filter\x18\x01 \x01(\v2\x1d.orbit.api.v1.ExecutionFilterR\x06filter\x12\x16\n" +
 	"\x06action\x18\x02 \x01(\tR\x06action\x12\x17\n" +
@@ -15776,7 +16317,8 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\x13update_queued_tasks\x18\x11 \x01(\bH\n" +
 	"R\x11updateQueuedTasks\x88\x01\x01\x12*\n" +
 	"\x11has_execution_ids\x18\x12 \x01(\bR\x0fhasExecutionIds\x12\x1b\n" +
-	"\thas_steps\x18\x13 \x01(\bR\bhasStepsB\t\n" +
+	"\thas_steps\x18\x13 \x01(\bR\bhasSteps\x12#\n" +
+	"\rwith_children\x18\x14 \x01(\bR\fwithChildrenB\t\n" +
 	"\a_reasonB\b\n" +
 	"\x06_forceB\x11\n" +
 	"\x0f_redrive_actionB\t\n" +
@@ -15978,7 +16520,37 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\x04hash\x18\x03 \x01(\tH\x00R\x04hash\x88\x01\x01\x12&\n" +
 	"\fnot_compared\x18\x04 \x01(\tH\x01R\vnotCompared\x88\x01\x01B\a\n" +
 	"\x05_hashB\x0f\n" +
-	"\r_not_compared\"\x86\x01\n" +
+	"\r_not_compared\"\x15\n" +
+	"\x13StartErasureRequest\"\x13\n" +
+	"\x11GetErasureRequest\"\xd9\x01\n" +
+	"\aErasure\x12\x18\n" +
+	"\arunning\x18\x01 \x01(\bR\arunning\x12+\n" +
+	"\x0frequested_at_ms\x18\x02 \x01(\x04H\x00R\rrequestedAtMs\x88\x01\x01\x12-\n" +
+	"\x10erased_before_ms\x18\x03 \x01(\x04H\x01R\x0eerasedBeforeMs\x88\x01\x01\x12/\n" +
+	"\x05nodes\x18\x04 \x03(\v2\x19.orbit.api.v1.NodeErasureR\x05nodesB\x12\n" +
+	"\x10_requested_at_msB\x13\n" +
+	"\x11_erased_before_ms\"\xb8\x01\n" +
+	"\vNodeErasure\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\x04R\x04node\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
+	"\arunning\x18\x03 \x01(\bR\arunning\x12-\n" +
+	"\x10erased_before_ms\x18\x04 \x01(\x04H\x00R\x0eerasedBeforeMs\x88\x01\x01\x12\x19\n" +
+	"\x05error\x18\x05 \x01(\tH\x01R\x05error\x88\x01\x01B\x13\n" +
+	"\x11_erased_before_msB\b\n" +
+	"\x06_error\"\x11\n" +
+	"\x0fGetUsageRequest\"]\n" +
+	"\x05Usage\x129\n" +
+	"\tworkflows\x18\x01 \x03(\v2\x1b.orbit.api.v1.WorkflowUsageR\tworkflows\x12\x19\n" +
+	"\bat_least\x18\x02 \x01(\bR\aatLeast\"\xc3\x01\n" +
+	"\rWorkflowUsage\x12\x1a\n" +
+	"\bworkflow\x18\x01 \x01(\tR\bworkflow\x12\x1e\n" +
+	"\n" +
+	"executions\x18\x02 \x01(\x04R\n" +
+	"executions\x12\x12\n" +
+	"\x04open\x18\x03 \x01(\x04R\x04open\x12!\n" +
+	"\fqueued_tasks\x18\x04 \x01(\x04R\vqueuedTasks\x12!\n" +
+	"\fstored_bytes\x18\x05 \x01(\x04R\vstoredBytes\x12\x1c\n" +
+	"\testimated\x18\x06 \x01(\bR\testimated\"\x86\x01\n" +
 	"\x16CountExecutionsRequest\x125\n" +
 	"\x06filter\x18\x01 \x01(\v2\x1d.orbit.api.v1.ExecutionFilterR\x06filter\x12\x1a\n" +
 	"\bstatuses\x18\x02 \x03(\tR\bstatuses\x12\x19\n" +
@@ -16587,15 +17159,18 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"executions\x18\x02 \x01(\x04R\n" +
 	"executions\x12\x14\n" +
 	"\x05stuck\x18\x03 \x01(\x04R\x05stuck\"\x12\n" +
-	"\x10GetCallerRequest\"\x82\x01\n" +
+	"\x10GetCallerRequest\"\xc2\x01\n" +
 	"\x06Caller\x12\x17\n" +
 	"\x04name\x18\x01 \x01(\tH\x00R\x04name\x88\x01\x01\x12\x18\n" +
 	"\aactions\x18\x02 \x03(\tR\aactions\x12\x1c\n" +
 	"\tworkflows\x18\x03 \x03(\tR\tworkflows\x12\x1e\n" +
 	"\n" +
 	"operations\x18\x04 \x03(\tR\n" +
-	"operationsB\a\n" +
-	"\x05_name\"\xcb\x04\n" +
+	"operations\x12\x1f\n" +
+	"\bpayloads\x18\x05 \x01(\bH\x01R\bpayloads\x88\x01\x01\x12\x10\n" +
+	"\x03ids\x18\x06 \x03(\tR\x03idsB\a\n" +
+	"\x05_nameB\v\n" +
+	"\t_payloads\"\xcb\x04\n" +
 	"\n" +
 	"Annotation\x12\x12\n" +
 	"\x04type\x18\x01 \x01(\tR\x04type\x12\x10\n" +
@@ -16816,7 +17391,7 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\x0fBacktestExample\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x1b\n" +
 	"\x06detail\x18\x02 \x01(\tH\x00R\x06detail\x88\x01\x01B\t\n" +
-	"\a_detail\"\xcd\x05\n" +
+	"\a_detail\"\x9d\x06\n" +
 	"\rLimitSettings\x12\x17\n" +
 	"\x04task\x18\x01 \x01(\tH\x00R\x04task\x88\x01\x01\x12\x1f\n" +
 	"\bworkflow\x18\x02 \x01(\tH\x01R\bworkflow\x88\x01\x01\x12\x15\n" +
@@ -16832,7 +17407,9 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\fquiet_period\x18\v \x01(\tH\tR\vquietPeriod\x88\x01\x01\x12 \n" +
 	"\tmax_delay\x18\f \x01(\tH\n" +
 	"R\bmaxDelay\x88\x01\x01\x12(\n" +
-	"\rqueue_timeout\x18\r \x01(\tH\vR\fqueueTimeout\x88\x01\x01\x1aY\n" +
+	"\rqueue_timeout\x18\r \x01(\tH\vR\fqueueTimeout\x88\x01\x01\x12\x1b\n" +
+	"\x06within\x18\x0e \x01(\tH\fR\x06within\x88\x01\x01\x12\x1b\n" +
+	"\x06locked\x18\x0f \x01(\bH\rR\x06locked\x88\x01\x01\x1aY\n" +
 	"\x0eOverridesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x121\n" +
 	"\x05value\x18\x02 \x01(\v2\x1b.orbit.api.v1.LimitOverrideR\x05value:\x028\x01B\a\n" +
@@ -16849,7 +17426,9 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\r_quiet_periodB\f\n" +
 	"\n" +
 	"_max_delayB\x10\n" +
-	"\x0e_queue_timeout\"\x8d\x01\n" +
+	"\x0e_queue_timeoutB\t\n" +
+	"\a_withinB\t\n" +
+	"\a_locked\"\x8d\x01\n" +
 	"\rLimitOverride\x12%\n" +
 	"\vconcurrency\x18\x01 \x01(\rH\x00R\vconcurrency\x88\x01\x01\x12\x17\n" +
 	"\x04rate\x18\x02 \x01(\tH\x01R\x04rate\x88\x01\x01\x12\x19\n" +
@@ -16966,7 +17545,14 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\x03run\x18\x02 \x01(\rR\x03run\x12\x12\n" +
 	"\x04unit\x18\x03 \x01(\tR\x04unit\x12\x18\n" +
 	"\asignals\x18\x04 \x03(\tR\asignals\x12\x19\n" +
-	"\bsince_ms\x18\x05 \x01(\x04R\asinceMs\"G\n" +
+	"\bsince_ms\x18\x05 \x01(\x04R\asinceMs\"I\n" +
+	"\x19DeleteKeyedSignalsRequest\x12\x1a\n" +
+	"\bworkflow\x18\x01 \x01(\tR\bworkflow\x12\x10\n" +
+	"\x03key\x18\x02 \x01(\tR\x03key\"r\n" +
+	"\x1aDeleteKeyedSignalsResponse\x12\x18\n" +
+	"\adeleted\x18\x01 \x01(\x04R\adeleted\x12(\n" +
+	"\rdelivering_to\x18\x02 \x01(\tH\x00R\fdeliveringTo\x88\x01\x01B\x10\n" +
+	"\x0e_delivering_to\"G\n" +
 	"\x17CompleteDeferredRequest\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\tR\x05token\x12\x16\n" +
 	"\x06output\x18\x02 \x01(\fR\x06output\"\xf6\x01\n" +
@@ -17116,7 +17702,7 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\r_execution_idB\x06\n" +
 	"\x04_keyB\r\n" +
 	"\v_error_codeB\x10\n" +
-	"\x0e_error_message2\xec:\n" +
+	"\x0e_error_message2\xa5=\n" +
 	"\fOrbitService\x12d\n" +
 	"\x11RegisterWorkflows\x12&.orbit.api.v1.RegisterWorkflowsRequest\x1a'.orbit.api.v1.RegisterWorkflowsResponse\x12X\n" +
 	"\rListWorkflows\x12\".orbit.api.v1.ListWorkflowsRequest\x1a#.orbit.api.v1.ListWorkflowsResponse\x12R\n" +
@@ -17148,7 +17734,11 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\fLeaveCluster\x12!.orbit.api.v1.LeaveClusterRequest\x1a\x15.orbit.api.v1.Cluster\x12U\n" +
 	"\fRaiseCluster\x12!.orbit.api.v1.RaiseClusterRequest\x1a\".orbit.api.v1.RaiseClusterResponse\x12L\n" +
 	"\tDrainNode\x12\x1e.orbit.api.v1.DrainNodeRequest\x1a\x1f.orbit.api.v1.DrainNodeResponse\x12L\n" +
-	"\fCheckCluster\x12!.orbit.api.v1.CheckClusterRequest\x1a\x19.orbit.api.v1.CheckReport\x12^\n" +
+	"\fCheckCluster\x12!.orbit.api.v1.CheckClusterRequest\x1a\x19.orbit.api.v1.CheckReport\x12H\n" +
+	"\fStartErasure\x12!.orbit.api.v1.StartErasureRequest\x1a\x15.orbit.api.v1.Erasure\x12D\n" +
+	"\n" +
+	"GetErasure\x12\x1f.orbit.api.v1.GetErasureRequest\x1a\x15.orbit.api.v1.Erasure\x12>\n" +
+	"\bGetUsage\x12\x1d.orbit.api.v1.GetUsageRequest\x1a\x13.orbit.api.v1.Usage\x12^\n" +
 	"\x0fCountExecutions\x12$.orbit.api.v1.CountExecutionsRequest\x1a%.orbit.api.v1.CountExecutionsResponse\x12L\n" +
 	"\tListUnits\x12\x1e.orbit.api.v1.ListUnitsRequest\x1a\x1f.orbit.api.v1.ListUnitsResponse\x12I\n" +
 	"\bListRuns\x12\x1d.orbit.api.v1.ListRunsRequest\x1a\x1e.orbit.api.v1.ListRunsResponse\x12R\n" +
@@ -17203,7 +17793,8 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\bGetLimit\x12\x1d.orbit.api.v1.GetLimitRequest\x1a\x1e.orbit.api.v1.GetLimitResponse\x12R\n" +
 	"\vDeleteLimit\x12 .orbit.api.v1.DeleteLimitRequest\x1a!.orbit.api.v1.DeleteLimitResponse\x12R\n" +
 	"\vSignalByKey\x12 .orbit.api.v1.SignalByKeyRequest\x1a!.orbit.api.v1.SignalByKeyResponse\x12a\n" +
-	"\x10ListKeyedSignals\x12%.orbit.api.v1.ListKeyedSignalsRequest\x1a&.orbit.api.v1.ListKeyedSignalsResponse\x12_\n" +
+	"\x10ListKeyedSignals\x12%.orbit.api.v1.ListKeyedSignalsRequest\x1a&.orbit.api.v1.ListKeyedSignalsResponse\x12g\n" +
+	"\x12DeleteKeyedSignals\x12'.orbit.api.v1.DeleteKeyedSignalsRequest\x1a(.orbit.api.v1.DeleteKeyedSignalsResponse\x12_\n" +
 	"\x10CompleteDeferred\x12%.orbit.api.v1.CompleteDeferredRequest\x1a$.orbit.api.v1.DeferredResultResponse\x12W\n" +
 	"\fFailDeferred\x12!.orbit.api.v1.FailDeferredRequest\x1a$.orbit.api.v1.DeferredResultResponse\x12X\n" +
 	"\x0fStreamExecution\x12$.orbit.api.v1.StreamExecutionRequest\x1a\x1d.orbit.api.v1.ExecutionUpdate0\x01\x12J\n" +
@@ -17231,7 +17822,7 @@ func file_orbit_api_v1_orbit_proto_rawDescGZIP() []byte {
 	return file_orbit_api_v1_orbit_proto_rawDescData
 }
 
-var file_orbit_api_v1_orbit_proto_msgTypes = make([]protoimpl.MessageInfo, 222)
+var file_orbit_api_v1_orbit_proto_msgTypes = make([]protoimpl.MessageInfo, 231)
 var file_orbit_api_v1_orbit_proto_goTypes = []any{
 	(*GetPayloadRequest)(nil),             // 0: orbit.api.v1.GetPayloadRequest
 	(*GetPayloadResponse)(nil),            // 1: orbit.api.v1.GetPayloadResponse
@@ -17301,174 +17892,183 @@ var file_orbit_api_v1_orbit_proto_goTypes = []any{
 	(*ShardCheck)(nil),                    // 65: orbit.api.v1.ShardCheck
 	(*Finding)(nil),                       // 66: orbit.api.v1.Finding
 	(*ReplicaCheck)(nil),                  // 67: orbit.api.v1.ReplicaCheck
-	(*CountExecutionsRequest)(nil),        // 68: orbit.api.v1.CountExecutionsRequest
-	(*CountExecutionsResponse)(nil),       // 69: orbit.api.v1.CountExecutionsResponse
-	(*ListUnitsRequest)(nil),              // 70: orbit.api.v1.ListUnitsRequest
-	(*ListUnitsResponse)(nil),             // 71: orbit.api.v1.ListUnitsResponse
-	(*ListRunsRequest)(nil),               // 72: orbit.api.v1.ListRunsRequest
-	(*ListRunsResponse)(nil),              // 73: orbit.api.v1.ListRunsResponse
-	(*RunSummary)(nil),                    // 74: orbit.api.v1.RunSummary
-	(*ListWorkersRequest)(nil),            // 75: orbit.api.v1.ListWorkersRequest
-	(*ListWorkersResponse)(nil),           // 76: orbit.api.v1.ListWorkersResponse
-	(*WorkerSummary)(nil),                 // 77: orbit.api.v1.WorkerSummary
-	(*DrainWorkerRequest)(nil),            // 78: orbit.api.v1.DrainWorkerRequest
-	(*DrainWorkerResponse)(nil),           // 79: orbit.api.v1.DrainWorkerResponse
-	(*WorkerContract)(nil),                // 80: orbit.api.v1.WorkerContract
-	(*ListQueuesRequest)(nil),             // 81: orbit.api.v1.ListQueuesRequest
-	(*ListQueuesResponse)(nil),            // 82: orbit.api.v1.ListQueuesResponse
-	(*QueueSummary)(nil),                  // 83: orbit.api.v1.QueueSummary
-	(*InitClusterRequest)(nil),            // 84: orbit.api.v1.InitClusterRequest
-	(*InitClusterResponse)(nil),           // 85: orbit.api.v1.InitClusterResponse
-	(*JoinClusterRequest)(nil),            // 86: orbit.api.v1.JoinClusterRequest
-	(*JoinClusterResponse)(nil),           // 87: orbit.api.v1.JoinClusterResponse
-	(*SetLogLevelRequest)(nil),            // 88: orbit.api.v1.SetLogLevelRequest
-	(*SetLogLevelResponse)(nil),           // 89: orbit.api.v1.SetLogLevelResponse
-	(*GetMetricsRequest)(nil),             // 90: orbit.api.v1.GetMetricsRequest
-	(*GetMetricsResponse)(nil),            // 91: orbit.api.v1.GetMetricsResponse
-	(*CreateBackupRequest)(nil),           // 92: orbit.api.v1.CreateBackupRequest
-	(*Backup)(nil),                        // 93: orbit.api.v1.Backup
-	(*ListBackupsRequest)(nil),            // 94: orbit.api.v1.ListBackupsRequest
-	(*ListBackupsResponse)(nil),           // 95: orbit.api.v1.ListBackupsResponse
-	(*GetBackupRequest)(nil),              // 96: orbit.api.v1.GetBackupRequest
-	(*VerifyBackupRequest)(nil),           // 97: orbit.api.v1.VerifyBackupRequest
-	(*VerifyBackupResponse)(nil),          // 98: orbit.api.v1.VerifyBackupResponse
-	(*PruneBackupsRequest)(nil),           // 99: orbit.api.v1.PruneBackupsRequest
-	(*PruneBackupsResponse)(nil),          // 100: orbit.api.v1.PruneBackupsResponse
-	(*RestoreClusterRequest)(nil),         // 101: orbit.api.v1.RestoreClusterRequest
-	(*GetRestoreRequest)(nil),             // 102: orbit.api.v1.GetRestoreRequest
-	(*Restore)(nil),                       // 103: orbit.api.v1.Restore
-	(*ResumeClusterRequest)(nil),          // 104: orbit.api.v1.ResumeClusterRequest
-	(*ResumeClusterResponse)(nil),         // 105: orbit.api.v1.ResumeClusterResponse
-	(*PendingWork)(nil),                   // 106: orbit.api.v1.PendingWork
-	(*CreateScheduleRequest)(nil),         // 107: orbit.api.v1.CreateScheduleRequest
-	(*Schedule)(nil),                      // 108: orbit.api.v1.Schedule
-	(*ScheduleBacklog)(nil),               // 109: orbit.api.v1.ScheduleBacklog
-	(*ScheduleOccurrence)(nil),            // 110: orbit.api.v1.ScheduleOccurrence
-	(*ListSchedulesRequest)(nil),          // 111: orbit.api.v1.ListSchedulesRequest
-	(*ListSchedulesResponse)(nil),         // 112: orbit.api.v1.ListSchedulesResponse
-	(*GetScheduleRequest)(nil),            // 113: orbit.api.v1.GetScheduleRequest
-	(*UpdateScheduleRequest)(nil),         // 114: orbit.api.v1.UpdateScheduleRequest
-	(*DeleteScheduleRequest)(nil),         // 115: orbit.api.v1.DeleteScheduleRequest
-	(*DeleteScheduleResponse)(nil),        // 116: orbit.api.v1.DeleteScheduleResponse
-	(*PauseScheduleRequest)(nil),          // 117: orbit.api.v1.PauseScheduleRequest
-	(*ResumeScheduleRequest)(nil),         // 118: orbit.api.v1.ResumeScheduleRequest
-	(*TriggerScheduleRequest)(nil),        // 119: orbit.api.v1.TriggerScheduleRequest
-	(*TriggerScheduleResponse)(nil),       // 120: orbit.api.v1.TriggerScheduleResponse
-	(*BackfillScheduleRequest)(nil),       // 121: orbit.api.v1.BackfillScheduleRequest
-	(*BackfillScheduleResponse)(nil),      // 122: orbit.api.v1.BackfillScheduleResponse
-	(*PreviewScheduleRequest)(nil),        // 123: orbit.api.v1.PreviewScheduleRequest
-	(*PreviewScheduleResponse)(nil),       // 124: orbit.api.v1.PreviewScheduleResponse
-	(*ListProblemsRequest)(nil),           // 125: orbit.api.v1.ListProblemsRequest
-	(*ListProblemsResponse)(nil),          // 126: orbit.api.v1.ListProblemsResponse
-	(*LimitBacklog)(nil),                  // 127: orbit.api.v1.LimitBacklog
-	(*StalledWork)(nil),                   // 128: orbit.api.v1.StalledWork
-	(*Problem)(nil),                       // 129: orbit.api.v1.Problem
-	(*ProblemGroup)(nil),                  // 130: orbit.api.v1.ProblemGroup
-	(*ProblemCause)(nil),                  // 131: orbit.api.v1.ProblemCause
-	(*ExecutionCount)(nil),                // 132: orbit.api.v1.ExecutionCount
-	(*ListBatchesRequest)(nil),            // 133: orbit.api.v1.ListBatchesRequest
-	(*ListBatchesResponse)(nil),           // 134: orbit.api.v1.ListBatchesResponse
-	(*ExplainExecutionRequest)(nil),       // 135: orbit.api.v1.ExplainExecutionRequest
-	(*Explanation)(nil),                   // 136: orbit.api.v1.Explanation
-	(*RootCause)(nil),                     // 137: orbit.api.v1.RootCause
-	(*StepSummary)(nil),                   // 138: orbit.api.v1.StepSummary
-	(*StatusCount)(nil),                   // 139: orbit.api.v1.StatusCount
-	(*UnitSummary)(nil),                   // 140: orbit.api.v1.UnitSummary
-	(*Wait)(nil),                          // 141: orbit.api.v1.Wait
-	(*BufferedSignal)(nil),                // 142: orbit.api.v1.BufferedSignal
-	(*SearchUnitsRequest)(nil),            // 143: orbit.api.v1.SearchUnitsRequest
-	(*SearchUnitsResponse)(nil),           // 144: orbit.api.v1.SearchUnitsResponse
-	(*GetUnitRequest)(nil),                // 145: orbit.api.v1.GetUnitRequest
-	(*Unit)(nil),                          // 146: orbit.api.v1.Unit
-	(*EvaluateExpressionRequest)(nil),     // 147: orbit.api.v1.EvaluateExpressionRequest
-	(*EvaluateExpressionResponse)(nil),    // 148: orbit.api.v1.EvaluateExpressionResponse
-	(*CountStepsRequest)(nil),             // 149: orbit.api.v1.CountStepsRequest
-	(*CountStepsResponse)(nil),            // 150: orbit.api.v1.CountStepsResponse
-	(*StepCount)(nil),                     // 151: orbit.api.v1.StepCount
-	(*GetCallerRequest)(nil),              // 152: orbit.api.v1.GetCallerRequest
-	(*Caller)(nil),                        // 153: orbit.api.v1.Caller
-	(*Annotation)(nil),                    // 154: orbit.api.v1.Annotation
-	(*MigrateExecutionRequest)(nil),       // 155: orbit.api.v1.MigrateExecutionRequest
-	(*MigrateExecutionResponse)(nil),      // 156: orbit.api.v1.MigrateExecutionResponse
-	(*MigrationFinding)(nil),              // 157: orbit.api.v1.MigrationFinding
-	(*CheckMigrationRequest)(nil),         // 158: orbit.api.v1.CheckMigrationRequest
-	(*CheckMigrationResponse)(nil),        // 159: orbit.api.v1.CheckMigrationResponse
-	(*FindingGroup)(nil),                  // 160: orbit.api.v1.FindingGroup
-	(*RerunExecutionRequest)(nil),         // 161: orbit.api.v1.RerunExecutionRequest
-	(*RerunExecutionResponse)(nil),        // 162: orbit.api.v1.RerunExecutionResponse
-	(*RepeatedWork)(nil),                  // 163: orbit.api.v1.RepeatedWork
-	(*PreviewCommandRequest)(nil),         // 164: orbit.api.v1.PreviewCommandRequest
-	(*PreviewCommandResponse)(nil),        // 165: orbit.api.v1.PreviewCommandResponse
-	(*Effect)(nil),                        // 166: orbit.api.v1.Effect
-	(*WithdrawWorkflowRequest)(nil),       // 167: orbit.api.v1.WithdrawWorkflowRequest
-	(*WithdrawWorkflowResponse)(nil),      // 168: orbit.api.v1.WithdrawWorkflowResponse
-	(*ReinstateWorkflowRequest)(nil),      // 169: orbit.api.v1.ReinstateWorkflowRequest
-	(*ReinstateWorkflowResponse)(nil),     // 170: orbit.api.v1.ReinstateWorkflowResponse
-	(*DiffWorkflowRequest)(nil),           // 171: orbit.api.v1.DiffWorkflowRequest
-	(*DiffWorkflowResponse)(nil),          // 172: orbit.api.v1.DiffWorkflowResponse
-	(*ComparedVersion)(nil),               // 173: orbit.api.v1.ComparedVersion
-	(*DefinitionChange)(nil),              // 174: orbit.api.v1.DefinitionChange
-	(*BacktestWorkflowRequest)(nil),       // 175: orbit.api.v1.BacktestWorkflowRequest
-	(*BacktestWorkflowResponse)(nil),      // 176: orbit.api.v1.BacktestWorkflowResponse
-	(*BacktestGroup)(nil),                 // 177: orbit.api.v1.BacktestGroup
-	(*BacktestExample)(nil),               // 178: orbit.api.v1.BacktestExample
-	(*LimitSettings)(nil),                 // 179: orbit.api.v1.LimitSettings
-	(*LimitOverride)(nil),                 // 180: orbit.api.v1.LimitOverride
-	(*Limit)(nil),                         // 181: orbit.api.v1.Limit
-	(*LimitUsage)(nil),                    // 182: orbit.api.v1.LimitUsage
-	(*SetLimitRequest)(nil),               // 183: orbit.api.v1.SetLimitRequest
-	(*SetLimitResponse)(nil),              // 184: orbit.api.v1.SetLimitResponse
-	(*ListLimitsRequest)(nil),             // 185: orbit.api.v1.ListLimitsRequest
-	(*ListLimitsResponse)(nil),            // 186: orbit.api.v1.ListLimitsResponse
-	(*GetLimitRequest)(nil),               // 187: orbit.api.v1.GetLimitRequest
-	(*GetLimitResponse)(nil),              // 188: orbit.api.v1.GetLimitResponse
-	(*LimitKey)(nil),                      // 189: orbit.api.v1.LimitKey
-	(*Permit)(nil),                        // 190: orbit.api.v1.Permit
-	(*DeleteLimitRequest)(nil),            // 191: orbit.api.v1.DeleteLimitRequest
-	(*DeleteLimitResponse)(nil),           // 192: orbit.api.v1.DeleteLimitResponse
-	(*LimitWait)(nil),                     // 193: orbit.api.v1.LimitWait
-	(*SignalByKeyRequest)(nil),            // 194: orbit.api.v1.SignalByKeyRequest
-	(*SignalByKeyResponse)(nil),           // 195: orbit.api.v1.SignalByKeyResponse
-	(*ListKeyedSignalsRequest)(nil),       // 196: orbit.api.v1.ListKeyedSignalsRequest
-	(*ListKeyedSignalsResponse)(nil),      // 197: orbit.api.v1.ListKeyedSignalsResponse
-	(*KeyedSignal)(nil),                   // 198: orbit.api.v1.KeyedSignal
-	(*KeyedWait)(nil),                     // 199: orbit.api.v1.KeyedWait
-	(*CompleteDeferredRequest)(nil),       // 200: orbit.api.v1.CompleteDeferredRequest
-	(*FailDeferredRequest)(nil),           // 201: orbit.api.v1.FailDeferredRequest
-	(*DeferredResultResponse)(nil),        // 202: orbit.api.v1.DeferredResultResponse
-	(*StreamExecutionRequest)(nil),        // 203: orbit.api.v1.StreamExecutionRequest
-	(*ExecutionUpdate)(nil),               // 204: orbit.api.v1.ExecutionUpdate
-	(*WebhookSettings)(nil),               // 205: orbit.api.v1.WebhookSettings
-	(*HmacSettings)(nil),                  // 206: orbit.api.v1.HmacSettings
-	(*Webhook)(nil),                       // 207: orbit.api.v1.Webhook
-	(*CreateWebhookRequest)(nil),          // 208: orbit.api.v1.CreateWebhookRequest
-	(*ListWebhooksRequest)(nil),           // 209: orbit.api.v1.ListWebhooksRequest
-	(*ListWebhooksResponse)(nil),          // 210: orbit.api.v1.ListWebhooksResponse
-	(*GetWebhookRequest)(nil),             // 211: orbit.api.v1.GetWebhookRequest
-	(*UpdateWebhookRequest)(nil),          // 212: orbit.api.v1.UpdateWebhookRequest
-	(*RotateWebhookSecretRequest)(nil),    // 213: orbit.api.v1.RotateWebhookSecretRequest
-	(*DeleteWebhookRequest)(nil),          // 214: orbit.api.v1.DeleteWebhookRequest
-	(*DeleteWebhookResponse)(nil),         // 215: orbit.api.v1.DeleteWebhookResponse
-	(*ListWebhookDeliveriesRequest)(nil),  // 216: orbit.api.v1.ListWebhookDeliveriesRequest
-	(*ListWebhookDeliveriesResponse)(nil), // 217: orbit.api.v1.ListWebhookDeliveriesResponse
-	(*WebhookDelivery)(nil),               // 218: orbit.api.v1.WebhookDelivery
-	nil,                                   // 219: orbit.api.v1.ListExecutionsRequest.AttributesEntry
-	nil,                                   // 220: orbit.api.v1.ExecutionFilter.AttributesEntry
-	nil,                                   // 221: orbit.api.v1.LimitSettings.OverridesEntry
+	(*StartErasureRequest)(nil),           // 68: orbit.api.v1.StartErasureRequest
+	(*GetErasureRequest)(nil),             // 69: orbit.api.v1.GetErasureRequest
+	(*Erasure)(nil),                       // 70: orbit.api.v1.Erasure
+	(*NodeErasure)(nil),                   // 71: orbit.api.v1.NodeErasure
+	(*GetUsageRequest)(nil),               // 72: orbit.api.v1.GetUsageRequest
+	(*Usage)(nil),                         // 73: orbit.api.v1.Usage
+	(*WorkflowUsage)(nil),                 // 74: orbit.api.v1.WorkflowUsage
+	(*CountExecutionsRequest)(nil),        // 75: orbit.api.v1.CountExecutionsRequest
+	(*CountExecutionsResponse)(nil),       // 76: orbit.api.v1.CountExecutionsResponse
+	(*ListUnitsRequest)(nil),              // 77: orbit.api.v1.ListUnitsRequest
+	(*ListUnitsResponse)(nil),             // 78: orbit.api.v1.ListUnitsResponse
+	(*ListRunsRequest)(nil),               // 79: orbit.api.v1.ListRunsRequest
+	(*ListRunsResponse)(nil),              // 80: orbit.api.v1.ListRunsResponse
+	(*RunSummary)(nil),                    // 81: orbit.api.v1.RunSummary
+	(*ListWorkersRequest)(nil),            // 82: orbit.api.v1.ListWorkersRequest
+	(*ListWorkersResponse)(nil),           // 83: orbit.api.v1.ListWorkersResponse
+	(*WorkerSummary)(nil),                 // 84: orbit.api.v1.WorkerSummary
+	(*DrainWorkerRequest)(nil),            // 85: orbit.api.v1.DrainWorkerRequest
+	(*DrainWorkerResponse)(nil),           // 86: orbit.api.v1.DrainWorkerResponse
+	(*WorkerContract)(nil),                // 87: orbit.api.v1.WorkerContract
+	(*ListQueuesRequest)(nil),             // 88: orbit.api.v1.ListQueuesRequest
+	(*ListQueuesResponse)(nil),            // 89: orbit.api.v1.ListQueuesResponse
+	(*QueueSummary)(nil),                  // 90: orbit.api.v1.QueueSummary
+	(*InitClusterRequest)(nil),            // 91: orbit.api.v1.InitClusterRequest
+	(*InitClusterResponse)(nil),           // 92: orbit.api.v1.InitClusterResponse
+	(*JoinClusterRequest)(nil),            // 93: orbit.api.v1.JoinClusterRequest
+	(*JoinClusterResponse)(nil),           // 94: orbit.api.v1.JoinClusterResponse
+	(*SetLogLevelRequest)(nil),            // 95: orbit.api.v1.SetLogLevelRequest
+	(*SetLogLevelResponse)(nil),           // 96: orbit.api.v1.SetLogLevelResponse
+	(*GetMetricsRequest)(nil),             // 97: orbit.api.v1.GetMetricsRequest
+	(*GetMetricsResponse)(nil),            // 98: orbit.api.v1.GetMetricsResponse
+	(*CreateBackupRequest)(nil),           // 99: orbit.api.v1.CreateBackupRequest
+	(*Backup)(nil),                        // 100: orbit.api.v1.Backup
+	(*ListBackupsRequest)(nil),            // 101: orbit.api.v1.ListBackupsRequest
+	(*ListBackupsResponse)(nil),           // 102: orbit.api.v1.ListBackupsResponse
+	(*GetBackupRequest)(nil),              // 103: orbit.api.v1.GetBackupRequest
+	(*VerifyBackupRequest)(nil),           // 104: orbit.api.v1.VerifyBackupRequest
+	(*VerifyBackupResponse)(nil),          // 105: orbit.api.v1.VerifyBackupResponse
+	(*PruneBackupsRequest)(nil),           // 106: orbit.api.v1.PruneBackupsRequest
+	(*PruneBackupsResponse)(nil),          // 107: orbit.api.v1.PruneBackupsResponse
+	(*RestoreClusterRequest)(nil),         // 108: orbit.api.v1.RestoreClusterRequest
+	(*GetRestoreRequest)(nil),             // 109: orbit.api.v1.GetRestoreRequest
+	(*Restore)(nil),                       // 110: orbit.api.v1.Restore
+	(*ResumeClusterRequest)(nil),          // 111: orbit.api.v1.ResumeClusterRequest
+	(*ResumeClusterResponse)(nil),         // 112: orbit.api.v1.ResumeClusterResponse
+	(*PendingWork)(nil),                   // 113: orbit.api.v1.PendingWork
+	(*CreateScheduleRequest)(nil),         // 114: orbit.api.v1.CreateScheduleRequest
+	(*Schedule)(nil),                      // 115: orbit.api.v1.Schedule
+	(*ScheduleBacklog)(nil),               // 116: orbit.api.v1.ScheduleBacklog
+	(*ScheduleOccurrence)(nil),            // 117: orbit.api.v1.ScheduleOccurrence
+	(*ListSchedulesRequest)(nil),          // 118: orbit.api.v1.ListSchedulesRequest
+	(*ListSchedulesResponse)(nil),         // 119: orbit.api.v1.ListSchedulesResponse
+	(*GetScheduleRequest)(nil),            // 120: orbit.api.v1.GetScheduleRequest
+	(*UpdateScheduleRequest)(nil),         // 121: orbit.api.v1.UpdateScheduleRequest
+	(*DeleteScheduleRequest)(nil),         // 122: orbit.api.v1.DeleteScheduleRequest
+	(*DeleteScheduleResponse)(nil),        // 123: orbit.api.v1.DeleteScheduleResponse
+	(*PauseScheduleRequest)(nil),          // 124: orbit.api.v1.PauseScheduleRequest
+	(*ResumeScheduleRequest)(nil),         // 125: orbit.api.v1.ResumeScheduleRequest
+	(*TriggerScheduleRequest)(nil),        // 126: orbit.api.v1.TriggerScheduleRequest
+	(*TriggerScheduleResponse)(nil),       // 127: orbit.api.v1.TriggerScheduleResponse
+	(*BackfillScheduleRequest)(nil),       // 128: orbit.api.v1.BackfillScheduleRequest
+	(*BackfillScheduleResponse)(nil),      // 129: orbit.api.v1.BackfillScheduleResponse
+	(*PreviewScheduleRequest)(nil),        // 130: orbit.api.v1.PreviewScheduleRequest
+	(*PreviewScheduleResponse)(nil),       // 131: orbit.api.v1.PreviewScheduleResponse
+	(*ListProblemsRequest)(nil),           // 132: orbit.api.v1.ListProblemsRequest
+	(*ListProblemsResponse)(nil),          // 133: orbit.api.v1.ListProblemsResponse
+	(*LimitBacklog)(nil),                  // 134: orbit.api.v1.LimitBacklog
+	(*StalledWork)(nil),                   // 135: orbit.api.v1.StalledWork
+	(*Problem)(nil),                       // 136: orbit.api.v1.Problem
+	(*ProblemGroup)(nil),                  // 137: orbit.api.v1.ProblemGroup
+	(*ProblemCause)(nil),                  // 138: orbit.api.v1.ProblemCause
+	(*ExecutionCount)(nil),                // 139: orbit.api.v1.ExecutionCount
+	(*ListBatchesRequest)(nil),            // 140: orbit.api.v1.ListBatchesRequest
+	(*ListBatchesResponse)(nil),           // 141: orbit.api.v1.ListBatchesResponse
+	(*ExplainExecutionRequest)(nil),       // 142: orbit.api.v1.ExplainExecutionRequest
+	(*Explanation)(nil),                   // 143: orbit.api.v1.Explanation
+	(*RootCause)(nil),                     // 144: orbit.api.v1.RootCause
+	(*StepSummary)(nil),                   // 145: orbit.api.v1.StepSummary
+	(*StatusCount)(nil),                   // 146: orbit.api.v1.StatusCount
+	(*UnitSummary)(nil),                   // 147: orbit.api.v1.UnitSummary
+	(*Wait)(nil),                          // 148: orbit.api.v1.Wait
+	(*BufferedSignal)(nil),                // 149: orbit.api.v1.BufferedSignal
+	(*SearchUnitsRequest)(nil),            // 150: orbit.api.v1.SearchUnitsRequest
+	(*SearchUnitsResponse)(nil),           // 151: orbit.api.v1.SearchUnitsResponse
+	(*GetUnitRequest)(nil),                // 152: orbit.api.v1.GetUnitRequest
+	(*Unit)(nil),                          // 153: orbit.api.v1.Unit
+	(*EvaluateExpressionRequest)(nil),     // 154: orbit.api.v1.EvaluateExpressionRequest
+	(*EvaluateExpressionResponse)(nil),    // 155: orbit.api.v1.EvaluateExpressionResponse
+	(*CountStepsRequest)(nil),             // 156: orbit.api.v1.CountStepsRequest
+	(*CountStepsResponse)(nil),            // 157: orbit.api.v1.CountStepsResponse
+	(*StepCount)(nil),                     // 158: orbit.api.v1.StepCount
+	(*GetCallerRequest)(nil),              // 159: orbit.api.v1.GetCallerRequest
+	(*Caller)(nil),                        // 160: orbit.api.v1.Caller
+	(*Annotation)(nil),                    // 161: orbit.api.v1.Annotation
+	(*MigrateExecutionRequest)(nil),       // 162: orbit.api.v1.MigrateExecutionRequest
+	(*MigrateExecutionResponse)(nil),      // 163: orbit.api.v1.MigrateExecutionResponse
+	(*MigrationFinding)(nil),              // 164: orbit.api.v1.MigrationFinding
+	(*CheckMigrationRequest)(nil),         // 165: orbit.api.v1.CheckMigrationRequest
+	(*CheckMigrationResponse)(nil),        // 166: orbit.api.v1.CheckMigrationResponse
+	(*FindingGroup)(nil),                  // 167: orbit.api.v1.FindingGroup
+	(*RerunExecutionRequest)(nil),         // 168: orbit.api.v1.RerunExecutionRequest
+	(*RerunExecutionResponse)(nil),        // 169: orbit.api.v1.RerunExecutionResponse
+	(*RepeatedWork)(nil),                  // 170: orbit.api.v1.RepeatedWork
+	(*PreviewCommandRequest)(nil),         // 171: orbit.api.v1.PreviewCommandRequest
+	(*PreviewCommandResponse)(nil),        // 172: orbit.api.v1.PreviewCommandResponse
+	(*Effect)(nil),                        // 173: orbit.api.v1.Effect
+	(*WithdrawWorkflowRequest)(nil),       // 174: orbit.api.v1.WithdrawWorkflowRequest
+	(*WithdrawWorkflowResponse)(nil),      // 175: orbit.api.v1.WithdrawWorkflowResponse
+	(*ReinstateWorkflowRequest)(nil),      // 176: orbit.api.v1.ReinstateWorkflowRequest
+	(*ReinstateWorkflowResponse)(nil),     // 177: orbit.api.v1.ReinstateWorkflowResponse
+	(*DiffWorkflowRequest)(nil),           // 178: orbit.api.v1.DiffWorkflowRequest
+	(*DiffWorkflowResponse)(nil),          // 179: orbit.api.v1.DiffWorkflowResponse
+	(*ComparedVersion)(nil),               // 180: orbit.api.v1.ComparedVersion
+	(*DefinitionChange)(nil),              // 181: orbit.api.v1.DefinitionChange
+	(*BacktestWorkflowRequest)(nil),       // 182: orbit.api.v1.BacktestWorkflowRequest
+	(*BacktestWorkflowResponse)(nil),      // 183: orbit.api.v1.BacktestWorkflowResponse
+	(*BacktestGroup)(nil),                 // 184: orbit.api.v1.BacktestGroup
+	(*BacktestExample)(nil),               // 185: orbit.api.v1.BacktestExample
+	(*LimitSettings)(nil),                 // 186: orbit.api.v1.LimitSettings
+	(*LimitOverride)(nil),                 // 187: orbit.api.v1.LimitOverride
+	(*Limit)(nil),                         // 188: orbit.api.v1.Limit
+	(*LimitUsage)(nil),                    // 189: orbit.api.v1.LimitUsage
+	(*SetLimitRequest)(nil),               // 190: orbit.api.v1.SetLimitRequest
+	(*SetLimitResponse)(nil),              // 191: orbit.api.v1.SetLimitResponse
+	(*ListLimitsRequest)(nil),             // 192: orbit.api.v1.ListLimitsRequest
+	(*ListLimitsResponse)(nil),            // 193: orbit.api.v1.ListLimitsResponse
+	(*GetLimitRequest)(nil),               // 194: orbit.api.v1.GetLimitRequest
+	(*GetLimitResponse)(nil),              // 195: orbit.api.v1.GetLimitResponse
+	(*LimitKey)(nil),                      // 196: orbit.api.v1.LimitKey
+	(*Permit)(nil),                        // 197: orbit.api.v1.Permit
+	(*DeleteLimitRequest)(nil),            // 198: orbit.api.v1.DeleteLimitRequest
+	(*DeleteLimitResponse)(nil),           // 199: orbit.api.v1.DeleteLimitResponse
+	(*LimitWait)(nil),                     // 200: orbit.api.v1.LimitWait
+	(*SignalByKeyRequest)(nil),            // 201: orbit.api.v1.SignalByKeyRequest
+	(*SignalByKeyResponse)(nil),           // 202: orbit.api.v1.SignalByKeyResponse
+	(*ListKeyedSignalsRequest)(nil),       // 203: orbit.api.v1.ListKeyedSignalsRequest
+	(*ListKeyedSignalsResponse)(nil),      // 204: orbit.api.v1.ListKeyedSignalsResponse
+	(*KeyedSignal)(nil),                   // 205: orbit.api.v1.KeyedSignal
+	(*KeyedWait)(nil),                     // 206: orbit.api.v1.KeyedWait
+	(*DeleteKeyedSignalsRequest)(nil),     // 207: orbit.api.v1.DeleteKeyedSignalsRequest
+	(*DeleteKeyedSignalsResponse)(nil),    // 208: orbit.api.v1.DeleteKeyedSignalsResponse
+	(*CompleteDeferredRequest)(nil),       // 209: orbit.api.v1.CompleteDeferredRequest
+	(*FailDeferredRequest)(nil),           // 210: orbit.api.v1.FailDeferredRequest
+	(*DeferredResultResponse)(nil),        // 211: orbit.api.v1.DeferredResultResponse
+	(*StreamExecutionRequest)(nil),        // 212: orbit.api.v1.StreamExecutionRequest
+	(*ExecutionUpdate)(nil),               // 213: orbit.api.v1.ExecutionUpdate
+	(*WebhookSettings)(nil),               // 214: orbit.api.v1.WebhookSettings
+	(*HmacSettings)(nil),                  // 215: orbit.api.v1.HmacSettings
+	(*Webhook)(nil),                       // 216: orbit.api.v1.Webhook
+	(*CreateWebhookRequest)(nil),          // 217: orbit.api.v1.CreateWebhookRequest
+	(*ListWebhooksRequest)(nil),           // 218: orbit.api.v1.ListWebhooksRequest
+	(*ListWebhooksResponse)(nil),          // 219: orbit.api.v1.ListWebhooksResponse
+	(*GetWebhookRequest)(nil),             // 220: orbit.api.v1.GetWebhookRequest
+	(*UpdateWebhookRequest)(nil),          // 221: orbit.api.v1.UpdateWebhookRequest
+	(*RotateWebhookSecretRequest)(nil),    // 222: orbit.api.v1.RotateWebhookSecretRequest
+	(*DeleteWebhookRequest)(nil),          // 223: orbit.api.v1.DeleteWebhookRequest
+	(*DeleteWebhookResponse)(nil),         // 224: orbit.api.v1.DeleteWebhookResponse
+	(*ListWebhookDeliveriesRequest)(nil),  // 225: orbit.api.v1.ListWebhookDeliveriesRequest
+	(*ListWebhookDeliveriesResponse)(nil), // 226: orbit.api.v1.ListWebhookDeliveriesResponse
+	(*WebhookDelivery)(nil),               // 227: orbit.api.v1.WebhookDelivery
+	nil,                                   // 228: orbit.api.v1.ListExecutionsRequest.AttributesEntry
+	nil,                                   // 229: orbit.api.v1.ExecutionFilter.AttributesEntry
+	nil,                                   // 230: orbit.api.v1.LimitSettings.OverridesEntry
 }
 var file_orbit_api_v1_orbit_proto_depIdxs = []int32{
 	4,   // 0: orbit.api.v1.RegisterWorkflowsResponse.workflows:type_name -> orbit.api.v1.RegisteredWorkflow
 	7,   // 1: orbit.api.v1.ListWorkflowsResponse.workflows:type_name -> orbit.api.v1.WorkflowSummary
 	18,  // 2: orbit.api.v1.StartExecutionResponse.state:type_name -> orbit.api.v1.ExecutionState
-	219, // 3: orbit.api.v1.ListExecutionsRequest.attributes:type_name -> orbit.api.v1.ListExecutionsRequest.AttributesEntry
+	228, // 3: orbit.api.v1.ListExecutionsRequest.attributes:type_name -> orbit.api.v1.ListExecutionsRequest.AttributesEntry
 	14,  // 4: orbit.api.v1.ListExecutionsResponse.executions:type_name -> orbit.api.v1.ExecutionSummary
 	16,  // 5: orbit.api.v1.ExecutionSummary.error:type_name -> orbit.api.v1.Error
-	129, // 6: orbit.api.v1.ExecutionSummary.problems:type_name -> orbit.api.v1.Problem
+	136, // 6: orbit.api.v1.ExecutionSummary.problems:type_name -> orbit.api.v1.Problem
 	15,  // 7: orbit.api.v1.ExecutionSummary.parent:type_name -> orbit.api.v1.ExecutionParent
 	14,  // 8: orbit.api.v1.ExecutionState.summary:type_name -> orbit.api.v1.ExecutionSummary
-	154, // 9: orbit.api.v1.GetHistoryResponse.annotations:type_name -> orbit.api.v1.Annotation
+	161, // 9: orbit.api.v1.GetHistoryResponse.annotations:type_name -> orbit.api.v1.Annotation
 	24,  // 10: orbit.api.v1.SignalExecutionRequest.start:type_name -> orbit.api.v1.SignalStart
-	220, // 11: orbit.api.v1.ExecutionFilter.attributes:type_name -> orbit.api.v1.ExecutionFilter.AttributesEntry
+	229, // 11: orbit.api.v1.ExecutionFilter.attributes:type_name -> orbit.api.v1.ExecutionFilter.AttributesEntry
 	35,  // 12: orbit.api.v1.StartBatchRequest.filter:type_name -> orbit.api.v1.ExecutionFilter
 	41,  // 13: orbit.api.v1.Batch.errors:type_name -> orbit.api.v1.BatchFault
 	44,  // 14: orbit.api.v1.Cluster.nodes:type_name -> orbit.api.v1.ClusterNode
@@ -17481,263 +18081,273 @@ var file_orbit_api_v1_orbit_proto_depIdxs = []int32{
 	65,  // 21: orbit.api.v1.CheckReport.shards:type_name -> orbit.api.v1.ShardCheck
 	66,  // 22: orbit.api.v1.ShardCheck.findings:type_name -> orbit.api.v1.Finding
 	67,  // 23: orbit.api.v1.ShardCheck.replicas:type_name -> orbit.api.v1.ReplicaCheck
-	35,  // 24: orbit.api.v1.CountExecutionsRequest.filter:type_name -> orbit.api.v1.ExecutionFilter
-	132, // 25: orbit.api.v1.CountExecutionsResponse.groups:type_name -> orbit.api.v1.ExecutionCount
-	74,  // 26: orbit.api.v1.ListRunsResponse.runs:type_name -> orbit.api.v1.RunSummary
-	77,  // 27: orbit.api.v1.ListWorkersResponse.workers:type_name -> orbit.api.v1.WorkerSummary
-	80,  // 28: orbit.api.v1.WorkerSummary.contracts:type_name -> orbit.api.v1.WorkerContract
-	83,  // 29: orbit.api.v1.ListQueuesResponse.queues:type_name -> orbit.api.v1.QueueSummary
-	93,  // 30: orbit.api.v1.ListBackupsResponse.backups:type_name -> orbit.api.v1.Backup
-	105, // 31: orbit.api.v1.Restore.resume:type_name -> orbit.api.v1.ResumeClusterResponse
-	106, // 32: orbit.api.v1.ResumeClusterResponse.overdue_timers:type_name -> orbit.api.v1.PendingWork
-	106, // 33: orbit.api.v1.ResumeClusterResponse.overdue_timeouts:type_name -> orbit.api.v1.PendingWork
-	106, // 34: orbit.api.v1.ResumeClusterResponse.tasks_in_flight:type_name -> orbit.api.v1.PendingWork
-	106, // 35: orbit.api.v1.ResumeClusterResponse.overdue_schedules:type_name -> orbit.api.v1.PendingWork
-	109, // 36: orbit.api.v1.Schedule.backlog:type_name -> orbit.api.v1.ScheduleBacklog
-	110, // 37: orbit.api.v1.Schedule.recent:type_name -> orbit.api.v1.ScheduleOccurrence
-	108, // 38: orbit.api.v1.ListSchedulesResponse.schedules:type_name -> orbit.api.v1.Schedule
-	130, // 39: orbit.api.v1.ListProblemsResponse.groups:type_name -> orbit.api.v1.ProblemGroup
-	128, // 40: orbit.api.v1.ListProblemsResponse.other_stalls:type_name -> orbit.api.v1.StalledWork
-	127, // 41: orbit.api.v1.ListProblemsResponse.limit_backlogs:type_name -> orbit.api.v1.LimitBacklog
-	131, // 42: orbit.api.v1.ProblemGroup.causes:type_name -> orbit.api.v1.ProblemCause
-	129, // 43: orbit.api.v1.ProblemCause.problem:type_name -> orbit.api.v1.Problem
-	40,  // 44: orbit.api.v1.ListBatchesResponse.batches:type_name -> orbit.api.v1.Batch
-	14,  // 45: orbit.api.v1.Explanation.summary:type_name -> orbit.api.v1.ExecutionSummary
-	140, // 46: orbit.api.v1.Explanation.units:type_name -> orbit.api.v1.UnitSummary
-	137, // 47: orbit.api.v1.Explanation.root_cause:type_name -> orbit.api.v1.RootCause
-	138, // 48: orbit.api.v1.Explanation.steps:type_name -> orbit.api.v1.StepSummary
-	16,  // 49: orbit.api.v1.Explanation.internal_error:type_name -> orbit.api.v1.Error
-	154, // 50: orbit.api.v1.Explanation.annotations:type_name -> orbit.api.v1.Annotation
-	193, // 51: orbit.api.v1.Explanation.limit:type_name -> orbit.api.v1.LimitWait
-	139, // 52: orbit.api.v1.StepSummary.counts:type_name -> orbit.api.v1.StatusCount
-	140, // 53: orbit.api.v1.StepSummary.unit:type_name -> orbit.api.v1.UnitSummary
-	16,  // 54: orbit.api.v1.UnitSummary.error:type_name -> orbit.api.v1.Error
-	141, // 55: orbit.api.v1.UnitSummary.wait:type_name -> orbit.api.v1.Wait
-	142, // 56: orbit.api.v1.Wait.unmatched:type_name -> orbit.api.v1.BufferedSignal
-	193, // 57: orbit.api.v1.Wait.limit:type_name -> orbit.api.v1.LimitWait
-	140, // 58: orbit.api.v1.SearchUnitsResponse.units:type_name -> orbit.api.v1.UnitSummary
-	140, // 59: orbit.api.v1.Unit.summary:type_name -> orbit.api.v1.UnitSummary
-	151, // 60: orbit.api.v1.CountStepsResponse.steps:type_name -> orbit.api.v1.StepCount
-	157, // 61: orbit.api.v1.MigrateExecutionResponse.obstacles:type_name -> orbit.api.v1.MigrationFinding
-	157, // 62: orbit.api.v1.MigrateExecutionResponse.warnings:type_name -> orbit.api.v1.MigrationFinding
-	166, // 63: orbit.api.v1.MigrateExecutionResponse.effects:type_name -> orbit.api.v1.Effect
-	35,  // 64: orbit.api.v1.CheckMigrationRequest.filter:type_name -> orbit.api.v1.ExecutionFilter
-	160, // 65: orbit.api.v1.CheckMigrationResponse.obstacles:type_name -> orbit.api.v1.FindingGroup
-	160, // 66: orbit.api.v1.CheckMigrationResponse.warnings:type_name -> orbit.api.v1.FindingGroup
-	163, // 67: orbit.api.v1.RerunExecutionResponse.repeats:type_name -> orbit.api.v1.RepeatedWork
-	166, // 68: orbit.api.v1.PreviewCommandResponse.effects:type_name -> orbit.api.v1.Effect
-	163, // 69: orbit.api.v1.PreviewCommandResponse.repeats:type_name -> orbit.api.v1.RepeatedWork
-	173, // 70: orbit.api.v1.DiffWorkflowResponse.from:type_name -> orbit.api.v1.ComparedVersion
-	173, // 71: orbit.api.v1.DiffWorkflowResponse.to:type_name -> orbit.api.v1.ComparedVersion
-	174, // 72: orbit.api.v1.DiffWorkflowResponse.changes:type_name -> orbit.api.v1.DefinitionChange
-	35,  // 73: orbit.api.v1.BacktestWorkflowRequest.filter:type_name -> orbit.api.v1.ExecutionFilter
-	177, // 74: orbit.api.v1.BacktestWorkflowResponse.groups:type_name -> orbit.api.v1.BacktestGroup
-	178, // 75: orbit.api.v1.BacktestGroup.examples:type_name -> orbit.api.v1.BacktestExample
-	221, // 76: orbit.api.v1.LimitSettings.overrides:type_name -> orbit.api.v1.LimitSettings.OverridesEntry
-	179, // 77: orbit.api.v1.Limit.settings:type_name -> orbit.api.v1.LimitSettings
-	182, // 78: orbit.api.v1.Limit.usage:type_name -> orbit.api.v1.LimitUsage
-	179, // 79: orbit.api.v1.SetLimitRequest.settings:type_name -> orbit.api.v1.LimitSettings
-	181, // 80: orbit.api.v1.SetLimitResponse.limit:type_name -> orbit.api.v1.Limit
-	181, // 81: orbit.api.v1.ListLimitsResponse.limits:type_name -> orbit.api.v1.Limit
-	181, // 82: orbit.api.v1.GetLimitResponse.limit:type_name -> orbit.api.v1.Limit
-	189, // 83: orbit.api.v1.GetLimitResponse.keys:type_name -> orbit.api.v1.LimitKey
-	190, // 84: orbit.api.v1.LimitKey.holders:type_name -> orbit.api.v1.Permit
-	190, // 85: orbit.api.v1.LimitKey.waiters:type_name -> orbit.api.v1.Permit
-	189, // 86: orbit.api.v1.LimitWait.usage:type_name -> orbit.api.v1.LimitKey
-	198, // 87: orbit.api.v1.ListKeyedSignalsResponse.signals:type_name -> orbit.api.v1.KeyedSignal
-	199, // 88: orbit.api.v1.ListKeyedSignalsResponse.waits:type_name -> orbit.api.v1.KeyedWait
-	206, // 89: orbit.api.v1.WebhookSettings.hmac:type_name -> orbit.api.v1.HmacSettings
-	205, // 90: orbit.api.v1.Webhook.settings:type_name -> orbit.api.v1.WebhookSettings
-	205, // 91: orbit.api.v1.CreateWebhookRequest.settings:type_name -> orbit.api.v1.WebhookSettings
-	207, // 92: orbit.api.v1.ListWebhooksResponse.webhooks:type_name -> orbit.api.v1.Webhook
-	205, // 93: orbit.api.v1.UpdateWebhookRequest.settings:type_name -> orbit.api.v1.WebhookSettings
-	218, // 94: orbit.api.v1.ListWebhookDeliveriesResponse.deliveries:type_name -> orbit.api.v1.WebhookDelivery
-	180, // 95: orbit.api.v1.LimitSettings.OverridesEntry.value:type_name -> orbit.api.v1.LimitOverride
-	2,   // 96: orbit.api.v1.OrbitService.RegisterWorkflows:input_type -> orbit.api.v1.RegisterWorkflowsRequest
-	5,   // 97: orbit.api.v1.OrbitService.ListWorkflows:input_type -> orbit.api.v1.ListWorkflowsRequest
-	8,   // 98: orbit.api.v1.OrbitService.GetWorkflow:input_type -> orbit.api.v1.GetWorkflowRequest
-	10,  // 99: orbit.api.v1.OrbitService.StartExecution:input_type -> orbit.api.v1.StartExecutionRequest
-	12,  // 100: orbit.api.v1.OrbitService.ListExecutions:input_type -> orbit.api.v1.ListExecutionsRequest
-	17,  // 101: orbit.api.v1.OrbitService.GetExecution:input_type -> orbit.api.v1.GetExecutionRequest
-	19,  // 102: orbit.api.v1.OrbitService.GetHistory:input_type -> orbit.api.v1.GetHistoryRequest
-	21,  // 103: orbit.api.v1.OrbitService.WaitExecution:input_type -> orbit.api.v1.WaitExecutionRequest
-	22,  // 104: orbit.api.v1.OrbitService.CancelExecution:input_type -> orbit.api.v1.CancelExecutionRequest
-	23,  // 105: orbit.api.v1.OrbitService.SignalExecution:input_type -> orbit.api.v1.SignalExecutionRequest
-	26,  // 106: orbit.api.v1.OrbitService.WaitReply:input_type -> orbit.api.v1.WaitReplyRequest
-	28,  // 107: orbit.api.v1.OrbitService.QueryExecution:input_type -> orbit.api.v1.QueryExecutionRequest
-	30,  // 108: orbit.api.v1.OrbitService.PauseExecution:input_type -> orbit.api.v1.PauseExecutionRequest
-	31,  // 109: orbit.api.v1.OrbitService.ResumeExecution:input_type -> orbit.api.v1.ResumeExecutionRequest
-	32,  // 110: orbit.api.v1.OrbitService.RedriveExecution:input_type -> orbit.api.v1.RedriveExecutionRequest
-	33,  // 111: orbit.api.v1.OrbitService.DeleteExecution:input_type -> orbit.api.v1.DeleteExecutionRequest
-	36,  // 112: orbit.api.v1.OrbitService.StartBatch:input_type -> orbit.api.v1.StartBatchRequest
-	38,  // 113: orbit.api.v1.OrbitService.GetBatch:input_type -> orbit.api.v1.GetBatchRequest
-	39,  // 114: orbit.api.v1.OrbitService.StopBatch:input_type -> orbit.api.v1.StopBatchRequest
-	42,  // 115: orbit.api.v1.OrbitService.GetCluster:input_type -> orbit.api.v1.GetClusterRequest
-	46,  // 116: orbit.api.v1.OrbitService.GetClusterPlan:input_type -> orbit.api.v1.GetClusterPlanRequest
-	50,  // 117: orbit.api.v1.OrbitService.GetClusterPlacement:input_type -> orbit.api.v1.GetClusterPlacementRequest
-	51,  // 118: orbit.api.v1.OrbitService.SetClusterReplicas:input_type -> orbit.api.v1.SetClusterReplicasRequest
-	56,  // 119: orbit.api.v1.OrbitService.TransferLeadership:input_type -> orbit.api.v1.TransferLeadershipRequest
-	60,  // 120: orbit.api.v1.OrbitService.LeaveCluster:input_type -> orbit.api.v1.LeaveClusterRequest
-	58,  // 121: orbit.api.v1.OrbitService.RaiseCluster:input_type -> orbit.api.v1.RaiseClusterRequest
-	61,  // 122: orbit.api.v1.OrbitService.DrainNode:input_type -> orbit.api.v1.DrainNodeRequest
-	63,  // 123: orbit.api.v1.OrbitService.CheckCluster:input_type -> orbit.api.v1.CheckClusterRequest
-	68,  // 124: orbit.api.v1.OrbitService.CountExecutions:input_type -> orbit.api.v1.CountExecutionsRequest
-	70,  // 125: orbit.api.v1.OrbitService.ListUnits:input_type -> orbit.api.v1.ListUnitsRequest
-	72,  // 126: orbit.api.v1.OrbitService.ListRuns:input_type -> orbit.api.v1.ListRunsRequest
-	75,  // 127: orbit.api.v1.OrbitService.ListWorkers:input_type -> orbit.api.v1.ListWorkersRequest
-	78,  // 128: orbit.api.v1.OrbitService.DrainWorker:input_type -> orbit.api.v1.DrainWorkerRequest
-	81,  // 129: orbit.api.v1.OrbitService.ListQueues:input_type -> orbit.api.v1.ListQueuesRequest
-	84,  // 130: orbit.api.v1.OrbitService.InitCluster:input_type -> orbit.api.v1.InitClusterRequest
-	86,  // 131: orbit.api.v1.OrbitService.JoinCluster:input_type -> orbit.api.v1.JoinClusterRequest
-	88,  // 132: orbit.api.v1.OrbitService.SetLogLevel:input_type -> orbit.api.v1.SetLogLevelRequest
-	90,  // 133: orbit.api.v1.OrbitService.GetMetrics:input_type -> orbit.api.v1.GetMetricsRequest
-	92,  // 134: orbit.api.v1.OrbitService.CreateBackup:input_type -> orbit.api.v1.CreateBackupRequest
-	94,  // 135: orbit.api.v1.OrbitService.ListBackups:input_type -> orbit.api.v1.ListBackupsRequest
-	96,  // 136: orbit.api.v1.OrbitService.GetBackup:input_type -> orbit.api.v1.GetBackupRequest
-	97,  // 137: orbit.api.v1.OrbitService.VerifyBackup:input_type -> orbit.api.v1.VerifyBackupRequest
-	99,  // 138: orbit.api.v1.OrbitService.PruneBackups:input_type -> orbit.api.v1.PruneBackupsRequest
-	101, // 139: orbit.api.v1.OrbitService.RestoreCluster:input_type -> orbit.api.v1.RestoreClusterRequest
-	102, // 140: orbit.api.v1.OrbitService.GetRestore:input_type -> orbit.api.v1.GetRestoreRequest
-	104, // 141: orbit.api.v1.OrbitService.ResumeCluster:input_type -> orbit.api.v1.ResumeClusterRequest
-	107, // 142: orbit.api.v1.OrbitService.CreateSchedule:input_type -> orbit.api.v1.CreateScheduleRequest
-	111, // 143: orbit.api.v1.OrbitService.ListSchedules:input_type -> orbit.api.v1.ListSchedulesRequest
-	113, // 144: orbit.api.v1.OrbitService.GetSchedule:input_type -> orbit.api.v1.GetScheduleRequest
-	114, // 145: orbit.api.v1.OrbitService.UpdateSchedule:input_type -> orbit.api.v1.UpdateScheduleRequest
-	115, // 146: orbit.api.v1.OrbitService.DeleteSchedule:input_type -> orbit.api.v1.DeleteScheduleRequest
-	117, // 147: orbit.api.v1.OrbitService.PauseSchedule:input_type -> orbit.api.v1.PauseScheduleRequest
-	118, // 148: orbit.api.v1.OrbitService.ResumeSchedule:input_type -> orbit.api.v1.ResumeScheduleRequest
-	119, // 149: orbit.api.v1.OrbitService.TriggerSchedule:input_type -> orbit.api.v1.TriggerScheduleRequest
-	121, // 150: orbit.api.v1.OrbitService.BackfillSchedule:input_type -> orbit.api.v1.BackfillScheduleRequest
-	123, // 151: orbit.api.v1.OrbitService.PreviewSchedule:input_type -> orbit.api.v1.PreviewScheduleRequest
-	125, // 152: orbit.api.v1.OrbitService.ListProblems:input_type -> orbit.api.v1.ListProblemsRequest
-	133, // 153: orbit.api.v1.OrbitService.ListBatches:input_type -> orbit.api.v1.ListBatchesRequest
-	135, // 154: orbit.api.v1.OrbitService.ExplainExecution:input_type -> orbit.api.v1.ExplainExecutionRequest
-	143, // 155: orbit.api.v1.OrbitService.SearchUnits:input_type -> orbit.api.v1.SearchUnitsRequest
-	145, // 156: orbit.api.v1.OrbitService.GetUnit:input_type -> orbit.api.v1.GetUnitRequest
-	147, // 157: orbit.api.v1.OrbitService.EvaluateExpression:input_type -> orbit.api.v1.EvaluateExpressionRequest
-	149, // 158: orbit.api.v1.OrbitService.CountSteps:input_type -> orbit.api.v1.CountStepsRequest
-	152, // 159: orbit.api.v1.OrbitService.GetCaller:input_type -> orbit.api.v1.GetCallerRequest
-	155, // 160: orbit.api.v1.OrbitService.MigrateExecution:input_type -> orbit.api.v1.MigrateExecutionRequest
-	158, // 161: orbit.api.v1.OrbitService.CheckMigration:input_type -> orbit.api.v1.CheckMigrationRequest
-	161, // 162: orbit.api.v1.OrbitService.RerunExecution:input_type -> orbit.api.v1.RerunExecutionRequest
-	164, // 163: orbit.api.v1.OrbitService.PreviewCommand:input_type -> orbit.api.v1.PreviewCommandRequest
-	167, // 164: orbit.api.v1.OrbitService.WithdrawWorkflow:input_type -> orbit.api.v1.WithdrawWorkflowRequest
-	169, // 165: orbit.api.v1.OrbitService.ReinstateWorkflow:input_type -> orbit.api.v1.ReinstateWorkflowRequest
-	171, // 166: orbit.api.v1.OrbitService.DiffWorkflow:input_type -> orbit.api.v1.DiffWorkflowRequest
-	175, // 167: orbit.api.v1.OrbitService.BacktestWorkflow:input_type -> orbit.api.v1.BacktestWorkflowRequest
-	183, // 168: orbit.api.v1.OrbitService.SetLimit:input_type -> orbit.api.v1.SetLimitRequest
-	185, // 169: orbit.api.v1.OrbitService.ListLimits:input_type -> orbit.api.v1.ListLimitsRequest
-	187, // 170: orbit.api.v1.OrbitService.GetLimit:input_type -> orbit.api.v1.GetLimitRequest
-	191, // 171: orbit.api.v1.OrbitService.DeleteLimit:input_type -> orbit.api.v1.DeleteLimitRequest
-	194, // 172: orbit.api.v1.OrbitService.SignalByKey:input_type -> orbit.api.v1.SignalByKeyRequest
-	196, // 173: orbit.api.v1.OrbitService.ListKeyedSignals:input_type -> orbit.api.v1.ListKeyedSignalsRequest
-	200, // 174: orbit.api.v1.OrbitService.CompleteDeferred:input_type -> orbit.api.v1.CompleteDeferredRequest
-	201, // 175: orbit.api.v1.OrbitService.FailDeferred:input_type -> orbit.api.v1.FailDeferredRequest
-	203, // 176: orbit.api.v1.OrbitService.StreamExecution:input_type -> orbit.api.v1.StreamExecutionRequest
-	208, // 177: orbit.api.v1.OrbitService.CreateWebhook:input_type -> orbit.api.v1.CreateWebhookRequest
-	209, // 178: orbit.api.v1.OrbitService.ListWebhooks:input_type -> orbit.api.v1.ListWebhooksRequest
-	211, // 179: orbit.api.v1.OrbitService.GetWebhook:input_type -> orbit.api.v1.GetWebhookRequest
-	212, // 180: orbit.api.v1.OrbitService.UpdateWebhook:input_type -> orbit.api.v1.UpdateWebhookRequest
-	213, // 181: orbit.api.v1.OrbitService.RotateWebhookSecret:input_type -> orbit.api.v1.RotateWebhookSecretRequest
-	214, // 182: orbit.api.v1.OrbitService.DeleteWebhook:input_type -> orbit.api.v1.DeleteWebhookRequest
-	216, // 183: orbit.api.v1.OrbitService.ListWebhookDeliveries:input_type -> orbit.api.v1.ListWebhookDeliveriesRequest
-	0,   // 184: orbit.api.v1.PayloadService.GetInput:input_type -> orbit.api.v1.GetPayloadRequest
-	0,   // 185: orbit.api.v1.PayloadService.GetOutput:input_type -> orbit.api.v1.GetPayloadRequest
-	3,   // 186: orbit.api.v1.OrbitService.RegisterWorkflows:output_type -> orbit.api.v1.RegisterWorkflowsResponse
-	6,   // 187: orbit.api.v1.OrbitService.ListWorkflows:output_type -> orbit.api.v1.ListWorkflowsResponse
-	9,   // 188: orbit.api.v1.OrbitService.GetWorkflow:output_type -> orbit.api.v1.GetWorkflowResponse
-	11,  // 189: orbit.api.v1.OrbitService.StartExecution:output_type -> orbit.api.v1.StartExecutionResponse
-	13,  // 190: orbit.api.v1.OrbitService.ListExecutions:output_type -> orbit.api.v1.ListExecutionsResponse
-	18,  // 191: orbit.api.v1.OrbitService.GetExecution:output_type -> orbit.api.v1.ExecutionState
-	20,  // 192: orbit.api.v1.OrbitService.GetHistory:output_type -> orbit.api.v1.GetHistoryResponse
-	18,  // 193: orbit.api.v1.OrbitService.WaitExecution:output_type -> orbit.api.v1.ExecutionState
-	18,  // 194: orbit.api.v1.OrbitService.CancelExecution:output_type -> orbit.api.v1.ExecutionState
-	25,  // 195: orbit.api.v1.OrbitService.SignalExecution:output_type -> orbit.api.v1.SignalExecutionResponse
-	27,  // 196: orbit.api.v1.OrbitService.WaitReply:output_type -> orbit.api.v1.WaitReplyResponse
-	29,  // 197: orbit.api.v1.OrbitService.QueryExecution:output_type -> orbit.api.v1.QueryExecutionResponse
-	18,  // 198: orbit.api.v1.OrbitService.PauseExecution:output_type -> orbit.api.v1.ExecutionState
-	18,  // 199: orbit.api.v1.OrbitService.ResumeExecution:output_type -> orbit.api.v1.ExecutionState
-	18,  // 200: orbit.api.v1.OrbitService.RedriveExecution:output_type -> orbit.api.v1.ExecutionState
-	34,  // 201: orbit.api.v1.OrbitService.DeleteExecution:output_type -> orbit.api.v1.DeleteExecutionResponse
-	37,  // 202: orbit.api.v1.OrbitService.StartBatch:output_type -> orbit.api.v1.StartBatchResponse
-	40,  // 203: orbit.api.v1.OrbitService.GetBatch:output_type -> orbit.api.v1.Batch
-	40,  // 204: orbit.api.v1.OrbitService.StopBatch:output_type -> orbit.api.v1.Batch
-	43,  // 205: orbit.api.v1.OrbitService.GetCluster:output_type -> orbit.api.v1.Cluster
-	47,  // 206: orbit.api.v1.OrbitService.GetClusterPlan:output_type -> orbit.api.v1.ClusterPlan
-	52,  // 207: orbit.api.v1.OrbitService.GetClusterPlacement:output_type -> orbit.api.v1.ClusterPlacement
-	52,  // 208: orbit.api.v1.OrbitService.SetClusterReplicas:output_type -> orbit.api.v1.ClusterPlacement
-	57,  // 209: orbit.api.v1.OrbitService.TransferLeadership:output_type -> orbit.api.v1.TransferLeadershipResponse
-	43,  // 210: orbit.api.v1.OrbitService.LeaveCluster:output_type -> orbit.api.v1.Cluster
-	59,  // 211: orbit.api.v1.OrbitService.RaiseCluster:output_type -> orbit.api.v1.RaiseClusterResponse
-	62,  // 212: orbit.api.v1.OrbitService.DrainNode:output_type -> orbit.api.v1.DrainNodeResponse
-	64,  // 213: orbit.api.v1.OrbitService.CheckCluster:output_type -> orbit.api.v1.CheckReport
-	69,  // 214: orbit.api.v1.OrbitService.CountExecutions:output_type -> orbit.api.v1.CountExecutionsResponse
-	71,  // 215: orbit.api.v1.OrbitService.ListUnits:output_type -> orbit.api.v1.ListUnitsResponse
-	73,  // 216: orbit.api.v1.OrbitService.ListRuns:output_type -> orbit.api.v1.ListRunsResponse
-	76,  // 217: orbit.api.v1.OrbitService.ListWorkers:output_type -> orbit.api.v1.ListWorkersResponse
-	79,  // 218: orbit.api.v1.OrbitService.DrainWorker:output_type -> orbit.api.v1.DrainWorkerResponse
-	82,  // 219: orbit.api.v1.OrbitService.ListQueues:output_type -> orbit.api.v1.ListQueuesResponse
-	85,  // 220: orbit.api.v1.OrbitService.InitCluster:output_type -> orbit.api.v1.InitClusterResponse
-	87,  // 221: orbit.api.v1.OrbitService.JoinCluster:output_type -> orbit.api.v1.JoinClusterResponse
-	89,  // 222: orbit.api.v1.OrbitService.SetLogLevel:output_type -> orbit.api.v1.SetLogLevelResponse
-	91,  // 223: orbit.api.v1.OrbitService.GetMetrics:output_type -> orbit.api.v1.GetMetricsResponse
-	93,  // 224: orbit.api.v1.OrbitService.CreateBackup:output_type -> orbit.api.v1.Backup
-	95,  // 225: orbit.api.v1.OrbitService.ListBackups:output_type -> orbit.api.v1.ListBackupsResponse
-	93,  // 226: orbit.api.v1.OrbitService.GetBackup:output_type -> orbit.api.v1.Backup
-	98,  // 227: orbit.api.v1.OrbitService.VerifyBackup:output_type -> orbit.api.v1.VerifyBackupResponse
-	100, // 228: orbit.api.v1.OrbitService.PruneBackups:output_type -> orbit.api.v1.PruneBackupsResponse
-	103, // 229: orbit.api.v1.OrbitService.RestoreCluster:output_type -> orbit.api.v1.Restore
-	103, // 230: orbit.api.v1.OrbitService.GetRestore:output_type -> orbit.api.v1.Restore
-	105, // 231: orbit.api.v1.OrbitService.ResumeCluster:output_type -> orbit.api.v1.ResumeClusterResponse
-	108, // 232: orbit.api.v1.OrbitService.CreateSchedule:output_type -> orbit.api.v1.Schedule
-	112, // 233: orbit.api.v1.OrbitService.ListSchedules:output_type -> orbit.api.v1.ListSchedulesResponse
-	108, // 234: orbit.api.v1.OrbitService.GetSchedule:output_type -> orbit.api.v1.Schedule
-	108, // 235: orbit.api.v1.OrbitService.UpdateSchedule:output_type -> orbit.api.v1.Schedule
-	116, // 236: orbit.api.v1.OrbitService.DeleteSchedule:output_type -> orbit.api.v1.DeleteScheduleResponse
-	108, // 237: orbit.api.v1.OrbitService.PauseSchedule:output_type -> orbit.api.v1.Schedule
-	108, // 238: orbit.api.v1.OrbitService.ResumeSchedule:output_type -> orbit.api.v1.Schedule
-	120, // 239: orbit.api.v1.OrbitService.TriggerSchedule:output_type -> orbit.api.v1.TriggerScheduleResponse
-	122, // 240: orbit.api.v1.OrbitService.BackfillSchedule:output_type -> orbit.api.v1.BackfillScheduleResponse
-	124, // 241: orbit.api.v1.OrbitService.PreviewSchedule:output_type -> orbit.api.v1.PreviewScheduleResponse
-	126, // 242: orbit.api.v1.OrbitService.ListProblems:output_type -> orbit.api.v1.ListProblemsResponse
-	134, // 243: orbit.api.v1.OrbitService.ListBatches:output_type -> orbit.api.v1.ListBatchesResponse
-	136, // 244: orbit.api.v1.OrbitService.ExplainExecution:output_type -> orbit.api.v1.Explanation
-	144, // 245: orbit.api.v1.OrbitService.SearchUnits:output_type -> orbit.api.v1.SearchUnitsResponse
-	146, // 246: orbit.api.v1.OrbitService.GetUnit:output_type -> orbit.api.v1.Unit
-	148, // 247: orbit.api.v1.OrbitService.EvaluateExpression:output_type -> orbit.api.v1.EvaluateExpressionResponse
-	150, // 248: orbit.api.v1.OrbitService.CountSteps:output_type -> orbit.api.v1.CountStepsResponse
-	153, // 249: orbit.api.v1.OrbitService.GetCaller:output_type -> orbit.api.v1.Caller
-	156, // 250: orbit.api.v1.OrbitService.MigrateExecution:output_type -> orbit.api.v1.MigrateExecutionResponse
-	159, // 251: orbit.api.v1.OrbitService.CheckMigration:output_type -> orbit.api.v1.CheckMigrationResponse
-	162, // 252: orbit.api.v1.OrbitService.RerunExecution:output_type -> orbit.api.v1.RerunExecutionResponse
-	165, // 253: orbit.api.v1.OrbitService.PreviewCommand:output_type -> orbit.api.v1.PreviewCommandResponse
-	168, // 254: orbit.api.v1.OrbitService.WithdrawWorkflow:output_type -> orbit.api.v1.WithdrawWorkflowResponse
-	170, // 255: orbit.api.v1.OrbitService.ReinstateWorkflow:output_type -> orbit.api.v1.ReinstateWorkflowResponse
-	172, // 256: orbit.api.v1.OrbitService.DiffWorkflow:output_type -> orbit.api.v1.DiffWorkflowResponse
-	176, // 257: orbit.api.v1.OrbitService.BacktestWorkflow:output_type -> orbit.api.v1.BacktestWorkflowResponse
-	184, // 258: orbit.api.v1.OrbitService.SetLimit:output_type -> orbit.api.v1.SetLimitResponse
-	186, // 259: orbit.api.v1.OrbitService.ListLimits:output_type -> orbit.api.v1.ListLimitsResponse
-	188, // 260: orbit.api.v1.OrbitService.GetLimit:output_type -> orbit.api.v1.GetLimitResponse
-	192, // 261: orbit.api.v1.OrbitService.DeleteLimit:output_type -> orbit.api.v1.DeleteLimitResponse
-	195, // 262: orbit.api.v1.OrbitService.SignalByKey:output_type -> orbit.api.v1.SignalByKeyResponse
-	197, // 263: orbit.api.v1.OrbitService.ListKeyedSignals:output_type -> orbit.api.v1.ListKeyedSignalsResponse
-	202, // 264: orbit.api.v1.OrbitService.CompleteDeferred:output_type -> orbit.api.v1.DeferredResultResponse
-	202, // 265: orbit.api.v1.OrbitService.FailDeferred:output_type -> orbit.api.v1.DeferredResultResponse
-	204, // 266: orbit.api.v1.OrbitService.StreamExecution:output_type -> orbit.api.v1.ExecutionUpdate
-	207, // 267: orbit.api.v1.OrbitService.CreateWebhook:output_type -> orbit.api.v1.Webhook
-	210, // 268: orbit.api.v1.OrbitService.ListWebhooks:output_type -> orbit.api.v1.ListWebhooksResponse
-	207, // 269: orbit.api.v1.OrbitService.GetWebhook:output_type -> orbit.api.v1.Webhook
-	207, // 270: orbit.api.v1.OrbitService.UpdateWebhook:output_type -> orbit.api.v1.Webhook
-	207, // 271: orbit.api.v1.OrbitService.RotateWebhookSecret:output_type -> orbit.api.v1.Webhook
-	215, // 272: orbit.api.v1.OrbitService.DeleteWebhook:output_type -> orbit.api.v1.DeleteWebhookResponse
-	217, // 273: orbit.api.v1.OrbitService.ListWebhookDeliveries:output_type -> orbit.api.v1.ListWebhookDeliveriesResponse
-	1,   // 274: orbit.api.v1.PayloadService.GetInput:output_type -> orbit.api.v1.GetPayloadResponse
-	1,   // 275: orbit.api.v1.PayloadService.GetOutput:output_type -> orbit.api.v1.GetPayloadResponse
-	186, // [186:276] is the sub-list for method output_type
-	96,  // [96:186] is the sub-list for method input_type
-	96,  // [96:96] is the sub-list for extension type_name
-	96,  // [96:96] is the sub-list for extension extendee
-	0,   // [0:96] is the sub-list for field type_name
+	71,  // 24: orbit.api.v1.Erasure.nodes:type_name -> orbit.api.v1.NodeErasure
+	74,  // 25: orbit.api.v1.Usage.workflows:type_name -> orbit.api.v1.WorkflowUsage
+	35,  // 26: orbit.api.v1.CountExecutionsRequest.filter:type_name -> orbit.api.v1.ExecutionFilter
+	139, // 27: orbit.api.v1.CountExecutionsResponse.groups:type_name -> orbit.api.v1.ExecutionCount
+	81,  // 28: orbit.api.v1.ListRunsResponse.runs:type_name -> orbit.api.v1.RunSummary
+	84,  // 29: orbit.api.v1.ListWorkersResponse.workers:type_name -> orbit.api.v1.WorkerSummary
+	87,  // 30: orbit.api.v1.WorkerSummary.contracts:type_name -> orbit.api.v1.WorkerContract
+	90,  // 31: orbit.api.v1.ListQueuesResponse.queues:type_name -> orbit.api.v1.QueueSummary
+	100, // 32: orbit.api.v1.ListBackupsResponse.backups:type_name -> orbit.api.v1.Backup
+	112, // 33: orbit.api.v1.Restore.resume:type_name -> orbit.api.v1.ResumeClusterResponse
+	113, // 34: orbit.api.v1.ResumeClusterResponse.overdue_timers:type_name -> orbit.api.v1.PendingWork
+	113, // 35: orbit.api.v1.ResumeClusterResponse.overdue_timeouts:type_name -> orbit.api.v1.PendingWork
+	113, // 36: orbit.api.v1.ResumeClusterResponse.tasks_in_flight:type_name -> orbit.api.v1.PendingWork
+	113, // 37: orbit.api.v1.ResumeClusterResponse.overdue_schedules:type_name -> orbit.api.v1.PendingWork
+	116, // 38: orbit.api.v1.Schedule.backlog:type_name -> orbit.api.v1.ScheduleBacklog
+	117, // 39: orbit.api.v1.Schedule.recent:type_name -> orbit.api.v1.ScheduleOccurrence
+	115, // 40: orbit.api.v1.ListSchedulesResponse.schedules:type_name -> orbit.api.v1.Schedule
+	137, // 41: orbit.api.v1.ListProblemsResponse.groups:type_name -> orbit.api.v1.ProblemGroup
+	135, // 42: orbit.api.v1.ListProblemsResponse.other_stalls:type_name -> orbit.api.v1.StalledWork
+	134, // 43: orbit.api.v1.ListProblemsResponse.limit_backlogs:type_name -> orbit.api.v1.LimitBacklog
+	138, // 44: orbit.api.v1.ProblemGroup.causes:type_name -> orbit.api.v1.ProblemCause
+	136, // 45: orbit.api.v1.ProblemCause.problem:type_name -> orbit.api.v1.Problem
+	40,  // 46: orbit.api.v1.ListBatchesResponse.batches:type_name -> orbit.api.v1.Batch
+	14,  // 47: orbit.api.v1.Explanation.summary:type_name -> orbit.api.v1.ExecutionSummary
+	147, // 48: orbit.api.v1.Explanation.units:type_name -> orbit.api.v1.UnitSummary
+	144, // 49: orbit.api.v1.Explanation.root_cause:type_name -> orbit.api.v1.RootCause
+	145, // 50: orbit.api.v1.Explanation.steps:type_name -> orbit.api.v1.StepSummary
+	16,  // 51: orbit.api.v1.Explanation.internal_error:type_name -> orbit.api.v1.Error
+	161, // 52: orbit.api.v1.Explanation.annotations:type_name -> orbit.api.v1.Annotation
+	200, // 53: orbit.api.v1.Explanation.limit:type_name -> orbit.api.v1.LimitWait
+	146, // 54: orbit.api.v1.StepSummary.counts:type_name -> orbit.api.v1.StatusCount
+	147, // 55: orbit.api.v1.StepSummary.unit:type_name -> orbit.api.v1.UnitSummary
+	16,  // 56: orbit.api.v1.UnitSummary.error:type_name -> orbit.api.v1.Error
+	148, // 57: orbit.api.v1.UnitSummary.wait:type_name -> orbit.api.v1.Wait
+	149, // 58: orbit.api.v1.Wait.unmatched:type_name -> orbit.api.v1.BufferedSignal
+	200, // 59: orbit.api.v1.Wait.limit:type_name -> orbit.api.v1.LimitWait
+	147, // 60: orbit.api.v1.SearchUnitsResponse.units:type_name -> orbit.api.v1.UnitSummary
+	147, // 61: orbit.api.v1.Unit.summary:type_name -> orbit.api.v1.UnitSummary
+	158, // 62: orbit.api.v1.CountStepsResponse.steps:type_name -> orbit.api.v1.StepCount
+	164, // 63: orbit.api.v1.MigrateExecutionResponse.obstacles:type_name -> orbit.api.v1.MigrationFinding
+	164, // 64: orbit.api.v1.MigrateExecutionResponse.warnings:type_name -> orbit.api.v1.MigrationFinding
+	173, // 65: orbit.api.v1.MigrateExecutionResponse.effects:type_name -> orbit.api.v1.Effect
+	35,  // 66: orbit.api.v1.CheckMigrationRequest.filter:type_name -> orbit.api.v1.ExecutionFilter
+	167, // 67: orbit.api.v1.CheckMigrationResponse.obstacles:type_name -> orbit.api.v1.FindingGroup
+	167, // 68: orbit.api.v1.CheckMigrationResponse.warnings:type_name -> orbit.api.v1.FindingGroup
+	170, // 69: orbit.api.v1.RerunExecutionResponse.repeats:type_name -> orbit.api.v1.RepeatedWork
+	173, // 70: orbit.api.v1.PreviewCommandResponse.effects:type_name -> orbit.api.v1.Effect
+	170, // 71: orbit.api.v1.PreviewCommandResponse.repeats:type_name -> orbit.api.v1.RepeatedWork
+	180, // 72: orbit.api.v1.DiffWorkflowResponse.from:type_name -> orbit.api.v1.ComparedVersion
+	180, // 73: orbit.api.v1.DiffWorkflowResponse.to:type_name -> orbit.api.v1.ComparedVersion
+	181, // 74: orbit.api.v1.DiffWorkflowResponse.changes:type_name -> orbit.api.v1.DefinitionChange
+	35,  // 75: orbit.api.v1.BacktestWorkflowRequest.filter:type_name -> orbit.api.v1.ExecutionFilter
+	184, // 76: orbit.api.v1.BacktestWorkflowResponse.groups:type_name -> orbit.api.v1.BacktestGroup
+	185, // 77: orbit.api.v1.BacktestGroup.examples:type_name -> orbit.api.v1.BacktestExample
+	230, // 78: orbit.api.v1.LimitSettings.overrides:type_name -> orbit.api.v1.LimitSettings.OverridesEntry
+	186, // 79: orbit.api.v1.Limit.settings:type_name -> orbit.api.v1.LimitSettings
+	189, // 80: orbit.api.v1.Limit.usage:type_name -> orbit.api.v1.LimitUsage
+	186, // 81: orbit.api.v1.SetLimitRequest.settings:type_name -> orbit.api.v1.LimitSettings
+	188, // 82: orbit.api.v1.SetLimitResponse.limit:type_name -> orbit.api.v1.Limit
+	188, // 83: orbit.api.v1.ListLimitsResponse.limits:type_name -> orbit.api.v1.Limit
+	188, // 84: orbit.api.v1.GetLimitResponse.limit:type_name -> orbit.api.v1.Limit
+	196, // 85: orbit.api.v1.GetLimitResponse.keys:type_name -> orbit.api.v1.LimitKey
+	197, // 86: orbit.api.v1.LimitKey.holders:type_name -> orbit.api.v1.Permit
+	197, // 87: orbit.api.v1.LimitKey.waiters:type_name -> orbit.api.v1.Permit
+	196, // 88: orbit.api.v1.LimitWait.usage:type_name -> orbit.api.v1.LimitKey
+	205, // 89: orbit.api.v1.ListKeyedSignalsResponse.signals:type_name -> orbit.api.v1.KeyedSignal
+	206, // 90: orbit.api.v1.ListKeyedSignalsResponse.waits:type_name -> orbit.api.v1.KeyedWait
+	215, // 91: orbit.api.v1.WebhookSettings.hmac:type_name -> orbit.api.v1.HmacSettings
+	214, // 92: orbit.api.v1.Webhook.settings:type_name -> orbit.api.v1.WebhookSettings
+	214, // 93: orbit.api.v1.CreateWebhookRequest.settings:type_name -> orbit.api.v1.WebhookSettings
+	216, // 94: orbit.api.v1.ListWebhooksResponse.webhooks:type_name -> orbit.api.v1.Webhook
+	214, // 95: orbit.api.v1.UpdateWebhookRequest.settings:type_name -> orbit.api.v1.WebhookSettings
+	227, // 96: orbit.api.v1.ListWebhookDeliveriesResponse.deliveries:type_name -> orbit.api.v1.WebhookDelivery
+	187, // 97: orbit.api.v1.LimitSettings.OverridesEntry.value:type_name -> orbit.api.v1.LimitOverride
+	2,   // 98: orbit.api.v1.OrbitService.RegisterWorkflows:input_type -> orbit.api.v1.RegisterWorkflowsRequest
+	5,   // 99: orbit.api.v1.OrbitService.ListWorkflows:input_type -> orbit.api.v1.ListWorkflowsRequest
+	8,   // 100: orbit.api.v1.OrbitService.GetWorkflow:input_type -> orbit.api.v1.GetWorkflowRequest
+	10,  // 101: orbit.api.v1.OrbitService.StartExecution:input_type -> orbit.api.v1.StartExecutionRequest
+	12,  // 102: orbit.api.v1.OrbitService.ListExecutions:input_type -> orbit.api.v1.ListExecutionsRequest
+	17,  // 103: orbit.api.v1.OrbitService.GetExecution:input_type -> orbit.api.v1.GetExecutionRequest
+	19,  // 104: orbit.api.v1.OrbitService.GetHistory:input_type -> orbit.api.v1.GetHistoryRequest
+	21,  // 105: orbit.api.v1.OrbitService.WaitExecution:input_type -> orbit.api.v1.WaitExecutionRequest
+	22,  // 106: orbit.api.v1.OrbitService.CancelExecution:input_type -> orbit.api.v1.CancelExecutionRequest
+	23,  // 107: orbit.api.v1.OrbitService.SignalExecution:input_type -> orbit.api.v1.SignalExecutionRequest
+	26,  // 108: orbit.api.v1.OrbitService.WaitReply:input_type -> orbit.api.v1.WaitReplyRequest
+	28,  // 109: orbit.api.v1.OrbitService.QueryExecution:input_type -> orbit.api.v1.QueryExecutionRequest
+	30,  // 110: orbit.api.v1.OrbitService.PauseExecution:input_type -> orbit.api.v1.PauseExecutionRequest
+	31,  // 111: orbit.api.v1.OrbitService.ResumeExecution:input_type -> orbit.api.v1.ResumeExecutionRequest
+	32,  // 112: orbit.api.v1.OrbitService.RedriveExecution:input_type -> orbit.api.v1.RedriveExecutionRequest
+	33,  // 113: orbit.api.v1.OrbitService.DeleteExecution:input_type -> orbit.api.v1.DeleteExecutionRequest
+	36,  // 114: orbit.api.v1.OrbitService.StartBatch:input_type -> orbit.api.v1.StartBatchRequest
+	38,  // 115: orbit.api.v1.OrbitService.GetBatch:input_type -> orbit.api.v1.GetBatchRequest
+	39,  // 116: orbit.api.v1.OrbitService.StopBatch:input_type -> orbit.api.v1.StopBatchRequest
+	42,  // 117: orbit.api.v1.OrbitService.GetCluster:input_type -> orbit.api.v1.GetClusterRequest
+	46,  // 118: orbit.api.v1.OrbitService.GetClusterPlan:input_type -> orbit.api.v1.GetClusterPlanRequest
+	50,  // 119: orbit.api.v1.OrbitService.GetClusterPlacement:input_type -> orbit.api.v1.GetClusterPlacementRequest
+	51,  // 120: orbit.api.v1.OrbitService.SetClusterReplicas:input_type -> orbit.api.v1.SetClusterReplicasRequest
+	56,  // 121: orbit.api.v1.OrbitService.TransferLeadership:input_type -> orbit.api.v1.TransferLeadershipRequest
+	60,  // 122: orbit.api.v1.OrbitService.LeaveCluster:input_type -> orbit.api.v1.LeaveClusterRequest
+	58,  // 123: orbit.api.v1.OrbitService.RaiseCluster:input_type -> orbit.api.v1.RaiseClusterRequest
+	61,  // 124: orbit.api.v1.OrbitService.DrainNode:input_type -> orbit.api.v1.DrainNodeRequest
+	63,  // 125: orbit.api.v1.OrbitService.CheckCluster:input_type -> orbit.api.v1.CheckClusterRequest
+	68,  // 126: orbit.api.v1.OrbitService.StartErasure:input_type -> orbit.api.v1.StartErasureRequest
+	69,  // 127: orbit.api.v1.OrbitService.GetErasure:input_type -> orbit.api.v1.GetErasureRequest
+	72,  // 128: orbit.api.v1.OrbitService.GetUsage:input_type -> orbit.api.v1.GetUsageRequest
+	75,  // 129: orbit.api.v1.OrbitService.CountExecutions:input_type -> orbit.api.v1.CountExecutionsRequest
+	77,  // 130: orbit.api.v1.OrbitService.ListUnits:input_type -> orbit.api.v1.ListUnitsRequest
+	79,  // 131: orbit.api.v1.OrbitService.ListRuns:input_type -> orbit.api.v1.ListRunsRequest
+	82,  // 132: orbit.api.v1.OrbitService.ListWorkers:input_type -> orbit.api.v1.ListWorkersRequest
+	85,  // 133: orbit.api.v1.OrbitService.DrainWorker:input_type -> orbit.api.v1.DrainWorkerRequest
+	88,  // 134: orbit.api.v1.OrbitService.ListQueues:input_type -> orbit.api.v1.ListQueuesRequest
+	91,  // 135: orbit.api.v1.OrbitService.InitCluster:input_type -> orbit.api.v1.InitClusterRequest
+	93,  // 136: orbit.api.v1.OrbitService.JoinCluster:input_type -> orbit.api.v1.JoinClusterRequest
+	95,  // 137: orbit.api.v1.OrbitService.SetLogLevel:input_type -> orbit.api.v1.SetLogLevelRequest
+	97,  // 138: orbit.api.v1.OrbitService.GetMetrics:input_type -> orbit.api.v1.GetMetricsRequest
+	99,  // 139: orbit.api.v1.OrbitService.CreateBackup:input_type -> orbit.api.v1.CreateBackupRequest
+	101, // 140: orbit.api.v1.OrbitService.ListBackups:input_type -> orbit.api.v1.ListBackupsRequest
+	103, // 141: orbit.api.v1.OrbitService.GetBackup:input_type -> orbit.api.v1.GetBackupRequest
+	104, // 142: orbit.api.v1.OrbitService.VerifyBackup:input_type -> orbit.api.v1.VerifyBackupRequest
+	106, // 143: orbit.api.v1.OrbitService.PruneBackups:input_type -> orbit.api.v1.PruneBackupsRequest
+	108, // 144: orbit.api.v1.OrbitService.RestoreCluster:input_type -> orbit.api.v1.RestoreClusterRequest
+	109, // 145: orbit.api.v1.OrbitService.GetRestore:input_type -> orbit.api.v1.GetRestoreRequest
+	111, // 146: orbit.api.v1.OrbitService.ResumeCluster:input_type -> orbit.api.v1.ResumeClusterRequest
+	114, // 147: orbit.api.v1.OrbitService.CreateSchedule:input_type -> orbit.api.v1.CreateScheduleRequest
+	118, // 148: orbit.api.v1.OrbitService.ListSchedules:input_type -> orbit.api.v1.ListSchedulesRequest
+	120, // 149: orbit.api.v1.OrbitService.GetSchedule:input_type -> orbit.api.v1.GetScheduleRequest
+	121, // 150: orbit.api.v1.OrbitService.UpdateSchedule:input_type -> orbit.api.v1.UpdateScheduleRequest
+	122, // 151: orbit.api.v1.OrbitService.DeleteSchedule:input_type -> orbit.api.v1.DeleteScheduleRequest
+	124, // 152: orbit.api.v1.OrbitService.PauseSchedule:input_type -> orbit.api.v1.PauseScheduleRequest
+	125, // 153: orbit.api.v1.OrbitService.ResumeSchedule:input_type -> orbit.api.v1.ResumeScheduleRequest
+	126, // 154: orbit.api.v1.OrbitService.TriggerSchedule:input_type -> orbit.api.v1.TriggerScheduleRequest
+	128, // 155: orbit.api.v1.OrbitService.BackfillSchedule:input_type -> orbit.api.v1.BackfillScheduleRequest
+	130, // 156: orbit.api.v1.OrbitService.PreviewSchedule:input_type -> orbit.api.v1.PreviewScheduleRequest
+	132, // 157: orbit.api.v1.OrbitService.ListProblems:input_type -> orbit.api.v1.ListProblemsRequest
+	140, // 158: orbit.api.v1.OrbitService.ListBatches:input_type -> orbit.api.v1.ListBatchesRequest
+	142, // 159: orbit.api.v1.OrbitService.ExplainExecution:input_type -> orbit.api.v1.ExplainExecutionRequest
+	150, // 160: orbit.api.v1.OrbitService.SearchUnits:input_type -> orbit.api.v1.SearchUnitsRequest
+	152, // 161: orbit.api.v1.OrbitService.GetUnit:input_type -> orbit.api.v1.GetUnitRequest
+	154, // 162: orbit.api.v1.OrbitService.EvaluateExpression:input_type -> orbit.api.v1.EvaluateExpressionRequest
+	156, // 163: orbit.api.v1.OrbitService.CountSteps:input_type -> orbit.api.v1.CountStepsRequest
+	159, // 164: orbit.api.v1.OrbitService.GetCaller:input_type -> orbit.api.v1.GetCallerRequest
+	162, // 165: orbit.api.v1.OrbitService.MigrateExecution:input_type -> orbit.api.v1.MigrateExecutionRequest
+	165, // 166: orbit.api.v1.OrbitService.CheckMigration:input_type -> orbit.api.v1.CheckMigrationRequest
+	168, // 167: orbit.api.v1.OrbitService.RerunExecution:input_type -> orbit.api.v1.RerunExecutionRequest
+	171, // 168: orbit.api.v1.OrbitService.PreviewCommand:input_type -> orbit.api.v1.PreviewCommandRequest
+	174, // 169: orbit.api.v1.OrbitService.WithdrawWorkflow:input_type -> orbit.api.v1.WithdrawWorkflowRequest
+	176, // 170: orbit.api.v1.OrbitService.ReinstateWorkflow:input_type -> orbit.api.v1.ReinstateWorkflowRequest
+	178, // 171: orbit.api.v1.OrbitService.DiffWorkflow:input_type -> orbit.api.v1.DiffWorkflowRequest
+	182, // 172: orbit.api.v1.OrbitService.BacktestWorkflow:input_type -> orbit.api.v1.BacktestWorkflowRequest
+	190, // 173: orbit.api.v1.OrbitService.SetLimit:input_type -> orbit.api.v1.SetLimitRequest
+	192, // 174: orbit.api.v1.OrbitService.ListLimits:input_type -> orbit.api.v1.ListLimitsRequest
+	194, // 175: orbit.api.v1.OrbitService.GetLimit:input_type -> orbit.api.v1.GetLimitRequest
+	198, // 176: orbit.api.v1.OrbitService.DeleteLimit:input_type -> orbit.api.v1.DeleteLimitRequest
+	201, // 177: orbit.api.v1.OrbitService.SignalByKey:input_type -> orbit.api.v1.SignalByKeyRequest
+	203, // 178: orbit.api.v1.OrbitService.ListKeyedSignals:input_type -> orbit.api.v1.ListKeyedSignalsRequest
+	207, // 179: orbit.api.v1.OrbitService.DeleteKeyedSignals:input_type -> orbit.api.v1.DeleteKeyedSignalsRequest
+	209, // 180: orbit.api.v1.OrbitService.CompleteDeferred:input_type -> orbit.api.v1.CompleteDeferredRequest
+	210, // 181: orbit.api.v1.OrbitService.FailDeferred:input_type -> orbit.api.v1.FailDeferredRequest
+	212, // 182: orbit.api.v1.OrbitService.StreamExecution:input_type -> orbit.api.v1.StreamExecutionRequest
+	217, // 183: orbit.api.v1.OrbitService.CreateWebhook:input_type -> orbit.api.v1.CreateWebhookRequest
+	218, // 184: orbit.api.v1.OrbitService.ListWebhooks:input_type -> orbit.api.v1.ListWebhooksRequest
+	220, // 185: orbit.api.v1.OrbitService.GetWebhook:input_type -> orbit.api.v1.GetWebhookRequest
+	221, // 186: orbit.api.v1.OrbitService.UpdateWebhook:input_type -> orbit.api.v1.UpdateWebhookRequest
+	222, // 187: orbit.api.v1.OrbitService.RotateWebhookSecret:input_type -> orbit.api.v1.RotateWebhookSecretRequest
+	223, // 188: orbit.api.v1.OrbitService.DeleteWebhook:input_type -> orbit.api.v1.DeleteWebhookRequest
+	225, // 189: orbit.api.v1.OrbitService.ListWebhookDeliveries:input_type -> orbit.api.v1.ListWebhookDeliveriesRequest
+	0,   // 190: orbit.api.v1.PayloadService.GetInput:input_type -> orbit.api.v1.GetPayloadRequest
+	0,   // 191: orbit.api.v1.PayloadService.GetOutput:input_type -> orbit.api.v1.GetPayloadRequest
+	3,   // 192: orbit.api.v1.OrbitService.RegisterWorkflows:output_type -> orbit.api.v1.RegisterWorkflowsResponse
+	6,   // 193: orbit.api.v1.OrbitService.ListWorkflows:output_type -> orbit.api.v1.ListWorkflowsResponse
+	9,   // 194: orbit.api.v1.OrbitService.GetWorkflow:output_type -> orbit.api.v1.GetWorkflowResponse
+	11,  // 195: orbit.api.v1.OrbitService.StartExecution:output_type -> orbit.api.v1.StartExecutionResponse
+	13,  // 196: orbit.api.v1.OrbitService.ListExecutions:output_type -> orbit.api.v1.ListExecutionsResponse
+	18,  // 197: orbit.api.v1.OrbitService.GetExecution:output_type -> orbit.api.v1.ExecutionState
+	20,  // 198: orbit.api.v1.OrbitService.GetHistory:output_type -> orbit.api.v1.GetHistoryResponse
+	18,  // 199: orbit.api.v1.OrbitService.WaitExecution:output_type -> orbit.api.v1.ExecutionState
+	18,  // 200: orbit.api.v1.OrbitService.CancelExecution:output_type -> orbit.api.v1.ExecutionState
+	25,  // 201: orbit.api.v1.OrbitService.SignalExecution:output_type -> orbit.api.v1.SignalExecutionResponse
+	27,  // 202: orbit.api.v1.OrbitService.WaitReply:output_type -> orbit.api.v1.WaitReplyResponse
+	29,  // 203: orbit.api.v1.OrbitService.QueryExecution:output_type -> orbit.api.v1.QueryExecutionResponse
+	18,  // 204: orbit.api.v1.OrbitService.PauseExecution:output_type -> orbit.api.v1.ExecutionState
+	18,  // 205: orbit.api.v1.OrbitService.ResumeExecution:output_type -> orbit.api.v1.ExecutionState
+	18,  // 206: orbit.api.v1.OrbitService.RedriveExecution:output_type -> orbit.api.v1.ExecutionState
+	34,  // 207: orbit.api.v1.OrbitService.DeleteExecution:output_type -> orbit.api.v1.DeleteExecutionResponse
+	37,  // 208: orbit.api.v1.OrbitService.StartBatch:output_type -> orbit.api.v1.StartBatchResponse
+	40,  // 209: orbit.api.v1.OrbitService.GetBatch:output_type -> orbit.api.v1.Batch
+	40,  // 210: orbit.api.v1.OrbitService.StopBatch:output_type -> orbit.api.v1.Batch
+	43,  // 211: orbit.api.v1.OrbitService.GetCluster:output_type -> orbit.api.v1.Cluster
+	47,  // 212: orbit.api.v1.OrbitService.GetClusterPlan:output_type -> orbit.api.v1.ClusterPlan
+	52,  // 213: orbit.api.v1.OrbitService.GetClusterPlacement:output_type -> orbit.api.v1.ClusterPlacement
+	52,  // 214: orbit.api.v1.OrbitService.SetClusterReplicas:output_type -> orbit.api.v1.ClusterPlacement
+	57,  // 215: orbit.api.v1.OrbitService.TransferLeadership:output_type -> orbit.api.v1.TransferLeadershipResponse
+	43,  // 216: orbit.api.v1.OrbitService.LeaveCluster:output_type -> orbit.api.v1.Cluster
+	59,  // 217: orbit.api.v1.OrbitService.RaiseCluster:output_type -> orbit.api.v1.RaiseClusterResponse
+	62,  // 218: orbit.api.v1.OrbitService.DrainNode:output_type -> orbit.api.v1.DrainNodeResponse
+	64,  // 219: orbit.api.v1.OrbitService.CheckCluster:output_type -> orbit.api.v1.CheckReport
+	70,  // 220: orbit.api.v1.OrbitService.StartErasure:output_type -> orbit.api.v1.Erasure
+	70,  // 221: orbit.api.v1.OrbitService.GetErasure:output_type -> orbit.api.v1.Erasure
+	73,  // 222: orbit.api.v1.OrbitService.GetUsage:output_type -> orbit.api.v1.Usage
+	76,  // 223: orbit.api.v1.OrbitService.CountExecutions:output_type -> orbit.api.v1.CountExecutionsResponse
+	78,  // 224: orbit.api.v1.OrbitService.ListUnits:output_type -> orbit.api.v1.ListUnitsResponse
+	80,  // 225: orbit.api.v1.OrbitService.ListRuns:output_type -> orbit.api.v1.ListRunsResponse
+	83,  // 226: orbit.api.v1.OrbitService.ListWorkers:output_type -> orbit.api.v1.ListWorkersResponse
+	86,  // 227: orbit.api.v1.OrbitService.DrainWorker:output_type -> orbit.api.v1.DrainWorkerResponse
+	89,  // 228: orbit.api.v1.OrbitService.ListQueues:output_type -> orbit.api.v1.ListQueuesResponse
+	92,  // 229: orbit.api.v1.OrbitService.InitCluster:output_type -> orbit.api.v1.InitClusterResponse
+	94,  // 230: orbit.api.v1.OrbitService.JoinCluster:output_type -> orbit.api.v1.JoinClusterResponse
+	96,  // 231: orbit.api.v1.OrbitService.SetLogLevel:output_type -> orbit.api.v1.SetLogLevelResponse
+	98,  // 232: orbit.api.v1.OrbitService.GetMetrics:output_type -> orbit.api.v1.GetMetricsResponse
+	100, // 233: orbit.api.v1.OrbitService.CreateBackup:output_type -> orbit.api.v1.Backup
+	102, // 234: orbit.api.v1.OrbitService.ListBackups:output_type -> orbit.api.v1.ListBackupsResponse
+	100, // 235: orbit.api.v1.OrbitService.GetBackup:output_type -> orbit.api.v1.Backup
+	105, // 236: orbit.api.v1.OrbitService.VerifyBackup:output_type -> orbit.api.v1.VerifyBackupResponse
+	107, // 237: orbit.api.v1.OrbitService.PruneBackups:output_type -> orbit.api.v1.PruneBackupsResponse
+	110, // 238: orbit.api.v1.OrbitService.RestoreCluster:output_type -> orbit.api.v1.Restore
+	110, // 239: orbit.api.v1.OrbitService.GetRestore:output_type -> orbit.api.v1.Restore
+	112, // 240: orbit.api.v1.OrbitService.ResumeCluster:output_type -> orbit.api.v1.ResumeClusterResponse
+	115, // 241: orbit.api.v1.OrbitService.CreateSchedule:output_type -> orbit.api.v1.Schedule
+	119, // 242: orbit.api.v1.OrbitService.ListSchedules:output_type -> orbit.api.v1.ListSchedulesResponse
+	115, // 243: orbit.api.v1.OrbitService.GetSchedule:output_type -> orbit.api.v1.Schedule
+	115, // 244: orbit.api.v1.OrbitService.UpdateSchedule:output_type -> orbit.api.v1.Schedule
+	123, // 245: orbit.api.v1.OrbitService.DeleteSchedule:output_type -> orbit.api.v1.DeleteScheduleResponse
+	115, // 246: orbit.api.v1.OrbitService.PauseSchedule:output_type -> orbit.api.v1.Schedule
+	115, // 247: orbit.api.v1.OrbitService.ResumeSchedule:output_type -> orbit.api.v1.Schedule
+	127, // 248: orbit.api.v1.OrbitService.TriggerSchedule:output_type -> orbit.api.v1.TriggerScheduleResponse
+	129, // 249: orbit.api.v1.OrbitService.BackfillSchedule:output_type -> orbit.api.v1.BackfillScheduleResponse
+	131, // 250: orbit.api.v1.OrbitService.PreviewSchedule:output_type -> orbit.api.v1.PreviewScheduleResponse
+	133, // 251: orbit.api.v1.OrbitService.ListProblems:output_type -> orbit.api.v1.ListProblemsResponse
+	141, // 252: orbit.api.v1.OrbitService.ListBatches:output_type -> orbit.api.v1.ListBatchesResponse
+	143, // 253: orbit.api.v1.OrbitService.ExplainExecution:output_type -> orbit.api.v1.Explanation
+	151, // 254: orbit.api.v1.OrbitService.SearchUnits:output_type -> orbit.api.v1.SearchUnitsResponse
+	153, // 255: orbit.api.v1.OrbitService.GetUnit:output_type -> orbit.api.v1.Unit
+	155, // 256: orbit.api.v1.OrbitService.EvaluateExpression:output_type -> orbit.api.v1.EvaluateExpressionResponse
+	157, // 257: orbit.api.v1.OrbitService.CountSteps:output_type -> orbit.api.v1.CountStepsResponse
+	160, // 258: orbit.api.v1.OrbitService.GetCaller:output_type -> orbit.api.v1.Caller
+	163, // 259: orbit.api.v1.OrbitService.MigrateExecution:output_type -> orbit.api.v1.MigrateExecutionResponse
+	166, // 260: orbit.api.v1.OrbitService.CheckMigration:output_type -> orbit.api.v1.CheckMigrationResponse
+	169, // 261: orbit.api.v1.OrbitService.RerunExecution:output_type -> orbit.api.v1.RerunExecutionResponse
+	172, // 262: orbit.api.v1.OrbitService.PreviewCommand:output_type -> orbit.api.v1.PreviewCommandResponse
+	175, // 263: orbit.api.v1.OrbitService.WithdrawWorkflow:output_type -> orbit.api.v1.WithdrawWorkflowResponse
+	177, // 264: orbit.api.v1.OrbitService.ReinstateWorkflow:output_type -> orbit.api.v1.ReinstateWorkflowResponse
+	179, // 265: orbit.api.v1.OrbitService.DiffWorkflow:output_type -> orbit.api.v1.DiffWorkflowResponse
+	183, // 266: orbit.api.v1.OrbitService.BacktestWorkflow:output_type -> orbit.api.v1.BacktestWorkflowResponse
+	191, // 267: orbit.api.v1.OrbitService.SetLimit:output_type -> orbit.api.v1.SetLimitResponse
+	193, // 268: orbit.api.v1.OrbitService.ListLimits:output_type -> orbit.api.v1.ListLimitsResponse
+	195, // 269: orbit.api.v1.OrbitService.GetLimit:output_type -> orbit.api.v1.GetLimitResponse
+	199, // 270: orbit.api.v1.OrbitService.DeleteLimit:output_type -> orbit.api.v1.DeleteLimitResponse
+	202, // 271: orbit.api.v1.OrbitService.SignalByKey:output_type -> orbit.api.v1.SignalByKeyResponse
+	204, // 272: orbit.api.v1.OrbitService.ListKeyedSignals:output_type -> orbit.api.v1.ListKeyedSignalsResponse
+	208, // 273: orbit.api.v1.OrbitService.DeleteKeyedSignals:output_type -> orbit.api.v1.DeleteKeyedSignalsResponse
+	211, // 274: orbit.api.v1.OrbitService.CompleteDeferred:output_type -> orbit.api.v1.DeferredResultResponse
+	211, // 275: orbit.api.v1.OrbitService.FailDeferred:output_type -> orbit.api.v1.DeferredResultResponse
+	213, // 276: orbit.api.v1.OrbitService.StreamExecution:output_type -> orbit.api.v1.ExecutionUpdate
+	216, // 277: orbit.api.v1.OrbitService.CreateWebhook:output_type -> orbit.api.v1.Webhook
+	219, // 278: orbit.api.v1.OrbitService.ListWebhooks:output_type -> orbit.api.v1.ListWebhooksResponse
+	216, // 279: orbit.api.v1.OrbitService.GetWebhook:output_type -> orbit.api.v1.Webhook
+	216, // 280: orbit.api.v1.OrbitService.UpdateWebhook:output_type -> orbit.api.v1.Webhook
+	216, // 281: orbit.api.v1.OrbitService.RotateWebhookSecret:output_type -> orbit.api.v1.Webhook
+	224, // 282: orbit.api.v1.OrbitService.DeleteWebhook:output_type -> orbit.api.v1.DeleteWebhookResponse
+	226, // 283: orbit.api.v1.OrbitService.ListWebhookDeliveries:output_type -> orbit.api.v1.ListWebhookDeliveriesResponse
+	1,   // 284: orbit.api.v1.PayloadService.GetInput:output_type -> orbit.api.v1.GetPayloadResponse
+	1,   // 285: orbit.api.v1.PayloadService.GetOutput:output_type -> orbit.api.v1.GetPayloadResponse
+	192, // [192:286] is the sub-list for method output_type
+	98,  // [98:192] is the sub-list for method input_type
+	98,  // [98:98] is the sub-list for extension type_name
+	98,  // [98:98] is the sub-list for extension extendee
+	0,   // [0:98] is the sub-list for field type_name
 }
 
 func init() { file_orbit_api_v1_orbit_proto_init() }
@@ -17787,97 +18397,100 @@ func file_orbit_api_v1_orbit_proto_init() {
 	file_orbit_api_v1_orbit_proto_msgTypes[67].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[70].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[71].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[72].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[73].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[74].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[77].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[83].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[88].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[92].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[93].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[94].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[78].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[79].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[80].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[81].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[84].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[90].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[95].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[96].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[97].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[99].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[100].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[101].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[102].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[103].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[105].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[107].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[104].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[106].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[108].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[110].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[111].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[112].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[114].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[115].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[117].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[118].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[119].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[121].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[123].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[125].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[128].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[129].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[130].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[132].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[133].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[134].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[135].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[136].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[137].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[138].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[139].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[140].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[141].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[142].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[143].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[144].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[145].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[146].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[147].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[148].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[150].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[152].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[153].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[154].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[155].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[157].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[158].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[159].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[160].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[161].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[162].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[164].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[165].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[166].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[167].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[168].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[171].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[172].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[174].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[173].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[175].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[176].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[177].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[178].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[179].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[180].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[181].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[182].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[183].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[184].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[185].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[186].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[187].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[189].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[190].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[193].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[194].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[195].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[196].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[198].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[197].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[200].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[201].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[202].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[203].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[204].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[205].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[206].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[207].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[208].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[209].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[210].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[211].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[212].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[213].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[214].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[215].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[216].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[217].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[218].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[221].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[222].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[225].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[227].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_orbit_api_v1_orbit_proto_rawDesc), len(file_orbit_api_v1_orbit_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   222,
+			NumMessages:   231,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

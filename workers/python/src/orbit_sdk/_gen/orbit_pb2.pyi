@@ -2359,7 +2359,7 @@ class BacktestExample(_message.Message):
     def __init__(self, execution_id: _Optional[str] = ..., detail: _Optional[str] = ...) -> None: ...
 
 class LimitSettings(_message.Message):
-    __slots__ = ("task", "workflow", "key", "concurrency", "rate", "burst", "when_full", "overrides", "key_per_run", "fair", "quiet_period", "max_delay", "queue_timeout")
+    __slots__ = ("task", "workflow", "key", "concurrency", "rate", "burst", "when_full", "overrides", "key_per_run", "fair", "quiet_period", "max_delay", "queue_timeout", "within", "locked")
     class OverridesEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -2380,6 +2380,8 @@ class LimitSettings(_message.Message):
     QUIET_PERIOD_FIELD_NUMBER: _ClassVar[int]
     MAX_DELAY_FIELD_NUMBER: _ClassVar[int]
     QUEUE_TIMEOUT_FIELD_NUMBER: _ClassVar[int]
+    WITHIN_FIELD_NUMBER: _ClassVar[int]
+    LOCKED_FIELD_NUMBER: _ClassVar[int]
     task: str
     workflow: str
     key: str
@@ -2393,7 +2395,9 @@ class LimitSettings(_message.Message):
     quiet_period: str
     max_delay: str
     queue_timeout: str
-    def __init__(self, task: _Optional[str] = ..., workflow: _Optional[str] = ..., key: _Optional[str] = ..., concurrency: _Optional[int] = ..., rate: _Optional[str] = ..., burst: _Optional[int] = ..., when_full: _Optional[str] = ..., overrides: _Optional[_Mapping[str, LimitOverride]] = ..., key_per_run: bool = ..., fair: bool = ..., quiet_period: _Optional[str] = ..., max_delay: _Optional[str] = ..., queue_timeout: _Optional[str] = ...) -> None: ...
+    within: str
+    locked: bool
+    def __init__(self, task: _Optional[str] = ..., workflow: _Optional[str] = ..., key: _Optional[str] = ..., concurrency: _Optional[int] = ..., rate: _Optional[str] = ..., burst: _Optional[int] = ..., when_full: _Optional[str] = ..., overrides: _Optional[_Mapping[str, LimitOverride]] = ..., key_per_run: bool = ..., fair: bool = ..., quiet_period: _Optional[str] = ..., max_delay: _Optional[str] = ..., queue_timeout: _Optional[str] = ..., within: _Optional[str] = ..., locked: bool = ...) -> None: ...
 
 class LimitOverride(_message.Message):
     __slots__ = ("concurrency", "rate", "burst")
