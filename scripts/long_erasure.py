@@ -23,7 +23,7 @@ PAYLOAD_BYTES = (12 << 10, 256 << 10)
 CLIENTS = 16
 PERIOD_S = 60
 RATIO_MIN = 0.7
-WORKFLOW = "{name: one, version: 1.0.0, steps: [{id: a, compute: 1}]}"
+WORKFLOW = "{name: one, version: 1.0.0, steps: [{id: a, compute: '1'}]}"
 
 
 def fill(node: Node, size: int, count: int) -> None:

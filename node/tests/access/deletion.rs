@@ -9,7 +9,7 @@ fn node() -> NodeProcess {
     let node = secured(&entry("client", "shop", "workflows = ['shop-*'];actions = ['*']"));
     let children = |name| json!({"id": "a", "for": {"each": "[1, 2]"}, "workflow": {"name": name, "version": "1.0.0"}});
     for (name, step) in [
-        ("leaf", json!({"id": "a", "compute": 1})),
+        ("leaf", json!({"id": "a", "compute": "1"})),
         ("shop-middle", children("leaf")),
         ("shop-top", children("shop-middle")),
         ("shop-keyed", json!({"id": "a", "await": {"signal": "go", "key": "k"}})),
