@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
-import { connect } from "node:net";
+import { connect, Socket } from "node:net";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { stamp } from "./cases/helpers.js";
 import { format } from "./cases/logger.js";
 import { eventOf, sharedNode } from "./function-support.js";
-import { version } from "./support.js";
+import { serve, version } from "./support.js";
 
 const node = sharedNode();
 const misuses = [
@@ -52,7 +52,8 @@ test("by default, code that requests steps is guarded, but a logger in its file 
   const worker = node.worker();
   const log = (message) => `${new Date().toISOString()} ${message}`;
   const logging = worker.function("logging", { version }, async (_, ctx) => {
-    log("starting");
+    ["starting"].forEach(log);
+    await ctx.sleepUntil("wait", 0);
     log(await ctx.step("read", () => Date.now()));
   });
   await node.client.deploy(worker.function("stamped", { version }, stamped));
@@ -60,6 +61,27 @@ test("by default, code that requests steps is guarded, but a logger in its file 
   for (const id of ["first", "second"]) {
     const { error } = await eventOf(await node.client.start("stamped", null, { id }), "StepSuspended");
     assert.match(error.message, /Date.now\(\) at function-guards.test.js:\d+, outside a step/);
+  }
+});
+
+test("by default, callbacks, scopes, code with wrapped steps and all sockets are guarded", async (t) => {
+  const publish = (ctx, value) => ctx.publish("value", value);
+  const download = () => fetch(`http://${node.httpAddress}`);
+  const open = () => void new Socket().connect(Number(node.address.split(":")[1]), "127.0.0.1").destroy();
+  const handlers = Object.entries({
+    mapped: () => [1].map(() => randomUUID()),
+    scoped: (_, ctx) => ctx.scope("inner", async () => Date.now()),
+    wrapped: async (_, ctx) => [await publish(ctx, 1), Date.now()],
+    fetching: async () => void (await download()),
+    concurrent: (_, ctx) => Promise.all([ctx.sleep("rest", 1), download()]),
+    connecting: () => open(),
+  });
+  const worker = node.worker();
+  for (const [name, handler] of handlers) await node.client.deploy(worker.function(name, { version }, handler));
+  serve(t, worker);
+  for (const [name] of handlers) {
+    const { error } = await eventOf(await node.client.start(name), "StepSuspended");
+    assert.match(error.message, /at function-guards.test.js:\d+, outside a step/, name);
   }
 });
 

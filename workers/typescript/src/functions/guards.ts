@@ -1,8 +1,9 @@
 // Reports a clock, random number, timer or socket that a function's code uses outside a step.
 //
-// Only a direct call from function code counts, so that loggers and other libraries may read the clock. By default, a
-// worker takes that to be the JavaScript functions that request a step, which is safe in a bundle. Strict guards take
-// the whole files that define a function or request a step.
+// A socket counts whoever opens it. Otherwise only a direct call from function code counts, so that loggers and other
+// libraries may read the clock. By default, that is the code of a function or block, each JavaScript function that
+// requests a step, and their inline callbacks, which is safe in a bundle. Strict guards add the whole files that define
+// a function or request a step.
 import crypto from "node:crypto";
 import http from "node:http";
 import https from "node:https";
@@ -12,9 +13,18 @@ import timers from "node:timers/promises";
 import tls from "node:tls";
 import { scope } from "../scope.js";
 import type { Replay } from "./replay.js";
-import { applicationFrame, callingFunctions, stackFrames } from "./source-line.js";
+import {
+  applicationFrame,
+  type Caller,
+  callingFunctions,
+  isSdkFile,
+  lineOutsideLibraries,
+  stackFrames,
+} from "./source-line.js";
 
 const MAX_NOTED_NAMES = 10_000;
+/** Enough for three nested callbacks. */
+const CALLER_FRAMES = 10;
 const NOW = "await ctx.now()";
 const STEP = "ctx.step(name, body)";
 
@@ -36,11 +46,12 @@ export function installGuards(): void {
   guard(crypto, "crypto.", ["randomBytes", "randomInt"], STEP);
   guard(crypto.webcrypto, "crypto.", ["getRandomValues"], STEP);
   for (const owner of [globalThis, timers]) guard(owner, "", ["setTimeout", "setInterval"], "ctx.sleep(name, ms)");
-  guard(globalThis, "", ["fetch"], STEP);
-  guard(http, "http.", ["get", "request"], STEP);
-  guard(https, "https.", ["get", "request"], STEP);
-  guard(net, "net.", ["connect", "createConnection"], STEP);
-  guard(tls, "tls.", ["connect"], STEP);
+  guard(globalThis, "", ["fetch"], STEP, checkSocket);
+  guard(http, "http.", ["get", "request"], STEP, checkSocket);
+  guard(https, "https.", ["get", "request"], STEP, checkSocket);
+  guard(net, "net.", ["connect", "createConnection"], STEP, checkSocket);
+  guard(net.Socket.prototype, "socket.", ["connect"], STEP, checkSocket);
+  guard(tls, "tls.", ["connect"], STEP, checkSocket);
   const guardedDate = new Proxy(Date, {
     apply(target) {
       checkCall("Date()", NOW);
@@ -70,37 +81,63 @@ export function noteRequest(replay: Replay, name: string): void {
   if (notedNames.has(key) || notedNames.size === MAX_NOTED_NAMES) return;
   notedNames.add(key);
   const file = noteCodeFile();
-  if (!file) return;
-  const [caller = file] = callingFunctions(noteRequest);
-  if (!caller.startsWith("node:")) codePlaces.add(caller);
-  const message = earlierCalls.get(replay)?.get(replay.options.guards === "default" ? caller : file);
-  if (message) replay.invalid(message);
+  const callers = callingFunctions(noteRequest);
+  const requesters = file ? directCallers(callers) : [];
+  const places = [...requesters, ...callers.filter(({ isEntry }) => isEntry)].map(({ place }) => place);
+  for (const place of file ? [...places, file] : places) {
+    if (!place.startsWith("node:")) codePlaces.add(place);
+    const message = earlierCalls.get(replay)?.get(place);
+    if (message) replay.invalid(message);
+  }
 }
 
-function guard(owner: object, prefix: string, names: string[], replacement: string): void {
+/** The nearest caller and, if that is an inline callback, the functions around it. */
+function directCallers(callers: Caller[]): Caller[] {
+  return callers.slice(0, callers.findIndex(({ isCallback }) => !isCallback) + 1 || undefined);
+}
+
+function guard(owner: object, prefix: string, names: string[], replacement: string, check = checkCall): void {
   for (const name of names) {
     const [original, call] = [Reflect.get(owner, name) as (() => unknown) | undefined, `${prefix}${name}()`];
     const apply = (target: () => unknown, self: unknown, args: unknown[]): unknown => {
-      checkCall(call, replacement);
+      check(call, replacement);
       return Reflect.apply(target, self, args);
     };
     if (original) Reflect.set(owner, name, new Proxy(original, { apply }));
   }
 }
 
-function checkCall(call: string, replacement: string): void {
+function guardedReplay(): Replay | undefined {
   const replay = scope.getStore()?.code?.replay as Replay | undefined;
-  if (!replay?.isInTurn || replay.options.guards === "off") return;
+  return replay?.isInTurn && replay.options.guards !== "off" ? replay : undefined;
+}
+
+function checkSocket(call: string, replacement: string): void {
+  const replay = guardedReplay();
+  if (replay) refuse(replay, describeCall(call, lineOutsideLibraries(), replacement));
+}
+
+function checkCall(call: string, replacement: string): void {
+  const replay = guardedReplay();
+  if (!replay) return;
   // The first frame is the trap of the proxy. A native frame, as in `array.map(Math.random)`, may follow.
-  const [, caller] = stackFrames(checkCall, 3);
-  const place = replay.options.guards === "default" ? callingFunctions(checkCall, 3)[0] : caller?.file;
-  if (!caller || !place) return;
-  const message = `the code calls ${call} at ${caller.line}, outside a step; use ${replacement}`;
-  if (codePlaces.has(place)) {
-    replay.invalid(message);
-    // The call must not have its effect.
-    throw new Error(message);
-  }
+  const [, frame] = stackFrames(checkCall, 3);
+  if (!frame || isSdkFile(frame.file)) return;
+  const callers = directCallers(callingFunctions(checkCall, CALLER_FRAMES));
+  const places = callers.map(({ place }) => place);
+  if (replay.options.guards !== "default") places.push(frame.file);
+  const message = describeCall(call, frame.line, replacement);
+  if (callers.some(({ isEntry }) => isEntry) || places.some((place) => codePlaces.has(place))) refuse(replay, message);
   const calls = earlierCalls.get(replay) ?? new Map<string, string>();
-  if (!calls.has(place)) earlierCalls.set(replay, calls.set(place, message));
+  for (const place of places) if (!calls.has(place)) earlierCalls.set(replay, calls.set(place, message));
+}
+
+function describeCall(call: string, line: string, replacement: string): string {
+  return `the code calls ${call} at ${line}, outside a step; use ${replacement}`;
+}
+
+function refuse(replay: Replay, message: string): never {
+  replay.invalid(message);
+  // The call must not have its effect.
+  throw new Error(message);
 }

@@ -1,17 +1,29 @@
 // Finds the line of the application's code that requests a step.
-import { basename, dirname, sep } from "node:path";
+import { basename, dirname, join, sep } from "node:path";
 
 const MAX_CACHED_NAMES = 1_000;
 const MAX_NAME_CHARS = 120;
 const FRAMES = 16;
+const DEEP_FRAMES = 32;
+const LIBRARY = /^node:|node_modules/;
 const FRAME = /^\s*at (?:async )?(?:[^/\\\n]*? \()?(.+):(\d+):\d+\)?$/gm;
 const SDK = dirname(__dirname) + sep;
+const ENTERING_FILES = ["replay.js", "operations.js"].map((name) => join(__dirname, name));
 const caches = new WeakMap<object, Map<string, string>>();
 
 interface Frame {
   file: string;
   /** Such as `order.js:12`. */
   line: string;
+}
+
+export interface Caller {
+  /** The position at which the JavaScript function begins. */
+  place: string;
+  /** The SDK has called it as the code of a function or block. */
+  isEntry: boolean;
+  /** It is anonymous, and a built-in function such as `map` has called it. */
+  isCallback: boolean;
 }
 
 /** The callers of a running function, nearest first. It parses the text, to which Node.js applies source maps. */
@@ -25,13 +37,23 @@ export function stackFrames(callee: (...args: never[]) => unknown, count: number
   });
 }
 
-/** The nearest caller outside the SDK and Node.js. */
-export function applicationFrame(): Frame | undefined {
-  return stackFrames(applicationFrame, FRAMES).find(({ file }) => !file.includes(SDK) && !file.startsWith("node:"));
+export function isSdkFile(file: string): boolean {
+  return file.includes(SDK);
 }
 
-/** The position at which each calling JavaScript function begins, nearest first, without those of the SDK. */
-export function callingFunctions(callee: (...args: never[]) => unknown, count = FRAMES): string[] {
+/** The nearest caller outside the SDK and Node.js. */
+export function applicationFrame(): Frame | undefined {
+  return stackFrames(applicationFrame, FRAMES).find(({ file }) => !isSdkFile(file) && !file.startsWith("node:"));
+}
+
+/** The nearest line of the application, even below a library. */
+export function lineOutsideLibraries(): string {
+  const isOwn = ({ file }: Frame): boolean => !isSdkFile(file) && !LIBRARY.test(file);
+  return stackFrames(lineOutsideLibraries, DEEP_FRAMES).find(isOwn)?.line ?? sourceLine();
+}
+
+/** The calling JavaScript functions, nearest first, without those of the SDK. */
+export function callingFunctions(callee: (...args: never[]) => unknown, count = DEEP_FRAMES): Caller[] {
   const [limit, prepare] = [Error.stackTraceLimit, Reflect.get(Error, "prepareStackTrace")];
   const trace: { stack?: NodeJS.CallSite[] } = {};
   Reflect.set(Error, "stackTraceLimit", count);
@@ -40,9 +62,15 @@ export function callingFunctions(callee: (...args: never[]) => unknown, count = 
   const sites = Array.isArray(trace.stack) ? trace.stack : [];
   Reflect.set(Error, "prepareStackTrace", prepare);
   Reflect.set(Error, "stackTraceLimit", limit);
-  return sites
-    .filter((site) => site.getFileName()?.includes(SDK) === false)
-    .map((site) => `${site.getFileName()}:${site.getEnclosingLineNumber()}:${site.getEnclosingColumnNumber()}`);
+  return sites.flatMap((site, index) => {
+    const [file, next] = [site.getFileName(), sites[index + 1]];
+    if (!file || isSdkFile(file)) return [];
+    return {
+      place: `${file}:${site.getEnclosingLineNumber()}:${site.getEnclosingColumnNumber()}`,
+      isEntry: !LIBRARY.test(file) && ENTERING_FILES.includes(next?.getFileName() ?? ""),
+      isCallback: !LIBRARY.test(file) && !site.getFunctionName() && !!next && !next.getFileName() && !next.isAsync(),
+    };
+  });
 }
 
 export function sourceLine(): string {
