@@ -214,19 +214,27 @@ def test_late_step_in_a_late_scope_does_not_release_a_renamed_step():
         return program(lambda ctx: ctx.scope("new", lambda: body(ctx), late="run"), lambda ctx: ctx.now())
 
     async def changed(ctx):
-        await asyncio.gather(ctx.step("audit", echo, 2, late="run", before=["pay"]), ctx.step("charge", echo, 1))
+        await asyncio.gather(ctx.step("audit", echo, 2, late="run"), ctx.step("charge", echo, 1))
 
     run = Run(program(lambda ctx: ctx.now())).activate(code(lambda ctx: ctx.step("pay", echo, 1)))
     run.resolve("main.now@1").resolve("main.new@1.pay@1").activate(code(changed))
-    assert run.open() == ["main.new@1.audit@1"]
-    run.resolve("main.new@1.audit@1").advance()
+    assert run.open() == []
     assert run.replay.failure.code == "FUNCTION_DIVERGED"
     assert 'was="pay"' in run.replay.failure.message
 
 
-def test_late_step_that_looks_like_a_renamed_one_does_not_run():
+@pytest.mark.parametrize(
+    "changed",
+    [
+        lambda ctx: ctx.step("charge", echo, 1, late="run"),
+        lambda ctx: ctx.call("charge", Task("bank"), 1, late="run"),
+        lambda ctx: ctx.step("pay", echo, 1, key="a", late="run"),
+        lambda ctx: ctx.scope("block", lambda: ctx.step("pay", echo, 1), late="run"),
+    ],
+)
+def test_recorded_step_does_not_run_again_as_a_late_one(changed):
     run = Run(program(lambda ctx: ctx.step("pay", echo, 1), lambda ctx: ctx.now())).resolve("main.pay@1")
-    run.activate(program(lambda ctx: ctx.step("charge", echo, 1, late="run")))
+    run.activate(program(changed), uses=[Task("bank")])
     assert run.open() == []
     assert "main.pay@1" in run.replay.failure.message
 
@@ -258,16 +266,35 @@ def test_late_step_with_a_new_name_input_and_position_does_not_run_again(late, p
         lambda ctx: ctx.scope("pay", lambda: ctx.step("inner", echo, 1)),
     ],
 )
-def test_late_step_runs_only_before_the_steps_that_it_names(old):
-    def insert(before):
-        code = program(lambda ctx: ctx.step("tip", echo, 2, late="run", before=before), old)
-        return run.activate(code, uses=[Task("bank")])
-
+def test_late_step_runs_before_steps_that_the_code_still_has(old):
     run = Run(program()).activate(program(old), uses=[Task("bank")]).resolve("main.pay@1")
-    assert 'all of ["pay"]' in insert(["main", "other"]).replay.failure.message
-    assert "a list of step names" in insert("pay").replay.failure.message
-    assert not run.open()
-    assert insert(["pay"]).resolve("main.tip@1", b"2").advance().output == [2, None]
+    code = program(lambda ctx: ctx.scope("new", lambda: ctx.step("tip", echo, 2), late="run"), old)
+    assert run.activate(code, uses=[Task("bank")]).resolve("main.new@1.tip@1", b"2").advance().output == [2, None]
+    assert json.loads(run.steps["main.new@1.tip@1"].spec)["late"] == "run"
+
+
+@pytest.mark.parametrize("is_low", [bool, lambda risk: risk["is_low"]])
+def test_late_step_does_not_start_if_the_replay_needs_its_value(is_low):
+    async def code(_, ctx):
+        while not is_low(await ctx.step("risk", echo, 0, late="run")):
+            pass
+        await ctx.now()
+
+    run = Run(program(lambda ctx: ctx.now())).resolve("main.now@1").activate(code)
+    assert not run.open() and "late steps return None" in run.replay.failure.message
+
+
+@pytest.mark.parametrize("replaces", [False, True])
+def test_late_step_that_depends_on_another_has_its_own_trial(replaces):
+    async def code(_, ctx):
+        if is_risky := await ctx.step("risk", echo, 0, late="run"):
+            await ctx.step("charge", echo, 1, late="run")
+        if not (is_risky and replaces):
+            await ctx.step("pay", echo, 1)
+
+    run = Run(program(lambda ctx: ctx.step("pay", echo, 1))).resolve("main.pay@1").activate(code)
+    run.resolve("main.risk@1", b"true").advance()
+    assert (bool(run.replay.failure), run.open()) == (replaces, [] if replaces else ["main.charge@1"])
 
 
 def test_skip_applies_only_to_runs_that_have_passed_the_step():

@@ -169,7 +169,7 @@ test("changed code suspends the run before any effect, until the changes are dec
   const options = { version: "1.1.0", alsoServes: [version], retired: ["fee", "second"] };
   release(t, "changed", bank, options, async (_, ctx) => [
     await ctx.scope("skipped", () => ctx.step("pay", bank.charge, 3), { late: "skip" }),
-    await ctx.scope("inserted", () => ctx.step("pay", bank.charge, 4), { late: "run", before: ["charge"] }),
+    await ctx.scope("inserted", () => ctx.step("pay", bank.charge, 4), { late: "run" }),
     await ctx.step("pay", bank.charge, 20, { was: "charge" }),
     await ctx.waitForSignal("wait", go),
     await ctx.step("unreached", bank.charge, 5, { late: "skip" }),

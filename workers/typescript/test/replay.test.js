@@ -203,22 +203,51 @@ for (const [kind, block] of Object.entries(lateBlocks)) {
     assert.deepEqual([renamed.failure?.errorCode, renamed.entries], ["FUNCTION_DIVERGED", []]);
     assert.match(renamed.failure.errorMessage, /does not request \S+pay@1/);
 
-    const inserted = { ...late, before: ["pay"] };
-    const renameAndInsert = code((ctx) =>
-      Promise.all([ctx.step("audit", body, 1, inserted), ctx.step("charge", body)]),
-    );
+    const renameAndInsert = code((ctx) => Promise.all([ctx.step("audit", body, 1, late), ctx.step("charge", body)]));
     const live = await replay(renameAndInsert, records);
-    assert.equal(live.entries.length, 1);
-    live.receive({ step: live.entries[0].step, seq: 3 });
-    assert.equal((await settle(live)).failure?.errorCode, "FUNCTION_DIVERGED");
+    assert.deepEqual([live.failure?.errorCode, live.entries], ["FUNCTION_DIVERGED", []]);
   });
 }
 
-test("a late step that looks like a renamed one does not run", async () => {
-  const records = await record((_, ctx) => ctx.step("pay", body, 1));
-  const live = await replay((_, ctx) => ctx.step("charge", body, 2, late), records);
-  assert.deepEqual(live.entries, []);
-  assert.match(live.failure.errorMessage, /recorded step main.pay@1/);
+const pay = (_, ctx) => ctx.step("pay", body, 1);
+
+for (const [change, code] of Object.entries({
+  name: (_, ctx) => ctx.step("charge", body, 2, late),
+  kind: (_, ctx) => ctx.call("charge", { name: "bank", version: "1.0.0" }, 1, late),
+  key: (_, ctx) => ctx.step("pay", body, 1, { ...late, key: "a" }),
+  scope: (_, ctx) => ctx.scope("block", () => pay(_, ctx), late),
+})) {
+  test(`a recorded step does not run again as a late one with another ${change}`, async () => {
+    const { failure, entries } = await replay(code, await record(pay));
+    assert.deepEqual([failure?.errorCode, entries], ["FUNCTION_DIVERGED", []]);
+    assert.match(failure.errorMessage, /does not request main.pay@1/);
+  });
+}
+
+test("a late step does not start if the code needs its value to reach the recorded steps", async () => {
+  const reads = async (_, ctx) => (await ctx.step("risk", body, 0, late)).isLow && pay(_, ctx);
+  const polls = async (_, ctx) => {
+    while (!(await ctx.step("risk", body, 0, late)));
+  };
+  for (const code of [reads, polls]) {
+    const { failure, entries } = await replay(code, await record(pay));
+    assert.deepEqual([failure?.errorCode, entries], ["FUNCTION_DIVERGED", []]);
+    assert.match(failure.errorMessage, /main.risk@1 .* return null/);
+  }
+});
+
+test("a late step that depends on the result of another has its own trial", async () => {
+  for (const replaces of [false, true]) {
+    const code = async (_, ctx) => {
+      const isRisky = await ctx.step("risk", body, 0, late);
+      if (isRisky) await ctx.step("charge", body, 1, late);
+      if (!(isRisky && replaces)) await pay(_, ctx);
+    };
+    const live = await replay(code, await record(pay));
+    live.receive({ step: live.entries.pop().step, seq: 2, payload: "true" });
+    await settle(live);
+    assert.deepEqual([!!live.failure, live.entries.length], [replaces, replaces ? 0 : 1]);
+  }
 });
 
 for (const [kind, operation] of Object.entries({
@@ -231,15 +260,12 @@ for (const [kind, operation] of Object.entries({
     const records = (await record(code("fee", 1))).filter(({ step }) => parentOf(step) === "main");
     const { failure, entries } = await replay(code("surcharge", 2), records);
     assert.deepEqual([failure?.errorCode, entries], ["FUNCTION_DIVERGED", []]);
-    assert.match(failure.errorMessage, /main.surcharge@1 .* recorded step main.fee@1/);
+    assert.match(failure.errorMessage, /main.surcharge@1 .* does not request main.fee@1/);
 
     assert.equal((await replay(code("surcharge", 2, "fee"), records)).entries[0].action, "return");
-    const first = (before) => replay((_, ctx) => operation(ctx, "audit", 2, { ...late, before }), records);
-    for (const before of [undefined, ["main", "other"]]) {
-      assert.match((await first(before)).failure.errorMessage, /all of \["fee"\]/);
-    }
-    assert.match((await first("fee")).failure.errorMessage, /a list of step names/);
-    assert.equal((await first(["fee"])).entries[0].step, "main.audit@1");
+    const inserted = (_, ctx) => operation(ctx, "audit", 2, late).then(() => code("fee", 1)(_, ctx));
+    const added = (await replay(inserted, records)).entries;
+    assert.deepEqual([added[0].step, JSON.parse(added.at(-1).spec).late], ["main.audit@1", "run"]);
   });
 }
 
@@ -259,7 +285,7 @@ test("a new wait diverges if a retired step may have consumed its signal", async
     await failureOf(wait("new"), { ...old, seq: 0 }),
     await failureOf(wait("new"), old),
     await failureOf(wait("new"), race),
-    await failureOf(wait("new", late), old, later),
+    await failureOf((_, ctx) => wait("new", late)(_, ctx).then(() => ctx.now()), old, later),
     await failureOf(afterNow, old, later),
     await failureOf(afterNow, race, later),
   ]) {

@@ -7,8 +7,8 @@ import type { SignalRef, Target } from "./definition.js";
 /** Milliseconds, or a text such as `250ms`, `1h30m` or `7d`. */
 export type Duration = number | string;
 export type Late = "run" | "skip";
-/** A skipped step returns null. */
-type Result<T, L> = StepPromise<L extends "skip" ? T | null : T>;
+/** A late step returns null if it is skipped or in a trial replay. */
+type Result<T, L> = StepPromise<[L] extends [never] ? T : T | null>;
 /** Like `NoInfer`, which compilers before 5.4 lack. */
 export type Fixed<T> = [T][T extends unknown ? 0 : never];
 
@@ -17,8 +17,6 @@ export interface IdentityOptions<L extends Late = Late> {
   key?: string | number | bigint;
   /** Marks a new step, and says what runs do that have already passed it. */
   late?: L;
-  /** With `late`: the names of later steps and blocks that the code still has, and that this one does not replace. */
-  before?: readonly string[];
   /** The step's former name. A step that is recorded under it is accepted with any input. */
   was?: string;
 }
@@ -114,14 +112,14 @@ export interface FunctionContext<Input = unknown> {
 
   /** Runs `body` in this process, as a task with retries. */
   step<O>(name: string, body: Handler<null, O>): StepPromise<O>;
-  step<I, O, L extends Late = "run">(
+  step<I, O, L extends Late = never>(
     name: string,
     body: Handler<I, O>,
     input: I,
     options?: StepOptions<L>,
   ): Result<O, L>;
   /** Calls a task, or starts a workflow or function as a child. */
-  call<I, O, L extends Late = "run">(
+  call<I, O, L extends Late = never>(
     name: string,
     target: Target<I, O>,
     input: Fixed<I>,
@@ -129,9 +127,9 @@ export interface FunctionContext<Input = unknown> {
   ): Result<O, L>;
   sleep(name: string, duration: Duration, options?: IdentityOptions): StepPromise<null>;
   sleepUntil(name: string, time: Date | number, options?: IdentityOptions): StepPromise<null>;
-  waitForSignal<T, L extends Late = "run">(name: string, signal: SignalRef<T>, options?: WaitOptions<L>): Result<T, L>;
+  waitForSignal<T, L extends Late = never>(name: string, signal: SignalRef<T>, options?: WaitOptions<L>): Result<T, L>;
   /** Like `waitForSignal`, but the code can reply to the sender. */
-  receiveSignal<T, R, L extends Late = "run">(
+  receiveSignal<T, R, L extends Late = never>(
     name: string,
     signal: SignalRef<T, R>,
     options?: Omit<WaitOptions<L>, "correlationKey">,
@@ -144,15 +142,15 @@ export interface FunctionContext<Input = unknown> {
     options?: SendOptions,
   ): StepPromise<null>;
   /** Groups the steps that `body` adds. If it fails, they are compensated. A finished scope is not entered again. */
-  scope<T, L extends Late = "run">(name: string, body: () => T | Promise<T>, options?: ScopeOptions<L>): Result<T, L>;
+  scope<T, L extends Late = never>(name: string, body: () => T | Promise<T>, options?: ScopeOptions<L>): Result<T, L>;
   /** Runs each branch as a scope. The first to end decides, and the others are stopped and compensated. */
-  race<B extends Record<string, () => unknown>, L extends Late = "run">(
+  race<B extends Record<string, () => unknown>, L extends Late = never>(
     name: string,
     branches: B,
     options?: BlockOptions<L>,
   ): Result<RaceResult<B>, L>;
   /** Runs `body` as a scope until it is done. A replay resumes at the open iteration. Iterations count from 1. */
-  repeat<S, R = S, L extends Late = "run">(
+  repeat<S, R = S, L extends Late = never>(
     name: string,
     state: S,
     body: (state: S, iteration: number) => Iteration<Fixed<S>, R> | Promise<Iteration<Fixed<S>, R>>,
@@ -161,7 +159,7 @@ export interface FunctionContext<Input = unknown> {
   /** Sets the value of the query `name`. */
   publish(name: string, value: unknown, options?: IdentityOptions): StepPromise<null>;
   /** Records the node's time, as a step named `now`. */
-  now<L extends Late = "run">(options?: IdentityOptions<L>): Result<Date, L>;
+  now<L extends Late = never>(options?: IdentityOptions<L>): Result<Date, L>;
   /** A number from 0 to below 1 that is the same in every replay. It is not a secret. */
   random(name: string): number;
   /** A UUID that is the same in every replay. It is not a secret. */

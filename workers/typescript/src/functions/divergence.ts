@@ -1,5 +1,5 @@
 // Describes how the code differs from the journal.
-import { differingField, nameOf, specOf } from "./journal.js";
+import { differingField, specOf } from "./journal.js";
 import type { StepRecord } from "./protocol.js";
 import { sourceLine } from "./source-line.js";
 import type { Spec } from "./spec.js";
@@ -31,11 +31,10 @@ export function omission(missing: StepRecord, added: Step | undefined): string {
   );
 }
 
-export function duplication(late: Step, originals: string[]): string {
-  const names = JSON.stringify([...new Set(originals.map(nameOf))]);
+export function duplication(late: Step, reason: string): string {
   return (
-    `the late step ${late.toString()} could repeat the recorded step ${originals[0]}. If it replaces a step, ` +
-    `declare that with "was". If the code still has all of ${names}, add them to "before", beside "late".`
+    `the late step ${late.toString()} could repeat a recorded step. ` +
+    `In a trial replay where late steps return null: ${reason}`
   );
 }
 

@@ -1,9 +1,7 @@
 import { iterationOf, parentOf, type StepRecord } from "./protocol.js";
 import type { Spec } from "./spec.js";
-import type { Step } from "./step.js";
 
 const BLOCKS = ["scope", "race", "repeat"];
-const EFFECTS_AND_BLOCKS = ["inline", "task", "workflow", "signal", ...BLOCKS];
 
 export function nameOf(key: string): string {
   return key.slice(key.lastIndexOf(".") + 1, key.lastIndexOf("@"));
@@ -70,23 +68,6 @@ export class Journal {
       children?.delete(key);
     }
     return true;
-  }
-
-  /** The unrequested steps that a late one could repeat, apart from those that its author has ruled out. */
-  possibleOriginals({ key, spec, lateRoot }: Step): string[] {
-    if (!EFFECTS_AND_BLOCKS.includes(spec.kind)) return [];
-    const isAround = (block: string): boolean => key.startsWith(`${block}.`) || key.startsWith(`${block}#`);
-    return [...this.#required].filter((other) => {
-      for (let listed = other; listed && !isAround(listed); listed = parentOf(listed)) {
-        if (lateRoot?.before?.includes(nameOf(listed))) return false;
-      }
-      const { kind, target, late } = specOf(this.#records.get(other)!);
-      // The journal hides the steps in a finished block.
-      if (BLOCKS.includes(kind) || iterationOf(other)) return true;
-      return (
-        EFFECTS_AND_BLOCKS.includes(kind) && (late !== undefined || (kind === spec.kind && target === spec.target))
-      );
-    });
   }
 
   /** A retired step that may have a new wait's signal. Later results prove nothing, as new code can cause them. */

@@ -188,10 +188,6 @@ export class Operations implements FunctionContext {
       const operation = describe(parent);
       if (options !== undefined) Object.assign(operation.spec, settingsOf(options));
       if (options?.late !== undefined) oneOf(options.late, "late", ["run", "skip"]);
-      if (options?.before !== undefined && !(options.late && Array.isArray(options.before))) {
-        throw new TypeError('"before" is a list of step names, and needs "late"');
-      }
-      options?.before?.forEach(checkName);
       if (options?.was !== undefined) this.#checkName(options.was);
       const step = replay.request(parent, name, operation, options);
       if (step.spec.kind !== "publish") parent.block.unawaited.add(step);

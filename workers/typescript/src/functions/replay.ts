@@ -13,7 +13,7 @@ import { checkInput, report } from "../task.js";
 import { declaredFailure, describe } from "../thrown.js";
 import { type IdentityOptions, StepFailed } from "./context.js";
 import type { FunctionDefinition } from "./definition.js";
-import { duplication, lostSignal, mismatch, omission } from "./divergence.js";
+import { lostSignal, mismatch, omission } from "./divergence.js";
 import { Journal, specOf } from "./journal.js";
 import { opaque } from "./opaque-references.js";
 import { OpenSteps } from "./open-steps.js";
@@ -23,9 +23,11 @@ import { ResultQueue } from "./result-queue.js";
 import { cachedSourceLine, sourceLine } from "./source-line.js";
 import { hash, keyText, type Spec } from "./spec.js";
 import { Step } from "./step.js";
+import { Trials } from "./trials.js";
 
 /** The digest of the `value` step that records a skip. */
 const SKIPPED = "skipped";
+const EFFECTS = ["inline", "task", "workflow", "signal"];
 const USE_A_STEP = "something that is not a step, such as a timer, a file or a socket; move that into ctx.step";
 const NEVER_ABORTED = new AbortController().signal;
 
@@ -37,6 +39,7 @@ export interface ReplayOptions {
   guards?: "off" | "default" | "strict";
   /** The mocks of a test need the input of every inline step. */
   sendsInlineInputs?: boolean;
+  isTrial?: boolean;
 }
 
 export interface StepRequest {
@@ -57,6 +60,8 @@ export class Replay {
   isRepeatedTurn = false;
   readonly #results = new ResultQueue();
   #withheld: { entry: Entry; step: Step }[];
+  /** Set only during the replay, because it holds the whole journal. */
+  #trials?: Trials;
   #turn = 0;
   #inTurn = false;
 
@@ -70,6 +75,8 @@ export class Replay {
     this.root = new Step(invocation.path, { kind: "function" });
     this.journal = new Journal(invocation.path, records, definition.retired);
     this.#withheld = this.journal.orphans.map((step) => ({ entry: { action: "cancel", step }, step: this.root }));
+    if (this.journal.isReplayed || options.isTrial) return;
+    this.#trials = new Trials(records, (all) => new Replay(definition, invocation, all, { ...options, isTrial: true }));
   }
 
   get hasEnded(): boolean {
@@ -81,11 +88,12 @@ export class Replay {
   }
 
   get hasTurn(): boolean {
-    return !this.failure && !this.hasEnded && (this.#turn === 0 || this.#results.size > 0);
+    return !this.failure && !this.hasEnded && (this.#turn === 0 || this.#results.size > 0 || !!this.#trials?.current);
   }
 
   /** The caller must call `endTurn` when the microtask queue is empty. */
   beginTurn(): void {
+    if (this.#trials?.current) return this.#trials.current.replay.beginTurn();
     this.#inTurn = true;
     this.isRepeatedTurn = !this.journal.isReplayed;
     if (this.#turn++ === 0) return this.enter(this.root, () => this.#main());
@@ -94,15 +102,20 @@ export class Replay {
     if (!step) return;
     this.open.delete(step);
     if (!result.error) step.parent?.block?.unawaited.delete(step);
+    if (step.lateRoot === step && !step.isSkipped) this.#trials?.results.set(step.key, result);
     step.onResult?.(result);
   }
 
   endTurn(): void {
     this.#inTurn = false;
+    const duplication = this.#trials?.endTurn();
+    if (duplication) this.#stop("FUNCTION_DIVERGED", duplication);
     const block = this.journal.openRetiredBlock;
     if (block) this.#stop("FUNCTION_DIVERGED", `the retired step ${block} is still open; keep its code until it ends`);
     if (this.failure || this.hasTurn) return;
     if (!this.journal.isReplayed) return this.#releaseLateSteps();
+    if (this.options.isTrial) return;
+    this.#trials = undefined;
     for (const { entry, step } of this.#withheld.splice(0)) this.#release(step, entry);
     if (!this.hasEnded && this.open.waiting === 0) this.invalid(`the code waits for ${USE_A_STEP}`);
   }
@@ -114,6 +127,11 @@ export class Replay {
     if (!step || step.hasResult) return;
     step.hasResult = true;
     this.#results.push(result);
+  }
+
+  /** The late steps and blocks that the code waits for, and that may continue. */
+  awaitedLateRoots(): Step[] {
+    return [...this.open.late].filter((step) => this.#mayRunLate(step)).map((step) => step.lateRoot!);
   }
 
   /** The scope of the calling code, or undefined if that code must not continue. */
@@ -136,7 +154,6 @@ export class Replay {
     const { key, isFormer } = this.#identify(parent, name, options);
     const step = new Step(key, spec, parent);
     if (options.late === "run") spec.late = "run";
-    step.before = options.before;
     const record = this.journal.take(key);
     const recorded = record && specOf(record);
     if (recorded) {
@@ -228,6 +245,7 @@ export class Replay {
   }
 
   log(level: keyof Logger, message: string): void {
+    if (this.options.isTrial) return;
     const line = `function ${this.definition.name} of ${this.invocation.executionId}: ${message}`;
     // The logger is not function code, so it may read the clock.
     scope.run({ ...scope.getStore(), code: undefined }, () => this.options.logger[level](line));
@@ -278,21 +296,27 @@ export class Replay {
     else this.entries.push(entry);
   }
 
+  /** A late block must first replay its own steps, or a renamed one would run again. */
+  #mayRunLate({ lateRoot }: Step): boolean {
+    return !!lateRoot && this.journal.isReplayedBelow(lateRoot.key);
+  }
+
   /** The code is blocked before the end of the journal. Only a late step can explain that. */
   #releaseLateSteps(): void {
-    // A late block must first replay its own steps, or a renamed one would run again.
-    const mayRun = ({ lateRoot }: Step): boolean => !!lateRoot && this.journal.isReplayedBelow(lateRoot.key);
-    if (![...this.open.late].some(mayRun)) {
-      const added = this.#withheld.find(({ entry }) => entry.action === "add")?.step;
+    if (this.awaitedLateRoots().length === 0) {
+      const added = this.#withheld.find(({ entry, step }) => entry.action === "add" && !step.lateRoot?.hasResult)?.step;
       return this.#stop("FUNCTION_DIVERGED", omission(this.journal.firstMissing(added?.lateRoot?.key), added));
     }
-    const late = this.#withheld.filter(({ step }) => mayRun(step));
-    this.#withheld = this.#withheld.filter(({ step }) => !mayRun(step));
+    if (this.options.isTrial) return;
+    const late = this.#withheld.filter(({ step }) => this.#mayRunLate(step));
+    const roots = late.filter(({ entry }) => entry.action === "add").map(({ step }) => step.lateRoot!);
+    if (this.#trials?.begin(roots.filter((root) => !root.maySkip))) return;
+    this.#withheld = this.#withheld.filter(({ step }) => !this.#mayRunLate(step));
     for (const { entry, step } of late) {
       step.isSkipped ||= step.parent!.isSkipped || step.parent!.parent?.isSkipped === true;
       if (step.isSkipped) continue;
-      const originals = entry.action === "add" && !step.maySkip ? this.journal.possibleOriginals(step) : [];
-      if (originals.length > 0) return this.#stop("FUNCTION_DIVERGED", duplication(step, originals));
+      // Only the node can compare it with the steps in finished blocks.
+      if (entry.spec && EFFECTS.includes(step.spec.kind)) entry.spec = JSON.stringify({ ...step.spec, late: "run" });
       if (entry.action === "add" && step.maySkip) {
         step.isSkipped = true;
         this.open.leave(step);

@@ -11,7 +11,7 @@ export interface Spec {
   source?: string;
   excerpt?: string;
   ms?: number;
-  /** Marks a step with `late: "run"`. */
+  /** Marks a step with `late: "run"`, or an effect that starts during a replay. */
   late?: string;
   [setting: string]: unknown;
 }
@@ -35,7 +35,6 @@ const RETRY: Record<string, Conversion> = {
 const OPTIONS: Record<string, Conversion | null> = {
   key: null,
   late: null,
-  before: null,
   was: null,
   timeout: ["timeout_ms", durationMs],
   queueTimeout: ["queue_timeout_ms", durationMs],

@@ -11,8 +11,6 @@ export class Step {
   readonly depth: number;
   /** Set while the code inside it runs: its open steps, and the uses of each name. */
   block?: { open: Set<Step>; counts: Map<string, number>; unawaited: Set<Step> };
-  /** The names of recorded steps that this late step does not replace. */
-  before?: readonly string[];
   inline?: { body: Handler<unknown, unknown>; input: string };
   /** The innermost step that is declared late: this one, or a block around it. */
   lateRoot?: Step;

@@ -11,7 +11,7 @@ const child = worker.function("child", { version }, async (n: number, ctx) => (n
 worker.function("typed", { version, uses: [count, approved, child, httpTask] }, async (text: string, ctx) => {
   const numbers: number[] = await Promise.all([
     ctx.step("plain", async () => 1),
-    ctx.step("input", (input, task) => input.length + task.attempt, text, { late: "run" }),
+    ctx.step("input", (input, task) => input.length + task.attempt, text, { key: 1 }),
     ctx.call("task", count, await ctx.call("child", child, 1), { compensate: { target: child, always: true } }),
     ctx.scope("scope", () => ctx.now().then(Number)),
     ctx.repeat("count", 0, (n) => ({ done: n > 3, value: n + 1 })),
@@ -25,6 +25,8 @@ worker.function("typed", { version, uses: [count, approved, child, httpTask] }, 
   await ctx.step("input", (n: number) => n);
   // @ts-expect-error: a skipped step returns null
   numbers.push(await ctx.call("task", count, last, { late: "skip" }));
+  // @ts-expect-error: a late step returns null in a trial replay
+  numbers.push(await ctx.call("task", count, last, { late: "run" }));
   // @ts-expect-error: the wrong payload
   await ctx.sendSignal("send", approved, "other", { by: 1 });
   // @ts-expect-error: a sleep has no retries

@@ -42,7 +42,7 @@ def check_awaited(replay: Replay, scope: Scope) -> None:
         replay.fail(f"step {key} at {source} is never awaited")
     running = (replay.open[key] for key in scope.open_steps)
     request = next((request for request in running if request.kind not in ("sleep", "sleep_until", "await")), None)
-    if request and not (request.future and request.future.cancelled()):
+    if request and not replay.is_trial and not (request.future and request.future.cancelled()):
         message = "%s of execution %s is still open when %s ends, so it is stopped"
         log.warning(message, request, replay.task.execution_id, scope.key)
 

@@ -4,7 +4,7 @@ import contextvars
 import inspect
 import logging
 import re
-from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
+from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from datetime import datetime
 from functools import partial
@@ -37,6 +37,7 @@ from .received import ReceivedSignal
 from .replay import Replay
 from .step import Abort, Done, RaceResult, Request, Step, source_line
 from .targets import In, Out, R, Signal, Target
+from .trials import Trials
 
 T = TypeVar("T")
 Body = Callable[[In], Out] | Callable[[In, Context], Out]
@@ -224,7 +225,6 @@ class FunctionContext:
         """Builds a request, which the caller completes. An exception of either suspends the function."""
         scope, spec = self._replay.current_scope(), {"kind": kind, "source": source_line()}
         request = Request(scope, name, spec=spec, late=options.get("late"), was=options.get("was"))
-        request.before = options.get("before") or ()
         try:
             self._check_names(request)
             request.user_key = None if options.get("key") is None else key_text(options["key"])
@@ -244,9 +244,6 @@ class FunctionContext:
                 raise ValueError(f"the name {name} is retired")
         if request.late not in (None, "run", "skip"):
             raise ValueError(f'late is "run" or "skip"; got {request.late!r}')
-        is_list = isinstance(request.before, list | tuple)
-        if request.before and not (request.late and is_list and all(map(NAME.fullmatch, request.before))):
-            raise ValueError("before is a list of step names, and needs late")
 
 
 class _ReplayLogger(logging.LoggerAdapter[logging.Logger]):
@@ -256,16 +253,16 @@ class _ReplayLogger(logging.LoggerAdapter[logging.Logger]):
         super().__init__(logging.getLogger(f"orbit_sdk.function.{replay.function.name}"), fields)
 
     def isEnabledFor(self, level: int) -> bool:
-        is_dropped = SCOPE.get(self._replay.root).is_closed
+        is_dropped = self._replay.is_trial or SCOPE.get(self._replay.root).is_closed
         return not self._replay.is_replaying and not is_dropped and super().isEnabledFor(level)
 
     def process(self, message: Any, keywords: Any) -> tuple[Any, Any]:
         return message, keywords | {"extra": {**(self.extra or {}), **(keywords.get("extra") or {})}}
 
 
-def begin(function: Function[Any, Any], task: pb.Task, steps: Iterable[pb.FunctionStep]) -> Replay:
+def begin(function: Function[Any, Any], task: pb.Task, steps: Sequence[pb.FunctionStep]) -> Replay:
     """Returns a replay of these recorded steps. Its first `advance` starts the code."""
-    replay = Replay(function, task, steps)
+    replay = Replay(function, task, steps, Trials(partial(begin, function, task, steps), len(steps)))
 
     async def main() -> Any:
         try:

@@ -2,7 +2,7 @@
 
 import hashlib
 import json
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable
 from typing import Any
 
 from .. import _json
@@ -53,14 +53,6 @@ def difference(request: Request, recorded: dict[str, Any]) -> str | None:
     return None
 
 
-def _could_repeat(late: Request, key: str, recorded: dict[str, Any]) -> bool:
-    # The journal hides the steps in a finished block.
-    if recorded.get("kind") in BLOCKS or key.rpartition("#")[2].isdigit():
-        return True
-    is_alike = all(recorded.get(field) == late.spec.get(field) for field in ("kind", "target"))
-    return recorded.get("kind") in EFFECTS and (is_alike or "late" in recorded)
-
-
 class Journal:
     """Steps leave it as the code requests them. The replay is complete when `unrequested` is empty."""
 
@@ -107,25 +99,6 @@ class Journal:
             request.key, request.accepts_recorded = former_key, True
             scope.count(was if request.user_key is None else f"{was}@{former}")
 
-    def describe_duplicate(self, late: Request, before: Sequence[str]) -> str | None:
-        """The message for a late step that may be a recorded one with another name, key, scope or input."""
-        if late.kind not in EFFECTS + BLOCKS:
-            return None
-        around = blocks_around(late.key)
-        originals = [
-            key
-            for key, recorded in self.unrequested.items()
-            if _could_repeat(late, key, recorded)
-            and not any(name_of(listed) in before for listed in [key, *blocks_around(key)] if listed not in around)
-        ]
-        if not originals:
-            return None
-        names = json.dumps(sorted(set(map(name_of, originals))))
-        return (
-            f"the late {late} could repeat the recorded step {originals[0]}; if it replaces a step, declare that with "
-            f"was=…; if the code still has all of {names}, add them to before=[…], beside late"
-        )
-
     def drop_below(self, key: str) -> None:
         for below in [below for below in self.unrequested if key in blocks_around(below)]:
             del self.unrequested[below]
@@ -137,6 +110,6 @@ class Journal:
         message = f"the code does not request step {key}, which {self.unrequested[key].get('source')} recorded"
         removal = f'a removed step with retired=["{name_of(key)}"]'
         if new is None:
-            return f"{message}; declare {removal}"
+            return f'{message}; declare a renamed step with was="{name_of(key)}", or {removal}'
         advice = f'a new step with late="run" or late="skip", a renamed step with was="{name_of(key)}", or {removal}'
         return f"{message}, but the new {new}; declare {advice}"

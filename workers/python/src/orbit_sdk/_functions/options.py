@@ -31,7 +31,6 @@ class Retry(TypedDict, total=False):
 class NameOptions(TypedDict, total=False):
     key: str | int | None
     late: Literal["run", "skip"] | None
-    before: list[str] | tuple[str, ...] | None
     was: str | None
 
 

@@ -18,9 +18,10 @@ from .._context import current_context
 from .._errors import Failure
 from .._gen import worker_pb2 as pb
 from .definition import Function
-from .journal import SKIPPED, Journal, blocks_around, difference
+from .journal import EFFECTS, SKIPPED, Journal, blocks_around, difference
 from .loop import SCOPE, Loop, Scope
 from .step import UNKNOWN_LINE, Abort, Request, StepFailed, source_line
+from .trials import Trials
 
 IDLE_SECONDS = 300.0
 
@@ -28,8 +29,13 @@ IDLE_SECONDS = 300.0
 class Replay:
     """After `advance`, either `failure` is set, or `outbox` has the entries that may be sent."""
 
-    def __init__(self, function: Function[Any, Any], task: pb.Task, steps: Iterable[pb.FunctionStep]) -> None:
+    def __init__(
+        self, function: Function[Any, Any], task: pb.Task, steps: Iterable[pb.FunctionStep], trials: Trials
+    ) -> None:
         self.function, self.task = function, task
+        # None after the replay, because it holds the whole journal.
+        self._trials: Trials | None = trials
+        self.is_trial = False
         self.root = Scope(task.step_id.rpartition(".")[0])
         self.journal = Journal(self.root.key, steps, function._retired)
         self.loop = Loop(task.idempotency_key, self.root, self.refuse)
@@ -87,7 +93,7 @@ class Replay:
         """Delivers results until the code needs one that has not arrived."""
         while True:
             self.loop.run_until_blocked()
-            if self.failure:
+            if self.failure or (self.is_trial and not self.is_replaying):
                 return
             if self._results:
                 self._deliver(heapq.heappop(self._results)[2])
@@ -96,6 +102,7 @@ class Replay:
             else:
                 break
         if not self.is_replaying:
+            self._trials = None
             self._release_held()
             if not (self.root.is_closed or self._expected or self._long_sleeps):
                 self.fail(f"the code waits for something that is not a step, at {self._waiting_line()}; use ctx.step")
@@ -181,26 +188,39 @@ class Replay:
         if scope.key in self.open:
             self._expected.add(scope.key)
 
+    def awaited_late_roots(self) -> list[str]:
+        """The late steps and blocks that the code waits for, and that may continue."""
+        roots = {self.open[key].late_root for key in self._late if key in self._expected or key in self._long_sleeps}
+        return sorted(filter(None, roots - self._unreplayed_blocks()))
+
+    def _unreplayed_blocks(self) -> set[str]:
+        """A late block must first replay its own steps, or a renamed one would run again."""
+        if any((inner := self.open[key].inner) and not inner.is_new for key in self._late):
+            return {block for key in self.journal.unrequested for block in blocks_around(key)}
+        return set()
+
     def _release_late_steps(self) -> None:
         """The code is blocked before the end of the journal. Only a late step can explain that."""
-        blocked: set[str | None] = {None}
-        # A late block must first replay its own steps, or a renamed one would run again.
-        if any((inner := self.open[key].inner) and not inner.is_new for key in self._late):
-            blocked.update(block for key in self.journal.unrequested for block in blocks_around(key))
-        waiting = (key for key in self._late if key in self._expected or key in self._long_sleeps)
-        if all(self.open[key].late_root in blocked for key in waiting):
-            new = next((self.open.get(entry.step) for entry, _ in self._held if entry.action == "add"), None)
-            self.fail(self.journal.describe_missing(new), "FUNCTION_DIVERGED")
+        if not self.awaited_late_roots():
+            added = (self.open.get(entry.step) for entry, _ in self._held if entry.action == "add")
+            self.fail(self.journal.describe_missing(next(filter(None, added), None)), "FUNCTION_DIVERGED")
+        if self.failure or self.is_trial:
             return
-        released = [entry for entry, root in self._held if root not in blocked]
-        for entry in released:
-            late = self.open.get(entry.step) if entry.action == "add" else None
-            root = self.open.get(late.late_root or "") if late else None
-            if late and (message := self.journal.describe_duplicate(late, (root or late).before)):
-                self.fail(message, "FUNCTION_DIVERGED")
+        assert self._trials
+        blocked = self._unreplayed_blocks()
+        released = [(entry, root) for entry, root in self._held if root and root not in blocked]
+        for entry, root in released:
+            if entry.action != "add" or (spec := _json.parse(entry.spec)).get("digest") == SKIPPED:
+                continue
+            if (reason := self._trials.describe_failure(root)) is not None:
+                message = f"the late step {entry.step} at {spec['source']} could repeat a recorded step"
+                self.fail(f"{message}; in a trial replay where late steps return None: {reason}", "FUNCTION_DIVERGED")
                 return
-        self.outbox.extend(released)
-        self._held = [(entry, root) for entry, root in self._held if root in blocked]
+            if spec["kind"] in EFFECTS:
+                # Only the node can compare it with the steps in finished blocks.
+                entry.spec = _json.encode(spec | {"late": "run"})
+        self.outbox.extend(entry for entry, _ in released)
+        self._held = [(entry, root) for entry, root in self._held if not root or root in blocked]
 
     def _resume(self, request: Request, recorded: dict[str, Any]) -> None:
         request.is_skipped = recorded.get("digest") == SKIPPED
@@ -263,6 +283,8 @@ class Replay:
         if (request := self.open.get(result.step)) is None:
             return
         self._forget(request)
+        if self._trials and request.late and not request.is_skipped:
+            self._trials.results[request.key] = result
         if request.inner and not request.inner.is_new:
             self.journal.drop_below(request.key)
         if request.future is None:  # A step of a race.

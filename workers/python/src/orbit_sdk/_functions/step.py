@@ -5,7 +5,7 @@ import contextvars
 import os
 import sys
 import types
-from collections.abc import Awaitable, Callable, Coroutine, Generator, Sequence
+from collections.abc import Awaitable, Callable, Coroutine, Generator
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
@@ -60,8 +60,6 @@ class Request:
     input: bytes = b"null"
     user_key: str | None = None
     late: str | None = None
-    # The names of recorded steps that this late step does not replace.
-    before: Sequence[str] = ()
     was: str | None = None
     # True if `was` has matched a recorded step, whose input then may differ.
     accepts_recorded: bool = False
