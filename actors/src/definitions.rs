@@ -39,6 +39,7 @@ mod cache;
 mod index;
 mod limits;
 mod listing;
+mod pins;
 mod shared_read;
 pub(crate) mod withdrawal;
 

@@ -23,7 +23,8 @@
 //!                   runs that receive their carried signals, or stop their children, in several commits;
 //!                   in table 37, the backup policy, the record of a resume, and the last time that the cluster ran;
 //!                   table 25, the watermarks of single receivers; batches that filter by the problem `stalled`;
-//!                   batches that delete children; id patterns of webhooks; confined and locked limits
+//!                   batches that delete children; id patterns of webhooks; confined and locked limits;
+//!                   table 26, the activity of workflows; batches that retry now, rerun or compare attributes
 //! ```
 //!
 //! The format is in the cluster record in the metadata group. A new cluster starts with the newest. An operator
@@ -134,6 +135,12 @@ pub(crate) const STALLED_FILTER: u32 = 5;
 pub(crate) const DEEP_DELETES: u32 = 5;
 /// The first format whose webhooks may be confined to ids, and whose limits may be confined to workflows or locked.
 pub(crate) const TEAM_SCOPES: u32 = 5;
+/// The first format whose batches may retry now or rerun, and filter by comparisons, a step or the end time.
+pub(crate) const BULK_RECOVERY: u32 = 5;
+/// The first format in which all nodes can tell whether a failed child was replaced.
+pub(crate) const REPLACED_FAILURES: u32 = 5;
+/// The first format that counts the activity of workflows.
+pub(crate) const ACTIVITY: u32 = 5;
 /// The first format whose batches may exclude the executions that need attention.
 pub(crate) const NO_ATTENTION_FILTER: u32 = 5;
 /// The first format whose webhooks may have a priority, a fairness key, `start_input`, `slack` or `twilio`.
@@ -144,7 +151,7 @@ pub(crate) const WEBHOOK_OPTIONS: u32 = 5;
 const RULES_KNOWN: [u32; 2] = [RULES, NEWEST_RULES];
 
 /// Each table's id, and the format that introduced it.
-const TABLES: [(u8, u32); 34] = [
+const TABLES: [(u8, u32); 35] = [
     (1, 1),
     (2, 1),
     (3, 1),
@@ -170,6 +177,7 @@ const TABLES: [(u8, u32); 34] = [
     (23, CALLBACKS),
     (24, CALLBACKS),
     (25, RECEIVER_WATERMARKS),
+    (26, ACTIVITY),
     (32, 1),
     (33, 1),
     (34, 1),

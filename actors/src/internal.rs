@@ -1,6 +1,6 @@
 //! Items that only Orbit's own crates use. They are not covered by the compatibility promise.
 
-pub use crate::api::query::{Conditions, ExecutionQuery, ExplainedPage, GroupBy, ProblemFilter};
+pub use crate::api::query::{Comparison, Conditions, ExecutionQuery, ExplainedPage, GroupBy, ProblemFilter};
 pub use crate::backup::catalog::{Catalog, Selection};
 pub use crate::backup::restore::Restore;
 pub use crate::backup::store::{BackupFault, BackupSettings, BackupStore, DEFAULT_TARGET};
@@ -9,7 +9,7 @@ pub use crate::cluster::availability::Outage;
 pub use crate::context::ProgressOptions;
 pub use crate::engine::EngineCore;
 pub use crate::engine::backtest::BacktestReport;
-pub use crate::engine::batches::{BATCH_IDS_MAX, BatchRequest, MigrationTarget};
+pub use crate::engine::batches::{BATCH_IDS_MAX, BatchRequest, MigrationTarget, RecoveryAction};
 pub use crate::engine::clock::TimeWarning;
 pub use crate::engine::limits::{LIMITS_MAX, LimitEditor};
 pub use crate::engine::open::EngineOptions;

@@ -5,6 +5,7 @@ mod support;
 
 mod batches;
 mod budgets;
+mod bulk_recovery;
 mod callbacks;
 mod check;
 mod child_keys;

@@ -394,6 +394,8 @@ async fn inspection(fixture: &mut Fixture) {
     for (path, target) in [
         ("/v1/caller", "/v1/caller"),
         ("/v1/problems", "/v1/problems"),
+        ("/v1/pins", "/v1/pins"),
+        ("/v1/workflows/{name}/activity", "/v1/workflows/order/activity"),
         ("/v1/executions", "/v1/executions?explain=true&oldest_first=true"),
         ("/v1/executions:count", "/v1/executions:count?group_by=workflow,error_code"),
         ("/v1/workflows/{name}/{version}/steps", "/v1/workflows/order/1.0.0/steps"),

@@ -43,6 +43,8 @@ pub enum PartKind {
     Webhook = 16,
     /// A change of the placement of replicas.
     Placement = 17,
+    /// An addition to the activity counts of a workflow.
+    Activity = 18,
 }
 
 impl From<PartKind> for u32 {

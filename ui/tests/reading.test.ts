@@ -111,6 +111,11 @@ uiTest("the key columns fit on a phone", async (tab) => {
   await suspendedPayout(client, "payout-of-the-first-quarter");
   await client.post("schedules", { schedule_id: "nightly-restock", workflow: "restock", interval: "24h" });
   await client.send("PUT", "limits/transfers", JSON.stringify({ task: "bank.transfer", concurrency: 5 }));
+  const batch = { action: "delete", execution_ids: ["payout-of-the-first-quarter"], note: "Requested by the bank" };
+  const { batch_id } = await client.post<{ batch_id: string }>("executions:batch", batch);
+  await client.post("webhooks", { name: "supplier-deliveries", settings: { scheme: "github", workflow: "restock" } });
+  await fetch(`${client.url}/hooks/supplier-deliveries`, { method: "POST", body: "{}" });
+  await client.post("backups");
   await tab.page.setViewportSize({ width: 375, height: 800 });
   for (const [route, name, column] of [
     ["executions", "Executions", "Why"],
@@ -119,6 +124,12 @@ uiTest("the key columns fit on a phone", async (tab) => {
     ["queues", "Workers", "Action"],
     ["schedules", "Schedules", "Next"],
     ["limits", "Limits", "Waiters"],
+    ["cluster", "Nodes", "Disk used"],
+    ["cluster", "Backups", "Last restore point"],
+    ["webhooks", "Webhooks", "Action"],
+    ["webhooks/supplier-deliveries", "Recent deliveries", "Details"],
+    ["batches", "Batches", "Progress"],
+    [`batches/${batch_id}`, "Failures", "Message"],
     ["executions/payout-of-the-first-quarter?tab=history", "Events", "Unit"],
   ]) {
     await tab.open(route);

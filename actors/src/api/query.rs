@@ -1,5 +1,6 @@
 //! The query type for listing and counting executions.
 
+mod comparison;
 mod id_page;
 mod problem;
 
@@ -10,6 +11,7 @@ use orbit_wire::api::Problem;
 use serde::{Deserialize, Serialize};
 
 use super::{ExecutionPage, ListExecutions, StatusWord, Summary};
+pub use comparison::Comparison;
 pub(crate) use id_page::IdPage;
 pub use problem::ProblemFilter;
 pub(crate) use problem::ProblemKind;
@@ -42,9 +44,20 @@ pub struct Conditions {
     pub id_prefix: Option<String>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub without_attention: bool,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub comparisons: Vec<Comparison>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub step: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub finished_since_ms: Option<u64>,
 }
 
 impl Conditions {
+    /// True if a condition is unknown to the nodes of cluster format 4.
+    pub(crate) fn has_newer(&self) -> bool {
+        !self.comparisons.is_empty() || self.step.is_some() || self.finished_since_ms.is_some()
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         *self == Self::default()
     }
@@ -93,7 +106,11 @@ impl From<ListExecutions> for ExecutionQuery {
 
 impl ExecutionQuery {
     fn given_statuses(&self) -> &[StatusWord] {
-        if self.statuses.is_empty() { self.filter.status.as_slice() } else { &self.statuses }
+        match (&self.statuses[..], self.filter.status.as_slice()) {
+            // Only these can be at a step, so the search can skip all finished executions.
+            ([], []) if self.conditions.step.is_some() => &["RUNNING", "PAUSED"],
+            ([], given) | (given, _) => given,
+        }
     }
 
     /// True if the query has a condition. Its page size and cursor must be unset.
@@ -145,7 +162,10 @@ impl ExecutionQuery {
 
     /// True if only the state of an execution can show whether it matches.
     pub(crate) fn filters_by_state(&self) -> bool {
-        self.conditions.parent.is_some() || self.conditions.without_attention || !self.problem_kinds().is_empty()
+        self.conditions.parent.is_some()
+            || self.conditions.has_newer()
+            || self.conditions.without_attention
+            || !self.problem_kinds().is_empty()
     }
 
     /// Adds the status and attention filters that every execution with one of these problems satisfies, so that the

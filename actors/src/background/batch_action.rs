@@ -6,7 +6,7 @@ use std::time::Duration;
 use futures::StreamExt;
 use orbit_wire::api as pb;
 use orbit_wire::engine::batch_record::Action;
-use orbit_wire::engine::{BatchError, BatchMigrate, BatchRecord};
+use orbit_wire::engine::{BatchError, BatchMigrate, BatchRecord, BatchRerun};
 use workflow::command;
 use workflow::value::Payload;
 
@@ -35,6 +35,11 @@ enum Command {
     DeleteFamily(Vec<String>),
     Redrive(Redrive),
     Migrate(Migrate),
+    RetryNow,
+    Rerun {
+        batch: String,
+        rerun: BatchRerun,
+    },
 }
 
 /// The warnings about an applied action, or the response that refuses a migration.
@@ -135,12 +140,11 @@ async fn apply_with_retries(
                 Ok(()) => shard.request(id, Request::Remove).await.map(|_| None),
                 Err(error) => Err(error),
             },
-            Command::Redrive(redrive) => {
-                let command::Redrive { steps, action, output } = redrive_command(redrive)?;
-                shard
-                    .request(id, Request::Redrive { steps, action, output, skips_superseded: true })
-                    .await
-                    .map(|_| None)
+            Command::Redrive(redrive) => send_redrive(shard, id, redrive).await.map(|()| None),
+            Command::RetryNow => retry_now(shard, id).await.map(|()| None),
+            Command::Rerun { batch, rerun } => {
+                let reruns = router.reruns.get().ok_or_else(|| Error::new(Code::NoLeader, "the node is starting"))?;
+                return reruns.start(batch, id, rerun).await.map(Ok);
             }
             Command::Migrate(migrate) => {
                 let response = shard.migrate(id, migrate.clone()).await;
@@ -164,6 +168,25 @@ async fn apply_with_retries(
         }
     }
     apply(again).await
+}
+
+async fn send_redrive(shard: &ShardClient, id: &str, redrive: &Redrive) -> Result<()> {
+    let command::Redrive { steps, action, output } = redrive_command(redrive)?;
+    shard.request(id, Request::Redrive { steps, action, output, skips_superseded: true }).await.map(drop)
+}
+
+/// Ends the back-offs of an execution. One that ends by itself after the read causes a refusal, and another try.
+async fn retry_now(shard: &ShardClient, id: &str) -> Result<()> {
+    let mut outcome = Ok(());
+    for _ in 0..TRIES {
+        let steps = Some(shard.recovery_state(id).await?.backing_off()?);
+        let redrive = Redrive { execution_id: id.to_owned(), steps, action: None, output: None };
+        outcome = send_redrive(shard, id, &redrive).await;
+        if !outcome.as_ref().is_err_and(|error| error.code == Code::NotRedrivable) {
+            break;
+        }
+    }
+    outcome
 }
 
 /// The warnings about a redrive. They name no units, because reading a batch needs only the `list` right.
@@ -209,6 +232,8 @@ async fn command(router: &Router, batch: &str, action: Option<&Action>) -> Resul
         })),
         Action::Delete(delete) if delete.child_workflows.is_empty() => Request::Remove,
         Action::Delete(delete) => return Ok(Command::DeleteFamily(delete.child_workflows.clone())),
+        Action::RetryNow(_) => return Ok(Command::RetryNow),
+        Action::Rerun(rerun) => return Ok(Command::Rerun { batch: batch.to_owned(), rerun: rerun.clone() }),
         Action::Migrate(target) => return migration(router, target, None).await,
     }))
 }

@@ -11,7 +11,7 @@
 //! - `clock_recorder`: records that the cluster runs, so that a jump of its time shows
 //! - `resume_barrier`: holds the timers of a resumed cluster until its waiting messages have arrived, on every node
 //! - `stall_detector`: finds due work that does not happen
-//! - `trace_exporter`: derives spans from the log
+//! - `trace_exporter`: derives spans from the log; `activity_recorder`: stores the counts for charts
 //!
 //! The first three loops and the timers all draw on the node's budget for background work.
 
@@ -23,6 +23,7 @@ use crate::routing::Router;
 use crate::settings::Settings;
 use crate::shard::Shard;
 
+pub(crate) mod activity_recorder;
 mod batch_action;
 mod batch_runner;
 mod claim_reviewer;
@@ -49,6 +50,7 @@ pub(crate) fn spawn_for_replica(router: &Arc<Router>, shard: &Arc<Shard>, settin
         tokio::spawn(permit_owner::run(Arc::clone(router), Arc::clone(shard))),
         tokio::spawn(claim_reviewer::run(Arc::clone(shard))),
         tokio::spawn(stall_detector::run(Arc::clone(shard))),
+        tokio::spawn(activity_recorder::run(Arc::clone(router), Arc::clone(shard))),
         tokio::spawn(problem_indexer::run(Arc::clone(shard))),
     ];
     let tracing = shard.context.telemetry.tracing.clone();

@@ -19,6 +19,7 @@ use crate::error::Result;
 use crate::routing::ReadRegistry;
 use scan::Scan;
 
+mod activity;
 mod batches;
 mod callbacks;
 mod checker;
@@ -102,6 +103,8 @@ pub(crate) enum Rule {
     Placement,
     /// Due work happens. Findings use the rule name `cause`.
     Progress,
+    /// The counts for charts are readable. Findings use the rule name `list`.
+    Activity,
 }
 
 impl Rule {
@@ -110,7 +113,7 @@ impl Rule {
             Self::LostWrite => Self::History.name(),
             Self::Orphan | Self::Callback => Self::Awaited.name(),
             Self::Schedule => Self::Timers.name(),
-            Self::Batch | Self::Webhook => Self::List.name(),
+            Self::Batch | Self::Webhook | Self::Activity => Self::List.name(),
             Self::Permit | Self::Limit => Self::InFlight.name(),
             Self::Placement => Self::Replicas.name(),
             Self::Progress => Self::Cause.name(),
@@ -120,6 +123,7 @@ impl Rule {
 
     fn advice(self) -> &'static str {
         match self {
+            Self::Activity => "only the charts of this workflow are affected; report this finding",
             Self::Batch => "stop the batch if it is running, start it again, and report this finding",
             Self::History | Self::Fold | Self::State => {
                 "compare the replicas (rule `replicas`): if one differs, replace that node; if all are equal, keep the \

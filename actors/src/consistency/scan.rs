@@ -36,6 +36,8 @@ enum Stage {
     Deliveries(Vec<u8>),
     /// The scan is reading the batches, and continues at this key.
     Batches(Vec<u8>),
+    /// The scan is reading the counts for charts, and continues at this key.
+    Activity(Vec<u8>),
     /// The scan is reading the claims and permits, and continues at this key.
     Limits(Vec<u8>),
     /// The scan is reading the topics and completion tokens, and continues at this key.
@@ -111,7 +113,9 @@ impl Scan {
                     .map_or_else(|| Stage::Batches(table::batches().from), Stage::Deliveries)
             }
             Stage::Batches(from) => super::batches::scan_chunk(reader, from, &mut self.findings)?
-                .map_or(Stage::Callbacks(Vec::new()), Stage::Batches),
+                .map_or_else(|| Stage::Activity(crate::storage::activity::all().from), Stage::Batches),
+            Stage::Activity(from) => super::activity::scan_chunk(reader, from, &mut self.findings)?
+                .map_or(Stage::Callbacks(Vec::new()), Stage::Activity),
             Stage::Callbacks(from) => self
                 .callbacks
                 .scan_chunk(reader, from, &mut self.findings)?

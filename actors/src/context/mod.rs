@@ -51,6 +51,7 @@ mod heartbeat_timeouts;
 mod limits;
 mod lost_tasks;
 mod pause;
+mod pending_activity;
 mod pending_outbox;
 mod reduced_commits;
 mod set_aside;
@@ -134,6 +135,7 @@ pub(crate) struct Context {
     pub(crate) batches: Notify,
     /// Notified after a commit that may have written an expiry row.
     pub(crate) expiries: Notify,
+    pub(crate) activity: pending_activity::PendingActivity,
     pub(crate) due_schedules: DueSchedules,
     pub(crate) lost_tasks: LostTasks,
     pub(crate) limits: LimitWork,
@@ -194,6 +196,7 @@ impl Context {
             outbox: PendingOutbox::default(),
             batches: Notify::new(),
             expiries: Notify::new(),
+            activity: pending_activity::PendingActivity::default(),
             due_schedules: DueSchedules::default(),
             lost_tasks: LostTasks::default(),
             limits: LimitWork::default(),

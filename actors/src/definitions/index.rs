@@ -45,6 +45,7 @@ pub(crate) struct IndexEntry {
 #[derive(Debug)]
 pub(crate) struct Summary {
     pub(super) hash: String,
+    pub(super) registered_at_ms: u64,
     pub(crate) content: DefinitionSummary,
 }
 

@@ -18,6 +18,8 @@ use crate::storage::read::ANSWER_BYTES_MAX;
 /// Memory of the cached summaries. Further ones are read each time: a list visits all of them, so evicting one for
 /// another would gain nothing.
 const SUMMARY_BYTES_MAX: usize = 32 << 20;
+/// Maximum deployments in a chart.
+const DEPLOYMENTS_MAX: usize = 100;
 
 impl Definitions {
     /// The names of all workflows, in order.
@@ -47,12 +49,25 @@ impl Definitions {
             let record = self.record_of(entry)?;
             let content = DefinitionSummary::from_normal_form(&record.normal_form).map_err(of_storage)?;
             let bytes = *cached_bytes + record.hash.len() + content.bytes();
-            let summary = Arc::new(Summary { hash: record.hash, content });
+            let summary = Arc::new(Summary { hash: record.hash, registered_at_ms: record.registered_at_ms, content });
             if bytes <= SUMMARY_BYTES_MAX && entry.summary.set(Arc::clone(&summary)).is_ok() {
                 *cached_bytes = bytes;
             }
             Ok(summary)
         })
+    }
+
+    /// The last deployments of a workflow since a time, oldest first.
+    pub(crate) async fn deployments(&self, workflow: &str, since_ms: u64) -> Result<Vec<pb::Deployment>> {
+        let mut found = Vec::new();
+        for entry in self.versions(workflow).await?.into_iter().rev() {
+            let deployed_at_ms = self.summary(&entry).await?.registered_at_ms;
+            if deployed_at_ms >= since_ms {
+                found.push(pb::Deployment { version: entry.version.clone(), deployed_at_ms });
+            }
+        }
+        found.sort_by_key(|deployment| deployment.deployed_at_ms);
+        Ok(found.split_off(found.len().saturating_sub(DEPLOYMENTS_MAX)))
     }
 
     /// True if any version on this node's replica matches. Tries the newest version of every workflow first.
@@ -101,7 +116,7 @@ impl Definitions {
     }
 
     async fn listed(&self, entry: &IndexEntry) -> Result<pb::WorkflowSummary> {
-        let Summary { hash, content } = &*self.summary(entry).await?;
+        let Summary { hash, content, .. } = &*self.summary(entry).await?;
         Ok(pb::WorkflowSummary {
             name: entry.name.clone(),
             version: entry.version.clone(),

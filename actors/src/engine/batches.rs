@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use orbit_wire::api as pb;
 use orbit_wire::engine::batch_record::Action;
-use orbit_wire::engine::{BatchMigrate, BatchRecord};
+use orbit_wire::engine::{BatchMigrate, BatchRecord, BatchRerun, BatchRetryNow};
 use workflow::internal::working::LoadedDefinition;
 
 use super::EngineCore;
@@ -30,11 +30,13 @@ const ID_BYTES_MAX: usize = 2_000_000;
 #[allow(missing_docs)] // as in docs/api.md
 pub struct BatchRequest {
     pub query: ExecutionQuery,
-    /// `None` if the batch only migrates.
+    /// `None` if the batch only migrates, or has a `recovery`.
     pub action: Option<BatchAction>,
     /// The migration, alone or before a redrive.
     pub migration: Option<MigrationTarget>,
+    pub recovery: Option<RecoveryAction>,
     pub dry_run: bool,
+    pub predict: bool,
     pub execution_ids: Option<Vec<String>>,
     /// With `execution_ids`: the only workflows that the batch acts on.
     pub workflows: Vec<String>,
@@ -42,6 +44,14 @@ pub struct BatchRequest {
     pub child_workflows: Option<Vec<String>>,
     pub list_ids: bool,
     pub note: Option<String>,
+}
+
+/// The actions that [`BatchAction`] cannot gain, because it is released API.
+#[derive(Clone, Debug)]
+#[allow(missing_docs)] // as in docs/api.md
+pub enum RecoveryAction {
+    RetryNow,
+    Rerun { from_step: String, version: Option<String> },
 }
 
 /// The version to migrate to, which may be `latest`, and the options of the migration.
@@ -85,8 +95,10 @@ impl EngineCore {
         (request.query.filter.limit, request.query.filter.cursor) = (0, None);
         require_selection(&request)?;
         request.action.iter().try_for_each(valid_action)?;
-        let migration = self.stored_migration(&request).await?;
-        let mut action = batch::stored_action(request.action.clone(), migration)?;
+        if request.recovery.is_some() || request.query.conditions.has_newer() {
+            self.router()?.formats.allows(format::BULK_RECOVERY)?;
+        }
+        let mut action = self.stored_action(&request).await?;
         if let (Action::Delete(delete), Some(patterns)) = (&mut action, request.child_workflows.take()) {
             self.router()?.formats.allows(format::DEEP_DELETES)?;
             delete.child_workflows = patterns;
@@ -97,9 +109,11 @@ impl EngineCore {
         self.fit_attention_to_format(&mut request).await?;
         let (ids, total, at_least) = self.batch_targets(&request).await?;
         if request.dry_run {
+            let prediction =
+                if request.predict { Some(Box::pin(self.predict_batch(&action, &ids)).await?) } else { None };
             let fitting = if request.list_ids { fitting_ids(&ids) } else { 0 };
             let execution_ids = ids.into_iter().take(fitting).collect();
-            return Ok(pb::StartBatchResponse { batch_id: None, total, at_least, execution_ids });
+            return Ok(pb::StartBatchResponse { batch_id: None, total, at_least, execution_ids, prediction });
         }
         let router = self.router()?;
         let id = self.new_id(&router);
@@ -140,7 +154,7 @@ impl EngineCore {
             ..BatchRecord::default()
         };
         shard.create_batch(&id, &record, &ids).await?;
-        Ok(pb::StartBatchResponse { batch_id: Some(id), total, at_least, execution_ids: Vec::new() })
+        Ok(pb::StartBatchResponse { batch_id: Some(id), total, at_least, ..Default::default() })
     }
 
     /// An older format cannot store `without_attention`. The condition is then dropped if it excludes no execution now,
@@ -154,6 +168,20 @@ impl EngineCore {
         excluded.query.filter.attention = true;
         let (_, total, at_least) = self.batch_targets(&excluded).await?;
         if total == 0 && !at_least { Ok(()) } else { allowed }
+    }
+
+    async fn stored_action(&self, request: &BatchRequest) -> Result<Action> {
+        match request.recovery.clone() {
+            None => batch::stored_action(request.action.clone(), self.stored_migration(request).await?),
+            Some(RecoveryAction::RetryNow) => Ok(Action::RetryNow(BatchRetryNow {})),
+            Some(RecoveryAction::Rerun { from_step, mut version }) => {
+                if let Some(version) = &mut version {
+                    let ids = request.execution_ids.as_deref();
+                    *version = self.batch_definition(&request.query, ids, version).await?.version.to_string();
+                }
+                Ok(Action::Rerun(BatchRerun { from_step, version }))
+            }
+        }
     }
 
     /// Resolves `latest` once, so that all executions of the batch get the same version.
@@ -198,7 +226,9 @@ impl EngineCore {
                 (router.filter_ids(request.query.clone(), distinct_ids(ids)?).await?, false)
             }
             Some(ids) => (distinct_ids(ids)?, false),
-            None if request.dry_run && request.list_ids => router.matching_ids(request.query.clone()).await?,
+            None if request.dry_run && (request.list_ids || request.predict) => {
+                router.matching_ids(request.query.clone()).await?
+            }
             None => return router.count(&request.query).await.map(|(total, at_least)| (Vec::new(), total, at_least)),
         };
         let total = ids.len() as u64;

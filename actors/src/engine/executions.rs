@@ -114,6 +114,11 @@ impl EngineCore {
         router.count_steps(filter.into()).await
     }
 
+    /// The starts, failures and durations of a workflow over time.
+    pub async fn activity(&self, request: &pb::GetActivityRequest) -> Result<pb::GetActivityResponse> {
+        self.router()?.activity(&request.name, request.period.as_deref().unwrap_or("day")).await
+    }
+
     /// Counts the problems of the matches of a query.
     pub async fn problems(
         &self,

@@ -2,6 +2,7 @@
 //!
 //! - `definitions`, `executions`, `inspection`, `commands`, `batches`, `workers`, `cluster`, `backups`: the operations
 //! - `versions`, `migration`, `migration_check`, `rerun`, `backtest`: the operations for shipping a fix
+//! - `batch_prediction`: the refusals that a batch would meet; `batch_rerun`: one rerun of a batch
 //! - `webhooks`, `deliveries`: webhooks, and the requests to them
 //! - `stream`: the live stream of an execution
 //! - `erasure`: removes deleted data from the nodes' files
@@ -31,6 +32,8 @@ use crate::routing::{Router, ShardClient};
 
 pub(crate) mod backtest;
 mod backups;
+mod batch_prediction;
+mod batch_rerun;
 pub(crate) mod batches;
 pub(crate) mod clock;
 mod cluster;
@@ -166,6 +169,7 @@ impl EngineCore {
         self.0.ready.send_replace(false);
         let mut shared = self.0.replica_manager.lock().await;
         let Some(manager) = shared.take() else { return Ok(()) };
+        manager.flush_activity().await;
         manager.flush_traces().await;
         if let Some(running) = running {
             running.tasks.iter().for_each(JoinHandle::abort);

@@ -9,6 +9,7 @@ use orbit_raft::PeerAddress;
 use orbit_raft::internal::{ArchivePin, NodeHandle};
 use tokio::sync::{Mutex, watch};
 
+use super::batch_rerun::BatchReruns;
 use super::erasure::Eraser;
 use super::peer_server::PeerServer;
 use super::replica_manager::{ReplicaManager, ReplicaParts};
@@ -120,6 +121,7 @@ impl EngineCore {
         let (checker, incompatible) = (Checker::new(&router, random), cluster.incompatible.clone());
         Ok(Self(Arc::new_cyclic(|engine| {
             manager.node().set_call_handler(Arc::new(PeerServer(engine.clone())));
+            router.reruns.get_or_init(|| Box::new(BatchReruns(engine.clone())));
             let (replica_manager, meta) = (Arc::new(Mutex::new(Some(manager))), router.definitions.meta().clone());
             tasks.push(tokio::spawn(ReplicaManager::run(Arc::clone(&replica_manager), meta)));
             let (eraser, erasures) = Eraser::new(router.clone(), replica_manager.clone(), data_dir, erase_interval);

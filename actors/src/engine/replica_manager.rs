@@ -16,7 +16,7 @@ use ractor::{Actor, ActorRef};
 use tokio::sync::Mutex;
 use tokio::task::JoinHandle;
 
-use crate::background::{self, trace_exporter};
+use crate::background::{self, activity_recorder, trace_exporter};
 use crate::cluster::Cluster;
 use crate::context::{Context, Services};
 use crate::error::{Code, Error, Result};
@@ -249,6 +249,12 @@ impl ReplicaManager {
     /// Exports the remaining spans, before a shutdown.
     pub(super) async fn flush_traces(&self) {
         join_all(self.running.values().map(|replica| trace_exporter::flush(&replica.shard))).await;
+    }
+
+    /// Stores the remaining counts for charts, before a shutdown.
+    pub(super) async fn flush_activity(&self) {
+        let router = &self.parts.router;
+        join_all(self.running.values().map(|one| activity_recorder::flush_before_shutdown(router, &one.shard))).await;
     }
 
     /// Stops all actors and tasks, and returns the node with its groups still open.

@@ -29,9 +29,19 @@ impl EngineCore {
         request: &pb::RerunExecutionRequest,
         may_read: &(impl Fn(&str) -> bool + Sync),
     ) -> Result<pb::RerunExecutionResponse> {
+        let id = &request.execution_id;
+        self.rerun_of(self.shard(id)?.run_record(id, None).await?, request, may_read).await
+    }
+
+    /// If `record` has no successor and the origin has gained one since, this fails with a transient error.
+    pub(super) async fn rerun_of(
+        &self,
+        record: RunRecord,
+        request: &pb::RerunExecutionRequest,
+        may_read: &(impl Fn(&str) -> bool + Sync),
+    ) -> Result<pb::RerunExecutionResponse> {
         let (router, origin_id) = (self.router()?, &request.execution_id);
         let id = request.new_execution_id.clone().map_or_else(|| Ok(self.new_id(&router)), valid_new_id)?;
-        let record = self.shard(origin_id)?.run_record(origin_id, None).await?;
         let version = Some(request.version.as_deref().unwrap_or(&record.version)).filter(|name| *name != "latest");
         let definition = self.definition_to_start(&record.workflow, version, Some(&id)).await?;
         let version = definition.version.to_string();

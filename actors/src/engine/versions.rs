@@ -30,6 +30,15 @@ impl EngineCore {
         self.router()?.definitions.names().await
     }
 
+    /// The pins between visible workflows.
+    pub async fn pins(
+        &self,
+        request: &pb::ListPinsRequest,
+        is_visible: impl Fn(&str) -> bool,
+    ) -> Result<pb::ListPinsResponse> {
+        Ok(pb::ListPinsResponse { pins: self.router()?.definitions.pins(request, is_visible).await? })
+    }
+
     pub async fn withdraw(&self, name: &str, version: &str) -> Result<pb::WithdrawWorkflowResponse> {
         let router = self.router()?;
         check_writable(&router)?;

@@ -55,6 +55,9 @@ impl ExecutionActorState {
             }
         }
         for measurements in effects.measurements {
+            if let Some((workflow, counts)) = measurements.activity() {
+                self.context.activity.add(workflow, self.context.group.now_ms(), &counts);
+            }
             self.context.telemetry.metrics.record(measurements);
         }
         self.context.add_active(effects.active_delta);

@@ -9,7 +9,7 @@ use crate::error::{Code, Error, Result};
 impl ExecutionActorState {
     /// A compare-and-set, so that only one of several concurrent reruns follows this execution.
     pub(super) fn set_successor(&mut self, request: SetSuccessor) -> Result<()> {
-        let SetSuccessor { expected_id, expected_seq, successor } = request;
+        let SetSuccessor { expected_id, expected_seq, mut successor } = request;
         let loaded = self.loaded.as_mut().ok_or_else(|| not_found(&self.id))?;
         let current = loaded.notes.successor.as_ref().map(|next| &next.execution_id);
         let is_repeat = current == successor.as_ref().map(|next| &next.execution_id);
@@ -18,6 +18,10 @@ impl ExecutionActorState {
         {
             let message = format!("execution {} has just been rerun or redriven; retry the request", self.id);
             return Err(Error::new(Code::Overloaded, message));
+        }
+        if let Some(new) = successor.as_mut().filter(|link| link.linked_at_seq == 0) {
+            let reserved = loaded.notes.successor.as_ref().filter(|link| is_repeat && link.is_pending);
+            new.linked_at_seq = reserved.map_or(loaded.run.state().head.seq, |link| link.linked_at_seq);
         }
         (loaded.notes.successor, loaded.notes.is_changed) = (successor, true);
         Ok(())

@@ -2,13 +2,15 @@
 //!
 //! - `scan`: runs a query on the shards of each node; `query`: its encoding
 //! - `page`: pages of executions; `counts`: counts and problems; `ids`: reads of given executions
-//! - `batches`: batch operations
+//! - `batches`: batch operations; `activity`: counts over time; `replaced`: failures that were made up for
 
+mod activity;
 mod batches;
 mod counts;
 mod ids;
 mod page;
 mod query;
+mod replaced;
 mod scan;
 
 use std::collections::BTreeMap;
@@ -22,10 +24,12 @@ use crate::error::Result;
 use crate::id::ShardId;
 
 pub(crate) fn register(reads: &mut ReadRegistry) {
+    activity::register(reads);
     batches::register(reads);
     counts::register(reads);
     ids::register(reads);
     page::register(reads);
+    replaced::register(reads);
 }
 
 impl Router {

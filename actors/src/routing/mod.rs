@@ -15,10 +15,14 @@
 
 use std::sync::Arc;
 
+use futures::future::BoxFuture;
+use orbit_wire::engine::BatchRerun;
+
 use crate::budget::Budgets;
 use crate::context::{ClusterPause, RunCounters, Services};
 use crate::definitions::Definitions;
 use crate::dispatch::Dispatcher;
+use crate::error::Result;
 use crate::format::Formats;
 use crate::id::{ShardId, shard_of};
 use crate::peer::PeerClient;
@@ -105,6 +109,8 @@ pub(crate) struct Router {
     pub(crate) telemetry: Arc<Telemetry>,
     pub(crate) counters: Arc<RunCounters>,
     pub(crate) formats: Formats,
+    /// Set once the engine has started.
+    pub(crate) reruns: std::sync::OnceLock<Box<dyn RerunStarter>>,
     pub(crate) leaders: leaders::LeaderTable,
     pub(crate) read_cancellations: read_cancellation::ReadCancellations,
     forwarded_waits: tokio::sync::Semaphore,
@@ -113,6 +119,12 @@ pub(crate) struct Router {
     shard_count: u16,
     /// Retention of finished batches.
     retention_ms: u64,
+}
+
+/// Lets the batch runner start reruns, which the engine above it coordinates.
+pub(crate) trait RerunStarter: std::fmt::Debug + Send + Sync {
+    /// Starts the one rerun of an execution for a batch, and returns its warnings. Idempotent.
+    fn start<'a>(&'a self, batch: &'a str, id: &'a str, rerun: &'a BatchRerun) -> BoxFuture<'a, Result<Vec<String>>>;
 }
 
 impl Router {
@@ -138,6 +150,7 @@ impl Router {
             telemetry: Arc::clone(&services.telemetry),
             counters: Arc::clone(&services.counters),
             formats: services.formats.clone(),
+            reruns: std::sync::OnceLock::new(),
             leaders: leaders::LeaderTable::new(shard_count),
             forwarded_waits: tokio::sync::Semaphore::new(function::FORWARDED_WAITS_MAX),
             read_cancellations: read_cancellation::ReadCancellations::default(),

@@ -17,10 +17,11 @@ use orbit_wire::engine::{
     BatchCancel, BatchDelete, BatchFilter, BatchIds, BatchMigrate, BatchPause, BatchRecord, BatchRedrive, BatchResume,
     BatchSignal,
 };
+use sha2::{Digest, Sha256};
 
 use super::read::parse_status;
 use super::{expiry, table};
-use crate::api::query::{Conditions, ExecutionQuery, ProblemFilter};
+use crate::api::query::{Comparison, Conditions, ExecutionQuery, ProblemFilter};
 use crate::api::{BatchAction, BatchFault, BatchState, ListExecutions};
 use crate::error::{Code, Error, Result};
 use crate::failure::of_storage;
@@ -29,6 +30,8 @@ const BATCH_IDS: Table = table::table(19);
 
 /// Maximum executions per chunk of a batch, and per page of its ids.
 pub(crate) const CHUNK_SIZE: usize = 50;
+/// Maximum characters of an execution's id in the id of its rerun.
+const RERUN_PREFIX_MAX: usize = 80;
 
 /// A [`BatchState`] plus newer fields, which cannot be added to that struct because it is released API.
 #[derive(Clone, Debug, serde::Serialize)]
@@ -56,7 +59,10 @@ impl BatchDetails {
     pub(crate) fn new(id: &str, mut record: BatchRecord) -> Self {
         let mut workflows = std::mem::take(&mut record.workflows);
         workflows.extend(record.filter.take().and_then(|filter| filter.workflow));
-        let version = record.action.as_ref().and_then(migration).map(|migration| migration.version.clone());
+        let version = match &record.action {
+            Some(Action::Rerun(rerun)) => rerun.version.clone(),
+            action => action.as_ref().and_then(migration).map(|migration| migration.version.clone()),
+        };
         let (warnings, warned) = (std::mem::take(&mut record.warnings), Some(record.warned).filter(|count| *count > 0));
         Self { workflows, version, warnings, warned, note: record.note.take(), state: state(id, record) }
     }
@@ -193,6 +199,8 @@ fn action_word(action: Option<&Action>) -> &'static str {
         Some(Action::Signal(_)) => "signal",
         Some(Action::Delete(_)) => "delete",
         Some(Action::Migrate(_)) => "migrate",
+        Some(Action::RetryNow(_)) => "retry_now",
+        Some(Action::Rerun(_)) => "rerun",
         None => "unknown",
     }
 }
@@ -209,6 +217,19 @@ pub(crate) fn migration(action: &Action) -> Option<&BatchMigrate> {
 /// Adds the default of an action to a batch's filter: a migration selects only open executions.
 pub(crate) fn query_for(action: Option<&Action>, query: ExecutionQuery) -> ExecutionQuery {
     if matches!(action, Some(Action::Migrate(_))) { query.open_by_default() } else { query }
+}
+
+/// The id of the rerun that a batch starts for an execution. Every leader derives the same one.
+pub(crate) fn rerun_id(batch: &str, origin: &str) -> String {
+    match origin.split_at_checked(RERUN_PREFIX_MAX) {
+        Some((prefix, _)) => format!("{prefix}-{}{}", hex::encode(&Sha256::digest(origin)[..8]), rerun_suffix(batch)),
+        None => format!("{origin}{}", rerun_suffix(batch)),
+    }
+}
+
+/// The text in the ids of a batch's reruns and their children. It has the random end of the batch's UUID.
+pub(crate) fn rerun_suffix(batch: &str) -> String {
+    format!("-rerun-{}", batch.rsplit('-').next().unwrap_or(batch))
 }
 
 /// True for the actions that an operator needs to free disk space.
@@ -239,7 +260,8 @@ pub(crate) fn stored_action(action: Option<BatchAction>, migrate: Option<BatchMi
 
 /// Converts a filter to its stored form, and restricts it to executions created no later than the batch.
 pub(crate) fn stored_filter(query: &ExecutionQuery, created_at_ms: u64) -> BatchFilter {
-    let Conditions { problem, error_code, parent, id_prefix, without_attention } = query.conditions.clone();
+    let Conditions { problem, error_code, parent, id_prefix, without_attention, comparisons, step, finished_since_ms } =
+        query.conditions.clone();
     let filter = &query.filter;
     let until_ms = filter.until_ms.map_or(created_at_ms + 1, |until_ms| until_ms.min(created_at_ms + 1));
     BatchFilter {
@@ -255,6 +277,9 @@ pub(crate) fn stored_filter(query: &ExecutionQuery, created_at_ms: u64) -> Batch
         parent,
         id_prefix,
         without_attention,
+        comparisons: comparisons.iter().map(Comparison::to_pair).collect(),
+        step,
+        finished_since_ms,
     }
 }
 
@@ -265,7 +290,11 @@ pub(crate) fn query(stored: BatchFilter) -> Result<ExecutionQuery> {
     let status = status.as_deref().and_then(parse_status);
     let known = |name: String| ProblemFilter::named(&name).ok_or_else(|| of_storage(format!("unknown problem {name}")));
     let problem = problem.map(known).transpose()?;
-    let conditions = Conditions { problem, error_code, parent, id_prefix, without_attention };
+    let BatchFilter { comparisons, step, finished_since_ms, .. } = stored;
+    let comparisons =
+        comparisons.iter().map(|(key, operand)| Comparison::parse(key, operand)).collect::<Result<_>>()?;
+    let conditions =
+        Conditions { problem, error_code, parent, id_prefix, without_attention, comparisons, step, finished_since_ms };
     let filter =
         ListExecutions { status, workflow, version, since_ms, until_ms, attention, attributes, ..Default::default() };
     Ok(ExecutionQuery { conditions, ..filter.into() })

@@ -5,7 +5,7 @@
 //! - `payloads`: the large payloads of a run; `annotations`: its migrations and its origin
 //! - `search_index`, `problem_index`, `expiry`: the indexes for lists, problems and retention
 //! - `batch`: records of batch operations; `schedule`: schedules and their due index; `backup`: epochs and progress
-//! - `catalog`: named records that share a revision
+//! - `catalog`: named records that share a revision; `activity`: counts of each workflow over time
 //! - `limits`: limits; `permits`: their holders and waiters; `claims`: the permits of each task and execution
 //! - `webhooks`: webhooks and their deliveries; `placement`: where the replicas of each shard belong
 //! - `correlation`: correlation keys; `completions`: the tokens of deferred tasks
@@ -19,6 +19,7 @@ use orbit_raft::{Part, Write};
 use orbit_wire::store::precondition::Check;
 use orbit_wire::store::{Precondition, RowEquals};
 
+pub(crate) mod activity;
 pub(crate) mod annotations;
 pub(crate) mod awaited;
 pub(crate) mod backup;

@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use opentelemetry::KeyValue;
 use opentelemetry::metrics::{Counter, Histogram, Meter};
 use orbit_raft::telemetry::{LATENCY_BUCKETS, seconds};
+use orbit_wire::engine::ActivityRow;
 use workflow::event::{RedriveAction, is_own_code};
 use workflow::internal::working::{Event, Recorded, Run, RunState};
 use workflow::key::COMPENSATE;
@@ -16,6 +17,7 @@ use super::schedules::ScheduleMetrics;
 use super::signals::SignalMetrics;
 use super::step_name;
 use crate::id::ShardId;
+use crate::storage::activity::rounded_ms;
 
 /// Histogram buckets for steps and runs, in seconds: 5 ms to a week.
 pub(super) const DURATION_BUCKETS: &[f64] =
@@ -78,6 +80,23 @@ impl Measurements {
         let counted: HashSet<&str> = failed_by_operator.map(|key| &**key).collect();
         events.iter().filter(is_new).for_each(|recorded| measurements.add(run.state(), recorded, &counted));
         measurements
+    }
+
+    /// The workflow and the addition to its charts. Most commits have none.
+    pub(crate) fn activity(&self) -> Option<(Arc<str>, ActivityRow)> {
+        let mut row = ActivityRow::default();
+        for value in &self.values {
+            match value {
+                Measurement::Started => row.started += 1,
+                Measurement::RunEnded { status: "completed", ms } => {
+                    *row.durations.entry(rounded_ms(*ms)).or_default() += 1
+                }
+                Measurement::RunEnded { status: "failed" | "timed_out", .. } => row.failed += 1,
+                Measurement::Result { error_code: Some(_), .. } => row.failed_attempts += 1,
+                _ => {}
+            }
+        }
+        (row != ActivityRow::default()).then(|| (Arc::clone(&self.workflow), row))
     }
 
     fn add(&mut self, state: &RunState, recorded: &Recorded, counted: &HashSet<&str>) {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use orbit_actors::api::{ListExecutions, StatusWord};
-use orbit_actors::internal::{Conditions, ExecutionQuery, GroupBy, ProblemFilter, SCHEDULE_ATTRIBUTE};
+use orbit_actors::internal::{Comparison, Conditions, ExecutionQuery, GroupBy, ProblemFilter, SCHEDULE_ATTRIBUTE};
 use orbit_wire::api as pb;
 use serde::de::{self, Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
 use workflow::internal::parse_rfc3339_ms;
@@ -15,8 +15,12 @@ use crate::http::Number;
 /// Maximum length of an error code or an id in a filter.
 const CONDITION_BYTES_MAX: usize = 1_000;
 
+/// Filters that a message holds among its attributes. An older node refuses these names, but would ignore a new field.
+const STEP: &str = "$step";
+const FINISHED_SINCE: &str = "$finished_since";
+
 /// The keys of a filter over HTTP.
-const NAMES: [&str; 19] = [
+const NAMES: [&str; 22] = [
     "status",
     "statuses",
     "workflow",
@@ -36,6 +40,9 @@ const NAMES: [&str; 19] = [
     "oldest_first",
     "explain",
     "group_by",
+    "step",
+    "finished_since",
+    "compare",
 ];
 
 /// The filter of an HTTP request, with its values still as text.
@@ -126,14 +133,20 @@ impl Filter {
 pub(super) fn from_message(filter: pb::ExecutionFilter, statuses: &[String]) -> Result<ExecutionQuery> {
     let pb::ExecutionFilter { status, workflow, version, since_ms, until_ms, attention, mut attributes, .. } = filter;
     let pb::ExecutionFilter { schedule, problem, error_code, parent, id_prefix, without_attention, .. } = filter;
-    for (field, text) in [("error_code", &error_code), ("parent", &parent), ("id_prefix", &id_prefix)] {
+    let step = attributes.remove(STEP);
+    let finished_since_ms =
+        attributes.remove(FINISHED_SINCE).map(|text| time_ms("finished_since", &text)).transpose()?;
+    let comparisons = take_comparisons(&mut attributes)?;
+    for (field, text) in [("error_code", &error_code), ("parent", &parent), ("id_prefix", &id_prefix), ("step", &step)]
+    {
         // Refuse an empty value, because an empty prefix would make a batch match everything.
         if text.as_ref().is_some_and(|text| !(1..=CONDITION_BYTES_MAX).contains(&text.len())) {
             return Err(Error::invalid(format!("`{field}` must have 1 to {CONDITION_BYTES_MAX} bytes")));
         }
     }
     let problem = problem.as_deref().map(parse_problem).transpose()?;
-    let conditions = Conditions { problem, error_code, parent, id_prefix, without_attention };
+    let conditions =
+        Conditions { problem, error_code, parent, id_prefix, without_attention, comparisons, step, finished_since_ms };
     if let Some(schedule) = schedule {
         super::validate::name("schedule", &schedule)?;
         attributes.insert(SCHEDULE_ATTRIBUTE.to_owned(), schedule);
@@ -146,6 +159,20 @@ pub(super) fn from_message(filter: pb::ExecutionFilter, statuses: &[String]) -> 
     let filter =
         ListExecutions { status, workflow, version, since_ms, until_ms, attention, attributes, ..Default::default() };
     Ok(ExecutionQuery { filter, statuses, conditions, ..ExecutionQuery::default() })
+}
+
+/// Removes the entries of the form `NAME.OPERATOR`.
+fn take_comparisons(attributes: &mut BTreeMap<String, String>) -> Result<Vec<Comparison>> {
+    super::validate::attribute_count(attributes.len())?;
+    let mut comparisons = Vec::new();
+    for (key, operand) in &*attributes {
+        if let Some((name, _)) = key.split_once('.') {
+            super::validate::attribute(name, operand)?;
+            comparisons.push(Comparison::parse(key, operand)?);
+        }
+    }
+    attributes.retain(|key, _| !key.contains('.'));
+    Ok(comparisons)
 }
 
 fn flag(field: &str, text: Option<&str>) -> Result<bool> {
@@ -219,7 +246,7 @@ impl<'de> Visitor<'de> for Reader {
     fn visit_map<A: MapAccess<'de>>(self, mut members: A) -> Result<Filter, A::Error> {
         let (mut filter, mut seen) = (Filter::default(), BTreeSet::new());
         while let Some(name) = members.next_key::<String>()? {
-            if name != "attr" && !seen.insert(name.clone()) {
+            if !matches!(name.as_str(), "attr" | "compare") && !seen.insert(name.clone()) {
                 return Err(de::Error::custom(format_args!("duplicate field `{name}`")));
             }
             let mut optional = || members.next_value::<Option<Scalar>>().map(|value| value.map(|Scalar(text)| text));
@@ -236,12 +263,14 @@ impl<'de> Visitor<'de> for Reader {
                 "error_code" => filter.error_code = optional()?,
                 "parent" => filter.parent = optional()?,
                 "id_prefix" => filter.id_prefix = optional()?,
+                "step" => optional()?.map_or(Ok(()), |step| filter.add_attribute(STEP, step))?,
+                "finished_since" => optional()?.map_or(Ok(()), |time| filter.add_attribute(FINISHED_SINCE, time))?,
                 "oldest_first" => filter.oldest_first = optional()?,
                 "explain" => filter.explain = optional()?,
                 "group_by" => filter.group_by = optional()?,
                 "cursor" => filter.cursor = optional()?,
                 "limit" => filter.limit = members.next_value()?,
-                "attr" => {
+                "attr" | "compare" => {
                     for (name, value) in members.next_value::<Option<Pairs>>()?.into_iter().flat_map(|pairs| pairs.0) {
                         filter.add_attribute(&name, value)?;
                     }
@@ -258,7 +287,7 @@ impl<'de> Visitor<'de> for Reader {
     }
 }
 
-/// The value of `attr`: `NAME:VALUE`, or a list of those.
+/// The value of `attr` or `compare`: `NAME:VALUE`, or a list of those.
 struct Pairs(Vec<(String, String)>);
 
 impl<'de> Deserialize<'de> for Pairs {

@@ -180,20 +180,28 @@ pub(super) fn filter(request: &ListExecutions) -> Result<()> {
             name(field, text)?;
         }
     }
-    if request.attributes.len() > ATTRIBUTES_MAX {
-        return refused(format!("a filter may have at most {ATTRIBUTES_MAX} attributes"));
-    }
-    for (name, value) in &request.attributes {
-        if !is_attribute(name) && name != SCHEDULE_ATTRIBUTE {
-            let form = format!("[a-z_][a-z0-9_]{{0,{}}}", ATTRIBUTE_BYTES_MAX - 1);
-            return refused(format!("invalid attribute name {name:?}; use attr.NAME with a name of the form {form}"));
-        }
-        if value.len() > OPAQUE_BYTES_MAX {
-            return refused(format!("`attr.{name}` is longer than {OPAQUE_BYTES_MAX} bytes; shorten it"));
-        }
-    }
+    attribute_count(request.attributes.len())?;
+    request.attributes.iter().try_for_each(|(name, value)| attribute(name, value))?;
     if let Some(cursor) = &request.cursor {
         opaque("cursor", cursor)?;
+    }
+    Ok(())
+}
+
+pub(super) fn attribute_count(count: usize) -> Result<()> {
+    if count > ATTRIBUTES_MAX {
+        return refused(format!("a filter may have at most {ATTRIBUTES_MAX} attributes"));
+    }
+    Ok(())
+}
+
+pub(super) fn attribute(name: &str, value: &str) -> Result<()> {
+    if !is_attribute(name) && name != SCHEDULE_ATTRIBUTE {
+        let form = format!("[a-z_][a-z0-9_]{{0,{}}}", ATTRIBUTE_BYTES_MAX - 1);
+        return refused(format!("invalid attribute name {name:?}; use attr.NAME with a name of the form {form}"));
+    }
+    if value.len() > OPAQUE_BYTES_MAX {
+        return refused(format!("`attr.{name}` is longer than {OPAQUE_BYTES_MAX} bytes; shorten it"));
     }
     Ok(())
 }

@@ -186,3 +186,22 @@ fn explanation_follows_only_the_children_that_the_caller_may_read() {
     assert_eq!(cause("shop"), "p.c");
     assert_eq!(get(&node, "shop", "/v1/executions/p.c.c/history?unit=work").status, 403);
 }
+
+#[test]
+fn pins_charts_and_bulk_recovery_stay_within_the_clients_scope() {
+    let node = with_executions();
+    for (name, child) in [("bank-parent", "shop-a"), ("shop-parent", "shop-a"), ("shop-other", "bank")] {
+        let steps = json!([{"id": "child", "workflow": {"name": child, "version": "1.0.0"}}]);
+        let parent = json!({"name": name, "version": "1.0.0", "steps": steps});
+        assert_eq!(call(&node, "admin", "POST /v1/workflows", parent).status, 201);
+    }
+    let pins = get(&node, "shop", "/v1/pins");
+    assert!(pins.text().contains("shop-parent") && !pins.text().contains("bank"), "{}", pins.text());
+    assert_eq!(get(&node, "shop", "/v1/workflows/bank/activity").status, 403);
+    for (action, step) in [("retry_now", None), ("rerun", Some("work"))] {
+        for (caller, id, status) in [("limited", "e1", 403), ("shop", "e0", 403), ("shop", "e1", 202)] {
+            let batch = json!({"action": action, "from_step": step, "execution_ids": [id]});
+            assert_eq!(call(&node, caller, "POST /v1/executions:batch", batch).status, status, "{action} {caller}");
+        }
+    }
+}

@@ -195,6 +195,10 @@ async fn no_operation_shows_a_payload_to_a_client_without_payloads() {
 #[test]
 fn support_sees_why_an_execution_is_stuck_and_redrives_it() {
     let node = planted("");
+    for mut batch in [json!({"action": "rerun", "from_step": "x"}), json!({"action": "redrive", "predict": true})] {
+        (batch["execution_ids"], batch["dry_run"]) = (json!(["fail"]), json!(true));
+        assert_eq!(call(&node, "support", "POST /v1/executions:batch", batch).status, 403);
+    }
     let explanation = get(&node, "support", "/v1/executions/suspend/explanation").json();
     let sentence = "The execution is running; step x is suspended until an operator acts, after the error DECLINED.";
     assert_eq!(explanation["message"], sentence);

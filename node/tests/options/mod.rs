@@ -1,10 +1,16 @@
 //! The effect of each request field, and the meaning of each response field, that no other test covers.
 
+mod activity;
 mod batches;
 mod bounds;
+mod bulk_recovery;
 mod cluster;
+mod export;
+mod filters;
 mod migrations;
+mod pins;
 mod redrives;
+mod replaced;
 mod runs;
 mod schedules;
 mod starts;

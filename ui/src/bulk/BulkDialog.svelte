@@ -9,22 +9,28 @@
   import { watchDryRun } from "../lib/dryRun.svelte";
   import { parseJson } from "../lib/json";
   import { href, navigate } from "../lib/router.svelte";
+  import { seesPayloads } from "../lib/session.svelte";
   import { checkMigration } from "../migration/check";
   import CheckReport from "../migration/CheckReport.svelte";
   import { targetFields, type MigrationTarget } from "../migration/target";
   import TargetFields from "../migration/TargetFields.svelte";
-  import { ACTIONS, executionCount, isPermitted } from "./actions";
-  import { dryRun, type BulkRequest, type Preview } from "./preview";
+  import { ACTIONS, actionOn, executionCount, isPermitted, type BulkAction } from "./actions";
+  import { dryRun, predict, refusedIds, type BulkRequest, type Preview } from "./preview";
+  import Prediction from "./Prediction.svelte";
+  import RerunFields from "./RerunFields.svelte";
   import PreviewSummary from "./PreviewSummary.svelte";
   import WorkflowField from "./WorkflowField.svelte";
 
   let { request, onclose }: { request: BulkRequest; onclose: () => void } = $props();
 
   // The dialog keeps its first request and never polls, so the set cannot change after the user has seen it.
-  const { action, target, ...initial } = untrack(() => request);
-  const { label, effect, danger } = ACTIONS[action];
-  const isMigration = action === "migrate";
-  const filter = "filter" in target ? target.filter : undefined;
+  const initial = untrack(() => request);
+  let action = $state(initial.action);
+  let target = $state.raw(initial.target);
+  const { label, effect, danger } = $derived(ACTIONS[action]);
+  const isMigration = initial.action === "migrate";
+  const isPredictable = $derived(seesPayloads() && ["redrive", "retry_now", "rerun"].includes(action));
+  const filter = "filter" in initial.target ? initial.target.filter : undefined;
   const knownWorkflow = filter?.workflow ?? initial.workflow;
 
   let preview = $state.raw<Preview>();
@@ -33,6 +39,7 @@
   let note = $state("");
   let force = $state(initial.force ?? false);
   let withChildren = $state(false);
+  let fromStep = $state("");
   let signal = $state("");
   let payload = $state("{}");
   let workflow = $state(knownWorkflow);
@@ -42,7 +49,18 @@
     const fields = targetFields(migration);
     return isMigration && fields && ids.length ? { ...fields, execution_ids: ids } : undefined;
   }, checkMigration);
-  const count = $derived(isMigration ? !check.loading && check.data?.movable : ids.length);
+  const batch = $derived({
+    action,
+    execution_ids: ids,
+    ...targetFields(migration),
+    ...(action === "rerun" && { from_step: fromStep.trim() }),
+  });
+  const prediction = watchDryRun(
+    () => (isPredictable && ids.length && batch.from_step !== "" ? batch : undefined),
+    predict,
+  );
+  const refused = $derived(prediction.data && !prediction.loading ? refusedIds(prediction.data) : []);
+  const count = $derived(isMigration ? !check.loading && check.data?.movable : ids.length - refused.length);
 
   async function load() {
     const requested = workflow;
@@ -63,12 +81,18 @@
     void load();
   }
 
+  function onswitch(next: BulkAction, chosen: string[]) {
+    // Parents can belong to any workflow.
+    if (!ids.includes(chosen[0])) workflow = undefined;
+    [action, target, migration] = [next, { ids: chosen }, { version: "" }];
+    preview = { execution_ids: chosen, total: chosen.length };
+  }
+
   async function onconfirm() {
     const body = {
-      action,
-      execution_ids: ids,
+      ...batch,
+      execution_ids: ids.filter((id) => !refused.includes(id)),
       note: note.trim(),
-      ...targetFields(migration),
       ...(action === "cancel" && { reason: note.trim(), force }),
       ...(withChildren && { with_children: true }),
       ...(action === "signal" && { signal: signal.trim(), payload: parseJson(payload.trim() || "{}") }),
@@ -77,17 +101,17 @@
       const { batch_id } = await send<{ batch_id: string }>("POST", "executions:batch", body);
       navigate(href(["batches", batch_id]));
     } catch (error) {
-      const refused =
+      const isRefusal =
         error instanceof ApiError && ((error.status >= 400 && error.status < 500) || error.code === "NO_LEADER");
-      outcomeUnknown ||= !refused;
+      outcomeUnknown ||= !isRefusal;
       throw error;
     }
   }
 </script>
 
 <ActionDialog
-  title="{label} executions"
-  confirm={count ? `${label} ${executionCount(count)}` : label}
+  title={actionOn(action, "executions")}
+  confirm={count ? actionOn(action, executionCount(count)) : label}
   {danger}
   disabled={!count}
   {onconfirm}
@@ -119,9 +143,16 @@
         A step whose input changes can get a new idempotency key. An execution that cannot move is not redriven.
       </Banner>
     {/if}
+  {:else if action === "rerun"}
+    <RerunFields {workflow} bind:step={fromStep} bind:version={migration.version} />
   {:else if action === "signal"}
     <label class="field">Signal name <input type="text" required bind:value={signal} /></label>
     <JsonField label="Payload" bind:text={payload} />
+  {/if}
+  {#if isPredictable && ids.length}
+    <DryRun result={prediction} hint="Name a step to see which executions can be rerun.">
+      {#snippet children(prediction)}<Prediction {prediction} {ids} {onswitch} />{/snippet}
+    </DryRun>
   {/if}
   <label class="field">
     Reason (required)

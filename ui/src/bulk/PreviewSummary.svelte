@@ -31,7 +31,7 @@
     <div class="mono">
       {ids.slice(0, SHOWN).join(", ")}{ids.length > SHOWN ? ` and ${formatCount(ids.length - SHOWN)} more` : ""}
     </div>
-    <div class="muted">Nothing has changed yet. The action applies to exactly these ids.</div>
+    <div class="muted">Nothing has changed yet. The action applies only to these ids.</div>
   {:else if !preview.at_least}
     <div>No execution matches any more, so there is nothing to do.</div>
   {/if}

@@ -1,12 +1,21 @@
 import { formatCount } from "../lib/format";
 import { can, canCall } from "../lib/session.svelte";
 
-export type BulkAction = "redrive" | "migrate" | "resume" | "pause" | "signal" | "cancel" | "delete";
+export type BulkAction =
+  "redrive" | "retry_now" | "rerun" | "migrate" | "resume" | "pause" | "signal" | "cancel" | "delete";
 
 export const ACTIONS: Record<BulkAction, { label: string; effect: string; danger?: boolean }> = {
   redrive: {
     label: "Redrive",
     effect: "Failed and suspended steps run again with a fresh retry budget. Completed steps are kept.",
+  },
+  retry_now: {
+    label: "Retry now",
+    effect: "Steps that wait for their next attempt start it now. It counts towards their retry budget.",
+  },
+  rerun: {
+    label: "Rerun",
+    effect: "Each gets one new execution, which repeats a step and all that depends on it, with new idempotency keys.",
   },
   migrate: {
     label: "Migrate",
@@ -24,13 +33,25 @@ export const ACTIONS: Record<BulkAction, { label: string; effect: string; danger
   },
 };
 
+const RIGHTS: Partial<Record<BulkAction, string[]>> = {
+  resume: ["pause"],
+  retry_now: ["redrive"],
+  rerun: ["start", "read"],
+};
+
 export function isPermitted(action: BulkAction): boolean {
-  return canCall("startBatch") && can(action === "resume" ? "pause" : action);
+  if (action === "rerun" && !canCall("rerunExecution")) return false;
+  return canCall("startBatch") && (RIGHTS[action] ?? [action]).every(can);
 }
 
 /** The name of an action, including one that only a newer node knows. */
-export function actionLabel(action: string): string {
+function actionLabel(action: string): string {
   return ACTIONS[action as BulkAction]?.label ?? action;
+}
+
+/** An action with its object, such as `Retry 3 executions now`. */
+export function actionOn(action: string, object: string): string {
+  return action === "retry_now" ? `Retry ${object} now` : `${actionLabel(action)} ${object}`;
 }
 
 export function executionCount(count: number, atLeast = false): string {
@@ -39,6 +60,8 @@ export function executionCount(count: number, atLeast = false): string {
 
 const APPLIES_TO: Record<BulkAction, string[]> = {
   redrive: ["RUNNING", "PAUSED", "FAILED", "TIMED_OUT"],
+  retry_now: ["RUNNING"],
+  rerun: ["COMPLETED", "FAILED", "TIMED_OUT", "CANCELLED"],
   migrate: ["RUNNING", "PAUSED"],
   resume: ["PAUSED"],
   pause: ["RUNNING"],

@@ -1,6 +1,6 @@
 // The dry run of a bulk action. It fixes the ids that the batch acts on.
 import { get, send } from "../lib/api";
-import type { Executions } from "../lib/schemas";
+import type { BatchPrediction, BatchStarted, Executions } from "../lib/schemas";
 import { session } from "../lib/session.svelte";
 import type { Filter } from "../pages/executions/filter";
 import type { BulkAction } from "./actions";
@@ -40,13 +40,24 @@ export function dryRun({ action, target, workflow }: BulkRequest): Promise<Previ
   }
   return send<Preview>("POST", "executions:batch", {
     ...("ids" in target ? { execution_ids: target.ids } : { filter }),
-    // The API requires a signal name or a version, although the matches do not depend on it.
+    // The API requires a signal name, a step or a version, although the matches do not depend on it.
     ...(action === "signal" && { signal: "preview" }),
+    ...(action === "rerun" && { from_step: "preview" }),
     ...(action === "migrate" && { version: "latest", filter: { ...filter, workflow } }),
     action,
     dry_run: true,
     list_ids: true,
   });
+}
+
+/** The refusals that a batch request would meet. */
+export async function predict(request: object): Promise<BatchPrediction | undefined> {
+  return (await send<BatchStarted>("POST", "executions:batch", { ...request, dry_run: true, predict: true }))
+    .prediction;
+}
+
+export function refusedIds({ refusals }: BatchPrediction): string[] {
+  return refusals.flatMap((group) => group.execution_ids);
 }
 
 async function listMatches(filter: Filter, task: string | undefined): Promise<Preview> {

@@ -6,6 +6,15 @@ export type paths = Record<string, never>;
 export type webhooks = Record<string, never>;
 export interface components {
     schemas: {
+        ActivityInterval: {
+            completed: number;
+            duration_p50_ms?: number;
+            duration_p95_ms?: number;
+            failed: number;
+            failed_attempts: number;
+            start_ms: number;
+            started: number;
+        };
         Annotation: {
             definition_hash?: string;
             from_definition_hash?: string;
@@ -86,17 +95,19 @@ export interface components {
             warnings?: string[];
         };
         BatchBody: {
-            action: "cancel" | "pause" | "resume" | "redrive" | "signal" | "delete" | "migrate";
+            action: "cancel" | "pause" | "resume" | "redrive" | "signal" | "delete" | "migrate" | "retry_now" | "rerun";
             at?: "now" | "next_run" | null;
             drop_compensations?: boolean | null;
             dry_run?: boolean | null;
             execution_ids?: components["schemas"]["ExecutionId"][] | null;
             filter: components["schemas"]["BatchFilter"];
             force?: boolean | null;
+            from_step?: string | null;
             list_ids?: boolean | null;
             note?: string | null;
             output?: unknown;
             payload?: unknown;
+            predict?: boolean | null;
             reason?: string | null;
             redrive_action?: "retry" | "resolve" | "fail" | null;
             signal?: string | null;
@@ -118,13 +129,16 @@ export interface components {
         BatchFilter: {
             attention?: boolean | null;
             attr?: string[] | null;
+            compare?: string[] | null;
             error_code?: string | null;
+            finished_since?: string | number | null;
             id_prefix?: string | null;
             parent?: string | null;
             problem?: "stuck" | "internal_error" | "suspended" | "no_worker" | "retrying" | "long_pause" | "refused_migration" | "compensation_failed" | "failed" | null | "stalled" | "uncertain_effects" | "time_ahead" | "long_attempt";
             schedule?: string | null;
             since?: string | number | null;
             status?: string | null;
+            step?: string | null;
             until?: string | number | null;
             version?: string | null;
             workflow?: string | null;
@@ -148,10 +162,15 @@ export interface components {
             warned?: number;
             warnings?: string[];
         };
+        BatchPrediction: {
+            refusals: components["schemas"]["PredictedRefusal"][];
+            tested: components["schemas"]["Count"];
+        };
         BatchStarted: {
             at_least?: boolean;
             batch_id?: string;
             execution_ids?: components["schemas"]["ExecutionId"][];
+            prediction?: components["schemas"]["BatchPrediction"];
             total: components["schemas"]["Count"];
         };
         BufferedSignal: {
@@ -195,6 +214,14 @@ export interface components {
         CheckReport: {
             findings_total: number;
             shards: components["schemas"]["ShardCheck"][];
+        };
+        ChildPin: {
+            child: string;
+            child_version: string;
+            latest?: string;
+            parent: string;
+            parent_version: string;
+            withdrawn: boolean;
         };
         Cluster: {
             cluster: string;
@@ -304,6 +331,10 @@ export interface components {
         DeleteScheduleResponse: Record<string, never>;
         DeleteWebhookResponse: {
             name: string;
+        };
+        Deployment: {
+            deployed_at_ms: number;
+            version: string;
         };
         DiffWorkflowResponse: {
             changes: components["schemas"]["DefinitionChange"][];
@@ -501,6 +532,11 @@ export interface components {
             step: string;
             unknown: boolean;
         };
+        GetActivityResponse: {
+            deployments: components["schemas"]["Deployment"][];
+            interval_ms: number;
+            intervals: components["schemas"]["ActivityInterval"][];
+        };
         GetLimitResponse: {
             keys: components["schemas"]["LimitKey"][];
             limit: components["schemas"]["Limit"];
@@ -673,6 +709,9 @@ export interface components {
         ListLimitsResponse: {
             limits: components["schemas"]["Limit"][];
         };
+        ListPinsResponse: {
+            pins: components["schemas"]["ChildPin"][];
+        };
         ListProblemsResponse: {
             as_of_ms: number;
             groups: components["schemas"]["ProblemGroup"][];
@@ -767,6 +806,13 @@ export interface components {
             max_tasks: number;
             wait_ms?: number | null;
             worker_session_id: string;
+        };
+        PredictedRefusal: {
+            alternative?: string;
+            code: string;
+            execution_ids: components["schemas"]["ExecutionId"][];
+            message: string;
+            parent_ids: components["schemas"]["ExecutionId"][];
         };
         PreviewCommandRequest: {
             action: string;
@@ -898,6 +944,7 @@ export interface components {
         RegisteredWorkflow: {
             created: boolean;
             definition_hash: string;
+            has_outdated_pins?: boolean;
             name: string;
             version: string;
             warnings: components["schemas"]["Texts"];
@@ -1533,6 +1580,7 @@ export interface components {
     headers: never;
     pathItems: never;
 }
+export type ActivityInterval = components['schemas']['ActivityInterval'];
 export type Annotation = components['schemas']['Annotation'];
 export type BackfillScheduleRequest = components['schemas']['BackfillScheduleRequest'];
 export type BackfillScheduleResponse = components['schemas']['BackfillScheduleResponse'];
@@ -1547,6 +1595,7 @@ export type BatchFault = components['schemas']['BatchFault'];
 export type BatchFaultMessage = components['schemas']['BatchFaultMessage'];
 export type BatchFilter = components['schemas']['BatchFilter'];
 export type BatchMessage = components['schemas']['BatchMessage'];
+export type BatchPrediction = components['schemas']['BatchPrediction'];
 export type BatchStarted = components['schemas']['BatchStarted'];
 export type BufferedSignal = components['schemas']['BufferedSignal'];
 export type Caller = components['schemas']['Caller'];
@@ -1555,6 +1604,7 @@ export type CheckBody = components['schemas']['CheckBody'];
 export type CheckMigrationRequest = components['schemas']['CheckMigrationRequest'];
 export type CheckMigrationResponse = components['schemas']['CheckMigrationResponse'];
 export type CheckReport = components['schemas']['CheckReport'];
+export type ChildPin = components['schemas']['ChildPin'];
 export type Cluster = components['schemas']['Cluster'];
 export type ClusterNode = components['schemas']['ClusterNode'];
 export type ClusterPlacement = components['schemas']['ClusterPlacement'];
@@ -1576,6 +1626,7 @@ export type DeleteKeyedSignalsResponse = components['schemas']['DeleteKeyedSigna
 export type DeleteLimitResponse = components['schemas']['DeleteLimitResponse'];
 export type DeleteScheduleResponse = components['schemas']['DeleteScheduleResponse'];
 export type DeleteWebhookResponse = components['schemas']['DeleteWebhookResponse'];
+export type Deployment = components['schemas']['Deployment'];
 export type DiffWorkflowResponse = components['schemas']['DiffWorkflowResponse'];
 export type Document = components['schemas']['Document'];
 export type DrainWorkerRequest = components['schemas']['DrainWorkerRequest'];
@@ -1602,6 +1653,7 @@ export type FindingGroup = components['schemas']['FindingGroup'];
 export type Founded = components['schemas']['Founded'];
 export type FunctionEntryInput = components['schemas']['FunctionEntryInput'];
 export type FunctionStep = components['schemas']['FunctionStep'];
+export type GetActivityResponse = components['schemas']['GetActivityResponse'];
 export type GetLimitResponse = components['schemas']['GetLimitResponse'];
 export type Health = components['schemas']['Health'];
 export type HeartbeatRequest = components['schemas']['HeartbeatRequest'];
@@ -1628,6 +1680,7 @@ export type ListBackupsResponse = components['schemas']['ListBackupsResponse'];
 export type ListBatchesResponse = components['schemas']['ListBatchesResponse'];
 export type ListKeyedSignalsResponse = components['schemas']['ListKeyedSignalsResponse'];
 export type ListLimitsResponse = components['schemas']['ListLimitsResponse'];
+export type ListPinsResponse = components['schemas']['ListPinsResponse'];
 export type ListProblemsResponse = components['schemas']['ListProblemsResponse'];
 export type ListQueuesResponse = components['schemas']['ListQueuesResponse'];
 export type ListSchedulesResponse = components['schemas']['ListSchedulesResponse'];
@@ -1646,6 +1699,7 @@ export type PendingWork = components['schemas']['PendingWork'];
 export type Permit = components['schemas']['Permit'];
 export type PlannedMove = components['schemas']['PlannedMove'];
 export type PollRequest = components['schemas']['PollRequest'];
+export type PredictedRefusal = components['schemas']['PredictedRefusal'];
 export type PreviewCommandRequest = components['schemas']['PreviewCommandRequest'];
 export type PreviewCommandResponse = components['schemas']['PreviewCommandResponse'];
 export type PreviewScheduleRequest = components['schemas']['PreviewScheduleRequest'];

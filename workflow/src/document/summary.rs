@@ -21,6 +21,8 @@ pub struct DefinitionSummary {
     /// The declared tasks, each as `name@version`.
     tasks: String,
     built_in_tasks: String,
+    /// The child workflows, each as `name@version`.
+    children: String,
     keyed_signals: Box<[(String, [u8; 32])]>,
 }
 
@@ -48,7 +50,12 @@ impl DefinitionSummary {
         let tasks = document.tasks.iter().map(|(name, task)| format!("{name}@{}", task.version));
         let functions = document.functions.iter();
         let tasks = tasks.chain(functions.map(|(name, task)| format!("{name}{ACTIVATION_SUFFIX}@{}", task.version)));
+        let written = steps.iter().filter_map(|step| step.written_child());
+        let written = written.filter(|(name, _)| !document.workflows.contains_key(*name));
+        let pinned = document.workflows.iter().map(|(name, child)| (name.as_str(), child.version.as_str()));
+        let children: BTreeSet<_> = pinned.chain(written).map(|(name, version)| format!("{name}@{version}")).collect();
         Ok(Self {
+            children: Vec::from_iter(children).join(" "),
             description: document.description,
             steps: steps.iter().map(|step| step.id.as_str()).collect::<Vec<_>>().join(" "),
             tasks: tasks.collect::<Vec<_>>().join(" "),
@@ -67,6 +74,11 @@ impl DefinitionSummary {
         self.tasks.split_ascii_whitespace().filter_map(|task| task.split_once('@'))
     }
 
+    /// The child workflows with their versions.
+    pub fn children(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.children.split_ascii_whitespace().filter_map(|child| child.split_once('@'))
+    }
+
     /// The names of the declared tasks, and of the built-in tasks that steps call.
     pub fn used_tasks(&self) -> impl Iterator<Item = &str> {
         self.tasks().map(|(name, _)| name).chain(self.built_in_tasks.split_ascii_whitespace())
@@ -81,7 +93,8 @@ impl DefinitionSummary {
     /// The memory of this summary.
     #[must_use]
     pub fn bytes(&self) -> usize {
-        let texts = [&self.steps, &self.tasks, &self.built_in_tasks].into_iter().chain(&self.description);
+        let texts =
+            [&self.steps, &self.tasks, &self.built_in_tasks, &self.children].into_iter().chain(&self.description);
         let texts = texts.chain(self.keyed_signals.iter().map(|(name, _)| name));
         size_of::<Self>() + size_of_val(&*self.keyed_signals) + texts.map(String::len).sum::<usize>()
     }
@@ -102,6 +115,7 @@ struct Document {
     check_formats: bool,
     tasks: BTreeMap<String, Task>,
     functions: BTreeMap<String, Task>,
+    workflows: BTreeMap<String, Task>,
     signals: BTreeMap<String, Box<RawValue>>,
     steps: Vec<Step>,
     handlers: Handlers,
@@ -129,6 +143,7 @@ struct Handlers {
 struct Step {
     id: String,
     task: Json,
+    workflow: Json,
     compensate: Compensate,
     #[serde(rename = "await")]
     wait: Json,
@@ -142,6 +157,10 @@ struct Compensate {
 }
 
 impl Step {
+    fn written_child(&self) -> Option<(&str, &str)> {
+        self.workflow["name"].as_str().filter(|name| !name.contains("${")).zip(self.workflow["version"].as_str())
+    }
+
     fn keyed_signals(&self) -> impl Iterator<Item = &str> {
         let signal = &self.wait["signal"];
         let names = signal.as_array().into_iter().flatten().chain([signal]).filter_map(Json::as_str);

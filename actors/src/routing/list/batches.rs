@@ -13,10 +13,12 @@ use crate::error::Result;
 use crate::routing::{LocalReplica, ReadRegistry, Router, ShardClient, ShardRead};
 use crate::storage::batch::{self, BatchDetails};
 use crate::storage::read::ShardSet;
+use crate::storage::read::problems::recovery::RecoveryState;
 use crate::wire_format::Proto;
 
 pub(super) fn register(reads: &mut ReadRegistry) {
     reads.add::<ReadBatch>();
+    reads.add::<ReadRecoveryState>();
     reads.add::<CountOpenBatches>();
     reads.add_scatter::<ScanRequest<ListBatches>>();
 }
@@ -29,7 +31,7 @@ impl Router {
         limit: usize,
         scope: Option<Vec<String>>,
     ) -> Result<Vec<BatchDetails>> {
-        let prepared = self.prepare(ExecutionQuery { workflows: scope, ..ExecutionQuery::default() }).await;
+        let prepared = self.prepare(ExecutionQuery { workflows: scope, ..ExecutionQuery::default() }).await?;
         let parts = self.scan(&prepared, ListBatches { before, limit }).await?;
         let newest = BTreeMap::from_iter(parts.into_iter().flatten()).into_iter().rev().take(limit);
         Ok(newest.map(|(id, Proto(record))| BatchDetails::new(&id, record)).collect())
@@ -37,6 +39,10 @@ impl Router {
 }
 
 impl ShardClient {
+    pub(crate) async fn recovery_state(&self, id: &str) -> Result<RecoveryState> {
+        self.read(ReadRecoveryState { id: id.to_owned() }).await
+    }
+
     /// A batch record, both as stored bytes for [`Self::write_batch`] and in decoded form.
     pub(crate) async fn batch(&self, id: &str) -> Result<(Bytes, BatchRecord)> {
         batch::decode(self.read(ReadBatch { id: id.to_owned() }).await?)
@@ -59,6 +65,20 @@ impl ShardRead for ReadBatch {
 
     async fn run(&self, replica: &LocalReplica) -> Result<Bytes> {
         replica.read(|group| batch::row(group, &self.id)).await
+    }
+}
+
+#[derive(Serialize, Deserialize)]
+struct ReadRecoveryState {
+    id: String,
+}
+
+impl ShardRead for ReadRecoveryState {
+    const NAME: &'static str = "execution.recovery_state";
+    type Output = RecoveryState;
+
+    async fn run(&self, replica: &LocalReplica) -> Result<RecoveryState> {
+        replica.read_current_rows(|reader| RecoveryState::read(reader, &self.id)).await
     }
 }
 

@@ -26,7 +26,7 @@ impl Router {
         if query.filters_by_state() {
             return self.count_groups(query, GroupBy::default()).await.map(|found| (found.count, found.at_least));
         }
-        let parts = self.scan(&self.prepare(query.clone()).await, Count {}).await?;
+        let parts = self.scan(&self.prepare(query.clone()).await?, Count {}).await?;
         Ok((parts.iter().map(|(count, _)| count).sum(), parts.iter().any(|(_, at_least)| *at_least)))
     }
 
@@ -35,13 +35,13 @@ impl Router {
         query: &ExecutionQuery,
         by: GroupBy,
     ) -> Result<pb::CountExecutionsResponse> {
-        let prepared = self.prepare(ExecutionQuery { explain: by.error_code, ..query.clone() }).await;
+        let prepared = self.prepare(ExecutionQuery { explain: by.error_code, ..query.clone() }).await?;
         Ok(GroupCounts::merge(self.scan(&prepared, by).await?, by))
     }
 
     pub(crate) async fn count_steps(self: &Arc<Self>, query: ExecutionQuery) -> Result<pb::CountStepsResponse> {
         let query = ExecutionQuery { explain: true, statuses: vec!["RUNNING", "PAUSED"], ..query };
-        Ok(StepCounts::merge(self.scan(&self.prepare(query).await, CountSteps {}).await?))
+        Ok(StepCounts::merge(self.scan(&self.prepare(query).await?, CountSteps {}).await?))
     }
 
     pub(crate) async fn problems(
@@ -49,14 +49,17 @@ impl Router {
         query: ExecutionQuery,
         failed_since_ms: Option<u64>,
     ) -> Result<pb::ListProblemsResponse> {
-        let prepared = self.prepare(ExecutionQuery { explain: true, ..query }).await;
+        let mut recent = query.clone();
+        recent.filter.since_ms = failed_since_ms;
+        let replaced = self.replaced_children(&recent, None).await?;
+        let prepared = self.with_workers(ExecutionQuery { explain: true, ..query }, replaced).await;
         let parts = self.scan(&prepared, CountProblems { failed_since_ms }).await?;
         Ok(ProblemCounts::merge(parts, prepared.unreachable_nodes.clone()))
     }
 
     /// The ids of the matches, newest first, and true if some may be missing.
     pub(crate) async fn matching_ids(self: &Arc<Self>, query: ExecutionQuery) -> Result<(Vec<String>, bool)> {
-        Ok(Matches::merge(self.scan(&self.prepare(query).await, FindMatches {}).await?))
+        Ok(Matches::merge(self.scan(&self.prepare(query).await?, FindMatches {}).await?))
     }
 }
 

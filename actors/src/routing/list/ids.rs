@@ -32,13 +32,13 @@ impl Router {
 
     /// Tests a prefix of `ids` against a query: at least one id, and as many more as the scan budgets allow.
     pub(crate) async fn match_ids(self: &Arc<Self>, query: ExecutionQuery, ids: &[String]) -> Result<Vec<bool>> {
-        let matches = self.scan_ids(&self.prepare(query).await, ids, |ids| MatchIds { ids }).await?;
+        let matches = self.scan_ids(&self.prepare_for(query, Some(ids)).await?, ids, |ids| MatchIds { ids }).await?;
         Ok(ids.iter().map_while(|id| matches.get(id).copied()).collect())
     }
 
     /// The workflows of those `ids` that exist, each with its first id.
     pub(crate) async fn workflows_of(self: &Arc<Self>, ids: Vec<String>) -> Result<BTreeMap<String, String>> {
-        let prepared = self.prepare(ExecutionQuery::default()).await;
+        let prepared = self.prepare(ExecutionQuery::default()).await?;
         let mut by_id = self.scan_ids(&prepared, &ids, |ids| ReadWorkflows { ids }).await?;
         let mut workflows = BTreeMap::new();
         for (id, workflow) in ids.iter().filter_map(|id| by_id.remove_entry(id)) {

@@ -30,7 +30,7 @@ pub(super) fn register(reads: &mut ReadRegistry) {
 impl Router {
     /// A page of executions.
     pub(crate) async fn list(self: &Arc<Self>, query: &ExecutionQuery) -> Result<ExplainedPage> {
-        let prepared = self.prepare(query.clone()).await;
+        let prepared = self.prepare(query.clone()).await?;
         let mut parts = self.scan(&prepared, FindPage {}).await?;
         let as_of_ms = parts.iter().map(|part| part.now_ms).min().unwrap_or(0);
         let loaded = parts.first_mut().and_then(|part| part.entries.take());
@@ -61,7 +61,7 @@ impl Router {
     /// The next matches of a query, up to `hits_max`. The query's limit applies to each shard, so the search for one
     /// page usually yields several.
     pub(crate) async fn search_ids(self: &Arc<Self>, query: &ExecutionQuery, hits_max: usize) -> Result<IdPage> {
-        let parts = self.scan(&self.prepare(query.clone()).await, FindPositions { hits_max }).await?;
+        let parts = self.scan(&self.prepare(query.clone()).await?, FindPositions { hits_max }).await?;
         let mut found = list::union(query, parts);
         found.truncate(hits_max);
         Ok(list::id_page(query, found))

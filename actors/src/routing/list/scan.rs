@@ -31,21 +31,31 @@ pub(super) trait Scan: Clone + Serialize + DeserializeOwned + Send + Sync + 'sta
 }
 
 /// A query with the workers that it depends on, so that only one node has to gather them.
-#[derive(Serialize, Deserialize)]
+#[derive(Default, Serialize, Deserialize)]
 pub(super) struct PreparedQuery {
     #[serde(with = "EncodedQuery")]
     query: ExecutionQuery,
     /// The queues that have a worker.
     served: Arc<BTreeSet<Queue>>,
+    /// The failed children that a later attempt has replaced.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    replaced: Arc<BTreeSet<String>>,
     /// Nodes whose workers are missing from `served`.
     #[serde(skip)]
     pub(super) unreachable_nodes: Vec<u64>,
 }
 
+impl PreparedQuery {
+    /// A query for a scan that derives no problems.
+    pub(super) fn plain(query: ExecutionQuery) -> Arc<Self> {
+        Arc::new(Self { query, ..Self::default() })
+    }
+}
+
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) struct ScanRequest<S> {
-    prepared: Arc<PreparedQuery>,
-    scan: S,
+    pub(super) prepared: Arc<PreparedQuery>,
+    pub(super) scan: S,
 }
 
 impl<S: Scan> ScatterRead for ScanRequest<S> {
@@ -53,7 +63,7 @@ impl<S: Scan> ScatterRead for ScanRequest<S> {
     type Output = S::Output;
 
     async fn run(&self, replicas: &[LocalReplica]) -> Result<S::Output> {
-        let shards = current_shards(replicas, Arc::clone(&self.prepared.served)).await?;
+        let shards = current_shards(replicas, &self.prepared).await?;
         let (budget, query) = (&replicas[0].router.budgets.reads, &self.prepared.query);
         if S::IS_INDEXED && !query.explain && !query.oldest_first && query.conditions.is_empty() {
             return budget.for_client(|| self.scan.run(&shards, query)).await;
@@ -65,7 +75,8 @@ impl<S: Scan> ScatterRead for ScanRequest<S> {
 }
 
 /// Catches up with the leaders, which also name the executions that are set aside or stalled.
-async fn current_shards(replicas: &[LocalReplica], served: Arc<BTreeSet<Queue>>) -> Result<ShardSet> {
+async fn current_shards(replicas: &[LocalReplica], prepared: &PreparedQuery) -> Result<ShardSet> {
+    let (served, replaced) = (Arc::clone(&prepared.served), Arc::clone(&prepared.replaced));
     let router = &replicas[0].router;
     let leaders = replicas.iter().map(|one| router.peers.read_index(one.group(), Some(LeaderQuery::SetAsideIds)));
     let mut leaders = try_join_all(leaders).await?;
@@ -77,19 +88,36 @@ async fn current_shards(replicas: &[LocalReplica], served: Arc<BTreeSet<Queue>>)
     let now_ms = replicas.iter().map(LocalReplica::now_ms).min().unwrap_or(0);
     Ok(ShardSet {
         groups: replicas.iter().map(|one| (one.id(), one.group().clone())).collect(),
-        context: ProblemContext { now_ms, shards: router.shard_count(), set_aside, stalls, served },
+        context: ProblemContext { now_ms, shards: router.shard_count(), set_aside, stalls, served, replaced },
         // The limits only give names to stalls, so a list must not fail with them.
         limits: router.definitions.limits().unwrap_or_default(),
     })
 }
 
 impl Router {
+    pub(super) async fn prepare(self: &Arc<Self>, query: ExecutionQuery) -> Result<Arc<PreparedQuery>> {
+        self.prepare_for(query, None).await
+    }
+
+    /// With `ids`, the result serves only to test those executions.
+    pub(super) async fn prepare_for(
+        self: &Arc<Self>,
+        query: ExecutionQuery,
+        ids: Option<&[String]>,
+    ) -> Result<Arc<PreparedQuery>> {
+        let replaced = match query.problem_kinds() {
+            [ProblemKind::Failed] => Box::pin(self.replaced_children(&query, ids)).await?,
+            _ => BTreeSet::new(),
+        };
+        Ok(self.with_workers(query, replaced).await)
+    }
+
     /// Asks the other nodes for their workers only if the query depends on them.
-    pub(super) async fn prepare(&self, query: ExecutionQuery) -> Arc<PreparedQuery> {
+    pub(super) async fn with_workers(&self, query: ExecutionQuery, replaced: BTreeSet<String>) -> Arc<PreparedQuery> {
         let needs_workers = query.explain || query.problem_kinds().contains(&ProblemKind::NoWorker);
         let (served, unreachable_nodes) =
             if needs_workers { self.queues_with_workers().await } else { Default::default() };
-        Arc::new(PreparedQuery { query, served: Arc::new(served), unreachable_nodes })
+        Arc::new(PreparedQuery { query, served: Arc::new(served), replaced: Arc::new(replaced), unreachable_nodes })
     }
 
     /// Scans all shards, and returns an output per node.

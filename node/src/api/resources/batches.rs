@@ -3,7 +3,7 @@
 use axum::http::StatusCode;
 use axum::response::Response;
 use orbit_actors::api::{BatchAction, BatchFault, BatchStarted};
-use orbit_actors::internal::{BATCH_IDS_MAX, BatchDetails, BatchRequest, MigrationTarget};
+use orbit_actors::internal::{BATCH_IDS_MAX, BatchDetails, BatchRequest, RecoveryAction};
 use orbit_wire::api as pb;
 use serde::{Deserialize, Serialize};
 use workflow::value::Payload;
@@ -20,7 +20,7 @@ use crate::auth::Right;
 use crate::error::{Code, Error, Result};
 use crate::grpc;
 use crate::http::json::{Input, present};
-use crate::http::{Call, Empty, response};
+use crate::http::{Call, Empty, response, transcode};
 use crate::operation::{Payloads, Permission, Spec};
 
 const NOTE_BYTES_MAX: usize = 1_000;
@@ -101,16 +101,18 @@ pub struct Fields {
     pub payload: Option<Payload>,
 }
 
-/// The fields of a batch request that describe a migration. They are separate, because [`Fields`] is a released type
-/// and cannot gain fields.
-struct MigrationFields {
+/// The fields of a batch request that describe a migration or rerun. They are separate, because [`Fields`] is a
+/// released type and cannot gain fields.
+struct TargetFields {
+    from_step: Option<String>,
     version: Option<String>,
     at: Option<String>,
     drop_compensations: Option<bool>,
     update_queued_tasks: Option<bool>,
 }
 
-const ACTIONS: [&str; 7] = ["cancel", "pause", "resume", "redrive", "signal", "delete", "migrate"];
+const ACTIONS: [&str; 9] =
+    ["cancel", "pause", "resume", "redrive", "signal", "delete", "migrate", "retry_now", "rerun"];
 
 impl Fields {
     fn unknown_action<T>(&self) -> Result<T> {
@@ -133,25 +135,41 @@ impl Fields {
         validate::own_fields(&self.action, &fields)
     }
 
-    /// Converts the fields to an action, a migration, or both.
-    fn with_migration(self, migration: MigrationFields) -> Result<(Option<BatchAction>, Option<MigrationTarget>)> {
+    /// Converts the fields to a request that has only its action.
+    fn into_request(self, target: TargetFields) -> Result<BatchRequest> {
         self.validate()?;
-        let MigrationFields { version, at, drop_compensations, update_queued_tasks } = migration;
+        let TargetFields { from_step, version, at, drop_compensations, update_queued_tasks } = target;
         let owner = if self.action == "redrive" { "redrive" } else { "migrate" };
         let fields = [
-            ("version", owner, version.is_some()),
+            ("from_step", "rerun", from_step.is_some()),
+            ("version", if self.action == "rerun" { "rerun" } else { owner }, version.is_some()),
             ("at", "migrate", at.is_some()),
             ("update_queued_tasks", "migrate", update_queued_tasks.is_some()),
             ("drop_compensations", owner, drop_compensations.is_some()),
         ];
         validate::own_fields(&self.action, &fields)?;
         let (version, drop_compensations) = (version.as_deref(), drop_compensations.unwrap_or_default());
-        if self.action == "migrate" {
-            let updates = update_queued_tasks.unwrap_or_default();
-            let target = version.map(|version| migrations::target(version, at.as_deref(), drop_compensations, updates));
-            return Ok((None, target.transpose()?));
+        let mut request = BatchRequest::default();
+        match self.action.as_str() {
+            "migrate" => {
+                let updates = update_queued_tasks.unwrap_or_default();
+                let target =
+                    version.map(|version| migrations::target(version, at.as_deref(), drop_compensations, updates));
+                request.migration = target.transpose()?;
+            }
+            "retry_now" => request.recovery = Some(RecoveryAction::RetryNow),
+            "rerun" => {
+                let from_step = from_step.ok_or_else(|| Error::invalid("`from_step` is missing; name the step"))?;
+                validate::name("from_step", &from_step)?;
+                version.iter().try_for_each(|version| validate::name("version", version))?;
+                request.recovery = Some(RecoveryAction::Rerun { from_step, version: version.map(str::to_owned) });
+            }
+            _ => {
+                request.action = Some(self.into_action()?);
+                request.migration = migrations::redrive_target(version, drop_compensations)?;
+            }
         }
-        Ok((Some(self.into_action()?), migrations::redrive_target(version, drop_compensations)?))
+        Ok(request)
     }
 
     /// Converts the fields to a batch action. Fails if the action is unknown, a required field is missing, or a field
@@ -203,6 +221,10 @@ fn validate_options(request: &BatchRequest) -> Result<()> {
     if request.list_ids && !request.dry_run {
         return validate::refused("`list_ids` applies only to a dry run; add `dry_run`, or remove it");
     }
+    let is_predictable = request.recovery.is_some() || matches!(request.action, Some(BatchAction::Redrive { .. }));
+    if request.predict && !(request.dry_run && is_predictable) {
+        return validate::refused("`predict` applies only to a dry run of redrive, retry_now or rerun; remove it");
+    }
     if request.note.as_ref().is_some_and(|note| note.len() > NOTE_BYTES_MAX) {
         return validate::refused(format!("`note` is longer than {NOTE_BYTES_MAX} bytes; shorten it"));
     }
@@ -210,9 +232,22 @@ fn validate_options(request: &BatchRequest) -> Result<()> {
 }
 
 pub(crate) async fn start(service: &Service, mut request: BatchRequest) -> Result<pb::StartBatchResponse> {
-    let (right, name) = request.action.as_ref().map_or((Right::Migrate, "migrate"), right_and_name);
+    let mut version = request.migration.as_ref().map(|target| target.version.clone());
+    let (right, name) = match &request.recovery {
+        Some(RecoveryAction::RetryNow) => (Right::Redrive, "retry-now"),
+        Some(RecoveryAction::Rerun { version: target, .. }) => {
+            service.access().require(Right::Read)?;
+            version.clone_from(target);
+            (Right::Start, "rerun")
+        }
+        None => request.action.as_ref().map_or((Right::Migrate, "migrate"), right_and_name),
+    };
     service.access().require(right)?;
     validate_options(&request)?;
+    let is_rerun = matches!(request.recovery, Some(RecoveryAction::Rerun { .. }));
+    if (request.predict || is_rerun) && !service.access().sees_payloads() {
+        return Err(service.access().forbidden("rerun executions or predict refusals, which needs payloads"));
+    }
     let with_children = request.child_workflows.is_some();
     validate::own_fields(name, &[("with_children", "delete", with_children)])?;
     match &request.execution_ids {
@@ -222,6 +257,8 @@ pub(crate) async fn start(service: &Service, mut request: BatchRequest) -> Resul
     validate::filter(&request.query.filter)?;
     if request.migration.is_some() {
         service.access().require(Right::Migrate)?;
+    }
+    if version.is_some() {
         request.query.filter.workflow.iter().try_for_each(|name| service.check_workflow(name))?;
     }
     match &request.action {
@@ -234,7 +271,6 @@ pub(crate) async fn start(service: &Service, mut request: BatchRequest) -> Resul
         Some(BatchAction::Pause | BatchAction::Resume | BatchAction::Delete) | None => {}
     }
     let (workflow, dry_run) = (request.query.filter.workflow.clone(), request.dry_run);
-    let version = request.migration.as_ref().map(|target| target.version.clone());
     let started = service.engine().submit_batch(request).await;
     if dry_run {
         service.access().skip_audit();
@@ -252,6 +288,8 @@ struct StartBody {
     execution_ids: Option<Vec<String>>,
     list_ids: Option<bool>,
     with_children: Option<bool>,
+    predict: Option<bool>,
+    from_step: Option<String>,
     note: Option<String>,
     action: String,
     dry_run: Option<bool>,
@@ -276,13 +314,24 @@ struct StartedBody {
     started: BatchStarted,
     #[serde(skip_serializing_if = "Option::is_none")]
     execution_ids: Option<Vec<String>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    prediction: Option<PredictionBody>,
+}
+
+#[derive(Serialize)]
+struct PredictionBody {
+    tested: u32,
+    #[serde(serialize_with = "transcode::serialize_list")]
+    refusals: Vec<pb::PredictedRefusal>,
 }
 
 async fn start_http(service: Service, call: Call) -> Result<Response> {
     let Empty {} = call.query()?;
     let body: StartBody = call.json().await?;
     let StartBody { action, reason, force, steps, redrive_action, output, signal, payload, .. } = body;
-    let StartBody { filter, execution_ids, note, version, at, drop_compensations, update_queued_tasks, .. } = body;
+    let StartBody {
+        filter, execution_ids, note, from_step, version, at, drop_compensations, update_queued_tasks, ..
+    } = body;
     let (dry_run, list_ids) = (body.dry_run.unwrap_or_default(), body.list_ids.unwrap_or_default());
     if filter.is_none() && execution_ids.is_none() {
         return Err(Error::invalid("`filter` is required, unless there are `execution_ids`"));
@@ -302,24 +351,24 @@ async fn start_http(service: Service, call: Call) -> Result<Response> {
     let payload = payload.filter(|payload| action == "signal" || payload.as_str() != "null");
     let output = output.map(|Input(output)| output);
     let fields = Fields { action, reason, force, steps, redrive_action, output, signal, payload };
-    let (action, migration) =
-        fields.with_migration(MigrationFields { version, at, drop_compensations, update_queued_tasks })?;
-    let child_workflows = (body.with_children == Some(true)).then(|| service.workflow_patterns());
+    let action =
+        fields.into_request(TargetFields { from_step, version, at, drop_compensations, update_queued_tasks })?;
     let request = BatchRequest {
-        child_workflows,
+        child_workflows: (body.with_children == Some(true)).then(|| service.workflow_patterns()),
         query,
-        action,
-        migration,
         dry_run,
+        predict: body.predict.unwrap_or_default(),
         execution_ids,
-        workflows: Vec::new(),
         list_ids,
         note,
+        ..action
     };
-    let pb::StartBatchResponse { batch_id, total, at_least, execution_ids } = start(&service, request).await?;
+    let pb::StartBatchResponse { batch_id, total, at_least, execution_ids, prediction } =
+        start(&service, request).await?;
+    let prediction = prediction.map(|pb::BatchPrediction { tested, refusals }| PredictionBody { tested, refusals });
     let status = if batch_id.is_some() { StatusCode::ACCEPTED } else { StatusCode::OK };
     let started = BatchStarted { batch_id, total, at_least };
-    response::json(status, &StartedBody { started, execution_ids: list_ids.then_some(execution_ids) })
+    response::json(status, &StartedBody { started, execution_ids: list_ids.then_some(execution_ids), prediction })
 }
 
 async fn start_grpc(service: Service, request: pb::StartBatchRequest) -> Result<pb::StartBatchResponse> {
@@ -335,19 +384,18 @@ async fn start_grpc(service: Service, request: pb::StartBatchRequest) -> Result<
             signal: request.signal,
             payload: request.payload.as_ref().map(|payload| grpc::payload("payload", payload, "{}")).transpose()?,
         };
-        let pb::StartBatchRequest { version, at, drop_compensations, update_queued_tasks, .. } = request;
-        let (action, migration) =
-            fields.with_migration(MigrationFields { version, at, drop_compensations, update_queued_tasks })?;
+        let pb::StartBatchRequest { from_step, version, at, drop_compensations, update_queued_tasks, .. } = request;
+        let action =
+            fields.into_request(TargetFields { from_step, version, at, drop_compensations, update_queued_tasks })?;
         Ok(BatchRequest {
             query,
-            action,
-            migration,
+            predict: request.predict,
             dry_run: request.dry_run,
             execution_ids: grpc::list(request.execution_ids, request.has_execution_ids),
-            workflows: Vec::new(),
             child_workflows: request.with_children.then(|| service.workflow_patterns()),
             list_ids: request.list_ids,
             note: request.note,
+            ..action
         })
     };
     start(&service, grpc::within_budget(request, convert).await?).await
@@ -424,35 +472,4 @@ fn batch_message(BatchDetails { state: batch, note, version, warnings, warned, .
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn refused(fields: Fields) -> String {
-        let error = fields.into_action().unwrap_err();
-        assert_eq!(error.code, Code::InvalidRequest);
-        error.message
-    }
-
-    fn of(action: &str) -> Fields {
-        Fields { action: action.to_owned(), ..Fields::default() }
-    }
-
-    #[test]
-    fn batch_action_accepts_only_its_own_fields() {
-        let reason = || Some("enough".to_owned());
-        let cancel = Fields { reason: reason(), force: Some(true), ..of("cancel") }.into_action();
-        assert!(matches!(cancel, Ok(BatchAction::Cancel { reason, force: true }) if reason == "enough"));
-        let signal = Fields { signal: Some("tell".to_owned()), ..of("signal") }.into_action();
-        let whole = matches!(signal, Ok(BatchAction::Signal { name, payload })
-            if name == "tell" && payload.as_str() == "{}");
-        assert!(whole);
-        for action in ["pause", "resume", "redrive", "delete"] {
-            assert!(of(action).into_action().is_ok(), "{action}");
-            assert!(refused(Fields { reason: reason(), ..of(action) }).starts_with("`reason` belongs to the action"));
-        }
-        assert!(refused(Fields { steps: Some(Vec::new()), ..of("cancel") }).contains("`steps`"));
-        assert!(refused(Fields { payload: Some(Payload::default()), ..of("redrive") }).contains("`payload`"));
-        assert!(refused(of("signal")).contains("`signal` is missing"));
-        assert!(refused(of("Cancel")).contains("one of cancel, pause"), "one spelling each");
-    }
-}
+mod tests;

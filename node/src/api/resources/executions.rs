@@ -105,6 +105,9 @@ pub(super) fn register(registry: &mut Registry<Service>) {
         "parent",
         "id_prefix",
         "group_by",
+        "at_step",
+        "finished_since",
+        "compare",
     ];
     let list = &[
         "status",
@@ -124,6 +127,9 @@ pub(super) fn register(registry: &mut Registry<Service>) {
         "id_prefix",
         "oldest_first",
         "explain",
+        "at_step",
+        "finished_since",
+        "compare",
     ];
     registry
         .add_http(&START, start_http)

@@ -1,4 +1,4 @@
-//! Overviews of where executions are stuck: by kind of problem, and by step.
+//! Overviews of where executions are stuck: by kind of problem, by step, and over time.
 
 use orbit_actors::api::ListExecutions;
 use orbit_wire::api as pb;
@@ -30,9 +30,21 @@ const COUNT_STEPS: Spec = Spec {
     errors: &[Code::WorkflowNotFound],
 };
 
+const ACTIVITY: Spec = Spec {
+    id: "getActivity",
+    summary: "Get the starts, failures and durations of a workflow over time",
+    http: "GET /v1/workflows/{name}/activity",
+    grpc: &["/orbit.api.v1.OrbitService/GetActivity"],
+    permission: Permission::Needs(Right::List),
+    payloads: Payloads::None,
+    audit: None,
+    errors: &[Code::WorkflowNotFound, Code::ClusterFormat],
+};
+
 pub(super) fn register(registry: &mut Registry<Service>) {
     registry.add(&LIST, list);
     registry.add(&COUNT_STEPS, count_steps);
+    registry.add(&ACTIVITY, activity);
 }
 
 async fn list(service: Service, request: pb::ListProblemsRequest) -> Result<pb::ListProblemsResponse> {
@@ -46,4 +58,10 @@ async fn count_steps(service: Service, request: pb::CountStepsRequest) -> Result
     validate::name("version", &request.version)?;
     service.check_workflow(&request.name)?;
     Ok(service.engine().count_steps(request.name, request.version).await?)
+}
+
+async fn activity(service: Service, request: pb::GetActivityRequest) -> Result<pb::GetActivityResponse> {
+    validate::name("name", &request.name)?;
+    service.check_workflow(&request.name)?;
+    Ok(service.engine().activity(&request).await?)
 }

@@ -1,4 +1,4 @@
-//! The versions of a workflow: withdraw, reinstate and compare.
+//! The versions of a workflow: withdraw, reinstate, compare, and find their parents.
 
 use orbit_wire::api as pb;
 
@@ -42,10 +42,27 @@ const DIFF: Spec = Spec {
     errors: &[Code::WorkflowNotFound],
 };
 
+const PINS: Spec = Spec {
+    id: "listPins",
+    summary: "List the versions of children that new executions call",
+    http: "GET /v1/pins",
+    grpc: &["/orbit.api.v1.OrbitService/ListPins"],
+    permission: Permission::Needs(Right::Deploy),
+    payloads: Payloads::None,
+    audit: None,
+    errors: &[],
+};
+
 pub(super) fn register(registry: &mut Registry<Service>) {
     registry.add(&WITHDRAW, withdraw);
     registry.add(&REINSTATE, reinstate);
     registry.add(&DIFF, diff);
+    registry.add(&PINS, pins);
+}
+
+async fn pins(service: Service, request: pb::ListPinsRequest) -> Result<pb::ListPinsResponse> {
+    request.child.iter().try_for_each(|child| validate::name("child", child))?;
+    Ok(service.engine().pins(&request, |workflow| service.sees(workflow)).await?)
 }
 
 /// Changes a version if the caller may access its workflow, and audits the request.

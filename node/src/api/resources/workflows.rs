@@ -97,6 +97,27 @@ pub(crate) async fn deploy(service: &Service, source: &str, format: Format) -> R
     Ok(registered)
 }
 
+#[derive(Serialize)]
+struct Deployed {
+    #[serde(flatten)]
+    workflow: RegisteredWorkflow,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    has_outdated_pins: Option<bool>,
+}
+
+/// The workflows are already registered, so a failure to read the pins is ignored.
+async fn with_pins(service: &Service, registered: Vec<RegisteredWorkflow>) -> Vec<Deployed> {
+    let request = pb::ListPinsRequest { child: None, outdated: true };
+    let pins = service.engine().pins(&request, |name| service.sees(name)).await.unwrap_or_default().pins;
+    let deployed = |workflow: RegisteredWorkflow| {
+        let is_this = |name: &str, version: &str| name == workflow.name && version == workflow.version;
+        let has_any =
+            pins.iter().any(|pin| is_this(&pin.child, pin.latest()) || is_this(&pin.parent, &pin.parent_version));
+        Deployed { workflow, has_outdated_pins: has_any.then_some(true) }
+    };
+    registered.into_iter().map(deployed).collect()
+}
+
 async fn deploy_http(service: Service, call: Call) -> Result<Response> {
     let is_list = match call.query::<FormQuery>()?.form.as_deref() {
         None => false,
@@ -106,7 +127,7 @@ async fn deploy_http(service: Service, call: Call) -> Result<Response> {
     let (source, format) = call.source()?;
     let registered = deploy(&service, &source, format).await?;
     let status = if registered.iter().any(|workflow| workflow.created) { StatusCode::CREATED } else { StatusCode::OK };
-    match registered.as_slice() {
+    match with_pins(&service, registered).await.as_slice() {
         [one] if !is_list => response::json(status, one),
         several => response::json(status, &json!({"workflows": several})),
     }
@@ -122,14 +143,12 @@ pub(super) fn parse_format(name: &str) -> Result<Format> {
 
 async fn deploy_grpc(service: Service, request: pb::RegisterWorkflowsRequest) -> Result<pb::RegisterWorkflowsResponse> {
     let format = parse_format(&request.format)?;
-    let message = |RegisteredWorkflow { name, version, definition_hash, created, warnings }| pb::RegisteredWorkflow {
-        name,
-        version,
-        definition_hash,
-        created,
-        warnings,
+    let message = |Deployed { workflow, has_outdated_pins }| {
+        let RegisteredWorkflow { name, version, definition_hash, created, warnings } = workflow;
+        pb::RegisteredWorkflow { name, version, definition_hash, created, warnings, has_outdated_pins }
     };
-    let workflows = deploy(&service, &request.source, format).await?.into_iter().map(message).collect();
+    let registered = deploy(&service, &request.source, format).await?;
+    let workflows = with_pins(&service, registered).await.into_iter().map(message).collect();
     Ok(pb::RegisterWorkflowsResponse { workflows })
 }
 

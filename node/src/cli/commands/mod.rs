@@ -64,6 +64,7 @@ commands! {
         Withdraw(workflow::withdraw::Withdraw),
         Reinstate(workflow::withdraw::Reinstate),
         Steps(workflow::steps::Steps),
+        Activity(workflow::activity::Activity),
         Schema(workflow::schema::Schema),
     }
     "Start and inspect executions" {
@@ -82,6 +83,7 @@ commands! {
         Query(execution::query::Query),
         Eval(execution::eval::Eval),
         Replay(execution::replay::Replay),
+        Export(execution::export_runs::Export),
     }
     "Control executions" {
         Cancel(execution::cancel::Cancel),

@@ -76,7 +76,7 @@ fn response_omits_only_unset_fields() {
         write(&batch),
         concat!(
             r#"{"action":"","dry_run":false,"force":false,"steps":[],"output":[1.10],"execution_ids":[],"#,
-            r#""list_ids":false,"has_execution_ids":false,"has_steps":false}"#
+            r#""list_ids":false,"has_execution_ids":false,"has_steps":false,"with_children":false,"predict":false}"#
         )
     );
 }

@@ -1,5 +1,5 @@
 <script lang="ts">
-  import { actionLabel, executionCount } from "../../bulk/actions";
+  import { actionOn, executionCount } from "../../bulk/actions";
   import ActionDialog from "../../components/ActionDialog.svelte";
   import CopyButton from "../../components/CopyButton.svelte";
   import Loaded from "../../components/Loaded.svelte";
@@ -26,7 +26,7 @@
   });
   const running = $derived(batch.data?.status === "RUNNING");
   const title = $derived(
-    batch.data ? `${actionLabel(batch.data.action)} ${executionCount(batch.data.total, batch.data.at_least)}` : "Batch",
+    batch.data ? actionOn(batch.data.action, executionCount(batch.data.total, batch.data.at_least)) : "Batch",
   );
   let stopping = $state(false);
 
@@ -96,11 +96,11 @@
               </span>{/if}
           </div>
           <Table label="Failures">
-            <thead><tr><th class="id">Execution</th><th>Code</th><th>Message</th></tr></thead>
+            <thead><tr><th class="id">Execution</th><th class="minor">Code</th><th>Message</th></tr></thead>
             <tbody>
               {#each errors as error, index (index)}
                 <tr>
-                  <td><ExecutionLink id={error.execution_id} row /></td><td class="mono">{error.code}</td><td
+                  <td><ExecutionLink id={error.execution_id} row /></td><td class="minor mono">{error.code}</td><td
                     class="sentence"
                   >
                     <Message text={error.message} />
@@ -123,6 +123,6 @@
 
 <style>
   .id {
-    min-width: 12rem;
+    min-width: min(12rem, 30vw);
   }
 </style>

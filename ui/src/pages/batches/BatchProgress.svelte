@@ -22,7 +22,7 @@
 
 <style>
   .progress {
-    min-width: 11rem;
+    min-width: min(11rem, 20vw);
     font-variant-numeric: tabular-nums;
   }
   .bar {

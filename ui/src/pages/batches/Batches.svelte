@@ -1,5 +1,5 @@
 <script lang="ts">
-  import { actionLabel, executionCount } from "../../bulk/actions";
+  import { actionOn, executionCount } from "../../bulk/actions";
   import Empty from "../../components/Empty.svelte";
   import Loaded from "../../components/Loaded.svelte";
   import Page from "../../components/Page.svelte";
@@ -23,21 +23,26 @@
       {#snippet children({ batches = [], next_cursor })}
         {#if batches.length > 0}
           <Table label="Batches">
-            <thead><tr><th>Action</th><th>Status</th><th>Reason</th><th>Progress</th><th>Started</th></tr></thead>
+            <thead>
+              <tr>
+                <th>Action</th><th>Status</th><th class="minor">Reason</th><th>Progress</th><th class="minor">
+                  Started
+                </th>
+              </tr>
+            </thead>
             <tbody>
               {#each batches as batch (batch.batch_id)}
                 <tr>
                   <th scope="row">
                     <a href={href(["batches", batch.batch_id])} data-row>
-                      {actionLabel(batch.action)}
-                      {executionCount(batch.total, batch.at_least)}
+                      {actionOn(batch.action, executionCount(batch.total, batch.at_least))}
                       {#if batch.version}to {batch.version}{/if}
                     </a>
                   </th>
                   <td><BatchStatus {batch} /></td>
-                  <td class="note" title={batch.note}>{batch.note || "–"}</td>
+                  <td class="minor note" title={batch.note}>{batch.note || "–"}</td>
                   <td><BatchProgress {batch} /></td>
-                  <td><Time ms={batch.created_at_ms} relative /></td>
+                  <td class="minor"><Time ms={batch.created_at_ms} relative /></td>
                 </tr>
               {/each}
             </tbody>

@@ -13,9 +13,11 @@
 
 <LongTable label="Backups" items={backups} key={(backup) => backup.cluster + backup.id}>
   {#snippet head()}
-    <th>Backup</th><th>Status</th><th>First restore point</th><th>Last restore point</th><th class="number">
+    <th>Backup</th><th>Status</th><th class="minor">First restore point</th><th>Last restore point</th><th
+      class="minor number"
+    >
       Points
-    </th><th class="number">Size</th><th><span class="visually-hidden">Actions</span></th>
+    </th><th class="minor number">Size</th><th><span class="visually-hidden">Actions</span></th>
   {/snippet}
   {#snippet cells(backup)}
     <td class="nowrap">
@@ -27,10 +29,10 @@
       {#if backup.status === "RUNNING"}<span class="muted">{backup.groups_done} of {backup.groups} groups</span>{/if}
       <p class="muted sentence">{backup.error}</p>
     </td>
-    <td><Time ms={backup.restore_from_ms} /></td>
+    <td class="minor"><Time ms={backup.restore_from_ms} /></td>
     <td><Time ms={backup.restore_until_ms} /></td>
-    <td class="number">{formatCount(backup.restore_points)}</td>
-    <td class="number">{formatBytes(backup.bytes)}</td>
+    <td class="minor number">{formatCount(backup.restore_points)}</td>
+    <td class="minor number">{formatBytes(backup.bytes)}</td>
     <td class="number">
       {#if backup.status === "COMPLETE" && canCall("verifyBackup")}
         <button class="button small" data-row aria-label="Verify {backup.id}" onclick={() => (verifying = backup.id)}>

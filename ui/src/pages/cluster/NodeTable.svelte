@@ -23,10 +23,10 @@
   <LongTable label="Nodes" {items} key={(node) => node.id} first={10}>
     {#snippet head()}
       <th>Id</th><th>Name</th><th>Status</th>
-      {#if hasZones}<th>Zone</th>{/if}
-      <th>Peer address</th><th>Version</th>
+      {#if hasZones}<th class="minor">Zone</th>{/if}
+      <th class="minor">Peer address</th><th class="minor">Version</th>
       {#each ["Replicas", "Shards led", "Disk used", "Clock offset", "Joined"] as name (name)}
-        <th class="number">{name}</th>
+        <th class={["number", { minor: name !== "Disk used" }]}>{name}</th>
       {/each}
     {/snippet}
     {#snippet cells(node)}
@@ -41,14 +41,16 @@
         {#if node.leaving}<Status status="draining" label="Leaving" />{/if}
         {#if node.placed?.state === "replaced"}<Status status="replaced" />{/if}
       </td>
-      {#if hasZones}<td>{node.placed?.zone ?? "–"}</td>{/if}
-      <td class="mono">{node.address}</td>
-      <td>{node.version} <span class="muted">format {node.format}</span></td>
-      <td class="number">{node.placed?.replicas ?? "–"}</td>
-      <td class="number">{node.leads}</td>
+      {#if hasZones}<td class="minor">{node.placed?.zone ?? "–"}</td>{/if}
+      <td class="minor mono">{node.address}</td>
+      <td class="minor">{node.version} <span class="muted">format {node.format}</span></td>
+      <td class="minor number">{node.placed?.replicas ?? "–"}</td>
+      <td class="minor number">{node.leads}</td>
       <td class="number">{node.condition ? `${Math.round(node.condition.disk_used_ratio * 100)}%` : "–"}</td>
-      <td class="number">{ahead === undefined ? "–" : (ahead < 0 ? "−" : "+") + formatDuration(Math.abs(ahead))}</td>
-      <td class="number"><Time ms={node.joined_at_ms} relative /></td>
+      <td class="minor number">
+        {ahead === undefined ? "–" : (ahead < 0 ? "−" : "+") + formatDuration(Math.abs(ahead))}
+      </td>
+      <td class="minor number"><Time ms={node.joined_at_ms} relative /></td>
     {/snippet}
   </LongTable>
 </div>

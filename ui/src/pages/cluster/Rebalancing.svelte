@@ -38,11 +38,13 @@
       {/if}
       {#if moves.length}
         <LongTable label="Pending changes" items={moves} key={(move) => move} first={8}>
-          {#snippet head()}<th>Group</th><th>Change</th><th>Node</th><th>Progress</th><th>Waits for</th>{/snippet}
+          {#snippet head()}<th>Group</th><th>Change</th><th class="minor">Node</th><th>Progress</th><th>
+              Waits for
+            </th>{/snippet}
           {#snippet cells(move)}
             <td class="nowrap">{group(move.shard)}</td>
             <td>{CHANGES[move.kind] ?? move.kind}</td>
-            <td>{move.nodes?.map(nodeName).join(", ")}</td>
+            <td class="minor">{move.nodes?.map(nodeName).join(", ")}</td>
             <td>
               {move.percent === undefined ? "–" : `${move.percent}%`}
               {#if move.entries_missing}<span class="muted">lag {formatCount(move.entries_missing)}</span>{/if}

@@ -39,7 +39,11 @@
 <Card title="Shards" note="{onNodes ? 'On the matching nodes, as' : 'As'} {health.node} sees them">
   <LongTable label="Replicas by shard" items={rows} key={(shard) => shard.id} first={8}>
     {#snippet head()}
-      <th>Shard</th><th>Status</th><th>Leader</th><th>Voters</th><th>Joining</th><th>Retiring</th>
+      <th>Shard</th><th>Status</th><th>Leader</th><th class="minor">Voters</th><th class="minor">Joining</th><th
+        class="minor"
+      >
+        Retiring
+      </th>
     {/snippet}
     {#snippet cells(shard)}
       <td class="nowrap" title="Applied log index {formatCount(shard.applied)}">Shard {shard.id}</td>
@@ -54,9 +58,9 @@
         {#if shard.lag}<span class="muted">lag {formatCount(shard.lag)}</span>{/if}
       </td>
       <td class="nowrap">{shard.leader === null ? "–" : nodeName(shard.leader)}</td>
-      <td>{names(shard.voters)}</td>
-      <td>{names(shard.joining)}</td>
-      <td>{names(shard.retiring)}</td>
+      <td class="minor">{names(shard.voters)}</td>
+      <td class="minor">{names(shard.joining)}</td>
+      <td class="minor">{names(shard.retiring)}</td>
     {/snippet}
   </LongTable>
 </Card>

@@ -1,19 +1,20 @@
 <!-- Adds one of the filters that have no control of their own. -->
 <script lang="ts">
   import { clock } from "../../lib/time.svelte";
-  import { FILTER_LABELS, type Filter } from "./filter";
+  import { COMPARISONS, FILTER_LABELS, TIME_FILTERS, type Filter } from "./filter";
 
   let { attributes, onadd }: { attributes: string[]; onadd: (filter: Filter) => void } = $props();
 
   const id = $props.id();
   let name = $state("error_code");
   let attribute = $state("");
+  let comparison = $state("");
   let value = $state("");
-  const isTime = $derived(name === "since" || name === "until");
+  const isTime = $derived(TIME_FILTERS.includes(name));
 
   function onsubmit(event: SubmitEvent) {
     event.preventDefault();
-    if (name === "attr") onadd({ [`attr.${attribute.trim()}`]: value });
+    if (name === "attr") onadd({ [`attr.${attribute.trim()}${comparison}`]: value });
     else onadd({ [name]: isTime ? String(Date.parse(clock.utc ? `${value}Z` : value)) : value.trim() });
     value = "";
   }
@@ -23,7 +24,7 @@
   <label class="field">
     Filter by
     <select bind:value={name} onchange={() => (value = "")}>
-      {#each ["error_code", "version", "parent", "schedule", "since", "until"] as option (option)}
+      {#each ["error_code", "step", "version", "parent", "schedule", ...TIME_FILTERS] as option (option)}
         <option value={option}>{FILTER_LABELS[option]}</option>
       {/each}
       <option value="attr">Attribute</option>
@@ -34,6 +35,13 @@
     <datalist {id}>
       {#each attributes as option (option)}<option value={option}></option>{/each}
     </datalist>
+    <label class="field">
+      Comparison
+      <select bind:value={comparison}>
+        <option value="">equals</option>
+        {#each COMPARISONS as [operator, label] (operator)}<option value=".{operator}">{label}</option>{/each}
+      </select>
+    </label>
   {/if}
   {#if isTime}
     <label class="field">

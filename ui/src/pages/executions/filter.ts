@@ -13,8 +13,21 @@ export const FILTER_LABELS: Record<string, string> = {
   schedule: "Schedule",
   since: "Started from",
   until: "Started before",
+  finished_since: "Ended from",
+  step: "At step",
   attention: "Needs attention",
 };
+
+export const TIME_FILTERS = ["since", "until", "finished_since"];
+
+/** The endings of `attr.NAME.…`. */
+export const COMPARISONS = new Map([
+  ["gt", "over"],
+  ["gte", "at least"],
+  ["lt", "under"],
+  ["lte", "at most"],
+  ["prefix", "starts with"],
+]);
 
 export const STATUSES = ["RUNNING", "PAUSED", "COMPLETED", "FAILED", "TIMED_OUT", "CANCELLED"];
 export const STUCK_KINDS = [
@@ -39,8 +52,9 @@ export function readFilter(query: URLSearchParams): Filter {
 }
 
 /** The statuses that the matches of a filter can have. */
-export function possibleStatuses({ status, problem }: Filter): string[] {
+export function possibleStatuses({ status, problem, step }: Filter): string[] {
   if (status) return [status];
+  if (step) return ["RUNNING", "PAUSED"];
   if (!problem || problem === "uncertain_effects") return STATUSES;
   if (problem === "long_pause") return ["PAUSED"];
   if (problem === "no_worker" || problem === "retrying") return ["RUNNING"];

@@ -1,6 +1,6 @@
 <!-- The executions with one kind of problem: their causes, and the actions that apply. -->
 <script lang="ts">
-  import { ACTIONS, executionCount, isPermitted, type BulkAction } from "../../bulk/actions";
+  import { ACTIONS, actionOn, executionCount, isPermitted, type BulkAction } from "../../bulk/actions";
   import { commonWorkflow, type BulkRequest } from "../../bulk/preview";
   import Icon from "../../components/Icon.svelte";
   import Time from "../../components/Time.svelte";
@@ -62,7 +62,7 @@
           class={["button", { primary: action === remedy?.fix, danger: ACTIONS[action].danger }]}
           onclick={() => begin(action, { filter })}
         >
-          {ACTIONS[action].label} all…
+          {actionOn(action, "all")}…
         </button>
       {/each}
     </div>
@@ -88,8 +88,9 @@
             class={["button small", { danger: ACTIONS[actions[0]].danger }]}
             onclick={() => begin(actions[0], target)}
           >
-            {ACTIONS[actions[0]].label}
-            {formatCount(cause.count, group.at_least)}…<span class="visually-hidden">({title})</span>
+            {actionOn(actions[0], formatCount(cause.count, group.at_least))}…<span class="visually-hidden">
+              ({title})
+            </span>
           </button>
         {/if}
       </li>

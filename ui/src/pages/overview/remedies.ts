@@ -28,7 +28,7 @@ export const REMEDIES: Record<string, Remedy | undefined> = {
   },
   retrying: {
     advice: "Orbit retries these steps by itself. Fix the cause, or pause them to save their remaining attempts.",
-    others: ["pause", "cancel"],
+    others: ["pause", "retry_now", "cancel"],
   },
   long_attempt: {
     advice: "These tasks may be healthy. If a handler hangs, open its unit and end the attempt.",
@@ -57,8 +57,8 @@ export const REMEDIES: Record<string, Remedy | undefined> = {
     others: [],
   },
   failed: {
-    advice: "Fix the cause, then redrive to continue from the failed step. Compensated executions cannot be redriven.",
+    advice: "Fix the cause, then redrive to continue from the failed step. Rerun those that were compensated.",
     fix: "redrive",
-    others: ["delete"],
+    others: ["rerun", "delete"],
   },
 };

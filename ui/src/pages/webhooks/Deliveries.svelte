@@ -27,12 +27,12 @@
     {#snippet children({ deliveries = [] })}
       {#if deliveries.length}
         <LongTable label="Recent deliveries" items={[...deliveries.entries()]} key={([index]) => index}>
-          {#snippet head()}<th>Received</th><th>Outcome</th><th>Delivery id</th><th>Details</th>{/snippet}
+          {#snippet head()}<th>Received</th><th>Outcome</th><th class="minor">Delivery id</th><th>Details</th>{/snippet}
           {#snippet cells([, delivery])}
             {const { execution_id, key, error_code, error_message = "" } = $derived(delivery)}
             <td class="nowrap"><Time ms={delivery.received_at_ms} /></td>
             <td><Status status={delivery.outcome} /></td>
-            <td class="mono id">{delivery.delivery_id ?? "–"}</td>
+            <td class="minor mono id">{delivery.delivery_id ?? "–"}</td>
             <td class="details">
               <div class="row">
                 {#if execution_id}<ExecutionLink id={execution_id} row />{/if}
@@ -58,6 +58,7 @@
     overflow-wrap: anywhere;
   }
   .details {
-    min-width: 18rem;
+    min-width: min(18rem, 30vw);
+    overflow-wrap: anywhere;
   }
 </style>

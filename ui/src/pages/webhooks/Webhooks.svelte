@@ -34,14 +34,16 @@
         {#if webhooks.length}
           <LongTable label="Webhooks" items={webhooks} key={({ name }) => name} first={100}>
             {#snippet head()}
-              <th>Webhook</th><th>Workflow</th><th>Action</th><th>Signature</th><th class="number">Changed</th>
+              <th>Webhook</th><th>Workflow</th><th>Action</th><th class="minor">Signature</th><th class="minor number">
+                Changed
+              </th>
             {/snippet}
             {#snippet cells({ name, settings, updated_at_ms })}
               <td><a class="mono nowrap" data-row href={href(["webhooks", name])}>{name}</a></td>
               <td class="nowrap">{settings.workflow}</td>
               <td class="nowrap">{formatAction(settings)}</td>
-              <td class="nowrap">{formatScheme(settings)}</td>
-              <td class="number muted"><Time ms={updated_at_ms} relative /></td>
+              <td class="minor nowrap">{formatScheme(settings)}</td>
+              <td class="minor number muted"><Time ms={updated_at_ms} relative /></td>
             {/snippet}
           </LongTable>
         {:else}

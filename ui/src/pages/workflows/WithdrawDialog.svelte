@@ -4,9 +4,10 @@
   import ActionDialog from "../../components/ActionDialog.svelte";
   import Banner from "../../components/Banner.svelte";
   import Command from "../../components/Command.svelte";
-  import { send } from "../../lib/api";
+  import { get, send } from "../../lib/api";
   import { orbit } from "../../lib/cli";
-  import type { WorkflowSummary } from "../../lib/schemas";
+  import { resource } from "../../lib/resource.svelte";
+  import type { ListPinsResponse, WorkflowSummary } from "../../lib/schemas";
   import { toast } from "../../lib/toast.svelte";
   import { latest } from "./load";
 
@@ -22,6 +23,8 @@
   const [verb, outcome] = withdrawn_at_ms ? ["Reinstate", "Reinstated"] : ["Withdraw", "Withdrew"];
   const change = { withdrawn_at_ms: withdrawn_at_ms ? undefined : Date.now() };
   const next = $derived(latest(versions.map((row) => (row.version === version ? { ...row, ...change } : row))));
+  const pins = resource((signal) => get<ListPinsResponse>("pins", { child: name }, signal));
+  const parents = $derived(pins.data?.pins.filter((pin) => pin.child_version === version) ?? []);
 
   async function onconfirm() {
     await send("POST", `workflows/${name}/versions/${encodeURIComponent(version)}/${verb.toLowerCase()}`);
@@ -38,6 +41,13 @@
       The version takes no new top-level executions or migrations, and schedules that name it fail to start. Its open
       executions continue. You can reinstate it later.
     </p>
+    {#if parents.length}
+      <Banner tone="warning">
+        These parents keep calling it until a new version of each pins another one: <strong>
+          {parents.map((pin) => `${pin.parent} ${pin.parent_version}`).join(", ")}
+        </strong>
+      </Banner>
+    {/if}
   {/if}
   {#if next.withdrawn_at_ms}
     <Banner tone="warning">No other version is left, so the workflow can no longer be started.</Banner>

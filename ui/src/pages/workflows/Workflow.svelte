@@ -14,6 +14,7 @@
   import { can, canCall } from "../../lib/session.svelte";
   import { keyedSignals } from "../execution/steps";
   import KeyedSignals from "../signals/KeyedSignals.svelte";
+  import Activity from "./activity/Activity.svelte";
   import Backtest from "./backtest/Backtest.svelte";
   import Diff from "./Diff.svelte";
   import { loadWorkflows, versionLabel, workflowPath } from "./load";
@@ -39,6 +40,7 @@
     { id: "graph", label: "Graph" },
     { id: "source", label: "Source" },
     ...(can("list") ? [{ id: "versions", label: "Versions" }] : []),
+    ...(canCall("getActivity") ? [{ id: "activity", label: "Activity" }] : []),
     ...(hasKeys && canCall("listKeyedSignals") ? [{ id: "signals", label: "Keyed signals" }] : []),
     ...(canCall("diffWorkflow") ? [{ id: "compare", label: "Compare" }] : []),
     ...(canCall("backtestWorkflow") ? [{ id: "backtest", label: "Backtest" }] : []),
@@ -99,6 +101,8 @@
         {#key document}<WorkflowGraph {document} />{/key}
       {:else if tab === "source"}
         {#key document}<Source name={id} version={document.version} />{/key}
+      {:else if tab === "activity"}
+        <Activity name={id} />
       {:else if tab === "signals"}
         <KeyedSignals workflow={id} />
       {:else if tab === "compare"}

@@ -39,6 +39,7 @@
   const chosen = $derived(route.query.get("step") ?? (nodes.length === 1 ? functions.at(0) : undefined));
   const selectedKey = $derived(functions.find((key) => chosen?.startsWith(`${key}.`)) ?? chosen);
   const selected = $derived(nodes.find((node) => node.key === selectedKey));
+  const selectedCount = $derived(steps.find(({ step }) => step === selectedKey)?.executions);
   const child = $derived(
     Object.entries(document.workflows ?? {}).find(([key]) => key === selected?.step?.workflow?.name),
   );
@@ -56,6 +57,8 @@
     const whole = inner.find(({ step }) => step === key);
     return whole && markOf({ ...whole, stuck: inner[0].stuck }, Boolean(inner.at(1)?.stuck));
   }
+
+  const listAt = (step: string) => href(["executions"], { workflow: name, version, step });
 
   function onselect(step: string) {
     setQuery({ step: step.replace(/^compensate:/, "") }, { replace: true });
@@ -81,7 +84,9 @@
                 <div class="row spread">
                   <button class="mono" data-row onclick={() => onselect(count.step)}>
                     {count.step.replace(/\.@$/, " (code)")}
-                  </button><Status {...markOf(count)} />
+                  </button><a class="count" href={listAt(count.step)} title="Show the executions at {count.step}">
+                    <Status {...markOf(count)} />
+                  </a>
                 </div>
               {/each}
               {#if steps.length > LISTED_STEPS}<p class="muted">
@@ -102,6 +107,9 @@
       <div class="card-header"><h2>Step {selected?.key ?? "definition"}</h2></div>
       <div class="card-body stack">
         {#if selected?.step}
+          {#if selectedCount}<a class="button" href={listAt(selected.key)}>
+              Show {executionCount(selectedCount, counts.data?.at_least)} at this step
+            </a>{/if}
           {#if child}<p>
               Runs <a href={href(["workflows", child[0]], { version: child[1].version })}>
                 {child[0]}
@@ -135,6 +143,9 @@
   }
   .card-body {
     gap: 10px;
+  }
+  .count > :global(*) {
+    text-decoration: underline;
   }
   button {
     min-height: 24px;

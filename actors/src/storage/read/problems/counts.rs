@@ -151,8 +151,8 @@ pub(crate) struct ProblemCounts {
 impl ProblemCounts {
     pub(crate) fn read(shards: &ShardSet, query: &ExecutionQuery, failed_since_ms: Option<u64>) -> Result<Self> {
         let (mut causes, mut incomplete) = (BTreeMap::<String, Causes>::new(), BTreeSet::new());
-        let mut visit = |Inspection { position, record, mut problems, .. }| {
-            if position.created_at_ms() < failed_since_ms.unwrap_or(0) {
+        let mut visit = |Inspection { position, record, mut problems, is_replaced, .. }| {
+            if is_replaced || position.created_at_ms() < failed_since_ms.unwrap_or(0) {
                 problems.remove(&ProblemKind::Failed);
             }
             for (kind, problem) in problems {

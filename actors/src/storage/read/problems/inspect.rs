@@ -13,6 +13,7 @@ use workflow::key::{COMPENSATE, ROOT};
 use workflow::state::{RunStatus, Status, Unit, Work};
 
 use super::ProblemContext;
+use super::replaced::is_superseded;
 use super::rows::{RowBudget, RunHead};
 use crate::api::query::{ExecutionQuery, ProblemKind};
 use crate::error::{Code, Result};
@@ -22,7 +23,7 @@ use crate::storage::completions::is_deferred;
 use crate::storage::payloads::event_outline;
 use crate::storage::problem_index::{has_run_problem, is_ahead, is_retrying};
 use crate::storage::read::limits::waiting_claim;
-use crate::storage::read::state::status_name;
+use crate::storage::read::state::{attributes, status_name};
 use crate::storage::read::{has_ended, search, status};
 use crate::storage::search_index::ListPosition;
 use crate::storage::table;
@@ -51,6 +52,8 @@ pub(crate) struct Inspection {
     pub(crate) problems: BTreeMap<ProblemKind, Problem>,
     /// The steps that have an unresolved unit. The value is true if such a unit has a problem.
     pub(super) steps: BTreeMap<String, bool>,
+    /// True if a rerun or a later attempt has taken the place of this execution.
+    pub(super) is_replaced: bool,
     /// True if the run has too many units to read them all.
     is_partial: bool,
 }
@@ -92,6 +95,9 @@ impl Inspection {
     fn has_wanted_problem(&self, query: &ExecutionQuery) -> bool {
         let (kinds, code) = (query.problem_kinds(), &query.conditions.error_code);
         let mut problems = kinds.iter().filter_map(|kind| self.problems.get(kind));
+        if self.is_replaced && kinds == [ProblemKind::Failed] {
+            return false;
+        }
         kinds.is_empty() || problems.any(|problem| code.is_none() || problem.error_code == *code)
     }
 }
@@ -144,12 +150,20 @@ impl<'a> Inspector<'a> {
         let Some(record) = self.budget.get(reader, &table::run(id, run.number))? else { return Ok(None) };
         let record = table::decode("runs", &record).map_err(of_storage)?;
         let position = ListPosition::new(run.state.head.first_created_at_ms, id);
-        if !search::record_matches(query, &record, &position)? {
+        if !search::record_matches(query, &record, &position)? || !comparisons_hold(query, &record)? {
             return Ok(None);
         }
-        let mut found =
-            Inspection { position, record, problems: BTreeMap::new(), steps: BTreeMap::new(), is_partial: false };
-        if query.needs_problems() {
+        let is_replaced = self.context.replaced.contains(id) || is_superseded(&record, &run.state.head);
+        let step = query.conditions.step.as_ref();
+        let mut found = Inspection {
+            position,
+            record,
+            problems: BTreeMap::new(),
+            steps: BTreeMap::new(),
+            is_replaced,
+            is_partial: false,
+        };
+        if query.needs_problems() || step.is_some() {
             match has_ended(&run.state) {
                 true => self.diagnose_finished(reader, query, &run, &mut found)?,
                 false => self.diagnose_unfinished(reader, query, &run, &mut found)?,
@@ -159,7 +173,8 @@ impl<'a> Inspector<'a> {
             }
         }
         self.is_partial |= found.is_partial;
-        Ok(found.has_wanted_problem(query).then_some(found))
+        let is_at_step = step.is_none_or(|step| found.steps.contains_key(step));
+        Ok((is_at_step && found.has_wanted_problem(query)).then_some(found))
     }
 
     fn head_matches(&self, query: &ExecutionQuery, run: &RunHead<'_>) -> bool {
@@ -171,6 +186,10 @@ impl<'a> Inspector<'a> {
             && query.accepts_status(status_name(status(&run.state)))
             && query.conditions.parent.as_ref().is_none_or(|wanted| Some(wanted) == parent)
             && (filter.since_ms.unwrap_or(0)..filter.until_ms.unwrap_or(u64::MAX)).contains(&head.first_created_at_ms)
+            && query
+                .conditions
+                .finished_since_ms
+                .is_none_or(|since_ms| has_ended(&run.state) && head.updated_at_ms >= since_ms)
             && (if needs_attention { !query.conditions.without_attention } else { !filter.attention })
     }
 
@@ -311,6 +330,15 @@ impl<'a> Inspector<'a> {
         found.add_uncertain(&names, first_unit, since_ms);
         Ok(())
     }
+}
+
+fn comparisons_hold(query: &ExecutionQuery, record: &RunRecord) -> Result<bool> {
+    let comparisons = &query.conditions.comparisons;
+    if comparisons.is_empty() || record.attributes.is_empty() {
+        return Ok(comparisons.is_empty());
+    }
+    let attributes = attributes(&record.attributes)?;
+    Ok(comparisons.iter().all(|comparison| comparison.matches(&attributes)))
 }
 
 /// True if a redriven execution is paused only until it gets its permits.

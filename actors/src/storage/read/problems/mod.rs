@@ -4,9 +4,12 @@
 //! - `inspect`: the problems of one execution
 //! - `survey`: visits the matches of a query, taking each kind of problem from its narrowest source
 //! - `counts`: adds up the results of a survey
+//! - `replaced`: failures that need no operator any more; `recovery`: the state that decides which action helps
 
 pub(crate) mod counts;
 mod inspect;
+pub(crate) mod recovery;
+pub(crate) mod replaced;
 mod rows;
 pub(super) mod survey;
 
@@ -28,6 +31,8 @@ pub(crate) struct ProblemContext {
     pub(crate) stalls: BTreeMap<String, Stall>,
     /// The queues that have a worker.
     pub(crate) served: Arc<BTreeSet<Queue>>,
+    /// The failed children that a later attempt has replaced.
+    pub(crate) replaced: Arc<BTreeSet<String>>,
 }
 
 impl ProblemContext {

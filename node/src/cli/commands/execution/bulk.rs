@@ -29,8 +29,8 @@ const POLL_INTERVAL: (Duration, Duration) = (Duration::from_millis(50), Duration
 #[command(next_help_heading = "Batch options")]
 pub(crate) struct BulkOptions {
     /// Act on all matching executions. Keys: status, workflow, version, schedule, since, until, attention, problem,
-    /// error_code, parent, id_prefix and attr.NAME; values as in `list`. In an attribute's value, write `,,` for a
-    /// comma that is followed by `NAME=`.
+    /// error_code, parent, id_prefix, step, finished_since and attr.NAME; values and comparisons as in `list`. In an
+    /// attribute's value, write `,,` for a comma that is followed by `NAME=`.
     #[arg(long, value_name = "KEY=VALUE,…", value_parser = filter::parse)]
     filter: Vec<filter::Conditions>,
     /// Do not ask for confirmation.
@@ -54,6 +54,8 @@ struct Request<'a> {
     dry_run: bool,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     list_ids: bool,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    predict: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     note: Option<&'a str>,
 }
@@ -87,6 +89,8 @@ pub(crate) struct BulkAction<'a> {
     pub(crate) signal: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) payload: Option<Payload>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) from_step: Option<&'a str>,
     #[serde(flatten)]
     pub(crate) migration: Option<MigrationTarget<'a>>,
     /// Only a preview takes this field and the next.
@@ -124,13 +128,19 @@ impl BulkOptions {
             Some(_) => self.conditions_of_one_workflow()?,
             None => filter::combine(&self.filter)?,
         };
-        Ok(Request { filter, action, dry_run: false, list_ids: false, note: self.note.as_deref() })
+        Ok(Request { filter, action, dry_run: false, list_ids: false, predict: false, note: self.note.as_deref() })
     }
 
     /// The executions that a batch would act on.
     pub(super) async fn matches(&self, client: &Client, action: &BulkAction<'_>) -> Result<Matches, Error> {
         let request = Request { dry_run: true, list_ids: true, ..self.request(action)? };
         Ok(client.send(&Call::read_only_post(["v1", "executions:batch"]).json(&request)).await?.read()?)
+    }
+
+    /// A dry run that predicts refusals.
+    pub(super) async fn predict(&self, client: &Client, action: &BulkAction<'_>) -> Result<Response, Error> {
+        let request = Request { dry_run: true, predict: true, ..self.request(action)? };
+        Ok(client.send(&Call::read_only_post(["v1", "executions:batch"]).json(&request)).await?)
     }
 
     /// The execution id, or `None` for a bulk action.
@@ -235,7 +245,7 @@ impl BulkOptions {
 
 /// The confirmation prompt, such as `Cancel 120 executions?`.
 fn question(action: &BulkAction<'_>, found: &BatchStarted) -> String {
-    let name = action.action;
+    let name = action.action.trim_end_matches("_now");
     let verb = name[..1].to_uppercase() + &name[1..];
     let with = match (action.force, action.signal) {
         _ if action.with_children => " and all descendants".to_owned(),

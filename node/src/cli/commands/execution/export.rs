@@ -1,6 +1,6 @@
 //! The history file that `orbit history --output json` writes, and that `replay` and `backtest` read.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Arc;
 
@@ -30,9 +30,20 @@ pub(crate) struct HistoryExport {
     definitions: Vec<Box<RawValue>>,
 }
 
+/// Normalized definitions, by workflow and version.
+pub(super) type DefinitionCache = BTreeMap<(String, String), Box<RawValue>>;
+
 impl HistoryExport {
     /// Fetches the definitions that a history used.
     pub(crate) async fn fetch(client: &Client, history: HistoryPage) -> Result<Self, Error> {
+        Self::fetch_cached(client, history, &mut DefinitionCache::new()).await
+    }
+
+    pub(super) async fn fetch_cached(
+        client: &Client,
+        history: HistoryPage,
+        cache: &mut DefinitionCache,
+    ) -> Result<Self, Error> {
         let HistoryPage { execution_id, run, events, annotations, .. } = history;
         let call = Call::get(["v1", "executions", &execution_id]).query("run", Some(run));
         let State { workflow, version, .. } = client.send(&call).await?.read()?;
@@ -43,8 +54,13 @@ impl HistoryExport {
             Some(Ok(Recorded { event: Event::WorkflowCreated(created), .. })) => created.version.clone(),
             _ => migrations.first().map_or(version, |migration| migration.from_version.clone()),
         };
-        let fetch = async |version: &str| {
-            client.send(&Call::get(["v1", "workflows", &workflow, version])).await?.read::<Box<RawValue>>()
+        let mut fetch = async |version: &str| -> Result<Box<RawValue>, Error> {
+            let key = (workflow.clone(), version.to_owned());
+            if let Some(known) = cache.get(&key) {
+                return Ok(known.clone());
+            }
+            let definition = client.send(&Call::get(["v1", "workflows", &workflow, version])).await?.read()?;
+            Ok(cache.entry(key).or_insert(definition).clone())
         };
         let (definition, mut definitions) = (fetch(&first).await?, Vec::new());
         for version in migrations.iter().map(|migration| migration.version.as_str()).collect::<BTreeSet<_>>() {

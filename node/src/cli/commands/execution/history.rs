@@ -49,19 +49,18 @@ fn page_call(id: &str, run: Option<u32>, from: u64) -> Call {
 
 /// Fetches all pages of a history, starting at the event `from`.
 pub(crate) async fn all(client: &Client, id: &str, run: Option<u32>, from: u64) -> Result<HistoryPage, Error> {
-    all_matching(client, id, run, from, None).await
+    all_with(client, id, run, from, |call| call).await
 }
 
-/// Like [`all`], but only the events of `unit` if one is given.
-async fn all_matching(
+/// Like [`all`], with further parameters for each page.
+pub(super) async fn all_with(
     client: &Client,
     id: &str,
     run: Option<u32>,
     from: u64,
-    unit: Option<&str>,
+    parameters: impl Fn(Call) -> Call,
 ) -> Result<HistoryPage, Error> {
-    let page =
-        async |run, from| client.send(&page_call(id, run, from).query("unit", unit)).await?.read::<HistoryPage>();
+    let page = async |run, from| client.send(&parameters(page_call(id, run, from))).await?.read::<HistoryPage>();
     let mut history = page(run, from).await?;
     while let Some(next) = history.next {
         // Request the same run as the first page, because a new run may have started meanwhile.
@@ -82,7 +81,8 @@ impl RemoteCommand for History {
             let watch = Watch { id: self.id.clone(), run: self.run, heartbeats: false, remote: self.remote.clone() };
             return watch.execute(client, output).await;
         }
-        let history = all_matching(client, &self.id, self.run, self.from, self.unit.as_deref()).await?;
+        let history =
+            all_with(client, &self.id, self.run, self.from, |call| call.query("unit", self.unit.as_ref())).await?;
         if self.remote.output == OutputFormat::Table {
             return self.print(&history, output);
         }

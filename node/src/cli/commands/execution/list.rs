@@ -37,7 +37,8 @@ pub(crate) struct List {
     /// Only executions with a suspended step, which waits for an operator to redrive or cancel it.
     #[arg(long)]
     attention: bool,
-    /// Filter by attribute value; if repeated, all must match.
+    /// Filter by attribute value; if repeated, all must match. To compare, end the name with .gt, .gte, .lt, .lte or
+    /// .prefix, as in `amount.gt=100`.
     #[arg(long = "attr", value_name = "NAME=VALUE", value_parser = attribute)]
     attributes: Vec<(String, String)>,
     /// Only unfinished executions that need an operator, with the reason. Short for `--problem stuck`.
@@ -56,6 +57,12 @@ pub(crate) struct List {
     /// Only executions whose id starts with this text.
     #[arg(long, value_name = "TEXT")]
     id_prefix: Option<String>,
+    /// Only executions that are at this step, as `orbit steps` names it.
+    #[arg(long)]
+    step: Option<String>,
+    /// Only executions that ended at or after this time.
+    #[arg(long, value_name = "TIME", value_parser = values::moment)]
+    finished_since: Option<String>,
     /// List the oldest executions first.
     #[arg(long)]
     oldest_first: bool,
@@ -130,12 +137,14 @@ struct GroupCount {
 
 impl List {
     /// The filters that have no index. With them, the node may return short or empty pages.
-    fn unindexed_filters(&self) -> [(&'static str, Option<&str>); 4] {
+    fn unindexed_filters(&self) -> [(&'static str, Option<&str>); 6] {
         [
             ("problem", self.problem.as_deref().or(self.stuck.then_some("stuck"))),
             ("error_code", self.error_code.as_deref()),
             ("parent", self.parent.as_deref()),
             ("id_prefix", self.id_prefix.as_deref()),
+            ("step", self.step.as_deref()),
+            ("finished_since", self.finished_since.as_deref()),
         ]
     }
 
@@ -223,7 +232,8 @@ impl List {
         }
         let limit = self.limit.or(self.all.then_some(PAGE_SIZE_MAX));
         let response = self.page(client, self.cursor.as_ref(), limit).await?;
-        if !self.all && self.unindexed_filters().iter().all(|(_, value)| value.is_none()) {
+        let compares = self.attributes.iter().any(|(name, _)| name.contains('.'));
+        if !self.all && !compares && self.unindexed_filters().iter().all(|(_, value)| value.is_none()) {
             match self.remote.output {
                 OutputFormat::Table => self.show(response.read()?, output)?,
                 format => self.remote.show_text(format, &response.text, output),
@@ -252,7 +262,7 @@ fn is_about_the_cursor(refusal: &ApiError) -> bool {
 }
 
 /// Parses `NAME=VALUE`.
-fn attribute(text: &str) -> Result<(String, String), String> {
+pub(super) fn attribute(text: &str) -> Result<(String, String), String> {
     let pair = text.split_once('=').filter(|(name, _)| !name.is_empty());
     let (name, value) = pair.ok_or("expected NAME=VALUE, for example customer=c1")?;
     Ok((name.to_owned(), value.to_owned()))

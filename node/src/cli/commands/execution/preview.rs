@@ -109,6 +109,9 @@ pub(super) async fn matching(
         OutputFormat::Table => print(&report, action.action, output),
         format => output.value(format, &report),
     }
+    if action.action == "redrive" && !report.refusals.is_empty() {
+        super::prediction::note_alternatives(bulk, client, output, action).await;
+    }
     match report.refusals.iter().map(|group| group.count).sum() {
         0 => Ok(()),
         refused => Err(Error::PreviewRefused { refused, previewed: report.previewed }),

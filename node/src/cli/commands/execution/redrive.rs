@@ -7,7 +7,7 @@ use workflow::value::Payload;
 use super::bulk::{BulkAction, BulkOptions};
 use super::correction::{Correction, CorrectionOptions};
 use super::migrate::MigrationTarget;
-use super::preview;
+use super::{prediction, preview};
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::{help, values};
@@ -47,6 +47,9 @@ pub(crate) struct Redrive {
     end_attempt: bool,
     #[command(flatten)]
     correction: CorrectionOptions,
+    /// With --filter: end the back-off of every step that waits for its next attempt, and redrive nothing else.
+    #[arg(long, conflicts_with_all = ["id", "steps", "action", "value", "input", "version", "drop_compensations"])]
+    retry_now: bool,
     /// Only show what would follow.
     #[arg(long)]
     dry_run: bool,
@@ -89,6 +92,13 @@ impl RemoteCommand for Redrive {
     }
 
     async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
+        if self.retry_now {
+            let action = BulkAction { action: "retry_now", ..BulkAction::default() };
+            return match self.dry_run {
+                true => prediction::show(&self.bulk, &self.remote, client, output, &action).await,
+                false => self.bulk.act(&self.remote, client, output, &action).await,
+            };
+        }
         let target = |version| MigrationTarget {
             version,
             at: None,

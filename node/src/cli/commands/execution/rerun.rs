@@ -2,7 +2,10 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::bulk::{BulkAction, BulkOptions};
 use super::correction::{Correction, CorrectionOptions};
+use super::migrate::MigrationTarget;
+use super::prediction;
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::{help, values};
@@ -15,8 +18,8 @@ use crate::client::{Call, Client, Idempotency};
 #[command(after_help = help::RERUN)]
 pub(crate) struct Rerun {
     /// Id of the finished execution.
-    #[arg(value_parser = values::execution_id)]
-    id: String,
+    #[arg(value_parser = values::execution_id, required_unless_present = "filter")]
+    id: Option<String>,
     /// The step that runs again, with all that depends on it.
     #[arg(long, value_name = "STEP")]
     from: String,
@@ -24,7 +27,7 @@ pub(crate) struct Rerun {
     #[arg(long, value_parser = values::name)]
     version: Option<String>,
     /// Id of the new execution; repeated reruns with the same id create one execution.
-    #[arg(long = "id", value_parser = values::execution_id)]
+    #[arg(long = "id", value_parser = values::execution_id, conflicts_with = "filter")]
     new_id: Option<String>,
     #[command(flatten)]
     correction: CorrectionOptions,
@@ -32,10 +35,12 @@ pub(crate) struct Rerun {
     #[arg(long)]
     dry_run: bool,
     /// Print the new id and nothing else.
-    #[arg(short, long, conflicts_with_all = ["output", "dry_run"])]
+    #[arg(short, long, conflicts_with_all = ["output", "dry_run", "filter"])]
     quiet: bool,
     #[command(flatten)]
     remote: Remote,
+    #[command(flatten)]
+    bulk: BulkOptions,
 }
 
 #[derive(Serialize)]
@@ -63,9 +68,12 @@ impl RemoteCommand for Rerun {
     }
 
     async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
+        let Some(id) = self.bulk.single_id(self.id.as_ref(), "rerun")? else {
+            return self.rerun_matching(client, output).await;
+        };
         // Generate an execution id if none was given, so that retries are safe.
         let new_id = self.new_id.clone().unwrap_or_else(|| uuid::Uuid::now_v7().to_string());
-        let path = ["v1", "executions", &self.id, "rerun"];
+        let path = ["v1", "executions", id, "rerun"];
         let call = if self.dry_run { Call::read_only_post(path) } else { Call::post(path, Idempotency::Idempotent) };
         let call = call.json(&Request {
             from_step: &self.from,
@@ -76,7 +84,7 @@ impl RemoteCommand for Rerun {
         });
         let next = || format!("check with `orbit show {new_id}`; retrying with --id {new_id} is safe");
         let response = client.send(&call).await.map_err(|error| Error::from(error).with_next_step(next))?;
-        self.remote.show(&response, output, |output, response| self.print(response, output))?;
+        self.remote.show(&response, output, |output, response| self.print(id, response, output))?;
         for warning in response.read::<Warnings>().unwrap_or_default().warnings {
             output.note(format_args!("warning: {warning}"));
         }
@@ -85,12 +93,26 @@ impl RemoteCommand for Rerun {
 }
 
 impl Rerun {
-    fn print(&self, response: Response, output: &mut Output) {
+    async fn rerun_matching(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
+        if self.correction.read()?.is_some() {
+            return Err(Error::Usage("--input needs one execution".to_owned()));
+        }
+        let target =
+            |version| MigrationTarget { version, at: None, drop_compensations: false, update_queued_tasks: false };
+        let migration = self.version.as_deref().map(target);
+        let action = BulkAction { action: "rerun", from_step: Some(&self.from), migration, ..BulkAction::default() };
+        match self.dry_run {
+            true => prediction::show(&self.bulk, &self.remote, client, output, &action).await,
+            false => self.bulk.act(&self.remote, client, output, &action).await,
+        }
+    }
+
+    fn print(&self, id: &str, response: Response, output: &mut Output) {
         let Response { execution_id, version, created, kept_steps, repeated_steps } = response;
         if self.quiet {
             return output.line(execution_id);
         }
-        let rerun = format!("a rerun of {} on version {version}", self.id);
+        let rerun = format!("a rerun of {id} on version {version}");
         output.line(match created {
             _ if self.dry_run => format!("This would start {rerun}."),
             true => format!("Started {execution_id}, {rerun}."),

@@ -62,6 +62,12 @@ impl RemoteCommand for Deploy {
             }
             responses.push(response);
         }
+        // Ask only now, because a later file may have updated the parents.
+        if responses.iter().any(has_outdated_pins) {
+            let documents = files.iter().flat_map(|file| &file.documents);
+            let deployed = documents.map(|(one, _)| (one.name.clone(), one.version.to_string())).collect();
+            super::pins::warn_after_deploy(client, &deployed, output).await;
+        }
         match (self.remote.output, responses.as_slice()) {
             (OutputFormat::Table, _) => {}
             (format, [response]) => self.remote.show_text(format, &response.text, output),
@@ -167,6 +173,11 @@ fn documents(response: &Response) -> Result<Vec<Box<RawValue>>, client::Error> {
         Ok(several) => Ok(several.workflows),
         Err(_) => Ok(vec![response.read()?]),
     }
+}
+
+fn has_outdated_pins(response: &Response) -> bool {
+    let read = |one: Box<RawValue>| serde_json::from_str::<serde_json::Value>(one.get()).ok();
+    documents(response).into_iter().flatten().filter_map(read).any(|one| one["has_outdated_pins"] == true)
 }
 
 fn print(file: &File, response: &Response, output: &mut Output) -> Result<(), Error> {

@@ -1,5 +1,6 @@
 //! Commands for workflow documents.
 
+pub(crate) mod activity;
 pub(crate) mod backtest;
 pub(crate) mod check;
 pub(crate) mod deploy;
@@ -9,6 +10,7 @@ mod function_workers;
 mod junit;
 pub(crate) mod list;
 pub(crate) mod order;
+mod pins;
 pub(crate) mod schema;
 pub(crate) mod steps;
 pub(crate) mod test;

@@ -49,6 +49,7 @@ impl RemoteCommand for Withdraw {
         self.target.send("withdraw", "Withdrew", client, output).await?;
         let WorkflowVersion { workflow, version, remote } = &self.target;
         if remote.output == OutputFormat::Table {
+            super::pins::warn_after_withdrawal(client, workflow, version, output).await;
             output.note(format_args!(
                 "tip: its executions continue; move them with `orbit migrate --filter \
                  workflow={workflow},version={version} --to VERSION`"

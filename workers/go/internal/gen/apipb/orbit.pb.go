@@ -214,14 +214,15 @@ func (x *RegisterWorkflowsResponse) GetWorkflows() []*RegisteredWorkflow {
 }
 
 type RegisteredWorkflow struct {
-	state          protoimpl.MessageState `protogen:"open.v1"`
-	Name           string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Version        string                 `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
-	DefinitionHash string                 `protobuf:"bytes,3,opt,name=definition_hash,json=definitionHash,proto3" json:"definition_hash,omitempty"`
-	Created        bool                   `protobuf:"varint,4,opt,name=created,proto3" json:"created,omitempty"`
-	Warnings       []string               `protobuf:"bytes,5,rep,name=warnings,proto3" json:"warnings,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Name            string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Version         string                 `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
+	DefinitionHash  string                 `protobuf:"bytes,3,opt,name=definition_hash,json=definitionHash,proto3" json:"definition_hash,omitempty"`
+	Created         bool                   `protobuf:"varint,4,opt,name=created,proto3" json:"created,omitempty"`
+	Warnings        []string               `protobuf:"bytes,5,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	HasOutdatedPins *bool                  `protobuf:"varint,6,opt,name=has_outdated_pins,json=hasOutdatedPins,proto3,oneof" json:"has_outdated_pins,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *RegisteredWorkflow) Reset() {
@@ -287,6 +288,13 @@ func (x *RegisteredWorkflow) GetWarnings() []string {
 		return x.Warnings
 	}
 	return nil
+}
+
+func (x *RegisteredWorkflow) GetHasOutdatedPins() bool {
+	if x != nil && x.HasOutdatedPins != nil {
+		return *x.HasOutdatedPins
+	}
+	return false
 }
 
 type ListWorkflowsRequest struct {
@@ -2691,6 +2699,8 @@ type StartBatchRequest struct {
 	HasExecutionIds   bool                   `protobuf:"varint,18,opt,name=has_execution_ids,json=hasExecutionIds,proto3" json:"has_execution_ids,omitempty"`
 	HasSteps          bool                   `protobuf:"varint,19,opt,name=has_steps,json=hasSteps,proto3" json:"has_steps,omitempty"`
 	WithChildren      bool                   `protobuf:"varint,20,opt,name=with_children,json=withChildren,proto3" json:"with_children,omitempty"`
+	FromStep          *string                `protobuf:"bytes,21,opt,name=from_step,json=fromStep,proto3,oneof" json:"from_step,omitempty"`
+	Predict           bool                   `protobuf:"varint,22,opt,name=predict,proto3" json:"predict,omitempty"`
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -2865,12 +2875,27 @@ func (x *StartBatchRequest) GetWithChildren() bool {
 	return false
 }
 
+func (x *StartBatchRequest) GetFromStep() string {
+	if x != nil && x.FromStep != nil {
+		return *x.FromStep
+	}
+	return ""
+}
+
+func (x *StartBatchRequest) GetPredict() bool {
+	if x != nil {
+		return x.Predict
+	}
+	return false
+}
+
 type StartBatchResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	BatchId       *string                `protobuf:"bytes,1,opt,name=batch_id,json=batchId,proto3,oneof" json:"batch_id,omitempty"`
 	Total         uint64                 `protobuf:"varint,2,opt,name=total,proto3" json:"total,omitempty"`
 	AtLeast       bool                   `protobuf:"varint,3,opt,name=at_least,json=atLeast,proto3" json:"at_least,omitempty"`
 	ExecutionIds  []string               `protobuf:"bytes,4,rep,name=execution_ids,json=executionIds,proto3" json:"execution_ids,omitempty"`
+	Prediction    *BatchPrediction       `protobuf:"bytes,5,opt,name=prediction,proto3,oneof" json:"prediction,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2933,6 +2958,141 @@ func (x *StartBatchResponse) GetExecutionIds() []string {
 	return nil
 }
 
+func (x *StartBatchResponse) GetPrediction() *BatchPrediction {
+	if x != nil {
+		return x.Prediction
+	}
+	return nil
+}
+
+type BatchPrediction struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Tested        uint32                 `protobuf:"varint,1,opt,name=tested,proto3" json:"tested,omitempty"`
+	Refusals      []*PredictedRefusal    `protobuf:"bytes,2,rep,name=refusals,proto3" json:"refusals,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BatchPrediction) Reset() {
+	*x = BatchPrediction{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[38]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BatchPrediction) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BatchPrediction) ProtoMessage() {}
+
+func (x *BatchPrediction) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[38]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BatchPrediction.ProtoReflect.Descriptor instead.
+func (*BatchPrediction) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{38}
+}
+
+func (x *BatchPrediction) GetTested() uint32 {
+	if x != nil {
+		return x.Tested
+	}
+	return 0
+}
+
+func (x *BatchPrediction) GetRefusals() []*PredictedRefusal {
+	if x != nil {
+		return x.Refusals
+	}
+	return nil
+}
+
+type PredictedRefusal struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Code          string                 `protobuf:"bytes,1,opt,name=code,proto3" json:"code,omitempty"`
+	Message       string                 `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
+	ExecutionIds  []string               `protobuf:"bytes,3,rep,name=execution_ids,json=executionIds,proto3" json:"execution_ids,omitempty"`
+	Alternative   *string                `protobuf:"bytes,4,opt,name=alternative,proto3,oneof" json:"alternative,omitempty"`
+	ParentIds     []string               `protobuf:"bytes,5,rep,name=parent_ids,json=parentIds,proto3" json:"parent_ids,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PredictedRefusal) Reset() {
+	*x = PredictedRefusal{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[39]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PredictedRefusal) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PredictedRefusal) ProtoMessage() {}
+
+func (x *PredictedRefusal) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[39]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PredictedRefusal.ProtoReflect.Descriptor instead.
+func (*PredictedRefusal) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{39}
+}
+
+func (x *PredictedRefusal) GetCode() string {
+	if x != nil {
+		return x.Code
+	}
+	return ""
+}
+
+func (x *PredictedRefusal) GetMessage() string {
+	if x != nil {
+		return x.Message
+	}
+	return ""
+}
+
+func (x *PredictedRefusal) GetExecutionIds() []string {
+	if x != nil {
+		return x.ExecutionIds
+	}
+	return nil
+}
+
+func (x *PredictedRefusal) GetAlternative() string {
+	if x != nil && x.Alternative != nil {
+		return *x.Alternative
+	}
+	return ""
+}
+
+func (x *PredictedRefusal) GetParentIds() []string {
+	if x != nil {
+		return x.ParentIds
+	}
+	return nil
+}
+
 type GetBatchRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	BatchId       string                 `protobuf:"bytes,1,opt,name=batch_id,json=batchId,proto3" json:"batch_id,omitempty"`
@@ -2942,7 +3102,7 @@ type GetBatchRequest struct {
 
 func (x *GetBatchRequest) Reset() {
 	*x = GetBatchRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[38]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2954,7 +3114,7 @@ func (x *GetBatchRequest) String() string {
 func (*GetBatchRequest) ProtoMessage() {}
 
 func (x *GetBatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[38]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2967,7 +3127,7 @@ func (x *GetBatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBatchRequest.ProtoReflect.Descriptor instead.
 func (*GetBatchRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{38}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *GetBatchRequest) GetBatchId() string {
@@ -2986,7 +3146,7 @@ type StopBatchRequest struct {
 
 func (x *StopBatchRequest) Reset() {
 	*x = StopBatchRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[39]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2998,7 +3158,7 @@ func (x *StopBatchRequest) String() string {
 func (*StopBatchRequest) ProtoMessage() {}
 
 func (x *StopBatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[39]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3011,7 +3171,7 @@ func (x *StopBatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopBatchRequest.ProtoReflect.Descriptor instead.
 func (*StopBatchRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{39}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *StopBatchRequest) GetBatchId() string {
@@ -3044,7 +3204,7 @@ type Batch struct {
 
 func (x *Batch) Reset() {
 	*x = Batch{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[40]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3056,7 +3216,7 @@ func (x *Batch) String() string {
 func (*Batch) ProtoMessage() {}
 
 func (x *Batch) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[40]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3069,7 +3229,7 @@ func (x *Batch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Batch.ProtoReflect.Descriptor instead.
 func (*Batch) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{40}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Batch) GetBatchId() string {
@@ -3188,7 +3348,7 @@ type BatchFault struct {
 
 func (x *BatchFault) Reset() {
 	*x = BatchFault{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[41]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3200,7 +3360,7 @@ func (x *BatchFault) String() string {
 func (*BatchFault) ProtoMessage() {}
 
 func (x *BatchFault) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[41]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3213,7 +3373,7 @@ func (x *BatchFault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchFault.ProtoReflect.Descriptor instead.
 func (*BatchFault) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{41}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *BatchFault) GetExecutionId() string {
@@ -3245,7 +3405,7 @@ type GetClusterRequest struct {
 
 func (x *GetClusterRequest) Reset() {
 	*x = GetClusterRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[42]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3257,7 +3417,7 @@ func (x *GetClusterRequest) String() string {
 func (*GetClusterRequest) ProtoMessage() {}
 
 func (x *GetClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[42]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3270,7 +3430,7 @@ func (x *GetClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetClusterRequest.ProtoReflect.Descriptor instead.
 func (*GetClusterRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{42}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{44}
 }
 
 type Cluster struct {
@@ -3285,7 +3445,7 @@ type Cluster struct {
 
 func (x *Cluster) Reset() {
 	*x = Cluster{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[43]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3297,7 +3457,7 @@ func (x *Cluster) String() string {
 func (*Cluster) ProtoMessage() {}
 
 func (x *Cluster) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[43]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3310,7 +3470,7 @@ func (x *Cluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cluster.ProtoReflect.Descriptor instead.
 func (*Cluster) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{43}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Cluster) GetCluster() string {
@@ -3360,7 +3520,7 @@ type ClusterNode struct {
 
 func (x *ClusterNode) Reset() {
 	*x = ClusterNode{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[44]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3372,7 +3532,7 @@ func (x *ClusterNode) String() string {
 func (*ClusterNode) ProtoMessage() {}
 
 func (x *ClusterNode) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[44]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3385,7 +3545,7 @@ func (x *ClusterNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterNode.ProtoReflect.Descriptor instead.
 func (*ClusterNode) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{44}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ClusterNode) GetId() uint64 {
@@ -3477,7 +3637,7 @@ type NodeCondition struct {
 
 func (x *NodeCondition) Reset() {
 	*x = NodeCondition{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[45]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3489,7 +3649,7 @@ func (x *NodeCondition) String() string {
 func (*NodeCondition) ProtoMessage() {}
 
 func (x *NodeCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[45]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3502,7 +3662,7 @@ func (x *NodeCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeCondition.ProtoReflect.Descriptor instead.
 func (*NodeCondition) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{45}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *NodeCondition) GetDisk() string {
@@ -3543,7 +3703,7 @@ type GetClusterPlanRequest struct {
 
 func (x *GetClusterPlanRequest) Reset() {
 	*x = GetClusterPlanRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[46]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3555,7 +3715,7 @@ func (x *GetClusterPlanRequest) String() string {
 func (*GetClusterPlanRequest) ProtoMessage() {}
 
 func (x *GetClusterPlanRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[46]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3568,7 +3728,7 @@ func (x *GetClusterPlanRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetClusterPlanRequest.ProtoReflect.Descriptor instead.
 func (*GetClusterPlanRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{46}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *GetClusterPlanRequest) GetWithout() uint64 {
@@ -3597,7 +3757,7 @@ type ClusterPlan struct {
 
 func (x *ClusterPlan) Reset() {
 	*x = ClusterPlan{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[47]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3609,7 +3769,7 @@ func (x *ClusterPlan) String() string {
 func (*ClusterPlan) ProtoMessage() {}
 
 func (x *ClusterPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[47]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3622,7 +3782,7 @@ func (x *ClusterPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterPlan.ProtoReflect.Descriptor instead.
 func (*ClusterPlan) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{47}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ClusterPlan) GetWithout() uint64 {
@@ -3667,7 +3827,7 @@ type PlannedMove struct {
 
 func (x *PlannedMove) Reset() {
 	*x = PlannedMove{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[48]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3679,7 +3839,7 @@ func (x *PlannedMove) String() string {
 func (*PlannedMove) ProtoMessage() {}
 
 func (x *PlannedMove) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[48]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3692,7 +3852,7 @@ func (x *PlannedMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlannedMove.ProtoReflect.Descriptor instead.
 func (*PlannedMove) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{48}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *PlannedMove) GetShard() uint32 {
@@ -3748,7 +3908,7 @@ type HeldLeadership struct {
 
 func (x *HeldLeadership) Reset() {
 	*x = HeldLeadership{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[49]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3760,7 +3920,7 @@ func (x *HeldLeadership) String() string {
 func (*HeldLeadership) ProtoMessage() {}
 
 func (x *HeldLeadership) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[49]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3773,7 +3933,7 @@ func (x *HeldLeadership) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeldLeadership.ProtoReflect.Descriptor instead.
 func (*HeldLeadership) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{49}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *HeldLeadership) GetShard() uint32 {
@@ -3805,7 +3965,7 @@ type GetClusterPlacementRequest struct {
 
 func (x *GetClusterPlacementRequest) Reset() {
 	*x = GetClusterPlacementRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[50]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3817,7 +3977,7 @@ func (x *GetClusterPlacementRequest) String() string {
 func (*GetClusterPlacementRequest) ProtoMessage() {}
 
 func (x *GetClusterPlacementRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[50]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3830,7 +3990,7 @@ func (x *GetClusterPlacementRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetClusterPlacementRequest.ProtoReflect.Descriptor instead.
 func (*GetClusterPlacementRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{50}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{52}
 }
 
 type SetClusterReplicasRequest struct {
@@ -3843,7 +4003,7 @@ type SetClusterReplicasRequest struct {
 
 func (x *SetClusterReplicasRequest) Reset() {
 	*x = SetClusterReplicasRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[51]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3855,7 +4015,7 @@ func (x *SetClusterReplicasRequest) String() string {
 func (*SetClusterReplicasRequest) ProtoMessage() {}
 
 func (x *SetClusterReplicasRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[51]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3868,7 +4028,7 @@ func (x *SetClusterReplicasRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetClusterReplicasRequest.ProtoReflect.Descriptor instead.
 func (*SetClusterReplicasRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{51}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *SetClusterReplicasRequest) GetReplicas() uint32 {
@@ -3898,7 +4058,7 @@ type ClusterPlacement struct {
 
 func (x *ClusterPlacement) Reset() {
 	*x = ClusterPlacement{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[52]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3910,7 +4070,7 @@ func (x *ClusterPlacement) String() string {
 func (*ClusterPlacement) ProtoMessage() {}
 
 func (x *ClusterPlacement) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[52]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3923,7 +4083,7 @@ func (x *ClusterPlacement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterPlacement.ProtoReflect.Descriptor instead.
 func (*ClusterPlacement) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{52}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *ClusterPlacement) GetReplicas() uint32 {
@@ -3975,7 +4135,7 @@ type NodePlacement struct {
 
 func (x *NodePlacement) Reset() {
 	*x = NodePlacement{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[53]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3987,7 +4147,7 @@ func (x *NodePlacement) String() string {
 func (*NodePlacement) ProtoMessage() {}
 
 func (x *NodePlacement) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[53]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4000,7 +4160,7 @@ func (x *NodePlacement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodePlacement.ProtoReflect.Descriptor instead.
 func (*NodePlacement) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{53}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *NodePlacement) GetNode() uint64 {
@@ -4056,7 +4216,7 @@ type ShardReplicas struct {
 
 func (x *ShardReplicas) Reset() {
 	*x = ShardReplicas{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[54]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4068,7 +4228,7 @@ func (x *ShardReplicas) String() string {
 func (*ShardReplicas) ProtoMessage() {}
 
 func (x *ShardReplicas) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[54]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4081,7 +4241,7 @@ func (x *ShardReplicas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardReplicas.ProtoReflect.Descriptor instead.
 func (*ShardReplicas) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{54}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *ShardReplicas) GetShard() uint32 {
@@ -4116,7 +4276,7 @@ type ShardReplica struct {
 
 func (x *ShardReplica) Reset() {
 	*x = ShardReplica{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[55]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4128,7 +4288,7 @@ func (x *ShardReplica) String() string {
 func (*ShardReplica) ProtoMessage() {}
 
 func (x *ShardReplica) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[55]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4141,7 +4301,7 @@ func (x *ShardReplica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardReplica.ProtoReflect.Descriptor instead.
 func (*ShardReplica) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{55}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *ShardReplica) GetNode() uint64 {
@@ -4176,7 +4336,7 @@ type TransferLeadershipRequest struct {
 
 func (x *TransferLeadershipRequest) Reset() {
 	*x = TransferLeadershipRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[56]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4188,7 +4348,7 @@ func (x *TransferLeadershipRequest) String() string {
 func (*TransferLeadershipRequest) ProtoMessage() {}
 
 func (x *TransferLeadershipRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[56]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4201,7 +4361,7 @@ func (x *TransferLeadershipRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeadershipRequest.ProtoReflect.Descriptor instead.
 func (*TransferLeadershipRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{56}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *TransferLeadershipRequest) GetShard() uint32 {
@@ -4237,7 +4397,7 @@ type TransferLeadershipResponse struct {
 
 func (x *TransferLeadershipResponse) Reset() {
 	*x = TransferLeadershipResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[57]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4249,7 +4409,7 @@ func (x *TransferLeadershipResponse) String() string {
 func (*TransferLeadershipResponse) ProtoMessage() {}
 
 func (x *TransferLeadershipResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[57]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4262,7 +4422,7 @@ func (x *TransferLeadershipResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeadershipResponse.ProtoReflect.Descriptor instead.
 func (*TransferLeadershipResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{57}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *TransferLeadershipResponse) GetShard() uint32 {
@@ -4302,7 +4462,7 @@ type RaiseClusterRequest struct {
 
 func (x *RaiseClusterRequest) Reset() {
 	*x = RaiseClusterRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[58]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4314,7 +4474,7 @@ func (x *RaiseClusterRequest) String() string {
 func (*RaiseClusterRequest) ProtoMessage() {}
 
 func (x *RaiseClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[58]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4327,7 +4487,7 @@ func (x *RaiseClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaiseClusterRequest.ProtoReflect.Descriptor instead.
 func (*RaiseClusterRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{58}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *RaiseClusterRequest) GetDryRun() bool {
@@ -4348,7 +4508,7 @@ type RaiseClusterResponse struct {
 
 func (x *RaiseClusterResponse) Reset() {
 	*x = RaiseClusterResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[59]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4360,7 +4520,7 @@ func (x *RaiseClusterResponse) String() string {
 func (*RaiseClusterResponse) ProtoMessage() {}
 
 func (x *RaiseClusterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[59]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4373,7 +4533,7 @@ func (x *RaiseClusterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaiseClusterResponse.ProtoReflect.Descriptor instead.
 func (*RaiseClusterResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{59}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *RaiseClusterResponse) GetFrom() uint32 {
@@ -4407,7 +4567,7 @@ type LeaveClusterRequest struct {
 
 func (x *LeaveClusterRequest) Reset() {
 	*x = LeaveClusterRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[60]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4419,7 +4579,7 @@ func (x *LeaveClusterRequest) String() string {
 func (*LeaveClusterRequest) ProtoMessage() {}
 
 func (x *LeaveClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[60]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4432,7 +4592,7 @@ func (x *LeaveClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveClusterRequest.ProtoReflect.Descriptor instead.
 func (*LeaveClusterRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{60}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *LeaveClusterRequest) GetNodeId() uint64 {
@@ -4457,7 +4617,7 @@ type DrainNodeRequest struct {
 
 func (x *DrainNodeRequest) Reset() {
 	*x = DrainNodeRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[61]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4469,7 +4629,7 @@ func (x *DrainNodeRequest) String() string {
 func (*DrainNodeRequest) ProtoMessage() {}
 
 func (x *DrainNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[61]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4482,7 +4642,7 @@ func (x *DrainNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainNodeRequest.ProtoReflect.Descriptor instead.
 func (*DrainNodeRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{61}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{63}
 }
 
 type DrainNodeResponse struct {
@@ -4493,7 +4653,7 @@ type DrainNodeResponse struct {
 
 func (x *DrainNodeResponse) Reset() {
 	*x = DrainNodeResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[62]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4505,7 +4665,7 @@ func (x *DrainNodeResponse) String() string {
 func (*DrainNodeResponse) ProtoMessage() {}
 
 func (x *DrainNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[62]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4518,7 +4678,7 @@ func (x *DrainNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainNodeResponse.ProtoReflect.Descriptor instead.
 func (*DrainNodeResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{62}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{64}
 }
 
 type CheckClusterRequest struct {
@@ -4530,7 +4690,7 @@ type CheckClusterRequest struct {
 
 func (x *CheckClusterRequest) Reset() {
 	*x = CheckClusterRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[63]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4542,7 +4702,7 @@ func (x *CheckClusterRequest) String() string {
 func (*CheckClusterRequest) ProtoMessage() {}
 
 func (x *CheckClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[63]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4555,7 +4715,7 @@ func (x *CheckClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckClusterRequest.ProtoReflect.Descriptor instead.
 func (*CheckClusterRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{63}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *CheckClusterRequest) GetShard() uint32 {
@@ -4575,7 +4735,7 @@ type CheckReport struct {
 
 func (x *CheckReport) Reset() {
 	*x = CheckReport{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[64]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4587,7 +4747,7 @@ func (x *CheckReport) String() string {
 func (*CheckReport) ProtoMessage() {}
 
 func (x *CheckReport) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[64]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4600,7 +4760,7 @@ func (x *CheckReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckReport.ProtoReflect.Descriptor instead.
 func (*CheckReport) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{64}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *CheckReport) GetFindingsTotal() uint64 {
@@ -4635,7 +4795,7 @@ type ShardCheck struct {
 
 func (x *ShardCheck) Reset() {
 	*x = ShardCheck{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[65]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4647,7 +4807,7 @@ func (x *ShardCheck) String() string {
 func (*ShardCheck) ProtoMessage() {}
 
 func (x *ShardCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[65]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4660,7 +4820,7 @@ func (x *ShardCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardCheck.ProtoReflect.Descriptor instead.
 func (*ShardCheck) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{65}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *ShardCheck) GetShard() uint32 {
@@ -4748,7 +4908,7 @@ type Finding struct {
 
 func (x *Finding) Reset() {
 	*x = Finding{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[66]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4760,7 +4920,7 @@ func (x *Finding) String() string {
 func (*Finding) ProtoMessage() {}
 
 func (x *Finding) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[66]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4773,7 +4933,7 @@ func (x *Finding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Finding.ProtoReflect.Descriptor instead.
 func (*Finding) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{66}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *Finding) GetRule() string {
@@ -4837,7 +4997,7 @@ type ReplicaCheck struct {
 
 func (x *ReplicaCheck) Reset() {
 	*x = ReplicaCheck{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[67]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4849,7 +5009,7 @@ func (x *ReplicaCheck) String() string {
 func (*ReplicaCheck) ProtoMessage() {}
 
 func (x *ReplicaCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[67]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4862,7 +5022,7 @@ func (x *ReplicaCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaCheck.ProtoReflect.Descriptor instead.
 func (*ReplicaCheck) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{67}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *ReplicaCheck) GetNode() uint64 {
@@ -4901,7 +5061,7 @@ type StartErasureRequest struct {
 
 func (x *StartErasureRequest) Reset() {
 	*x = StartErasureRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[68]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4913,7 +5073,7 @@ func (x *StartErasureRequest) String() string {
 func (*StartErasureRequest) ProtoMessage() {}
 
 func (x *StartErasureRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[68]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4926,7 +5086,7 @@ func (x *StartErasureRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartErasureRequest.ProtoReflect.Descriptor instead.
 func (*StartErasureRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{68}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{70}
 }
 
 type GetErasureRequest struct {
@@ -4937,7 +5097,7 @@ type GetErasureRequest struct {
 
 func (x *GetErasureRequest) Reset() {
 	*x = GetErasureRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[69]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4949,7 +5109,7 @@ func (x *GetErasureRequest) String() string {
 func (*GetErasureRequest) ProtoMessage() {}
 
 func (x *GetErasureRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[69]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4962,7 +5122,7 @@ func (x *GetErasureRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetErasureRequest.ProtoReflect.Descriptor instead.
 func (*GetErasureRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{69}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{71}
 }
 
 type Erasure struct {
@@ -4977,7 +5137,7 @@ type Erasure struct {
 
 func (x *Erasure) Reset() {
 	*x = Erasure{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[70]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4989,7 +5149,7 @@ func (x *Erasure) String() string {
 func (*Erasure) ProtoMessage() {}
 
 func (x *Erasure) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[70]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5002,7 +5162,7 @@ func (x *Erasure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Erasure.ProtoReflect.Descriptor instead.
 func (*Erasure) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{70}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *Erasure) GetRunning() bool {
@@ -5046,7 +5206,7 @@ type NodeErasure struct {
 
 func (x *NodeErasure) Reset() {
 	*x = NodeErasure{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[71]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5058,7 +5218,7 @@ func (x *NodeErasure) String() string {
 func (*NodeErasure) ProtoMessage() {}
 
 func (x *NodeErasure) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[71]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5071,7 +5231,7 @@ func (x *NodeErasure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeErasure.ProtoReflect.Descriptor instead.
 func (*NodeErasure) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{71}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *NodeErasure) GetNode() uint64 {
@@ -5117,7 +5277,7 @@ type GetUsageRequest struct {
 
 func (x *GetUsageRequest) Reset() {
 	*x = GetUsageRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[72]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5129,7 +5289,7 @@ func (x *GetUsageRequest) String() string {
 func (*GetUsageRequest) ProtoMessage() {}
 
 func (x *GetUsageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[72]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5142,7 +5302,7 @@ func (x *GetUsageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUsageRequest.ProtoReflect.Descriptor instead.
 func (*GetUsageRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{72}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{74}
 }
 
 type Usage struct {
@@ -5155,7 +5315,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[73]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5167,7 +5327,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[73]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5180,7 +5340,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{73}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *Usage) GetWorkflows() []*WorkflowUsage {
@@ -5211,7 +5371,7 @@ type WorkflowUsage struct {
 
 func (x *WorkflowUsage) Reset() {
 	*x = WorkflowUsage{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[74]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5223,7 +5383,7 @@ func (x *WorkflowUsage) String() string {
 func (*WorkflowUsage) ProtoMessage() {}
 
 func (x *WorkflowUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[74]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5236,7 +5396,7 @@ func (x *WorkflowUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkflowUsage.ProtoReflect.Descriptor instead.
 func (*WorkflowUsage) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{74}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *WorkflowUsage) GetWorkflow() string {
@@ -5292,7 +5452,7 @@ type CountExecutionsRequest struct {
 
 func (x *CountExecutionsRequest) Reset() {
 	*x = CountExecutionsRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[75]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5304,7 +5464,7 @@ func (x *CountExecutionsRequest) String() string {
 func (*CountExecutionsRequest) ProtoMessage() {}
 
 func (x *CountExecutionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[75]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5317,7 +5477,7 @@ func (x *CountExecutionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountExecutionsRequest.ProtoReflect.Descriptor instead.
 func (*CountExecutionsRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{75}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *CountExecutionsRequest) GetFilter() *ExecutionFilter {
@@ -5352,7 +5512,7 @@ type CountExecutionsResponse struct {
 
 func (x *CountExecutionsResponse) Reset() {
 	*x = CountExecutionsResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[76]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5364,7 +5524,7 @@ func (x *CountExecutionsResponse) String() string {
 func (*CountExecutionsResponse) ProtoMessage() {}
 
 func (x *CountExecutionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[76]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5377,7 +5537,7 @@ func (x *CountExecutionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountExecutionsResponse.ProtoReflect.Descriptor instead.
 func (*CountExecutionsResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{76}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *CountExecutionsResponse) GetCount() uint64 {
@@ -5413,7 +5573,7 @@ type ListUnitsRequest struct {
 
 func (x *ListUnitsRequest) Reset() {
 	*x = ListUnitsRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[77]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5425,7 +5585,7 @@ func (x *ListUnitsRequest) String() string {
 func (*ListUnitsRequest) ProtoMessage() {}
 
 func (x *ListUnitsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[77]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5438,7 +5598,7 @@ func (x *ListUnitsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUnitsRequest.ProtoReflect.Descriptor instead.
 func (*ListUnitsRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{77}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *ListUnitsRequest) GetExecutionId() string {
@@ -5479,7 +5639,7 @@ type ListUnitsResponse struct {
 
 func (x *ListUnitsResponse) Reset() {
 	*x = ListUnitsResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[78]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5491,7 +5651,7 @@ func (x *ListUnitsResponse) String() string {
 func (*ListUnitsResponse) ProtoMessage() {}
 
 func (x *ListUnitsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[78]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5504,7 +5664,7 @@ func (x *ListUnitsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUnitsResponse.ProtoReflect.Descriptor instead.
 func (*ListUnitsResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{78}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *ListUnitsResponse) GetUnits() []byte {
@@ -5532,7 +5692,7 @@ type ListRunsRequest struct {
 
 func (x *ListRunsRequest) Reset() {
 	*x = ListRunsRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[79]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5544,7 +5704,7 @@ func (x *ListRunsRequest) String() string {
 func (*ListRunsRequest) ProtoMessage() {}
 
 func (x *ListRunsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[79]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5557,7 +5717,7 @@ func (x *ListRunsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRunsRequest.ProtoReflect.Descriptor instead.
 func (*ListRunsRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{79}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *ListRunsRequest) GetExecutionId() string {
@@ -5591,7 +5751,7 @@ type ListRunsResponse struct {
 
 func (x *ListRunsResponse) Reset() {
 	*x = ListRunsResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[80]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5603,7 +5763,7 @@ func (x *ListRunsResponse) String() string {
 func (*ListRunsResponse) ProtoMessage() {}
 
 func (x *ListRunsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[80]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5616,7 +5776,7 @@ func (x *ListRunsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRunsResponse.ProtoReflect.Descriptor instead.
 func (*ListRunsResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{80}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *ListRunsResponse) GetRuns() []*RunSummary {
@@ -5645,7 +5805,7 @@ type RunSummary struct {
 
 func (x *RunSummary) Reset() {
 	*x = RunSummary{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[81]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5657,7 +5817,7 @@ func (x *RunSummary) String() string {
 func (*RunSummary) ProtoMessage() {}
 
 func (x *RunSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[81]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5670,7 +5830,7 @@ func (x *RunSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunSummary.ProtoReflect.Descriptor instead.
 func (*RunSummary) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{81}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *RunSummary) GetRun() uint32 {
@@ -5709,7 +5869,7 @@ type ListWorkersRequest struct {
 
 func (x *ListWorkersRequest) Reset() {
 	*x = ListWorkersRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[82]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5721,7 +5881,7 @@ func (x *ListWorkersRequest) String() string {
 func (*ListWorkersRequest) ProtoMessage() {}
 
 func (x *ListWorkersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[82]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5734,7 +5894,7 @@ func (x *ListWorkersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWorkersRequest.ProtoReflect.Descriptor instead.
 func (*ListWorkersRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{82}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{84}
 }
 
 type ListWorkersResponse struct {
@@ -5746,7 +5906,7 @@ type ListWorkersResponse struct {
 
 func (x *ListWorkersResponse) Reset() {
 	*x = ListWorkersResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[83]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5758,7 +5918,7 @@ func (x *ListWorkersResponse) String() string {
 func (*ListWorkersResponse) ProtoMessage() {}
 
 func (x *ListWorkersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[83]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5771,7 +5931,7 @@ func (x *ListWorkersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWorkersResponse.ProtoReflect.Descriptor instead.
 func (*ListWorkersResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{83}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *ListWorkersResponse) GetWorkers() []*WorkerSummary {
@@ -5800,7 +5960,7 @@ type WorkerSummary struct {
 
 func (x *WorkerSummary) Reset() {
 	*x = WorkerSummary{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[84]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5812,7 +5972,7 @@ func (x *WorkerSummary) String() string {
 func (*WorkerSummary) ProtoMessage() {}
 
 func (x *WorkerSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[84]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5825,7 +5985,7 @@ func (x *WorkerSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerSummary.ProtoReflect.Descriptor instead.
 func (*WorkerSummary) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{84}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *WorkerSummary) GetWorkerId() string {
@@ -5915,7 +6075,7 @@ type DrainWorkerRequest struct {
 
 func (x *DrainWorkerRequest) Reset() {
 	*x = DrainWorkerRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[85]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5927,7 +6087,7 @@ func (x *DrainWorkerRequest) String() string {
 func (*DrainWorkerRequest) ProtoMessage() {}
 
 func (x *DrainWorkerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[85]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5940,7 +6100,7 @@ func (x *DrainWorkerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainWorkerRequest.ProtoReflect.Descriptor instead.
 func (*DrainWorkerRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{85}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *DrainWorkerRequest) GetWorkerId() string {
@@ -5969,7 +6129,7 @@ type DrainWorkerResponse struct {
 
 func (x *DrainWorkerResponse) Reset() {
 	*x = DrainWorkerResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[86]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5981,7 +6141,7 @@ func (x *DrainWorkerResponse) String() string {
 func (*DrainWorkerResponse) ProtoMessage() {}
 
 func (x *DrainWorkerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[86]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5994,7 +6154,7 @@ func (x *DrainWorkerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainWorkerResponse.ProtoReflect.Descriptor instead.
 func (*DrainWorkerResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{86}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *DrainWorkerResponse) GetWorkerId() string {
@@ -6035,7 +6195,7 @@ type WorkerContract struct {
 
 func (x *WorkerContract) Reset() {
 	*x = WorkerContract{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[87]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6047,7 +6207,7 @@ func (x *WorkerContract) String() string {
 func (*WorkerContract) ProtoMessage() {}
 
 func (x *WorkerContract) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[87]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6060,7 +6220,7 @@ func (x *WorkerContract) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerContract.ProtoReflect.Descriptor instead.
 func (*WorkerContract) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{87}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *WorkerContract) GetTaskName() string {
@@ -6085,7 +6245,7 @@ type ListQueuesRequest struct {
 
 func (x *ListQueuesRequest) Reset() {
 	*x = ListQueuesRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[88]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6097,7 +6257,7 @@ func (x *ListQueuesRequest) String() string {
 func (*ListQueuesRequest) ProtoMessage() {}
 
 func (x *ListQueuesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[88]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6110,7 +6270,7 @@ func (x *ListQueuesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListQueuesRequest.ProtoReflect.Descriptor instead.
 func (*ListQueuesRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{88}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{90}
 }
 
 type ListQueuesResponse struct {
@@ -6123,7 +6283,7 @@ type ListQueuesResponse struct {
 
 func (x *ListQueuesResponse) Reset() {
 	*x = ListQueuesResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[89]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6135,7 +6295,7 @@ func (x *ListQueuesResponse) String() string {
 func (*ListQueuesResponse) ProtoMessage() {}
 
 func (x *ListQueuesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[89]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6148,7 +6308,7 @@ func (x *ListQueuesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListQueuesResponse.ProtoReflect.Descriptor instead.
 func (*ListQueuesResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{89}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *ListQueuesResponse) GetQueues() []*QueueSummary {
@@ -6185,7 +6345,7 @@ type QueueSummary struct {
 
 func (x *QueueSummary) Reset() {
 	*x = QueueSummary{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[90]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6197,7 +6357,7 @@ func (x *QueueSummary) String() string {
 func (*QueueSummary) ProtoMessage() {}
 
 func (x *QueueSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[90]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6210,7 +6370,7 @@ func (x *QueueSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueueSummary.ProtoReflect.Descriptor instead.
 func (*QueueSummary) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{90}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *QueueSummary) GetTaskName() string {
@@ -6305,7 +6465,7 @@ type InitClusterRequest struct {
 
 func (x *InitClusterRequest) Reset() {
 	*x = InitClusterRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[91]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6317,7 +6477,7 @@ func (x *InitClusterRequest) String() string {
 func (*InitClusterRequest) ProtoMessage() {}
 
 func (x *InitClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[91]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6330,7 +6490,7 @@ func (x *InitClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitClusterRequest.ProtoReflect.Descriptor instead.
 func (*InitClusterRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{91}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{93}
 }
 
 type InitClusterResponse struct {
@@ -6344,7 +6504,7 @@ type InitClusterResponse struct {
 
 func (x *InitClusterResponse) Reset() {
 	*x = InitClusterResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[92]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6356,7 +6516,7 @@ func (x *InitClusterResponse) String() string {
 func (*InitClusterResponse) ProtoMessage() {}
 
 func (x *InitClusterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[92]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6369,7 +6529,7 @@ func (x *InitClusterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitClusterResponse.ProtoReflect.Descriptor instead.
 func (*InitClusterResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{92}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *InitClusterResponse) GetCluster() string {
@@ -6402,7 +6562,7 @@ type JoinClusterRequest struct {
 
 func (x *JoinClusterRequest) Reset() {
 	*x = JoinClusterRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[93]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6414,7 +6574,7 @@ func (x *JoinClusterRequest) String() string {
 func (*JoinClusterRequest) ProtoMessage() {}
 
 func (x *JoinClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[93]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6427,7 +6587,7 @@ func (x *JoinClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinClusterRequest.ProtoReflect.Descriptor instead.
 func (*JoinClusterRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{93}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *JoinClusterRequest) GetSeeds() []string {
@@ -6446,7 +6606,7 @@ type JoinClusterResponse struct {
 
 func (x *JoinClusterResponse) Reset() {
 	*x = JoinClusterResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[94]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6458,7 +6618,7 @@ func (x *JoinClusterResponse) String() string {
 func (*JoinClusterResponse) ProtoMessage() {}
 
 func (x *JoinClusterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[94]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6471,7 +6631,7 @@ func (x *JoinClusterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinClusterResponse.ProtoReflect.Descriptor instead.
 func (*JoinClusterResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{94}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *JoinClusterResponse) GetSeeds() []string {
@@ -6490,7 +6650,7 @@ type SetLogLevelRequest struct {
 
 func (x *SetLogLevelRequest) Reset() {
 	*x = SetLogLevelRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[95]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6502,7 +6662,7 @@ func (x *SetLogLevelRequest) String() string {
 func (*SetLogLevelRequest) ProtoMessage() {}
 
 func (x *SetLogLevelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[95]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6515,7 +6675,7 @@ func (x *SetLogLevelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLogLevelRequest.ProtoReflect.Descriptor instead.
 func (*SetLogLevelRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{95}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *SetLogLevelRequest) GetLevel() string {
@@ -6534,7 +6694,7 @@ type SetLogLevelResponse struct {
 
 func (x *SetLogLevelResponse) Reset() {
 	*x = SetLogLevelResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[96]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6546,7 +6706,7 @@ func (x *SetLogLevelResponse) String() string {
 func (*SetLogLevelResponse) ProtoMessage() {}
 
 func (x *SetLogLevelResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[96]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6559,7 +6719,7 @@ func (x *SetLogLevelResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLogLevelResponse.ProtoReflect.Descriptor instead.
 func (*SetLogLevelResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{96}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *SetLogLevelResponse) GetLevel() string {
@@ -6577,7 +6737,7 @@ type GetMetricsRequest struct {
 
 func (x *GetMetricsRequest) Reset() {
 	*x = GetMetricsRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[97]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6589,7 +6749,7 @@ func (x *GetMetricsRequest) String() string {
 func (*GetMetricsRequest) ProtoMessage() {}
 
 func (x *GetMetricsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[97]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6602,7 +6762,7 @@ func (x *GetMetricsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMetricsRequest.ProtoReflect.Descriptor instead.
 func (*GetMetricsRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{97}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{99}
 }
 
 type GetMetricsResponse struct {
@@ -6614,7 +6774,7 @@ type GetMetricsResponse struct {
 
 func (x *GetMetricsResponse) Reset() {
 	*x = GetMetricsResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[98]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6626,7 +6786,7 @@ func (x *GetMetricsResponse) String() string {
 func (*GetMetricsResponse) ProtoMessage() {}
 
 func (x *GetMetricsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[98]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6639,7 +6799,7 @@ func (x *GetMetricsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMetricsResponse.ProtoReflect.Descriptor instead.
 func (*GetMetricsResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{98}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *GetMetricsResponse) GetText() string {
@@ -6658,7 +6818,7 @@ type CreateBackupRequest struct {
 
 func (x *CreateBackupRequest) Reset() {
 	*x = CreateBackupRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[99]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6670,7 +6830,7 @@ func (x *CreateBackupRequest) String() string {
 func (*CreateBackupRequest) ProtoMessage() {}
 
 func (x *CreateBackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[99]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6683,7 +6843,7 @@ func (x *CreateBackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateBackupRequest.ProtoReflect.Descriptor instead.
 func (*CreateBackupRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{99}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *CreateBackupRequest) GetTarget() string {
@@ -6712,7 +6872,7 @@ type Backup struct {
 
 func (x *Backup) Reset() {
 	*x = Backup{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[100]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6724,7 +6884,7 @@ func (x *Backup) String() string {
 func (*Backup) ProtoMessage() {}
 
 func (x *Backup) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[100]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6737,7 +6897,7 @@ func (x *Backup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Backup.ProtoReflect.Descriptor instead.
 func (*Backup) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{100}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *Backup) GetId() string {
@@ -6826,7 +6986,7 @@ type ListBackupsRequest struct {
 
 func (x *ListBackupsRequest) Reset() {
 	*x = ListBackupsRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[101]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6838,7 +6998,7 @@ func (x *ListBackupsRequest) String() string {
 func (*ListBackupsRequest) ProtoMessage() {}
 
 func (x *ListBackupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[101]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6851,7 +7011,7 @@ func (x *ListBackupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBackupsRequest.ProtoReflect.Descriptor instead.
 func (*ListBackupsRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{101}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *ListBackupsRequest) GetTarget() string {
@@ -6872,7 +7032,7 @@ type ListBackupsResponse struct {
 
 func (x *ListBackupsResponse) Reset() {
 	*x = ListBackupsResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[102]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6884,7 +7044,7 @@ func (x *ListBackupsResponse) String() string {
 func (*ListBackupsResponse) ProtoMessage() {}
 
 func (x *ListBackupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[102]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6897,7 +7057,7 @@ func (x *ListBackupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBackupsResponse.ProtoReflect.Descriptor instead.
 func (*ListBackupsResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{102}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *ListBackupsResponse) GetBackups() []*Backup {
@@ -6931,7 +7091,7 @@ type GetBackupRequest struct {
 
 func (x *GetBackupRequest) Reset() {
 	*x = GetBackupRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[103]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6943,7 +7103,7 @@ func (x *GetBackupRequest) String() string {
 func (*GetBackupRequest) ProtoMessage() {}
 
 func (x *GetBackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[103]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6956,7 +7116,7 @@ func (x *GetBackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBackupRequest.ProtoReflect.Descriptor instead.
 func (*GetBackupRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{103}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *GetBackupRequest) GetBackupId() string {
@@ -6983,7 +7143,7 @@ type VerifyBackupRequest struct {
 
 func (x *VerifyBackupRequest) Reset() {
 	*x = VerifyBackupRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[104]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6995,7 +7155,7 @@ func (x *VerifyBackupRequest) String() string {
 func (*VerifyBackupRequest) ProtoMessage() {}
 
 func (x *VerifyBackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[104]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7008,7 +7168,7 @@ func (x *VerifyBackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyBackupRequest.ProtoReflect.Descriptor instead.
 func (*VerifyBackupRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{104}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *VerifyBackupRequest) GetBackupId() string {
@@ -7039,7 +7199,7 @@ type VerifyBackupResponse struct {
 
 func (x *VerifyBackupResponse) Reset() {
 	*x = VerifyBackupResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[105]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7051,7 +7211,7 @@ func (x *VerifyBackupResponse) String() string {
 func (*VerifyBackupResponse) ProtoMessage() {}
 
 func (x *VerifyBackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[105]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7064,7 +7224,7 @@ func (x *VerifyBackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyBackupResponse.ProtoReflect.Descriptor instead.
 func (*VerifyBackupResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{105}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *VerifyBackupResponse) GetId() string {
@@ -7120,7 +7280,7 @@ type PruneBackupsRequest struct {
 
 func (x *PruneBackupsRequest) Reset() {
 	*x = PruneBackupsRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[106]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7132,7 +7292,7 @@ func (x *PruneBackupsRequest) String() string {
 func (*PruneBackupsRequest) ProtoMessage() {}
 
 func (x *PruneBackupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[106]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7145,7 +7305,7 @@ func (x *PruneBackupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PruneBackupsRequest.ProtoReflect.Descriptor instead.
 func (*PruneBackupsRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{106}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *PruneBackupsRequest) GetTarget() string {
@@ -7178,7 +7338,7 @@ type PruneBackupsResponse struct {
 
 func (x *PruneBackupsResponse) Reset() {
 	*x = PruneBackupsResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[107]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7190,7 +7350,7 @@ func (x *PruneBackupsResponse) String() string {
 func (*PruneBackupsResponse) ProtoMessage() {}
 
 func (x *PruneBackupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[107]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7203,7 +7363,7 @@ func (x *PruneBackupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PruneBackupsResponse.ProtoReflect.Descriptor instead.
 func (*PruneBackupsResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{107}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *PruneBackupsResponse) GetDeleted() []string {
@@ -7225,7 +7385,7 @@ type RestoreClusterRequest struct {
 
 func (x *RestoreClusterRequest) Reset() {
 	*x = RestoreClusterRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[108]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7237,7 +7397,7 @@ func (x *RestoreClusterRequest) String() string {
 func (*RestoreClusterRequest) ProtoMessage() {}
 
 func (x *RestoreClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[108]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7250,7 +7410,7 @@ func (x *RestoreClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreClusterRequest.ProtoReflect.Descriptor instead.
 func (*RestoreClusterRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{108}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *RestoreClusterRequest) GetTarget() string {
@@ -7289,7 +7449,7 @@ type GetRestoreRequest struct {
 
 func (x *GetRestoreRequest) Reset() {
 	*x = GetRestoreRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[109]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7301,7 +7461,7 @@ func (x *GetRestoreRequest) String() string {
 func (*GetRestoreRequest) ProtoMessage() {}
 
 func (x *GetRestoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[109]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7314,7 +7474,7 @@ func (x *GetRestoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRestoreRequest.ProtoReflect.Descriptor instead.
 func (*GetRestoreRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{109}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{111}
 }
 
 type Restore struct {
@@ -7335,7 +7495,7 @@ type Restore struct {
 
 func (x *Restore) Reset() {
 	*x = Restore{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[110]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7347,7 +7507,7 @@ func (x *Restore) String() string {
 func (*Restore) ProtoMessage() {}
 
 func (x *Restore) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[110]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7360,7 +7520,7 @@ func (x *Restore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Restore.ProtoReflect.Descriptor instead.
 func (*Restore) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{110}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *Restore) GetStatus() string {
@@ -7443,7 +7603,7 @@ type ResumeClusterRequest struct {
 
 func (x *ResumeClusterRequest) Reset() {
 	*x = ResumeClusterRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[111]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7455,7 +7615,7 @@ func (x *ResumeClusterRequest) String() string {
 func (*ResumeClusterRequest) ProtoMessage() {}
 
 func (x *ResumeClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[111]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7468,7 +7628,7 @@ func (x *ResumeClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeClusterRequest.ProtoReflect.Descriptor instead.
 func (*ResumeClusterRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{111}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *ResumeClusterRequest) GetDryRun() bool {
@@ -7499,7 +7659,7 @@ type ResumeClusterResponse struct {
 
 func (x *ResumeClusterResponse) Reset() {
 	*x = ResumeClusterResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[112]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7511,7 +7671,7 @@ func (x *ResumeClusterResponse) String() string {
 func (*ResumeClusterResponse) ProtoMessage() {}
 
 func (x *ResumeClusterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[112]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7524,7 +7684,7 @@ func (x *ResumeClusterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeClusterResponse.ProtoReflect.Descriptor instead.
 func (*ResumeClusterResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{112}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *ResumeClusterResponse) GetWasPaused() bool {
@@ -7579,7 +7739,7 @@ type PendingWork struct {
 
 func (x *PendingWork) Reset() {
 	*x = PendingWork{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[113]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7591,7 +7751,7 @@ func (x *PendingWork) String() string {
 func (*PendingWork) ProtoMessage() {}
 
 func (x *PendingWork) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[113]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7604,7 +7764,7 @@ func (x *PendingWork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PendingWork.ProtoReflect.Descriptor instead.
 func (*PendingWork) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{113}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *PendingWork) GetCount() uint64 {
@@ -7643,7 +7803,7 @@ type CreateScheduleRequest struct {
 
 func (x *CreateScheduleRequest) Reset() {
 	*x = CreateScheduleRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[114]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7655,7 +7815,7 @@ func (x *CreateScheduleRequest) String() string {
 func (*CreateScheduleRequest) ProtoMessage() {}
 
 func (x *CreateScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[114]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7668,7 +7828,7 @@ func (x *CreateScheduleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateScheduleRequest.ProtoReflect.Descriptor instead.
 func (*CreateScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{114}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *CreateScheduleRequest) GetScheduleId() string {
@@ -7800,7 +7960,7 @@ type Schedule struct {
 
 func (x *Schedule) Reset() {
 	*x = Schedule{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[115]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7812,7 +7972,7 @@ func (x *Schedule) String() string {
 func (*Schedule) ProtoMessage() {}
 
 func (x *Schedule) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[115]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7825,7 +7985,7 @@ func (x *Schedule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Schedule.ProtoReflect.Descriptor instead.
 func (*Schedule) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{115}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *Schedule) GetScheduleId() string {
@@ -8000,7 +8160,7 @@ type ScheduleBacklog struct {
 
 func (x *ScheduleBacklog) Reset() {
 	*x = ScheduleBacklog{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[116]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8012,7 +8172,7 @@ func (x *ScheduleBacklog) String() string {
 func (*ScheduleBacklog) ProtoMessage() {}
 
 func (x *ScheduleBacklog) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[116]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8025,7 +8185,7 @@ func (x *ScheduleBacklog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScheduleBacklog.ProtoReflect.Descriptor instead.
 func (*ScheduleBacklog) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{116}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *ScheduleBacklog) GetCause() string {
@@ -8065,7 +8225,7 @@ type ScheduleOccurrence struct {
 
 func (x *ScheduleOccurrence) Reset() {
 	*x = ScheduleOccurrence{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[117]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8077,7 +8237,7 @@ func (x *ScheduleOccurrence) String() string {
 func (*ScheduleOccurrence) ProtoMessage() {}
 
 func (x *ScheduleOccurrence) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[117]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8090,7 +8250,7 @@ func (x *ScheduleOccurrence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScheduleOccurrence.ProtoReflect.Descriptor instead.
 func (*ScheduleOccurrence) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{117}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *ScheduleOccurrence) GetScheduledAtMs() uint64 {
@@ -8160,7 +8320,7 @@ type ListSchedulesRequest struct {
 
 func (x *ListSchedulesRequest) Reset() {
 	*x = ListSchedulesRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[118]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8172,7 +8332,7 @@ func (x *ListSchedulesRequest) String() string {
 func (*ListSchedulesRequest) ProtoMessage() {}
 
 func (x *ListSchedulesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[118]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8185,7 +8345,7 @@ func (x *ListSchedulesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSchedulesRequest.ProtoReflect.Descriptor instead.
 func (*ListSchedulesRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{118}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *ListSchedulesRequest) GetWorkflow() string {
@@ -8219,7 +8379,7 @@ type ListSchedulesResponse struct {
 
 func (x *ListSchedulesResponse) Reset() {
 	*x = ListSchedulesResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[119]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8231,7 +8391,7 @@ func (x *ListSchedulesResponse) String() string {
 func (*ListSchedulesResponse) ProtoMessage() {}
 
 func (x *ListSchedulesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[119]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8244,7 +8404,7 @@ func (x *ListSchedulesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSchedulesResponse.ProtoReflect.Descriptor instead.
 func (*ListSchedulesResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{119}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *ListSchedulesResponse) GetSchedules() []*Schedule {
@@ -8270,7 +8430,7 @@ type GetScheduleRequest struct {
 
 func (x *GetScheduleRequest) Reset() {
 	*x = GetScheduleRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[120]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8282,7 +8442,7 @@ func (x *GetScheduleRequest) String() string {
 func (*GetScheduleRequest) ProtoMessage() {}
 
 func (x *GetScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[120]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8295,7 +8455,7 @@ func (x *GetScheduleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetScheduleRequest.ProtoReflect.Descriptor instead.
 func (*GetScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{120}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *GetScheduleRequest) GetScheduleId() string {
@@ -8327,7 +8487,7 @@ type UpdateScheduleRequest struct {
 
 func (x *UpdateScheduleRequest) Reset() {
 	*x = UpdateScheduleRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[121]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8339,7 +8499,7 @@ func (x *UpdateScheduleRequest) String() string {
 func (*UpdateScheduleRequest) ProtoMessage() {}
 
 func (x *UpdateScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[121]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8352,7 +8512,7 @@ func (x *UpdateScheduleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateScheduleRequest.ProtoReflect.Descriptor instead.
 func (*UpdateScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{121}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *UpdateScheduleRequest) GetScheduleId() string {
@@ -8462,7 +8622,7 @@ type DeleteScheduleRequest struct {
 
 func (x *DeleteScheduleRequest) Reset() {
 	*x = DeleteScheduleRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[122]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8474,7 +8634,7 @@ func (x *DeleteScheduleRequest) String() string {
 func (*DeleteScheduleRequest) ProtoMessage() {}
 
 func (x *DeleteScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[122]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8487,7 +8647,7 @@ func (x *DeleteScheduleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteScheduleRequest.ProtoReflect.Descriptor instead.
 func (*DeleteScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{122}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *DeleteScheduleRequest) GetScheduleId() string {
@@ -8505,7 +8665,7 @@ type DeleteScheduleResponse struct {
 
 func (x *DeleteScheduleResponse) Reset() {
 	*x = DeleteScheduleResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[123]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8517,7 +8677,7 @@ func (x *DeleteScheduleResponse) String() string {
 func (*DeleteScheduleResponse) ProtoMessage() {}
 
 func (x *DeleteScheduleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[123]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8530,7 +8690,7 @@ func (x *DeleteScheduleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteScheduleResponse.ProtoReflect.Descriptor instead.
 func (*DeleteScheduleResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{123}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{125}
 }
 
 type PauseScheduleRequest struct {
@@ -8542,7 +8702,7 @@ type PauseScheduleRequest struct {
 
 func (x *PauseScheduleRequest) Reset() {
 	*x = PauseScheduleRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[124]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8554,7 +8714,7 @@ func (x *PauseScheduleRequest) String() string {
 func (*PauseScheduleRequest) ProtoMessage() {}
 
 func (x *PauseScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[124]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8567,7 +8727,7 @@ func (x *PauseScheduleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseScheduleRequest.ProtoReflect.Descriptor instead.
 func (*PauseScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{124}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *PauseScheduleRequest) GetScheduleId() string {
@@ -8586,7 +8746,7 @@ type ResumeScheduleRequest struct {
 
 func (x *ResumeScheduleRequest) Reset() {
 	*x = ResumeScheduleRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[125]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8598,7 +8758,7 @@ func (x *ResumeScheduleRequest) String() string {
 func (*ResumeScheduleRequest) ProtoMessage() {}
 
 func (x *ResumeScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[125]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8611,7 +8771,7 @@ func (x *ResumeScheduleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeScheduleRequest.ProtoReflect.Descriptor instead.
 func (*ResumeScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{125}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *ResumeScheduleRequest) GetScheduleId() string {
@@ -8630,7 +8790,7 @@ type TriggerScheduleRequest struct {
 
 func (x *TriggerScheduleRequest) Reset() {
 	*x = TriggerScheduleRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[126]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8642,7 +8802,7 @@ func (x *TriggerScheduleRequest) String() string {
 func (*TriggerScheduleRequest) ProtoMessage() {}
 
 func (x *TriggerScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[126]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8655,7 +8815,7 @@ func (x *TriggerScheduleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TriggerScheduleRequest.ProtoReflect.Descriptor instead.
 func (*TriggerScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{126}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *TriggerScheduleRequest) GetScheduleId() string {
@@ -8674,7 +8834,7 @@ type TriggerScheduleResponse struct {
 
 func (x *TriggerScheduleResponse) Reset() {
 	*x = TriggerScheduleResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[127]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8686,7 +8846,7 @@ func (x *TriggerScheduleResponse) String() string {
 func (*TriggerScheduleResponse) ProtoMessage() {}
 
 func (x *TriggerScheduleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[127]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8699,7 +8859,7 @@ func (x *TriggerScheduleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TriggerScheduleResponse.ProtoReflect.Descriptor instead.
 func (*TriggerScheduleResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{127}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *TriggerScheduleResponse) GetExecutionId() string {
@@ -8721,7 +8881,7 @@ type BackfillScheduleRequest struct {
 
 func (x *BackfillScheduleRequest) Reset() {
 	*x = BackfillScheduleRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[128]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8733,7 +8893,7 @@ func (x *BackfillScheduleRequest) String() string {
 func (*BackfillScheduleRequest) ProtoMessage() {}
 
 func (x *BackfillScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[128]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8746,7 +8906,7 @@ func (x *BackfillScheduleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackfillScheduleRequest.ProtoReflect.Descriptor instead.
 func (*BackfillScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{128}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *BackfillScheduleRequest) GetScheduleId() string {
@@ -8787,7 +8947,7 @@ type BackfillScheduleResponse struct {
 
 func (x *BackfillScheduleResponse) Reset() {
 	*x = BackfillScheduleResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[129]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8799,7 +8959,7 @@ func (x *BackfillScheduleResponse) String() string {
 func (*BackfillScheduleResponse) ProtoMessage() {}
 
 func (x *BackfillScheduleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[129]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8812,7 +8972,7 @@ func (x *BackfillScheduleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackfillScheduleResponse.ProtoReflect.Descriptor instead.
 func (*BackfillScheduleResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{129}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *BackfillScheduleResponse) GetOccurrences() uint64 {
@@ -8842,7 +9002,7 @@ type PreviewScheduleRequest struct {
 
 func (x *PreviewScheduleRequest) Reset() {
 	*x = PreviewScheduleRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[130]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8854,7 +9014,7 @@ func (x *PreviewScheduleRequest) String() string {
 func (*PreviewScheduleRequest) ProtoMessage() {}
 
 func (x *PreviewScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[130]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8867,7 +9027,7 @@ func (x *PreviewScheduleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewScheduleRequest.ProtoReflect.Descriptor instead.
 func (*PreviewScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{130}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *PreviewScheduleRequest) GetCron() string {
@@ -8915,7 +9075,7 @@ type PreviewScheduleResponse struct {
 
 func (x *PreviewScheduleResponse) Reset() {
 	*x = PreviewScheduleResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[131]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8927,7 +9087,7 @@ func (x *PreviewScheduleResponse) String() string {
 func (*PreviewScheduleResponse) ProtoMessage() {}
 
 func (x *PreviewScheduleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[131]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8940,7 +9100,7 @@ func (x *PreviewScheduleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewScheduleResponse.ProtoReflect.Descriptor instead.
 func (*PreviewScheduleResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{131}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *PreviewScheduleResponse) GetNextAtMs() []uint64 {
@@ -8967,7 +9127,7 @@ type ListProblemsRequest struct {
 
 func (x *ListProblemsRequest) Reset() {
 	*x = ListProblemsRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[132]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8979,7 +9139,7 @@ func (x *ListProblemsRequest) String() string {
 func (*ListProblemsRequest) ProtoMessage() {}
 
 func (x *ListProblemsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[132]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8992,7 +9152,7 @@ func (x *ListProblemsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListProblemsRequest.ProtoReflect.Descriptor instead.
 func (*ListProblemsRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{132}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *ListProblemsRequest) GetWorkflow() string {
@@ -9022,7 +9182,7 @@ type ListProblemsResponse struct {
 
 func (x *ListProblemsResponse) Reset() {
 	*x = ListProblemsResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[133]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9034,7 +9194,7 @@ func (x *ListProblemsResponse) String() string {
 func (*ListProblemsResponse) ProtoMessage() {}
 
 func (x *ListProblemsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[133]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9047,7 +9207,7 @@ func (x *ListProblemsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListProblemsResponse.ProtoReflect.Descriptor instead.
 func (*ListProblemsResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{133}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *ListProblemsResponse) GetGroups() []*ProblemGroup {
@@ -9099,7 +9259,7 @@ type LimitBacklog struct {
 
 func (x *LimitBacklog) Reset() {
 	*x = LimitBacklog{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[134]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9111,7 +9271,7 @@ func (x *LimitBacklog) String() string {
 func (*LimitBacklog) ProtoMessage() {}
 
 func (x *LimitBacklog) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[134]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9124,7 +9284,7 @@ func (x *LimitBacklog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitBacklog.ProtoReflect.Descriptor instead.
 func (*LimitBacklog) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{134}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *LimitBacklog) GetLimit() string {
@@ -9182,7 +9342,7 @@ type StalledWork struct {
 
 func (x *StalledWork) Reset() {
 	*x = StalledWork{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[135]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9194,7 +9354,7 @@ func (x *StalledWork) String() string {
 func (*StalledWork) ProtoMessage() {}
 
 func (x *StalledWork) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[135]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9207,7 +9367,7 @@ func (x *StalledWork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StalledWork.ProtoReflect.Descriptor instead.
 func (*StalledWork) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{135}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *StalledWork) GetKind() string {
@@ -9259,7 +9419,7 @@ type Problem struct {
 
 func (x *Problem) Reset() {
 	*x = Problem{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[136]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9271,7 +9431,7 @@ func (x *Problem) String() string {
 func (*Problem) ProtoMessage() {}
 
 func (x *Problem) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[136]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9284,7 +9444,7 @@ func (x *Problem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Problem.ProtoReflect.Descriptor instead.
 func (*Problem) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{136}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *Problem) GetKind() string {
@@ -9343,7 +9503,7 @@ type ProblemGroup struct {
 
 func (x *ProblemGroup) Reset() {
 	*x = ProblemGroup{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[137]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9355,7 +9515,7 @@ func (x *ProblemGroup) String() string {
 func (*ProblemGroup) ProtoMessage() {}
 
 func (x *ProblemGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[137]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9368,7 +9528,7 @@ func (x *ProblemGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProblemGroup.ProtoReflect.Descriptor instead.
 func (*ProblemGroup) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{137}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *ProblemGroup) GetKind() string {
@@ -9425,7 +9585,7 @@ type ProblemCause struct {
 
 func (x *ProblemCause) Reset() {
 	*x = ProblemCause{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[138]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9437,7 +9597,7 @@ func (x *ProblemCause) String() string {
 func (*ProblemCause) ProtoMessage() {}
 
 func (x *ProblemCause) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[138]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9450,7 +9610,7 @@ func (x *ProblemCause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProblemCause.ProtoReflect.Descriptor instead.
 func (*ProblemCause) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{138}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *ProblemCause) GetWorkflow() string {
@@ -9493,7 +9653,7 @@ type ExecutionCount struct {
 
 func (x *ExecutionCount) Reset() {
 	*x = ExecutionCount{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[139]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9505,7 +9665,7 @@ func (x *ExecutionCount) String() string {
 func (*ExecutionCount) ProtoMessage() {}
 
 func (x *ExecutionCount) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[139]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9518,7 +9678,7 @@ func (x *ExecutionCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecutionCount.ProtoReflect.Descriptor instead.
 func (*ExecutionCount) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{139}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *ExecutionCount) GetWorkflow() string {
@@ -9559,7 +9719,7 @@ type ListBatchesRequest struct {
 
 func (x *ListBatchesRequest) Reset() {
 	*x = ListBatchesRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[140]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9571,7 +9731,7 @@ func (x *ListBatchesRequest) String() string {
 func (*ListBatchesRequest) ProtoMessage() {}
 
 func (x *ListBatchesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[140]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9584,7 +9744,7 @@ func (x *ListBatchesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBatchesRequest.ProtoReflect.Descriptor instead.
 func (*ListBatchesRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{140}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *ListBatchesRequest) GetLimit() uint32 {
@@ -9611,7 +9771,7 @@ type ListBatchesResponse struct {
 
 func (x *ListBatchesResponse) Reset() {
 	*x = ListBatchesResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[141]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9623,7 +9783,7 @@ func (x *ListBatchesResponse) String() string {
 func (*ListBatchesResponse) ProtoMessage() {}
 
 func (x *ListBatchesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[141]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9636,7 +9796,7 @@ func (x *ListBatchesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBatchesResponse.ProtoReflect.Descriptor instead.
 func (*ListBatchesResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{141}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *ListBatchesResponse) GetBatches() []*Batch {
@@ -9663,7 +9823,7 @@ type ExplainExecutionRequest struct {
 
 func (x *ExplainExecutionRequest) Reset() {
 	*x = ExplainExecutionRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[142]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9675,7 +9835,7 @@ func (x *ExplainExecutionRequest) String() string {
 func (*ExplainExecutionRequest) ProtoMessage() {}
 
 func (x *ExplainExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[142]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9688,7 +9848,7 @@ func (x *ExplainExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainExecutionRequest.ProtoReflect.Descriptor instead.
 func (*ExplainExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{142}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *ExplainExecutionRequest) GetExecutionId() string {
@@ -9734,7 +9894,7 @@ type Explanation struct {
 
 func (x *Explanation) Reset() {
 	*x = Explanation{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[143]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9746,7 +9906,7 @@ func (x *Explanation) String() string {
 func (*Explanation) ProtoMessage() {}
 
 func (x *Explanation) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[143]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9759,7 +9919,7 @@ func (x *Explanation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Explanation.ProtoReflect.Descriptor instead.
 func (*Explanation) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{143}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *Explanation) GetSummary() *ExecutionSummary {
@@ -9920,7 +10080,7 @@ type RootCause struct {
 
 func (x *RootCause) Reset() {
 	*x = RootCause{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[144]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9932,7 +10092,7 @@ func (x *RootCause) String() string {
 func (*RootCause) ProtoMessage() {}
 
 func (x *RootCause) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[144]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9945,7 +10105,7 @@ func (x *RootCause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RootCause.ProtoReflect.Descriptor instead.
 func (*RootCause) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{144}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *RootCause) GetExecutionId() string {
@@ -9984,7 +10144,7 @@ type StepSummary struct {
 
 func (x *StepSummary) Reset() {
 	*x = StepSummary{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[145]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9996,7 +10156,7 @@ func (x *StepSummary) String() string {
 func (*StepSummary) ProtoMessage() {}
 
 func (x *StepSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[145]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10009,7 +10169,7 @@ func (x *StepSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepSummary.ProtoReflect.Descriptor instead.
 func (*StepSummary) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{145}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *StepSummary) GetStep() string {
@@ -10071,7 +10231,7 @@ type StatusCount struct {
 
 func (x *StatusCount) Reset() {
 	*x = StatusCount{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[146]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10083,7 +10243,7 @@ func (x *StatusCount) String() string {
 func (*StatusCount) ProtoMessage() {}
 
 func (x *StatusCount) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[146]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10096,7 +10256,7 @@ func (x *StatusCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusCount.ProtoReflect.Descriptor instead.
 func (*StatusCount) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{146}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *StatusCount) GetStatus() string {
@@ -10136,7 +10296,7 @@ type UnitSummary struct {
 
 func (x *UnitSummary) Reset() {
 	*x = UnitSummary{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[147]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10148,7 +10308,7 @@ func (x *UnitSummary) String() string {
 func (*UnitSummary) ProtoMessage() {}
 
 func (x *UnitSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[147]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10161,7 +10321,7 @@ func (x *UnitSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnitSummary.ProtoReflect.Descriptor instead.
 func (*UnitSummary) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{147}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *UnitSummary) GetKey() string {
@@ -10285,7 +10445,7 @@ type Wait struct {
 
 func (x *Wait) Reset() {
 	*x = Wait{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[148]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10297,7 +10457,7 @@ func (x *Wait) String() string {
 func (*Wait) ProtoMessage() {}
 
 func (x *Wait) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[148]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10310,7 +10470,7 @@ func (x *Wait) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Wait.ProtoReflect.Descriptor instead.
 func (*Wait) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{148}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *Wait) GetReason() string {
@@ -10379,7 +10539,7 @@ type BufferedSignal struct {
 
 func (x *BufferedSignal) Reset() {
 	*x = BufferedSignal{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[149]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10391,7 +10551,7 @@ func (x *BufferedSignal) String() string {
 func (*BufferedSignal) ProtoMessage() {}
 
 func (x *BufferedSignal) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[149]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10404,7 +10564,7 @@ func (x *BufferedSignal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BufferedSignal.ProtoReflect.Descriptor instead.
 func (*BufferedSignal) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{149}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *BufferedSignal) GetSignal() string {
@@ -10437,7 +10597,7 @@ type SearchUnitsRequest struct {
 
 func (x *SearchUnitsRequest) Reset() {
 	*x = SearchUnitsRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[150]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10449,7 +10609,7 @@ func (x *SearchUnitsRequest) String() string {
 func (*SearchUnitsRequest) ProtoMessage() {}
 
 func (x *SearchUnitsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[150]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10462,7 +10622,7 @@ func (x *SearchUnitsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchUnitsRequest.ProtoReflect.Descriptor instead.
 func (*SearchUnitsRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{150}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *SearchUnitsRequest) GetExecutionId() string {
@@ -10531,7 +10691,7 @@ type SearchUnitsResponse struct {
 
 func (x *SearchUnitsResponse) Reset() {
 	*x = SearchUnitsResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[151]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10543,7 +10703,7 @@ func (x *SearchUnitsResponse) String() string {
 func (*SearchUnitsResponse) ProtoMessage() {}
 
 func (x *SearchUnitsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[151]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10556,7 +10716,7 @@ func (x *SearchUnitsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchUnitsResponse.ProtoReflect.Descriptor instead.
 func (*SearchUnitsResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{151}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *SearchUnitsResponse) GetUnits() []*UnitSummary {
@@ -10585,7 +10745,7 @@ type GetUnitRequest struct {
 
 func (x *GetUnitRequest) Reset() {
 	*x = GetUnitRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[152]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10597,7 +10757,7 @@ func (x *GetUnitRequest) String() string {
 func (*GetUnitRequest) ProtoMessage() {}
 
 func (x *GetUnitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[152]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10610,7 +10770,7 @@ func (x *GetUnitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUnitRequest.ProtoReflect.Descriptor instead.
 func (*GetUnitRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{152}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *GetUnitRequest) GetExecutionId() string {
@@ -10656,7 +10816,7 @@ type Unit struct {
 
 func (x *Unit) Reset() {
 	*x = Unit{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[153]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10668,7 +10828,7 @@ func (x *Unit) String() string {
 func (*Unit) ProtoMessage() {}
 
 func (x *Unit) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[153]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10681,7 +10841,7 @@ func (x *Unit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unit.ProtoReflect.Descriptor instead.
 func (*Unit) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{153}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *Unit) GetSummary() *UnitSummary {
@@ -10743,7 +10903,7 @@ type EvaluateExpressionRequest struct {
 
 func (x *EvaluateExpressionRequest) Reset() {
 	*x = EvaluateExpressionRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[154]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10755,7 +10915,7 @@ func (x *EvaluateExpressionRequest) String() string {
 func (*EvaluateExpressionRequest) ProtoMessage() {}
 
 func (x *EvaluateExpressionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[154]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10768,7 +10928,7 @@ func (x *EvaluateExpressionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EvaluateExpressionRequest.ProtoReflect.Descriptor instead.
 func (*EvaluateExpressionRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{154}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *EvaluateExpressionRequest) GetExecutionId() string {
@@ -10794,7 +10954,7 @@ type EvaluateExpressionResponse struct {
 
 func (x *EvaluateExpressionResponse) Reset() {
 	*x = EvaluateExpressionResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[155]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10806,7 +10966,7 @@ func (x *EvaluateExpressionResponse) String() string {
 func (*EvaluateExpressionResponse) ProtoMessage() {}
 
 func (x *EvaluateExpressionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[155]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10819,7 +10979,7 @@ func (x *EvaluateExpressionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EvaluateExpressionResponse.ProtoReflect.Descriptor instead.
 func (*EvaluateExpressionResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{155}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *EvaluateExpressionResponse) GetValue() []byte {
@@ -10839,7 +10999,7 @@ type CountStepsRequest struct {
 
 func (x *CountStepsRequest) Reset() {
 	*x = CountStepsRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[156]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10851,7 +11011,7 @@ func (x *CountStepsRequest) String() string {
 func (*CountStepsRequest) ProtoMessage() {}
 
 func (x *CountStepsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[156]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10864,7 +11024,7 @@ func (x *CountStepsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountStepsRequest.ProtoReflect.Descriptor instead.
 func (*CountStepsRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{156}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *CountStepsRequest) GetName() string {
@@ -10892,7 +11052,7 @@ type CountStepsResponse struct {
 
 func (x *CountStepsResponse) Reset() {
 	*x = CountStepsResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[157]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10904,7 +11064,7 @@ func (x *CountStepsResponse) String() string {
 func (*CountStepsResponse) ProtoMessage() {}
 
 func (x *CountStepsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[157]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10917,7 +11077,7 @@ func (x *CountStepsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountStepsResponse.ProtoReflect.Descriptor instead.
 func (*CountStepsResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{157}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *CountStepsResponse) GetSteps() []*StepCount {
@@ -10952,7 +11112,7 @@ type StepCount struct {
 
 func (x *StepCount) Reset() {
 	*x = StepCount{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[158]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10964,7 +11124,7 @@ func (x *StepCount) String() string {
 func (*StepCount) ProtoMessage() {}
 
 func (x *StepCount) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[158]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10977,7 +11137,7 @@ func (x *StepCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepCount.ProtoReflect.Descriptor instead.
 func (*StepCount) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{158}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *StepCount) GetStep() string {
@@ -11001,6 +11161,442 @@ func (x *StepCount) GetStuck() uint64 {
 	return 0
 }
 
+type GetActivityRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Period        *string                `protobuf:"bytes,2,opt,name=period,proto3,oneof" json:"period,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetActivityRequest) Reset() {
+	*x = GetActivityRequest{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[161]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetActivityRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetActivityRequest) ProtoMessage() {}
+
+func (x *GetActivityRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[161]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetActivityRequest.ProtoReflect.Descriptor instead.
+func (*GetActivityRequest) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{161}
+}
+
+func (x *GetActivityRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *GetActivityRequest) GetPeriod() string {
+	if x != nil && x.Period != nil {
+		return *x.Period
+	}
+	return ""
+}
+
+type GetActivityResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	IntervalMs    uint64                 `protobuf:"varint,1,opt,name=interval_ms,json=intervalMs,proto3" json:"interval_ms,omitempty"`
+	Intervals     []*ActivityInterval    `protobuf:"bytes,2,rep,name=intervals,proto3" json:"intervals,omitempty"`
+	Deployments   []*Deployment          `protobuf:"bytes,3,rep,name=deployments,proto3" json:"deployments,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetActivityResponse) Reset() {
+	*x = GetActivityResponse{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[162]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetActivityResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetActivityResponse) ProtoMessage() {}
+
+func (x *GetActivityResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[162]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetActivityResponse.ProtoReflect.Descriptor instead.
+func (*GetActivityResponse) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{162}
+}
+
+func (x *GetActivityResponse) GetIntervalMs() uint64 {
+	if x != nil {
+		return x.IntervalMs
+	}
+	return 0
+}
+
+func (x *GetActivityResponse) GetIntervals() []*ActivityInterval {
+	if x != nil {
+		return x.Intervals
+	}
+	return nil
+}
+
+func (x *GetActivityResponse) GetDeployments() []*Deployment {
+	if x != nil {
+		return x.Deployments
+	}
+	return nil
+}
+
+type ActivityInterval struct {
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	StartMs        uint64                 `protobuf:"varint,1,opt,name=start_ms,json=startMs,proto3" json:"start_ms,omitempty"`
+	Started        uint64                 `protobuf:"varint,2,opt,name=started,proto3" json:"started,omitempty"`
+	Completed      uint64                 `protobuf:"varint,3,opt,name=completed,proto3" json:"completed,omitempty"`
+	Failed         uint64                 `protobuf:"varint,4,opt,name=failed,proto3" json:"failed,omitempty"`
+	FailedAttempts uint64                 `protobuf:"varint,5,opt,name=failed_attempts,json=failedAttempts,proto3" json:"failed_attempts,omitempty"`
+	DurationP50Ms  *uint64                `protobuf:"varint,6,opt,name=duration_p50_ms,json=durationP50Ms,proto3,oneof" json:"duration_p50_ms,omitempty"`
+	DurationP95Ms  *uint64                `protobuf:"varint,7,opt,name=duration_p95_ms,json=durationP95Ms,proto3,oneof" json:"duration_p95_ms,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *ActivityInterval) Reset() {
+	*x = ActivityInterval{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[163]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ActivityInterval) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ActivityInterval) ProtoMessage() {}
+
+func (x *ActivityInterval) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[163]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ActivityInterval.ProtoReflect.Descriptor instead.
+func (*ActivityInterval) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{163}
+}
+
+func (x *ActivityInterval) GetStartMs() uint64 {
+	if x != nil {
+		return x.StartMs
+	}
+	return 0
+}
+
+func (x *ActivityInterval) GetStarted() uint64 {
+	if x != nil {
+		return x.Started
+	}
+	return 0
+}
+
+func (x *ActivityInterval) GetCompleted() uint64 {
+	if x != nil {
+		return x.Completed
+	}
+	return 0
+}
+
+func (x *ActivityInterval) GetFailed() uint64 {
+	if x != nil {
+		return x.Failed
+	}
+	return 0
+}
+
+func (x *ActivityInterval) GetFailedAttempts() uint64 {
+	if x != nil {
+		return x.FailedAttempts
+	}
+	return 0
+}
+
+func (x *ActivityInterval) GetDurationP50Ms() uint64 {
+	if x != nil && x.DurationP50Ms != nil {
+		return *x.DurationP50Ms
+	}
+	return 0
+}
+
+func (x *ActivityInterval) GetDurationP95Ms() uint64 {
+	if x != nil && x.DurationP95Ms != nil {
+		return *x.DurationP95Ms
+	}
+	return 0
+}
+
+type Deployment struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Version       string                 `protobuf:"bytes,1,opt,name=version,proto3" json:"version,omitempty"`
+	DeployedAtMs  uint64                 `protobuf:"varint,2,opt,name=deployed_at_ms,json=deployedAtMs,proto3" json:"deployed_at_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Deployment) Reset() {
+	*x = Deployment{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[164]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Deployment) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Deployment) ProtoMessage() {}
+
+func (x *Deployment) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[164]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Deployment.ProtoReflect.Descriptor instead.
+func (*Deployment) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{164}
+}
+
+func (x *Deployment) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
+}
+
+func (x *Deployment) GetDeployedAtMs() uint64 {
+	if x != nil {
+		return x.DeployedAtMs
+	}
+	return 0
+}
+
+type ListPinsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Child         *string                `protobuf:"bytes,1,opt,name=child,proto3,oneof" json:"child,omitempty"`
+	Outdated      bool                   `protobuf:"varint,2,opt,name=outdated,proto3" json:"outdated,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListPinsRequest) Reset() {
+	*x = ListPinsRequest{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[165]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListPinsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListPinsRequest) ProtoMessage() {}
+
+func (x *ListPinsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[165]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListPinsRequest.ProtoReflect.Descriptor instead.
+func (*ListPinsRequest) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{165}
+}
+
+func (x *ListPinsRequest) GetChild() string {
+	if x != nil && x.Child != nil {
+		return *x.Child
+	}
+	return ""
+}
+
+func (x *ListPinsRequest) GetOutdated() bool {
+	if x != nil {
+		return x.Outdated
+	}
+	return false
+}
+
+type ListPinsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Pins          []*ChildPin            `protobuf:"bytes,1,rep,name=pins,proto3" json:"pins,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListPinsResponse) Reset() {
+	*x = ListPinsResponse{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[166]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListPinsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListPinsResponse) ProtoMessage() {}
+
+func (x *ListPinsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[166]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListPinsResponse.ProtoReflect.Descriptor instead.
+func (*ListPinsResponse) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{166}
+}
+
+func (x *ListPinsResponse) GetPins() []*ChildPin {
+	if x != nil {
+		return x.Pins
+	}
+	return nil
+}
+
+type ChildPin struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Parent        string                 `protobuf:"bytes,1,opt,name=parent,proto3" json:"parent,omitempty"`
+	ParentVersion string                 `protobuf:"bytes,2,opt,name=parent_version,json=parentVersion,proto3" json:"parent_version,omitempty"`
+	Child         string                 `protobuf:"bytes,3,opt,name=child,proto3" json:"child,omitempty"`
+	ChildVersion  string                 `protobuf:"bytes,4,opt,name=child_version,json=childVersion,proto3" json:"child_version,omitempty"`
+	Withdrawn     bool                   `protobuf:"varint,5,opt,name=withdrawn,proto3" json:"withdrawn,omitempty"`
+	Latest        *string                `protobuf:"bytes,6,opt,name=latest,proto3,oneof" json:"latest,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChildPin) Reset() {
+	*x = ChildPin{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[167]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChildPin) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChildPin) ProtoMessage() {}
+
+func (x *ChildPin) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[167]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChildPin.ProtoReflect.Descriptor instead.
+func (*ChildPin) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{167}
+}
+
+func (x *ChildPin) GetParent() string {
+	if x != nil {
+		return x.Parent
+	}
+	return ""
+}
+
+func (x *ChildPin) GetParentVersion() string {
+	if x != nil {
+		return x.ParentVersion
+	}
+	return ""
+}
+
+func (x *ChildPin) GetChild() string {
+	if x != nil {
+		return x.Child
+	}
+	return ""
+}
+
+func (x *ChildPin) GetChildVersion() string {
+	if x != nil {
+		return x.ChildVersion
+	}
+	return ""
+}
+
+func (x *ChildPin) GetWithdrawn() bool {
+	if x != nil {
+		return x.Withdrawn
+	}
+	return false
+}
+
+func (x *ChildPin) GetLatest() string {
+	if x != nil && x.Latest != nil {
+		return *x.Latest
+	}
+	return ""
+}
+
 type GetCallerRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -11009,7 +11605,7 @@ type GetCallerRequest struct {
 
 func (x *GetCallerRequest) Reset() {
 	*x = GetCallerRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[159]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11021,7 +11617,7 @@ func (x *GetCallerRequest) String() string {
 func (*GetCallerRequest) ProtoMessage() {}
 
 func (x *GetCallerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[159]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11034,7 +11630,7 @@ func (x *GetCallerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetCallerRequest.ProtoReflect.Descriptor instead.
 func (*GetCallerRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{159}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{168}
 }
 
 type Caller struct {
@@ -11051,7 +11647,7 @@ type Caller struct {
 
 func (x *Caller) Reset() {
 	*x = Caller{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[160]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11063,7 +11659,7 @@ func (x *Caller) String() string {
 func (*Caller) ProtoMessage() {}
 
 func (x *Caller) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[160]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11076,7 +11672,7 @@ func (x *Caller) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Caller.ProtoReflect.Descriptor instead.
 func (*Caller) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{160}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *Caller) GetName() string {
@@ -11141,7 +11737,7 @@ type Annotation struct {
 
 func (x *Annotation) Reset() {
 	*x = Annotation{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[161]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11153,7 +11749,7 @@ func (x *Annotation) String() string {
 func (*Annotation) ProtoMessage() {}
 
 func (x *Annotation) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[161]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11166,7 +11762,7 @@ func (x *Annotation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Annotation.ProtoReflect.Descriptor instead.
 func (*Annotation) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{161}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *Annotation) GetType() string {
@@ -11267,7 +11863,7 @@ type MigrateExecutionRequest struct {
 
 func (x *MigrateExecutionRequest) Reset() {
 	*x = MigrateExecutionRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[162]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11279,7 +11875,7 @@ func (x *MigrateExecutionRequest) String() string {
 func (*MigrateExecutionRequest) ProtoMessage() {}
 
 func (x *MigrateExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[162]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11292,7 +11888,7 @@ func (x *MigrateExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrateExecutionRequest.ProtoReflect.Descriptor instead.
 func (*MigrateExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{162}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *MigrateExecutionRequest) GetExecutionId() string {
@@ -11353,7 +11949,7 @@ type MigrateExecutionResponse struct {
 
 func (x *MigrateExecutionResponse) Reset() {
 	*x = MigrateExecutionResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[163]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11365,7 +11961,7 @@ func (x *MigrateExecutionResponse) String() string {
 func (*MigrateExecutionResponse) ProtoMessage() {}
 
 func (x *MigrateExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[163]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11378,7 +11974,7 @@ func (x *MigrateExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrateExecutionResponse.ProtoReflect.Descriptor instead.
 func (*MigrateExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{163}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *MigrateExecutionResponse) GetExecutionId() string {
@@ -11447,7 +12043,7 @@ type MigrationFinding struct {
 
 func (x *MigrationFinding) Reset() {
 	*x = MigrationFinding{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[164]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11459,7 +12055,7 @@ func (x *MigrationFinding) String() string {
 func (*MigrationFinding) ProtoMessage() {}
 
 func (x *MigrationFinding) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[164]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11472,7 +12068,7 @@ func (x *MigrationFinding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationFinding.ProtoReflect.Descriptor instead.
 func (*MigrationFinding) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{164}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *MigrationFinding) GetStep() string {
@@ -11505,7 +12101,7 @@ type CheckMigrationRequest struct {
 
 func (x *CheckMigrationRequest) Reset() {
 	*x = CheckMigrationRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[165]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11517,7 +12113,7 @@ func (x *CheckMigrationRequest) String() string {
 func (*CheckMigrationRequest) ProtoMessage() {}
 
 func (x *CheckMigrationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[165]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11530,7 +12126,7 @@ func (x *CheckMigrationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckMigrationRequest.ProtoReflect.Descriptor instead.
 func (*CheckMigrationRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{165}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *CheckMigrationRequest) GetFilter() *ExecutionFilter {
@@ -11604,7 +12200,7 @@ type CheckMigrationResponse struct {
 
 func (x *CheckMigrationResponse) Reset() {
 	*x = CheckMigrationResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[166]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11616,7 +12212,7 @@ func (x *CheckMigrationResponse) String() string {
 func (*CheckMigrationResponse) ProtoMessage() {}
 
 func (x *CheckMigrationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[166]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11629,7 +12225,7 @@ func (x *CheckMigrationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckMigrationResponse.ProtoReflect.Descriptor instead.
 func (*CheckMigrationResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{166}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *CheckMigrationResponse) GetVersion() string {
@@ -11693,7 +12289,7 @@ type FindingGroup struct {
 
 func (x *FindingGroup) Reset() {
 	*x = FindingGroup{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[167]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11705,7 +12301,7 @@ func (x *FindingGroup) String() string {
 func (*FindingGroup) ProtoMessage() {}
 
 func (x *FindingGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[167]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11718,7 +12314,7 @@ func (x *FindingGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindingGroup.ProtoReflect.Descriptor instead.
 func (*FindingGroup) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{167}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *FindingGroup) GetStep() string {
@@ -11764,7 +12360,7 @@ type RerunExecutionRequest struct {
 
 func (x *RerunExecutionRequest) Reset() {
 	*x = RerunExecutionRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[168]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11776,7 +12372,7 @@ func (x *RerunExecutionRequest) String() string {
 func (*RerunExecutionRequest) ProtoMessage() {}
 
 func (x *RerunExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[168]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11789,7 +12385,7 @@ func (x *RerunExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RerunExecutionRequest.ProtoReflect.Descriptor instead.
 func (*RerunExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{168}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *RerunExecutionRequest) GetExecutionId() string {
@@ -11856,7 +12452,7 @@ type RerunExecutionResponse struct {
 
 func (x *RerunExecutionResponse) Reset() {
 	*x = RerunExecutionResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[169]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11868,7 +12464,7 @@ func (x *RerunExecutionResponse) String() string {
 func (*RerunExecutionResponse) ProtoMessage() {}
 
 func (x *RerunExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[169]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11881,7 +12477,7 @@ func (x *RerunExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RerunExecutionResponse.ProtoReflect.Descriptor instead.
 func (*RerunExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{169}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *RerunExecutionResponse) GetExecutionId() string {
@@ -11944,7 +12540,7 @@ type RepeatedWork struct {
 
 func (x *RepeatedWork) Reset() {
 	*x = RepeatedWork{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[170]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11956,7 +12552,7 @@ func (x *RepeatedWork) String() string {
 func (*RepeatedWork) ProtoMessage() {}
 
 func (x *RepeatedWork) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[170]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11969,7 +12565,7 @@ func (x *RepeatedWork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RepeatedWork.ProtoReflect.Descriptor instead.
 func (*RepeatedWork) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{170}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *RepeatedWork) GetExecutionId() string {
@@ -12015,7 +12611,7 @@ type PreviewCommandRequest struct {
 
 func (x *PreviewCommandRequest) Reset() {
 	*x = PreviewCommandRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[171]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12027,7 +12623,7 @@ func (x *PreviewCommandRequest) String() string {
 func (*PreviewCommandRequest) ProtoMessage() {}
 
 func (x *PreviewCommandRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[171]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12040,7 +12636,7 @@ func (x *PreviewCommandRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewCommandRequest.ProtoReflect.Descriptor instead.
 func (*PreviewCommandRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{171}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *PreviewCommandRequest) GetExecutionId() string {
@@ -12160,7 +12756,7 @@ type PreviewCommandResponse struct {
 
 func (x *PreviewCommandResponse) Reset() {
 	*x = PreviewCommandResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[172]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12172,7 +12768,7 @@ func (x *PreviewCommandResponse) String() string {
 func (*PreviewCommandResponse) ProtoMessage() {}
 
 func (x *PreviewCommandResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[172]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12185,7 +12781,7 @@ func (x *PreviewCommandResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewCommandResponse.ProtoReflect.Descriptor instead.
 func (*PreviewCommandResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{172}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *PreviewCommandResponse) GetExecutionId() string {
@@ -12277,7 +12873,7 @@ type Effect struct {
 
 func (x *Effect) Reset() {
 	*x = Effect{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[173]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12289,7 +12885,7 @@ func (x *Effect) String() string {
 func (*Effect) ProtoMessage() {}
 
 func (x *Effect) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[173]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12302,7 +12898,7 @@ func (x *Effect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Effect.ProtoReflect.Descriptor instead.
 func (*Effect) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{173}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *Effect) GetKind() string {
@@ -12343,7 +12939,7 @@ type WithdrawWorkflowRequest struct {
 
 func (x *WithdrawWorkflowRequest) Reset() {
 	*x = WithdrawWorkflowRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[174]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12355,7 +12951,7 @@ func (x *WithdrawWorkflowRequest) String() string {
 func (*WithdrawWorkflowRequest) ProtoMessage() {}
 
 func (x *WithdrawWorkflowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[174]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12368,7 +12964,7 @@ func (x *WithdrawWorkflowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawWorkflowRequest.ProtoReflect.Descriptor instead.
 func (*WithdrawWorkflowRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{174}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *WithdrawWorkflowRequest) GetName() string {
@@ -12397,7 +12993,7 @@ type WithdrawWorkflowResponse struct {
 
 func (x *WithdrawWorkflowResponse) Reset() {
 	*x = WithdrawWorkflowResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[175]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12409,7 +13005,7 @@ func (x *WithdrawWorkflowResponse) String() string {
 func (*WithdrawWorkflowResponse) ProtoMessage() {}
 
 func (x *WithdrawWorkflowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[175]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12422,7 +13018,7 @@ func (x *WithdrawWorkflowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawWorkflowResponse.ProtoReflect.Descriptor instead.
 func (*WithdrawWorkflowResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{175}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *WithdrawWorkflowResponse) GetName() string {
@@ -12463,7 +13059,7 @@ type ReinstateWorkflowRequest struct {
 
 func (x *ReinstateWorkflowRequest) Reset() {
 	*x = ReinstateWorkflowRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[176]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12475,7 +13071,7 @@ func (x *ReinstateWorkflowRequest) String() string {
 func (*ReinstateWorkflowRequest) ProtoMessage() {}
 
 func (x *ReinstateWorkflowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[176]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12488,7 +13084,7 @@ func (x *ReinstateWorkflowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReinstateWorkflowRequest.ProtoReflect.Descriptor instead.
 func (*ReinstateWorkflowRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{176}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *ReinstateWorkflowRequest) GetName() string {
@@ -12516,7 +13112,7 @@ type ReinstateWorkflowResponse struct {
 
 func (x *ReinstateWorkflowResponse) Reset() {
 	*x = ReinstateWorkflowResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[177]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12528,7 +13124,7 @@ func (x *ReinstateWorkflowResponse) String() string {
 func (*ReinstateWorkflowResponse) ProtoMessage() {}
 
 func (x *ReinstateWorkflowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[177]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12541,7 +13137,7 @@ func (x *ReinstateWorkflowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReinstateWorkflowResponse.ProtoReflect.Descriptor instead.
 func (*ReinstateWorkflowResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{177}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *ReinstateWorkflowResponse) GetName() string {
@@ -12576,7 +13172,7 @@ type DiffWorkflowRequest struct {
 
 func (x *DiffWorkflowRequest) Reset() {
 	*x = DiffWorkflowRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[178]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12588,7 +13184,7 @@ func (x *DiffWorkflowRequest) String() string {
 func (*DiffWorkflowRequest) ProtoMessage() {}
 
 func (x *DiffWorkflowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[178]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12601,7 +13197,7 @@ func (x *DiffWorkflowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffWorkflowRequest.ProtoReflect.Descriptor instead.
 func (*DiffWorkflowRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{178}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *DiffWorkflowRequest) GetName() string {
@@ -12638,7 +13234,7 @@ type DiffWorkflowResponse struct {
 
 func (x *DiffWorkflowResponse) Reset() {
 	*x = DiffWorkflowResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[179]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12650,7 +13246,7 @@ func (x *DiffWorkflowResponse) String() string {
 func (*DiffWorkflowResponse) ProtoMessage() {}
 
 func (x *DiffWorkflowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[179]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12663,7 +13259,7 @@ func (x *DiffWorkflowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffWorkflowResponse.ProtoReflect.Descriptor instead.
 func (*DiffWorkflowResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{179}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *DiffWorkflowResponse) GetName() string {
@@ -12712,7 +13308,7 @@ type ComparedVersion struct {
 
 func (x *ComparedVersion) Reset() {
 	*x = ComparedVersion{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[180]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12724,7 +13320,7 @@ func (x *ComparedVersion) String() string {
 func (*ComparedVersion) ProtoMessage() {}
 
 func (x *ComparedVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[180]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12737,7 +13333,7 @@ func (x *ComparedVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ComparedVersion.ProtoReflect.Descriptor instead.
 func (*ComparedVersion) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{180}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *ComparedVersion) GetVersion() string {
@@ -12774,7 +13370,7 @@ type DefinitionChange struct {
 
 func (x *DefinitionChange) Reset() {
 	*x = DefinitionChange{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[181]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12786,7 +13382,7 @@ func (x *DefinitionChange) String() string {
 func (*DefinitionChange) ProtoMessage() {}
 
 func (x *DefinitionChange) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[181]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12799,7 +13395,7 @@ func (x *DefinitionChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DefinitionChange.ProtoReflect.Descriptor instead.
 func (*DefinitionChange) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{181}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *DefinitionChange) GetKind() string {
@@ -12850,7 +13446,7 @@ type BacktestWorkflowRequest struct {
 
 func (x *BacktestWorkflowRequest) Reset() {
 	*x = BacktestWorkflowRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[182]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12862,7 +13458,7 @@ func (x *BacktestWorkflowRequest) String() string {
 func (*BacktestWorkflowRequest) ProtoMessage() {}
 
 func (x *BacktestWorkflowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[182]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12875,7 +13471,7 @@ func (x *BacktestWorkflowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BacktestWorkflowRequest.ProtoReflect.Descriptor instead.
 func (*BacktestWorkflowRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{182}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *BacktestWorkflowRequest) GetSource() string {
@@ -12927,7 +13523,7 @@ type BacktestWorkflowResponse struct {
 
 func (x *BacktestWorkflowResponse) Reset() {
 	*x = BacktestWorkflowResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[183]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12939,7 +13535,7 @@ func (x *BacktestWorkflowResponse) String() string {
 func (*BacktestWorkflowResponse) ProtoMessage() {}
 
 func (x *BacktestWorkflowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[183]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12952,7 +13548,7 @@ func (x *BacktestWorkflowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BacktestWorkflowResponse.ProtoReflect.Descriptor instead.
 func (*BacktestWorkflowResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{183}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *BacktestWorkflowResponse) GetWorkflow() string {
@@ -13010,7 +13606,7 @@ type BacktestGroup struct {
 
 func (x *BacktestGroup) Reset() {
 	*x = BacktestGroup{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[184]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13022,7 +13618,7 @@ func (x *BacktestGroup) String() string {
 func (*BacktestGroup) ProtoMessage() {}
 
 func (x *BacktestGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[184]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13035,7 +13631,7 @@ func (x *BacktestGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BacktestGroup.ProtoReflect.Descriptor instead.
 func (*BacktestGroup) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{184}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *BacktestGroup) GetKind() string {
@@ -13083,7 +13679,7 @@ type BacktestExample struct {
 
 func (x *BacktestExample) Reset() {
 	*x = BacktestExample{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[185]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13095,7 +13691,7 @@ func (x *BacktestExample) String() string {
 func (*BacktestExample) ProtoMessage() {}
 
 func (x *BacktestExample) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[185]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13108,7 +13704,7 @@ func (x *BacktestExample) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BacktestExample.ProtoReflect.Descriptor instead.
 func (*BacktestExample) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{185}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *BacktestExample) GetExecutionId() string {
@@ -13148,7 +13744,7 @@ type LimitSettings struct {
 
 func (x *LimitSettings) Reset() {
 	*x = LimitSettings{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[186]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13160,7 +13756,7 @@ func (x *LimitSettings) String() string {
 func (*LimitSettings) ProtoMessage() {}
 
 func (x *LimitSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[186]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13173,7 +13769,7 @@ func (x *LimitSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitSettings.ProtoReflect.Descriptor instead.
 func (*LimitSettings) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{186}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *LimitSettings) GetTask() string {
@@ -13292,7 +13888,7 @@ type LimitOverride struct {
 
 func (x *LimitOverride) Reset() {
 	*x = LimitOverride{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[187]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13304,7 +13900,7 @@ func (x *LimitOverride) String() string {
 func (*LimitOverride) ProtoMessage() {}
 
 func (x *LimitOverride) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[187]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13317,7 +13913,7 @@ func (x *LimitOverride) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitOverride.ProtoReflect.Descriptor instead.
 func (*LimitOverride) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{187}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *LimitOverride) GetConcurrency() uint32 {
@@ -13355,7 +13951,7 @@ type Limit struct {
 
 func (x *Limit) Reset() {
 	*x = Limit{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[188]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13367,7 +13963,7 @@ func (x *Limit) String() string {
 func (*Limit) ProtoMessage() {}
 
 func (x *Limit) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[188]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13380,7 +13976,7 @@ func (x *Limit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Limit.ProtoReflect.Descriptor instead.
 func (*Limit) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{188}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *Limit) GetName() string {
@@ -13438,7 +14034,7 @@ type LimitUsage struct {
 
 func (x *LimitUsage) Reset() {
 	*x = LimitUsage{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[189]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13450,7 +14046,7 @@ func (x *LimitUsage) String() string {
 func (*LimitUsage) ProtoMessage() {}
 
 func (x *LimitUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[189]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13463,7 +14059,7 @@ func (x *LimitUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitUsage.ProtoReflect.Descriptor instead.
 func (*LimitUsage) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{189}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *LimitUsage) GetHeld() uint64 {
@@ -13513,7 +14109,7 @@ type SetLimitRequest struct {
 
 func (x *SetLimitRequest) Reset() {
 	*x = SetLimitRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[190]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13525,7 +14121,7 @@ func (x *SetLimitRequest) String() string {
 func (*SetLimitRequest) ProtoMessage() {}
 
 func (x *SetLimitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[190]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13538,7 +14134,7 @@ func (x *SetLimitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLimitRequest.ProtoReflect.Descriptor instead.
 func (*SetLimitRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{190}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *SetLimitRequest) GetName() string {
@@ -13580,7 +14176,7 @@ type SetLimitResponse struct {
 
 func (x *SetLimitResponse) Reset() {
 	*x = SetLimitResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[191]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13592,7 +14188,7 @@ func (x *SetLimitResponse) String() string {
 func (*SetLimitResponse) ProtoMessage() {}
 
 func (x *SetLimitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[191]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13605,7 +14201,7 @@ func (x *SetLimitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLimitResponse.ProtoReflect.Descriptor instead.
 func (*SetLimitResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{191}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{200}
 }
 
 func (x *SetLimitResponse) GetLimit() *Limit {
@@ -13637,7 +14233,7 @@ type ListLimitsRequest struct {
 
 func (x *ListLimitsRequest) Reset() {
 	*x = ListLimitsRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[192]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13649,7 +14245,7 @@ func (x *ListLimitsRequest) String() string {
 func (*ListLimitsRequest) ProtoMessage() {}
 
 func (x *ListLimitsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[192]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13662,7 +14258,7 @@ func (x *ListLimitsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLimitsRequest.ProtoReflect.Descriptor instead.
 func (*ListLimitsRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{192}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{201}
 }
 
 type ListLimitsResponse struct {
@@ -13674,7 +14270,7 @@ type ListLimitsResponse struct {
 
 func (x *ListLimitsResponse) Reset() {
 	*x = ListLimitsResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[193]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13686,7 +14282,7 @@ func (x *ListLimitsResponse) String() string {
 func (*ListLimitsResponse) ProtoMessage() {}
 
 func (x *ListLimitsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[193]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13699,7 +14295,7 @@ func (x *ListLimitsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLimitsResponse.ProtoReflect.Descriptor instead.
 func (*ListLimitsResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{193}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{202}
 }
 
 func (x *ListLimitsResponse) GetLimits() []*Limit {
@@ -13719,7 +14315,7 @@ type GetLimitRequest struct {
 
 func (x *GetLimitRequest) Reset() {
 	*x = GetLimitRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[194]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13731,7 +14327,7 @@ func (x *GetLimitRequest) String() string {
 func (*GetLimitRequest) ProtoMessage() {}
 
 func (x *GetLimitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[194]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13744,7 +14340,7 @@ func (x *GetLimitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLimitRequest.ProtoReflect.Descriptor instead.
 func (*GetLimitRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{194}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{203}
 }
 
 func (x *GetLimitRequest) GetName() string {
@@ -13772,7 +14368,7 @@ type GetLimitResponse struct {
 
 func (x *GetLimitResponse) Reset() {
 	*x = GetLimitResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[195]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13784,7 +14380,7 @@ func (x *GetLimitResponse) String() string {
 func (*GetLimitResponse) ProtoMessage() {}
 
 func (x *GetLimitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[195]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13797,7 +14393,7 @@ func (x *GetLimitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLimitResponse.ProtoReflect.Descriptor instead.
 func (*GetLimitResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{195}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{204}
 }
 
 func (x *GetLimitResponse) GetLimit() *Limit {
@@ -13837,7 +14433,7 @@ type LimitKey struct {
 
 func (x *LimitKey) Reset() {
 	*x = LimitKey{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[196]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13849,7 +14445,7 @@ func (x *LimitKey) String() string {
 func (*LimitKey) ProtoMessage() {}
 
 func (x *LimitKey) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[196]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13862,7 +14458,7 @@ func (x *LimitKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitKey.ProtoReflect.Descriptor instead.
 func (*LimitKey) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{196}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{205}
 }
 
 func (x *LimitKey) GetKey() string {
@@ -13933,7 +14529,7 @@ type Permit struct {
 
 func (x *Permit) Reset() {
 	*x = Permit{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[197]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[206]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13945,7 +14541,7 @@ func (x *Permit) String() string {
 func (*Permit) ProtoMessage() {}
 
 func (x *Permit) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[197]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[206]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13958,7 +14554,7 @@ func (x *Permit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Permit.ProtoReflect.Descriptor instead.
 func (*Permit) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{197}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{206}
 }
 
 func (x *Permit) GetExecutionId() string {
@@ -13998,7 +14594,7 @@ type DeleteLimitRequest struct {
 
 func (x *DeleteLimitRequest) Reset() {
 	*x = DeleteLimitRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[198]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[207]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14010,7 +14606,7 @@ func (x *DeleteLimitRequest) String() string {
 func (*DeleteLimitRequest) ProtoMessage() {}
 
 func (x *DeleteLimitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[198]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[207]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14023,7 +14619,7 @@ func (x *DeleteLimitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteLimitRequest.ProtoReflect.Descriptor instead.
 func (*DeleteLimitRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{198}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{207}
 }
 
 func (x *DeleteLimitRequest) GetName() string {
@@ -14042,7 +14638,7 @@ type DeleteLimitResponse struct {
 
 func (x *DeleteLimitResponse) Reset() {
 	*x = DeleteLimitResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[199]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[208]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14054,7 +14650,7 @@ func (x *DeleteLimitResponse) String() string {
 func (*DeleteLimitResponse) ProtoMessage() {}
 
 func (x *DeleteLimitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[199]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[208]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14067,7 +14663,7 @@ func (x *DeleteLimitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteLimitResponse.ProtoReflect.Descriptor instead.
 func (*DeleteLimitResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{199}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{208}
 }
 
 func (x *DeleteLimitResponse) GetName() string {
@@ -14089,7 +14685,7 @@ type LimitWait struct {
 
 func (x *LimitWait) Reset() {
 	*x = LimitWait{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[200]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[209]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14101,7 +14697,7 @@ func (x *LimitWait) String() string {
 func (*LimitWait) ProtoMessage() {}
 
 func (x *LimitWait) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[200]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[209]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14114,7 +14710,7 @@ func (x *LimitWait) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitWait.ProtoReflect.Descriptor instead.
 func (*LimitWait) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{200}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{209}
 }
 
 func (x *LimitWait) GetName() string {
@@ -14159,7 +14755,7 @@ type SignalByKeyRequest struct {
 
 func (x *SignalByKeyRequest) Reset() {
 	*x = SignalByKeyRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[201]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[210]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14171,7 +14767,7 @@ func (x *SignalByKeyRequest) String() string {
 func (*SignalByKeyRequest) ProtoMessage() {}
 
 func (x *SignalByKeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[201]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[210]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14184,7 +14780,7 @@ func (x *SignalByKeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignalByKeyRequest.ProtoReflect.Descriptor instead.
 func (*SignalByKeyRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{201}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{210}
 }
 
 func (x *SignalByKeyRequest) GetWorkflow() string {
@@ -14242,7 +14838,7 @@ type SignalByKeyResponse struct {
 
 func (x *SignalByKeyResponse) Reset() {
 	*x = SignalByKeyResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[202]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[211]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14254,7 +14850,7 @@ func (x *SignalByKeyResponse) String() string {
 func (*SignalByKeyResponse) ProtoMessage() {}
 
 func (x *SignalByKeyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[202]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[211]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14267,7 +14863,7 @@ func (x *SignalByKeyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignalByKeyResponse.ProtoReflect.Descriptor instead.
 func (*SignalByKeyResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{202}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{211}
 }
 
 func (x *SignalByKeyResponse) GetAccepted() bool {
@@ -14316,7 +14912,7 @@ type ListKeyedSignalsRequest struct {
 
 func (x *ListKeyedSignalsRequest) Reset() {
 	*x = ListKeyedSignalsRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[203]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[212]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14328,7 +14924,7 @@ func (x *ListKeyedSignalsRequest) String() string {
 func (*ListKeyedSignalsRequest) ProtoMessage() {}
 
 func (x *ListKeyedSignalsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[203]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[212]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14341,7 +14937,7 @@ func (x *ListKeyedSignalsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKeyedSignalsRequest.ProtoReflect.Descriptor instead.
 func (*ListKeyedSignalsRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{203}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{212}
 }
 
 func (x *ListKeyedSignalsRequest) GetWorkflow() string {
@@ -14376,7 +14972,7 @@ type ListKeyedSignalsResponse struct {
 
 func (x *ListKeyedSignalsResponse) Reset() {
 	*x = ListKeyedSignalsResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[204]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[213]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14388,7 +14984,7 @@ func (x *ListKeyedSignalsResponse) String() string {
 func (*ListKeyedSignalsResponse) ProtoMessage() {}
 
 func (x *ListKeyedSignalsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[204]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[213]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14401,7 +14997,7 @@ func (x *ListKeyedSignalsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKeyedSignalsResponse.ProtoReflect.Descriptor instead.
 func (*ListKeyedSignalsResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{204}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{213}
 }
 
 func (x *ListKeyedSignalsResponse) GetSignals() []*KeyedSignal {
@@ -14441,7 +15037,7 @@ type KeyedSignal struct {
 
 func (x *KeyedSignal) Reset() {
 	*x = KeyedSignal{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[205]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[214]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14453,7 +15049,7 @@ func (x *KeyedSignal) String() string {
 func (*KeyedSignal) ProtoMessage() {}
 
 func (x *KeyedSignal) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[205]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[214]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14466,7 +15062,7 @@ func (x *KeyedSignal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyedSignal.ProtoReflect.Descriptor instead.
 func (*KeyedSignal) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{205}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{214}
 }
 
 func (x *KeyedSignal) GetSignal() string {
@@ -14538,7 +15134,7 @@ type KeyedWait struct {
 
 func (x *KeyedWait) Reset() {
 	*x = KeyedWait{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[206]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[215]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14550,7 +15146,7 @@ func (x *KeyedWait) String() string {
 func (*KeyedWait) ProtoMessage() {}
 
 func (x *KeyedWait) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[206]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[215]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14563,7 +15159,7 @@ func (x *KeyedWait) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyedWait.ProtoReflect.Descriptor instead.
 func (*KeyedWait) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{206}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{215}
 }
 
 func (x *KeyedWait) GetExecutionId() string {
@@ -14611,7 +15207,7 @@ type DeleteKeyedSignalsRequest struct {
 
 func (x *DeleteKeyedSignalsRequest) Reset() {
 	*x = DeleteKeyedSignalsRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[207]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[216]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14623,7 +15219,7 @@ func (x *DeleteKeyedSignalsRequest) String() string {
 func (*DeleteKeyedSignalsRequest) ProtoMessage() {}
 
 func (x *DeleteKeyedSignalsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[207]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[216]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14636,7 +15232,7 @@ func (x *DeleteKeyedSignalsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteKeyedSignalsRequest.ProtoReflect.Descriptor instead.
 func (*DeleteKeyedSignalsRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{207}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{216}
 }
 
 func (x *DeleteKeyedSignalsRequest) GetWorkflow() string {
@@ -14663,7 +15259,7 @@ type DeleteKeyedSignalsResponse struct {
 
 func (x *DeleteKeyedSignalsResponse) Reset() {
 	*x = DeleteKeyedSignalsResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[208]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[217]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14675,7 +15271,7 @@ func (x *DeleteKeyedSignalsResponse) String() string {
 func (*DeleteKeyedSignalsResponse) ProtoMessage() {}
 
 func (x *DeleteKeyedSignalsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[208]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[217]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14688,7 +15284,7 @@ func (x *DeleteKeyedSignalsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteKeyedSignalsResponse.ProtoReflect.Descriptor instead.
 func (*DeleteKeyedSignalsResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{208}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{217}
 }
 
 func (x *DeleteKeyedSignalsResponse) GetDeleted() uint64 {
@@ -14715,7 +15311,7 @@ type CompleteDeferredRequest struct {
 
 func (x *CompleteDeferredRequest) Reset() {
 	*x = CompleteDeferredRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[209]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[218]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14727,7 +15323,7 @@ func (x *CompleteDeferredRequest) String() string {
 func (*CompleteDeferredRequest) ProtoMessage() {}
 
 func (x *CompleteDeferredRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[209]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[218]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14740,7 +15336,7 @@ func (x *CompleteDeferredRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompleteDeferredRequest.ProtoReflect.Descriptor instead.
 func (*CompleteDeferredRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{209}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{218}
 }
 
 func (x *CompleteDeferredRequest) GetToken() string {
@@ -14771,7 +15367,7 @@ type FailDeferredRequest struct {
 
 func (x *FailDeferredRequest) Reset() {
 	*x = FailDeferredRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[210]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[219]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14783,7 +15379,7 @@ func (x *FailDeferredRequest) String() string {
 func (*FailDeferredRequest) ProtoMessage() {}
 
 func (x *FailDeferredRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[210]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[219]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14796,7 +15392,7 @@ func (x *FailDeferredRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailDeferredRequest.ProtoReflect.Descriptor instead.
 func (*FailDeferredRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{210}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{219}
 }
 
 func (x *FailDeferredRequest) GetToken() string {
@@ -14851,7 +15447,7 @@ type DeferredResultResponse struct {
 
 func (x *DeferredResultResponse) Reset() {
 	*x = DeferredResultResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[211]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[220]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14863,7 +15459,7 @@ func (x *DeferredResultResponse) String() string {
 func (*DeferredResultResponse) ProtoMessage() {}
 
 func (x *DeferredResultResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[211]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[220]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14876,7 +15472,7 @@ func (x *DeferredResultResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeferredResultResponse.ProtoReflect.Descriptor instead.
 func (*DeferredResultResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{211}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{220}
 }
 
 func (x *DeferredResultResponse) GetAccepted() bool {
@@ -14905,7 +15501,7 @@ type StreamExecutionRequest struct {
 
 func (x *StreamExecutionRequest) Reset() {
 	*x = StreamExecutionRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[212]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[221]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14917,7 +15513,7 @@ func (x *StreamExecutionRequest) String() string {
 func (*StreamExecutionRequest) ProtoMessage() {}
 
 func (x *StreamExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[212]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[221]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14930,7 +15526,7 @@ func (x *StreamExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StreamExecutionRequest.ProtoReflect.Descriptor instead.
 func (*StreamExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{212}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{221}
 }
 
 func (x *StreamExecutionRequest) GetExecutionId() string {
@@ -14976,7 +15572,7 @@ type ExecutionUpdate struct {
 
 func (x *ExecutionUpdate) Reset() {
 	*x = ExecutionUpdate{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[213]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[222]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14988,7 +15584,7 @@ func (x *ExecutionUpdate) String() string {
 func (*ExecutionUpdate) ProtoMessage() {}
 
 func (x *ExecutionUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[213]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[222]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15001,7 +15597,7 @@ func (x *ExecutionUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecutionUpdate.ProtoReflect.Descriptor instead.
 func (*ExecutionUpdate) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{213}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{222}
 }
 
 func (x *ExecutionUpdate) GetKind() string {
@@ -15076,7 +15672,7 @@ type WebhookSettings struct {
 
 func (x *WebhookSettings) Reset() {
 	*x = WebhookSettings{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[214]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[223]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15088,7 +15684,7 @@ func (x *WebhookSettings) String() string {
 func (*WebhookSettings) ProtoMessage() {}
 
 func (x *WebhookSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[214]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[223]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15101,7 +15697,7 @@ func (x *WebhookSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookSettings.ProtoReflect.Descriptor instead.
 func (*WebhookSettings) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{214}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{223}
 }
 
 func (x *WebhookSettings) GetWorkflow() string {
@@ -15222,7 +15818,7 @@ type HmacSettings struct {
 
 func (x *HmacSettings) Reset() {
 	*x = HmacSettings{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[215]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[224]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15234,7 +15830,7 @@ func (x *HmacSettings) String() string {
 func (*HmacSettings) ProtoMessage() {}
 
 func (x *HmacSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[215]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[224]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15247,7 +15843,7 @@ func (x *HmacSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HmacSettings.ProtoReflect.Descriptor instead.
 func (*HmacSettings) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{215}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{224}
 }
 
 func (x *HmacSettings) GetHeader() string {
@@ -15302,7 +15898,7 @@ type Webhook struct {
 
 func (x *Webhook) Reset() {
 	*x = Webhook{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[216]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[225]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15314,7 +15910,7 @@ func (x *Webhook) String() string {
 func (*Webhook) ProtoMessage() {}
 
 func (x *Webhook) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[216]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[225]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15327,7 +15923,7 @@ func (x *Webhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Webhook.ProtoReflect.Descriptor instead.
 func (*Webhook) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{216}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{225}
 }
 
 func (x *Webhook) GetName() string {
@@ -15404,7 +16000,7 @@ type CreateWebhookRequest struct {
 
 func (x *CreateWebhookRequest) Reset() {
 	*x = CreateWebhookRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[217]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[226]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15416,7 +16012,7 @@ func (x *CreateWebhookRequest) String() string {
 func (*CreateWebhookRequest) ProtoMessage() {}
 
 func (x *CreateWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[217]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[226]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15429,7 +16025,7 @@ func (x *CreateWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateWebhookRequest.ProtoReflect.Descriptor instead.
 func (*CreateWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{217}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{226}
 }
 
 func (x *CreateWebhookRequest) GetName() string {
@@ -15462,7 +16058,7 @@ type ListWebhooksRequest struct {
 
 func (x *ListWebhooksRequest) Reset() {
 	*x = ListWebhooksRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[218]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[227]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15474,7 +16070,7 @@ func (x *ListWebhooksRequest) String() string {
 func (*ListWebhooksRequest) ProtoMessage() {}
 
 func (x *ListWebhooksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[218]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[227]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15487,7 +16083,7 @@ func (x *ListWebhooksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWebhooksRequest.ProtoReflect.Descriptor instead.
 func (*ListWebhooksRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{218}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{227}
 }
 
 func (x *ListWebhooksRequest) GetWorkflow() string {
@@ -15506,7 +16102,7 @@ type ListWebhooksResponse struct {
 
 func (x *ListWebhooksResponse) Reset() {
 	*x = ListWebhooksResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[219]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[228]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15518,7 +16114,7 @@ func (x *ListWebhooksResponse) String() string {
 func (*ListWebhooksResponse) ProtoMessage() {}
 
 func (x *ListWebhooksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[219]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[228]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15531,7 +16127,7 @@ func (x *ListWebhooksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWebhooksResponse.ProtoReflect.Descriptor instead.
 func (*ListWebhooksResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{219}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{228}
 }
 
 func (x *ListWebhooksResponse) GetWebhooks() []*Webhook {
@@ -15550,7 +16146,7 @@ type GetWebhookRequest struct {
 
 func (x *GetWebhookRequest) Reset() {
 	*x = GetWebhookRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[220]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[229]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15562,7 +16158,7 @@ func (x *GetWebhookRequest) String() string {
 func (*GetWebhookRequest) ProtoMessage() {}
 
 func (x *GetWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[220]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[229]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15575,7 +16171,7 @@ func (x *GetWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetWebhookRequest.ProtoReflect.Descriptor instead.
 func (*GetWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{220}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{229}
 }
 
 func (x *GetWebhookRequest) GetName() string {
@@ -15596,7 +16192,7 @@ type UpdateWebhookRequest struct {
 
 func (x *UpdateWebhookRequest) Reset() {
 	*x = UpdateWebhookRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[221]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[230]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15608,7 +16204,7 @@ func (x *UpdateWebhookRequest) String() string {
 func (*UpdateWebhookRequest) ProtoMessage() {}
 
 func (x *UpdateWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[221]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[230]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15621,7 +16217,7 @@ func (x *UpdateWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateWebhookRequest.ProtoReflect.Descriptor instead.
 func (*UpdateWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{221}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{230}
 }
 
 func (x *UpdateWebhookRequest) GetName() string {
@@ -15656,7 +16252,7 @@ type RotateWebhookSecretRequest struct {
 
 func (x *RotateWebhookSecretRequest) Reset() {
 	*x = RotateWebhookSecretRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[222]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[231]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15668,7 +16264,7 @@ func (x *RotateWebhookSecretRequest) String() string {
 func (*RotateWebhookSecretRequest) ProtoMessage() {}
 
 func (x *RotateWebhookSecretRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[222]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[231]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15681,7 +16277,7 @@ func (x *RotateWebhookSecretRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateWebhookSecretRequest.ProtoReflect.Descriptor instead.
 func (*RotateWebhookSecretRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{222}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{231}
 }
 
 func (x *RotateWebhookSecretRequest) GetName() string {
@@ -15714,7 +16310,7 @@ type DeleteWebhookRequest struct {
 
 func (x *DeleteWebhookRequest) Reset() {
 	*x = DeleteWebhookRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[223]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[232]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15726,7 +16322,7 @@ func (x *DeleteWebhookRequest) String() string {
 func (*DeleteWebhookRequest) ProtoMessage() {}
 
 func (x *DeleteWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[223]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[232]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15739,7 +16335,7 @@ func (x *DeleteWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteWebhookRequest.ProtoReflect.Descriptor instead.
 func (*DeleteWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{223}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{232}
 }
 
 func (x *DeleteWebhookRequest) GetName() string {
@@ -15758,7 +16354,7 @@ type DeleteWebhookResponse struct {
 
 func (x *DeleteWebhookResponse) Reset() {
 	*x = DeleteWebhookResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[224]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[233]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15770,7 +16366,7 @@ func (x *DeleteWebhookResponse) String() string {
 func (*DeleteWebhookResponse) ProtoMessage() {}
 
 func (x *DeleteWebhookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[224]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[233]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15783,7 +16379,7 @@ func (x *DeleteWebhookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteWebhookResponse.ProtoReflect.Descriptor instead.
 func (*DeleteWebhookResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{224}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{233}
 }
 
 func (x *DeleteWebhookResponse) GetName() string {
@@ -15803,7 +16399,7 @@ type ListWebhookDeliveriesRequest struct {
 
 func (x *ListWebhookDeliveriesRequest) Reset() {
 	*x = ListWebhookDeliveriesRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[225]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[234]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15815,7 +16411,7 @@ func (x *ListWebhookDeliveriesRequest) String() string {
 func (*ListWebhookDeliveriesRequest) ProtoMessage() {}
 
 func (x *ListWebhookDeliveriesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[225]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[234]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15828,7 +16424,7 @@ func (x *ListWebhookDeliveriesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWebhookDeliveriesRequest.ProtoReflect.Descriptor instead.
 func (*ListWebhookDeliveriesRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{225}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{234}
 }
 
 func (x *ListWebhookDeliveriesRequest) GetName() string {
@@ -15854,7 +16450,7 @@ type ListWebhookDeliveriesResponse struct {
 
 func (x *ListWebhookDeliveriesResponse) Reset() {
 	*x = ListWebhookDeliveriesResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[226]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[235]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15866,7 +16462,7 @@ func (x *ListWebhookDeliveriesResponse) String() string {
 func (*ListWebhookDeliveriesResponse) ProtoMessage() {}
 
 func (x *ListWebhookDeliveriesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[226]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[235]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15879,7 +16475,7 @@ func (x *ListWebhookDeliveriesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWebhookDeliveriesResponse.ProtoReflect.Descriptor instead.
 func (*ListWebhookDeliveriesResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{226}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{235}
 }
 
 func (x *ListWebhookDeliveriesResponse) GetDeliveries() []*WebhookDelivery {
@@ -15904,7 +16500,7 @@ type WebhookDelivery struct {
 
 func (x *WebhookDelivery) Reset() {
 	*x = WebhookDelivery{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[227]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[236]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15916,7 +16512,7 @@ func (x *WebhookDelivery) String() string {
 func (*WebhookDelivery) ProtoMessage() {}
 
 func (x *WebhookDelivery) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[227]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[236]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15929,7 +16525,7 @@ func (x *WebhookDelivery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookDelivery.ProtoReflect.Descriptor instead.
 func (*WebhookDelivery) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{227}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{236}
 }
 
 func (x *WebhookDelivery) GetReceivedAtMs() uint64 {
@@ -15996,13 +16592,15 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12\x16\n" +
 	"\x06format\x18\x02 \x01(\tR\x06format\"[\n" +
 	"\x19RegisterWorkflowsResponse\x12>\n" +
-	"\tworkflows\x18\x01 \x03(\v2 .orbit.api.v1.RegisteredWorkflowR\tworkflows\"\xa1\x01\n" +
+	"\tworkflows\x18\x01 \x03(\v2 .orbit.api.v1.RegisteredWorkflowR\tworkflows\"\xe8\x01\n" +
 	"\x12RegisteredWorkflow\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12'\n" +
 	"\x0fdefinition_hash\x18\x03 \x01(\tR\x0edefinitionHash\x12\x18\n" +
 	"\acreated\x18\x04 \x01(\bR\acreated\x12\x1a\n" +
-	"\bwarnings\x18\x05 \x03(\tR\bwarnings\"c\n" +
+	"\bwarnings\x18\x05 \x03(\tR\bwarnings\x12/\n" +
+	"\x11has_outdated_pins\x18\x06 \x01(\bH\x00R\x0fhasOutdatedPins\x88\x01\x01B\x14\n" +
+	"\x12_has_outdated_pins\"c\n" +
 	"\x14ListWorkflowsRequest\x12\x19\n" +
 	"\x05limit\x18\x01 \x01(\rH\x00R\x05limit\x88\x01\x01\x12\x1b\n" +
 	"\x06cursor\x18\x02 \x01(\tH\x01R\x06cursor\x88\x01\x01B\b\n" +
@@ -16295,7 +16893,7 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\v_error_codeB\t\n" +
 	"\a_parentB\f\n" +
 	"\n" +
-	"_id_prefix\"\xc7\x06\n" +
+	"_id_prefix\"\x91\a\n" +
 	"\x11StartBatchRequest\x125\n" +
 	"\x06filter\x18\x01 \x01(\v2\x1d.orbit.api.v1.ExecutionFilterR\x06filter\x12\x16\n" +
 	"\x06action\x18\x02 \x01(\tR\x06action\x12\x17\n" +
@@ -16318,7 +16916,9 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"R\x11updateQueuedTasks\x88\x01\x01\x12*\n" +
 	"\x11has_execution_ids\x18\x12 \x01(\bR\x0fhasExecutionIds\x12\x1b\n" +
 	"\thas_steps\x18\x13 \x01(\bR\bhasSteps\x12#\n" +
-	"\rwith_children\x18\x14 \x01(\bR\fwithChildrenB\t\n" +
+	"\rwith_children\x18\x14 \x01(\bR\fwithChildren\x12 \n" +
+	"\tfrom_step\x18\x15 \x01(\tH\vR\bfromStep\x88\x01\x01\x12\x18\n" +
+	"\apredict\x18\x16 \x01(\bR\apredictB\t\n" +
 	"\a_reasonB\b\n" +
 	"\x06_forceB\x11\n" +
 	"\x0f_redrive_actionB\t\n" +
@@ -16331,13 +16931,30 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\b_versionB\x05\n" +
 	"\x03_atB\x15\n" +
 	"\x13_drop_compensationsB\x16\n" +
-	"\x14_update_queued_tasks\"\x97\x01\n" +
+	"\x14_update_queued_tasksB\f\n" +
+	"\n" +
+	"_from_step\"\xea\x01\n" +
 	"\x12StartBatchResponse\x12\x1e\n" +
 	"\bbatch_id\x18\x01 \x01(\tH\x00R\abatchId\x88\x01\x01\x12\x14\n" +
 	"\x05total\x18\x02 \x01(\x04R\x05total\x12\x19\n" +
 	"\bat_least\x18\x03 \x01(\bR\aatLeast\x12#\n" +
-	"\rexecution_ids\x18\x04 \x03(\tR\fexecutionIdsB\v\n" +
-	"\t_batch_id\",\n" +
+	"\rexecution_ids\x18\x04 \x03(\tR\fexecutionIds\x12B\n" +
+	"\n" +
+	"prediction\x18\x05 \x01(\v2\x1d.orbit.api.v1.BatchPredictionH\x01R\n" +
+	"prediction\x88\x01\x01B\v\n" +
+	"\t_batch_idB\r\n" +
+	"\v_prediction\"e\n" +
+	"\x0fBatchPrediction\x12\x16\n" +
+	"\x06tested\x18\x01 \x01(\rR\x06tested\x12:\n" +
+	"\brefusals\x18\x02 \x03(\v2\x1e.orbit.api.v1.PredictedRefusalR\brefusals\"\xbb\x01\n" +
+	"\x10PredictedRefusal\x12\x12\n" +
+	"\x04code\x18\x01 \x01(\tR\x04code\x12\x18\n" +
+	"\amessage\x18\x02 \x01(\tR\amessage\x12#\n" +
+	"\rexecution_ids\x18\x03 \x03(\tR\fexecutionIds\x12%\n" +
+	"\valternative\x18\x04 \x01(\tH\x00R\valternative\x88\x01\x01\x12\x1d\n" +
+	"\n" +
+	"parent_ids\x18\x05 \x03(\tR\tparentIdsB\x0e\n" +
+	"\f_alternative\",\n" +
 	"\x0fGetBatchRequest\x12\x19\n" +
 	"\bbatch_id\x18\x01 \x01(\tR\abatchId\"-\n" +
 	"\x10StopBatchRequest\x12\x19\n" +
@@ -17158,7 +17775,44 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\n" +
 	"executions\x18\x02 \x01(\x04R\n" +
 	"executions\x12\x14\n" +
-	"\x05stuck\x18\x03 \x01(\x04R\x05stuck\"\x12\n" +
+	"\x05stuck\x18\x03 \x01(\x04R\x05stuck\"P\n" +
+	"\x12GetActivityRequest\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1b\n" +
+	"\x06period\x18\x02 \x01(\tH\x00R\x06period\x88\x01\x01B\t\n" +
+	"\a_period\"\xb0\x01\n" +
+	"\x13GetActivityResponse\x12\x1f\n" +
+	"\vinterval_ms\x18\x01 \x01(\x04R\n" +
+	"intervalMs\x12<\n" +
+	"\tintervals\x18\x02 \x03(\v2\x1e.orbit.api.v1.ActivityIntervalR\tintervals\x12:\n" +
+	"\vdeployments\x18\x03 \x03(\v2\x18.orbit.api.v1.DeploymentR\vdeployments\"\xa8\x02\n" +
+	"\x10ActivityInterval\x12\x19\n" +
+	"\bstart_ms\x18\x01 \x01(\x04R\astartMs\x12\x18\n" +
+	"\astarted\x18\x02 \x01(\x04R\astarted\x12\x1c\n" +
+	"\tcompleted\x18\x03 \x01(\x04R\tcompleted\x12\x16\n" +
+	"\x06failed\x18\x04 \x01(\x04R\x06failed\x12'\n" +
+	"\x0ffailed_attempts\x18\x05 \x01(\x04R\x0efailedAttempts\x12+\n" +
+	"\x0fduration_p50_ms\x18\x06 \x01(\x04H\x00R\rdurationP50Ms\x88\x01\x01\x12+\n" +
+	"\x0fduration_p95_ms\x18\a \x01(\x04H\x01R\rdurationP95Ms\x88\x01\x01B\x12\n" +
+	"\x10_duration_p50_msB\x12\n" +
+	"\x10_duration_p95_ms\"L\n" +
+	"\n" +
+	"Deployment\x12\x18\n" +
+	"\aversion\x18\x01 \x01(\tR\aversion\x12$\n" +
+	"\x0edeployed_at_ms\x18\x02 \x01(\x04R\fdeployedAtMs\"R\n" +
+	"\x0fListPinsRequest\x12\x19\n" +
+	"\x05child\x18\x01 \x01(\tH\x00R\x05child\x88\x01\x01\x12\x1a\n" +
+	"\boutdated\x18\x02 \x01(\bR\boutdatedB\b\n" +
+	"\x06_child\">\n" +
+	"\x10ListPinsResponse\x12*\n" +
+	"\x04pins\x18\x01 \x03(\v2\x16.orbit.api.v1.ChildPinR\x04pins\"\xca\x01\n" +
+	"\bChildPin\x12\x16\n" +
+	"\x06parent\x18\x01 \x01(\tR\x06parent\x12%\n" +
+	"\x0eparent_version\x18\x02 \x01(\tR\rparentVersion\x12\x14\n" +
+	"\x05child\x18\x03 \x01(\tR\x05child\x12#\n" +
+	"\rchild_version\x18\x04 \x01(\tR\fchildVersion\x12\x1c\n" +
+	"\twithdrawn\x18\x05 \x01(\bR\twithdrawn\x12\x1b\n" +
+	"\x06latest\x18\x06 \x01(\tH\x00R\x06latest\x88\x01\x01B\t\n" +
+	"\a_latest\"\x12\n" +
 	"\x10GetCallerRequest\"\xc2\x01\n" +
 	"\x06Caller\x12\x17\n" +
 	"\x04name\x18\x01 \x01(\tH\x00R\x04name\x88\x01\x01\x12\x18\n" +
@@ -17702,7 +18356,7 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\r_execution_idB\x06\n" +
 	"\x04_keyB\r\n" +
 	"\v_error_codeB\x10\n" +
-	"\x0e_error_message2\xa5=\n" +
+	"\x0e_error_message2\xc4>\n" +
 	"\fOrbitService\x12d\n" +
 	"\x11RegisterWorkflows\x12&.orbit.api.v1.RegisterWorkflowsRequest\x1a'.orbit.api.v1.RegisterWorkflowsResponse\x12X\n" +
 	"\rListWorkflows\x12\".orbit.api.v1.ListWorkflowsRequest\x1a#.orbit.api.v1.ListWorkflowsResponse\x12R\n" +
@@ -17777,7 +18431,9 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\aGetUnit\x12\x1c.orbit.api.v1.GetUnitRequest\x1a\x12.orbit.api.v1.Unit\x12g\n" +
 	"\x12EvaluateExpression\x12'.orbit.api.v1.EvaluateExpressionRequest\x1a(.orbit.api.v1.EvaluateExpressionResponse\x12O\n" +
 	"\n" +
-	"CountSteps\x12\x1f.orbit.api.v1.CountStepsRequest\x1a .orbit.api.v1.CountStepsResponse\x12A\n" +
+	"CountSteps\x12\x1f.orbit.api.v1.CountStepsRequest\x1a .orbit.api.v1.CountStepsResponse\x12R\n" +
+	"\vGetActivity\x12 .orbit.api.v1.GetActivityRequest\x1a!.orbit.api.v1.GetActivityResponse\x12I\n" +
+	"\bListPins\x12\x1d.orbit.api.v1.ListPinsRequest\x1a\x1e.orbit.api.v1.ListPinsResponse\x12A\n" +
 	"\tGetCaller\x12\x1e.orbit.api.v1.GetCallerRequest\x1a\x14.orbit.api.v1.Caller\x12a\n" +
 	"\x10MigrateExecution\x12%.orbit.api.v1.MigrateExecutionRequest\x1a&.orbit.api.v1.MigrateExecutionResponse\x12[\n" +
 	"\x0eCheckMigration\x12#.orbit.api.v1.CheckMigrationRequest\x1a$.orbit.api.v1.CheckMigrationResponse\x12[\n" +
@@ -17822,7 +18478,7 @@ func file_orbit_api_v1_orbit_proto_rawDescGZIP() []byte {
 	return file_orbit_api_v1_orbit_proto_rawDescData
 }
 
-var file_orbit_api_v1_orbit_proto_msgTypes = make([]protoimpl.MessageInfo, 231)
+var file_orbit_api_v1_orbit_proto_msgTypes = make([]protoimpl.MessageInfo, 240)
 var file_orbit_api_v1_orbit_proto_goTypes = []any{
 	(*GetPayloadRequest)(nil),             // 0: orbit.api.v1.GetPayloadRequest
 	(*GetPayloadResponse)(nil),            // 1: orbit.api.v1.GetPayloadResponse
@@ -17862,492 +18518,510 @@ var file_orbit_api_v1_orbit_proto_goTypes = []any{
 	(*ExecutionFilter)(nil),               // 35: orbit.api.v1.ExecutionFilter
 	(*StartBatchRequest)(nil),             // 36: orbit.api.v1.StartBatchRequest
 	(*StartBatchResponse)(nil),            // 37: orbit.api.v1.StartBatchResponse
-	(*GetBatchRequest)(nil),               // 38: orbit.api.v1.GetBatchRequest
-	(*StopBatchRequest)(nil),              // 39: orbit.api.v1.StopBatchRequest
-	(*Batch)(nil),                         // 40: orbit.api.v1.Batch
-	(*BatchFault)(nil),                    // 41: orbit.api.v1.BatchFault
-	(*GetClusterRequest)(nil),             // 42: orbit.api.v1.GetClusterRequest
-	(*Cluster)(nil),                       // 43: orbit.api.v1.Cluster
-	(*ClusterNode)(nil),                   // 44: orbit.api.v1.ClusterNode
-	(*NodeCondition)(nil),                 // 45: orbit.api.v1.NodeCondition
-	(*GetClusterPlanRequest)(nil),         // 46: orbit.api.v1.GetClusterPlanRequest
-	(*ClusterPlan)(nil),                   // 47: orbit.api.v1.ClusterPlan
-	(*PlannedMove)(nil),                   // 48: orbit.api.v1.PlannedMove
-	(*HeldLeadership)(nil),                // 49: orbit.api.v1.HeldLeadership
-	(*GetClusterPlacementRequest)(nil),    // 50: orbit.api.v1.GetClusterPlacementRequest
-	(*SetClusterReplicasRequest)(nil),     // 51: orbit.api.v1.SetClusterReplicasRequest
-	(*ClusterPlacement)(nil),              // 52: orbit.api.v1.ClusterPlacement
-	(*NodePlacement)(nil),                 // 53: orbit.api.v1.NodePlacement
-	(*ShardReplicas)(nil),                 // 54: orbit.api.v1.ShardReplicas
-	(*ShardReplica)(nil),                  // 55: orbit.api.v1.ShardReplica
-	(*TransferLeadershipRequest)(nil),     // 56: orbit.api.v1.TransferLeadershipRequest
-	(*TransferLeadershipResponse)(nil),    // 57: orbit.api.v1.TransferLeadershipResponse
-	(*RaiseClusterRequest)(nil),           // 58: orbit.api.v1.RaiseClusterRequest
-	(*RaiseClusterResponse)(nil),          // 59: orbit.api.v1.RaiseClusterResponse
-	(*LeaveClusterRequest)(nil),           // 60: orbit.api.v1.LeaveClusterRequest
-	(*DrainNodeRequest)(nil),              // 61: orbit.api.v1.DrainNodeRequest
-	(*DrainNodeResponse)(nil),             // 62: orbit.api.v1.DrainNodeResponse
-	(*CheckClusterRequest)(nil),           // 63: orbit.api.v1.CheckClusterRequest
-	(*CheckReport)(nil),                   // 64: orbit.api.v1.CheckReport
-	(*ShardCheck)(nil),                    // 65: orbit.api.v1.ShardCheck
-	(*Finding)(nil),                       // 66: orbit.api.v1.Finding
-	(*ReplicaCheck)(nil),                  // 67: orbit.api.v1.ReplicaCheck
-	(*StartErasureRequest)(nil),           // 68: orbit.api.v1.StartErasureRequest
-	(*GetErasureRequest)(nil),             // 69: orbit.api.v1.GetErasureRequest
-	(*Erasure)(nil),                       // 70: orbit.api.v1.Erasure
-	(*NodeErasure)(nil),                   // 71: orbit.api.v1.NodeErasure
-	(*GetUsageRequest)(nil),               // 72: orbit.api.v1.GetUsageRequest
-	(*Usage)(nil),                         // 73: orbit.api.v1.Usage
-	(*WorkflowUsage)(nil),                 // 74: orbit.api.v1.WorkflowUsage
-	(*CountExecutionsRequest)(nil),        // 75: orbit.api.v1.CountExecutionsRequest
-	(*CountExecutionsResponse)(nil),       // 76: orbit.api.v1.CountExecutionsResponse
-	(*ListUnitsRequest)(nil),              // 77: orbit.api.v1.ListUnitsRequest
-	(*ListUnitsResponse)(nil),             // 78: orbit.api.v1.ListUnitsResponse
-	(*ListRunsRequest)(nil),               // 79: orbit.api.v1.ListRunsRequest
-	(*ListRunsResponse)(nil),              // 80: orbit.api.v1.ListRunsResponse
-	(*RunSummary)(nil),                    // 81: orbit.api.v1.RunSummary
-	(*ListWorkersRequest)(nil),            // 82: orbit.api.v1.ListWorkersRequest
-	(*ListWorkersResponse)(nil),           // 83: orbit.api.v1.ListWorkersResponse
-	(*WorkerSummary)(nil),                 // 84: orbit.api.v1.WorkerSummary
-	(*DrainWorkerRequest)(nil),            // 85: orbit.api.v1.DrainWorkerRequest
-	(*DrainWorkerResponse)(nil),           // 86: orbit.api.v1.DrainWorkerResponse
-	(*WorkerContract)(nil),                // 87: orbit.api.v1.WorkerContract
-	(*ListQueuesRequest)(nil),             // 88: orbit.api.v1.ListQueuesRequest
-	(*ListQueuesResponse)(nil),            // 89: orbit.api.v1.ListQueuesResponse
-	(*QueueSummary)(nil),                  // 90: orbit.api.v1.QueueSummary
-	(*InitClusterRequest)(nil),            // 91: orbit.api.v1.InitClusterRequest
-	(*InitClusterResponse)(nil),           // 92: orbit.api.v1.InitClusterResponse
-	(*JoinClusterRequest)(nil),            // 93: orbit.api.v1.JoinClusterRequest
-	(*JoinClusterResponse)(nil),           // 94: orbit.api.v1.JoinClusterResponse
-	(*SetLogLevelRequest)(nil),            // 95: orbit.api.v1.SetLogLevelRequest
-	(*SetLogLevelResponse)(nil),           // 96: orbit.api.v1.SetLogLevelResponse
-	(*GetMetricsRequest)(nil),             // 97: orbit.api.v1.GetMetricsRequest
-	(*GetMetricsResponse)(nil),            // 98: orbit.api.v1.GetMetricsResponse
-	(*CreateBackupRequest)(nil),           // 99: orbit.api.v1.CreateBackupRequest
-	(*Backup)(nil),                        // 100: orbit.api.v1.Backup
-	(*ListBackupsRequest)(nil),            // 101: orbit.api.v1.ListBackupsRequest
-	(*ListBackupsResponse)(nil),           // 102: orbit.api.v1.ListBackupsResponse
-	(*GetBackupRequest)(nil),              // 103: orbit.api.v1.GetBackupRequest
-	(*VerifyBackupRequest)(nil),           // 104: orbit.api.v1.VerifyBackupRequest
-	(*VerifyBackupResponse)(nil),          // 105: orbit.api.v1.VerifyBackupResponse
-	(*PruneBackupsRequest)(nil),           // 106: orbit.api.v1.PruneBackupsRequest
-	(*PruneBackupsResponse)(nil),          // 107: orbit.api.v1.PruneBackupsResponse
-	(*RestoreClusterRequest)(nil),         // 108: orbit.api.v1.RestoreClusterRequest
-	(*GetRestoreRequest)(nil),             // 109: orbit.api.v1.GetRestoreRequest
-	(*Restore)(nil),                       // 110: orbit.api.v1.Restore
-	(*ResumeClusterRequest)(nil),          // 111: orbit.api.v1.ResumeClusterRequest
-	(*ResumeClusterResponse)(nil),         // 112: orbit.api.v1.ResumeClusterResponse
-	(*PendingWork)(nil),                   // 113: orbit.api.v1.PendingWork
-	(*CreateScheduleRequest)(nil),         // 114: orbit.api.v1.CreateScheduleRequest
-	(*Schedule)(nil),                      // 115: orbit.api.v1.Schedule
-	(*ScheduleBacklog)(nil),               // 116: orbit.api.v1.ScheduleBacklog
-	(*ScheduleOccurrence)(nil),            // 117: orbit.api.v1.ScheduleOccurrence
-	(*ListSchedulesRequest)(nil),          // 118: orbit.api.v1.ListSchedulesRequest
-	(*ListSchedulesResponse)(nil),         // 119: orbit.api.v1.ListSchedulesResponse
-	(*GetScheduleRequest)(nil),            // 120: orbit.api.v1.GetScheduleRequest
-	(*UpdateScheduleRequest)(nil),         // 121: orbit.api.v1.UpdateScheduleRequest
-	(*DeleteScheduleRequest)(nil),         // 122: orbit.api.v1.DeleteScheduleRequest
-	(*DeleteScheduleResponse)(nil),        // 123: orbit.api.v1.DeleteScheduleResponse
-	(*PauseScheduleRequest)(nil),          // 124: orbit.api.v1.PauseScheduleRequest
-	(*ResumeScheduleRequest)(nil),         // 125: orbit.api.v1.ResumeScheduleRequest
-	(*TriggerScheduleRequest)(nil),        // 126: orbit.api.v1.TriggerScheduleRequest
-	(*TriggerScheduleResponse)(nil),       // 127: orbit.api.v1.TriggerScheduleResponse
-	(*BackfillScheduleRequest)(nil),       // 128: orbit.api.v1.BackfillScheduleRequest
-	(*BackfillScheduleResponse)(nil),      // 129: orbit.api.v1.BackfillScheduleResponse
-	(*PreviewScheduleRequest)(nil),        // 130: orbit.api.v1.PreviewScheduleRequest
-	(*PreviewScheduleResponse)(nil),       // 131: orbit.api.v1.PreviewScheduleResponse
-	(*ListProblemsRequest)(nil),           // 132: orbit.api.v1.ListProblemsRequest
-	(*ListProblemsResponse)(nil),          // 133: orbit.api.v1.ListProblemsResponse
-	(*LimitBacklog)(nil),                  // 134: orbit.api.v1.LimitBacklog
-	(*StalledWork)(nil),                   // 135: orbit.api.v1.StalledWork
-	(*Problem)(nil),                       // 136: orbit.api.v1.Problem
-	(*ProblemGroup)(nil),                  // 137: orbit.api.v1.ProblemGroup
-	(*ProblemCause)(nil),                  // 138: orbit.api.v1.ProblemCause
-	(*ExecutionCount)(nil),                // 139: orbit.api.v1.ExecutionCount
-	(*ListBatchesRequest)(nil),            // 140: orbit.api.v1.ListBatchesRequest
-	(*ListBatchesResponse)(nil),           // 141: orbit.api.v1.ListBatchesResponse
-	(*ExplainExecutionRequest)(nil),       // 142: orbit.api.v1.ExplainExecutionRequest
-	(*Explanation)(nil),                   // 143: orbit.api.v1.Explanation
-	(*RootCause)(nil),                     // 144: orbit.api.v1.RootCause
-	(*StepSummary)(nil),                   // 145: orbit.api.v1.StepSummary
-	(*StatusCount)(nil),                   // 146: orbit.api.v1.StatusCount
-	(*UnitSummary)(nil),                   // 147: orbit.api.v1.UnitSummary
-	(*Wait)(nil),                          // 148: orbit.api.v1.Wait
-	(*BufferedSignal)(nil),                // 149: orbit.api.v1.BufferedSignal
-	(*SearchUnitsRequest)(nil),            // 150: orbit.api.v1.SearchUnitsRequest
-	(*SearchUnitsResponse)(nil),           // 151: orbit.api.v1.SearchUnitsResponse
-	(*GetUnitRequest)(nil),                // 152: orbit.api.v1.GetUnitRequest
-	(*Unit)(nil),                          // 153: orbit.api.v1.Unit
-	(*EvaluateExpressionRequest)(nil),     // 154: orbit.api.v1.EvaluateExpressionRequest
-	(*EvaluateExpressionResponse)(nil),    // 155: orbit.api.v1.EvaluateExpressionResponse
-	(*CountStepsRequest)(nil),             // 156: orbit.api.v1.CountStepsRequest
-	(*CountStepsResponse)(nil),            // 157: orbit.api.v1.CountStepsResponse
-	(*StepCount)(nil),                     // 158: orbit.api.v1.StepCount
-	(*GetCallerRequest)(nil),              // 159: orbit.api.v1.GetCallerRequest
-	(*Caller)(nil),                        // 160: orbit.api.v1.Caller
-	(*Annotation)(nil),                    // 161: orbit.api.v1.Annotation
-	(*MigrateExecutionRequest)(nil),       // 162: orbit.api.v1.MigrateExecutionRequest
-	(*MigrateExecutionResponse)(nil),      // 163: orbit.api.v1.MigrateExecutionResponse
-	(*MigrationFinding)(nil),              // 164: orbit.api.v1.MigrationFinding
-	(*CheckMigrationRequest)(nil),         // 165: orbit.api.v1.CheckMigrationRequest
-	(*CheckMigrationResponse)(nil),        // 166: orbit.api.v1.CheckMigrationResponse
-	(*FindingGroup)(nil),                  // 167: orbit.api.v1.FindingGroup
-	(*RerunExecutionRequest)(nil),         // 168: orbit.api.v1.RerunExecutionRequest
-	(*RerunExecutionResponse)(nil),        // 169: orbit.api.v1.RerunExecutionResponse
-	(*RepeatedWork)(nil),                  // 170: orbit.api.v1.RepeatedWork
-	(*PreviewCommandRequest)(nil),         // 171: orbit.api.v1.PreviewCommandRequest
-	(*PreviewCommandResponse)(nil),        // 172: orbit.api.v1.PreviewCommandResponse
-	(*Effect)(nil),                        // 173: orbit.api.v1.Effect
-	(*WithdrawWorkflowRequest)(nil),       // 174: orbit.api.v1.WithdrawWorkflowRequest
-	(*WithdrawWorkflowResponse)(nil),      // 175: orbit.api.v1.WithdrawWorkflowResponse
-	(*ReinstateWorkflowRequest)(nil),      // 176: orbit.api.v1.ReinstateWorkflowRequest
-	(*ReinstateWorkflowResponse)(nil),     // 177: orbit.api.v1.ReinstateWorkflowResponse
-	(*DiffWorkflowRequest)(nil),           // 178: orbit.api.v1.DiffWorkflowRequest
-	(*DiffWorkflowResponse)(nil),          // 179: orbit.api.v1.DiffWorkflowResponse
-	(*ComparedVersion)(nil),               // 180: orbit.api.v1.ComparedVersion
-	(*DefinitionChange)(nil),              // 181: orbit.api.v1.DefinitionChange
-	(*BacktestWorkflowRequest)(nil),       // 182: orbit.api.v1.BacktestWorkflowRequest
-	(*BacktestWorkflowResponse)(nil),      // 183: orbit.api.v1.BacktestWorkflowResponse
-	(*BacktestGroup)(nil),                 // 184: orbit.api.v1.BacktestGroup
-	(*BacktestExample)(nil),               // 185: orbit.api.v1.BacktestExample
-	(*LimitSettings)(nil),                 // 186: orbit.api.v1.LimitSettings
-	(*LimitOverride)(nil),                 // 187: orbit.api.v1.LimitOverride
-	(*Limit)(nil),                         // 188: orbit.api.v1.Limit
-	(*LimitUsage)(nil),                    // 189: orbit.api.v1.LimitUsage
-	(*SetLimitRequest)(nil),               // 190: orbit.api.v1.SetLimitRequest
-	(*SetLimitResponse)(nil),              // 191: orbit.api.v1.SetLimitResponse
-	(*ListLimitsRequest)(nil),             // 192: orbit.api.v1.ListLimitsRequest
-	(*ListLimitsResponse)(nil),            // 193: orbit.api.v1.ListLimitsResponse
-	(*GetLimitRequest)(nil),               // 194: orbit.api.v1.GetLimitRequest
-	(*GetLimitResponse)(nil),              // 195: orbit.api.v1.GetLimitResponse
-	(*LimitKey)(nil),                      // 196: orbit.api.v1.LimitKey
-	(*Permit)(nil),                        // 197: orbit.api.v1.Permit
-	(*DeleteLimitRequest)(nil),            // 198: orbit.api.v1.DeleteLimitRequest
-	(*DeleteLimitResponse)(nil),           // 199: orbit.api.v1.DeleteLimitResponse
-	(*LimitWait)(nil),                     // 200: orbit.api.v1.LimitWait
-	(*SignalByKeyRequest)(nil),            // 201: orbit.api.v1.SignalByKeyRequest
-	(*SignalByKeyResponse)(nil),           // 202: orbit.api.v1.SignalByKeyResponse
-	(*ListKeyedSignalsRequest)(nil),       // 203: orbit.api.v1.ListKeyedSignalsRequest
-	(*ListKeyedSignalsResponse)(nil),      // 204: orbit.api.v1.ListKeyedSignalsResponse
-	(*KeyedSignal)(nil),                   // 205: orbit.api.v1.KeyedSignal
-	(*KeyedWait)(nil),                     // 206: orbit.api.v1.KeyedWait
-	(*DeleteKeyedSignalsRequest)(nil),     // 207: orbit.api.v1.DeleteKeyedSignalsRequest
-	(*DeleteKeyedSignalsResponse)(nil),    // 208: orbit.api.v1.DeleteKeyedSignalsResponse
-	(*CompleteDeferredRequest)(nil),       // 209: orbit.api.v1.CompleteDeferredRequest
-	(*FailDeferredRequest)(nil),           // 210: orbit.api.v1.FailDeferredRequest
-	(*DeferredResultResponse)(nil),        // 211: orbit.api.v1.DeferredResultResponse
-	(*StreamExecutionRequest)(nil),        // 212: orbit.api.v1.StreamExecutionRequest
-	(*ExecutionUpdate)(nil),               // 213: orbit.api.v1.ExecutionUpdate
-	(*WebhookSettings)(nil),               // 214: orbit.api.v1.WebhookSettings
-	(*HmacSettings)(nil),                  // 215: orbit.api.v1.HmacSettings
-	(*Webhook)(nil),                       // 216: orbit.api.v1.Webhook
-	(*CreateWebhookRequest)(nil),          // 217: orbit.api.v1.CreateWebhookRequest
-	(*ListWebhooksRequest)(nil),           // 218: orbit.api.v1.ListWebhooksRequest
-	(*ListWebhooksResponse)(nil),          // 219: orbit.api.v1.ListWebhooksResponse
-	(*GetWebhookRequest)(nil),             // 220: orbit.api.v1.GetWebhookRequest
-	(*UpdateWebhookRequest)(nil),          // 221: orbit.api.v1.UpdateWebhookRequest
-	(*RotateWebhookSecretRequest)(nil),    // 222: orbit.api.v1.RotateWebhookSecretRequest
-	(*DeleteWebhookRequest)(nil),          // 223: orbit.api.v1.DeleteWebhookRequest
-	(*DeleteWebhookResponse)(nil),         // 224: orbit.api.v1.DeleteWebhookResponse
-	(*ListWebhookDeliveriesRequest)(nil),  // 225: orbit.api.v1.ListWebhookDeliveriesRequest
-	(*ListWebhookDeliveriesResponse)(nil), // 226: orbit.api.v1.ListWebhookDeliveriesResponse
-	(*WebhookDelivery)(nil),               // 227: orbit.api.v1.WebhookDelivery
-	nil,                                   // 228: orbit.api.v1.ListExecutionsRequest.AttributesEntry
-	nil,                                   // 229: orbit.api.v1.ExecutionFilter.AttributesEntry
-	nil,                                   // 230: orbit.api.v1.LimitSettings.OverridesEntry
+	(*BatchPrediction)(nil),               // 38: orbit.api.v1.BatchPrediction
+	(*PredictedRefusal)(nil),              // 39: orbit.api.v1.PredictedRefusal
+	(*GetBatchRequest)(nil),               // 40: orbit.api.v1.GetBatchRequest
+	(*StopBatchRequest)(nil),              // 41: orbit.api.v1.StopBatchRequest
+	(*Batch)(nil),                         // 42: orbit.api.v1.Batch
+	(*BatchFault)(nil),                    // 43: orbit.api.v1.BatchFault
+	(*GetClusterRequest)(nil),             // 44: orbit.api.v1.GetClusterRequest
+	(*Cluster)(nil),                       // 45: orbit.api.v1.Cluster
+	(*ClusterNode)(nil),                   // 46: orbit.api.v1.ClusterNode
+	(*NodeCondition)(nil),                 // 47: orbit.api.v1.NodeCondition
+	(*GetClusterPlanRequest)(nil),         // 48: orbit.api.v1.GetClusterPlanRequest
+	(*ClusterPlan)(nil),                   // 49: orbit.api.v1.ClusterPlan
+	(*PlannedMove)(nil),                   // 50: orbit.api.v1.PlannedMove
+	(*HeldLeadership)(nil),                // 51: orbit.api.v1.HeldLeadership
+	(*GetClusterPlacementRequest)(nil),    // 52: orbit.api.v1.GetClusterPlacementRequest
+	(*SetClusterReplicasRequest)(nil),     // 53: orbit.api.v1.SetClusterReplicasRequest
+	(*ClusterPlacement)(nil),              // 54: orbit.api.v1.ClusterPlacement
+	(*NodePlacement)(nil),                 // 55: orbit.api.v1.NodePlacement
+	(*ShardReplicas)(nil),                 // 56: orbit.api.v1.ShardReplicas
+	(*ShardReplica)(nil),                  // 57: orbit.api.v1.ShardReplica
+	(*TransferLeadershipRequest)(nil),     // 58: orbit.api.v1.TransferLeadershipRequest
+	(*TransferLeadershipResponse)(nil),    // 59: orbit.api.v1.TransferLeadershipResponse
+	(*RaiseClusterRequest)(nil),           // 60: orbit.api.v1.RaiseClusterRequest
+	(*RaiseClusterResponse)(nil),          // 61: orbit.api.v1.RaiseClusterResponse
+	(*LeaveClusterRequest)(nil),           // 62: orbit.api.v1.LeaveClusterRequest
+	(*DrainNodeRequest)(nil),              // 63: orbit.api.v1.DrainNodeRequest
+	(*DrainNodeResponse)(nil),             // 64: orbit.api.v1.DrainNodeResponse
+	(*CheckClusterRequest)(nil),           // 65: orbit.api.v1.CheckClusterRequest
+	(*CheckReport)(nil),                   // 66: orbit.api.v1.CheckReport
+	(*ShardCheck)(nil),                    // 67: orbit.api.v1.ShardCheck
+	(*Finding)(nil),                       // 68: orbit.api.v1.Finding
+	(*ReplicaCheck)(nil),                  // 69: orbit.api.v1.ReplicaCheck
+	(*StartErasureRequest)(nil),           // 70: orbit.api.v1.StartErasureRequest
+	(*GetErasureRequest)(nil),             // 71: orbit.api.v1.GetErasureRequest
+	(*Erasure)(nil),                       // 72: orbit.api.v1.Erasure
+	(*NodeErasure)(nil),                   // 73: orbit.api.v1.NodeErasure
+	(*GetUsageRequest)(nil),               // 74: orbit.api.v1.GetUsageRequest
+	(*Usage)(nil),                         // 75: orbit.api.v1.Usage
+	(*WorkflowUsage)(nil),                 // 76: orbit.api.v1.WorkflowUsage
+	(*CountExecutionsRequest)(nil),        // 77: orbit.api.v1.CountExecutionsRequest
+	(*CountExecutionsResponse)(nil),       // 78: orbit.api.v1.CountExecutionsResponse
+	(*ListUnitsRequest)(nil),              // 79: orbit.api.v1.ListUnitsRequest
+	(*ListUnitsResponse)(nil),             // 80: orbit.api.v1.ListUnitsResponse
+	(*ListRunsRequest)(nil),               // 81: orbit.api.v1.ListRunsRequest
+	(*ListRunsResponse)(nil),              // 82: orbit.api.v1.ListRunsResponse
+	(*RunSummary)(nil),                    // 83: orbit.api.v1.RunSummary
+	(*ListWorkersRequest)(nil),            // 84: orbit.api.v1.ListWorkersRequest
+	(*ListWorkersResponse)(nil),           // 85: orbit.api.v1.ListWorkersResponse
+	(*WorkerSummary)(nil),                 // 86: orbit.api.v1.WorkerSummary
+	(*DrainWorkerRequest)(nil),            // 87: orbit.api.v1.DrainWorkerRequest
+	(*DrainWorkerResponse)(nil),           // 88: orbit.api.v1.DrainWorkerResponse
+	(*WorkerContract)(nil),                // 89: orbit.api.v1.WorkerContract
+	(*ListQueuesRequest)(nil),             // 90: orbit.api.v1.ListQueuesRequest
+	(*ListQueuesResponse)(nil),            // 91: orbit.api.v1.ListQueuesResponse
+	(*QueueSummary)(nil),                  // 92: orbit.api.v1.QueueSummary
+	(*InitClusterRequest)(nil),            // 93: orbit.api.v1.InitClusterRequest
+	(*InitClusterResponse)(nil),           // 94: orbit.api.v1.InitClusterResponse
+	(*JoinClusterRequest)(nil),            // 95: orbit.api.v1.JoinClusterRequest
+	(*JoinClusterResponse)(nil),           // 96: orbit.api.v1.JoinClusterResponse
+	(*SetLogLevelRequest)(nil),            // 97: orbit.api.v1.SetLogLevelRequest
+	(*SetLogLevelResponse)(nil),           // 98: orbit.api.v1.SetLogLevelResponse
+	(*GetMetricsRequest)(nil),             // 99: orbit.api.v1.GetMetricsRequest
+	(*GetMetricsResponse)(nil),            // 100: orbit.api.v1.GetMetricsResponse
+	(*CreateBackupRequest)(nil),           // 101: orbit.api.v1.CreateBackupRequest
+	(*Backup)(nil),                        // 102: orbit.api.v1.Backup
+	(*ListBackupsRequest)(nil),            // 103: orbit.api.v1.ListBackupsRequest
+	(*ListBackupsResponse)(nil),           // 104: orbit.api.v1.ListBackupsResponse
+	(*GetBackupRequest)(nil),              // 105: orbit.api.v1.GetBackupRequest
+	(*VerifyBackupRequest)(nil),           // 106: orbit.api.v1.VerifyBackupRequest
+	(*VerifyBackupResponse)(nil),          // 107: orbit.api.v1.VerifyBackupResponse
+	(*PruneBackupsRequest)(nil),           // 108: orbit.api.v1.PruneBackupsRequest
+	(*PruneBackupsResponse)(nil),          // 109: orbit.api.v1.PruneBackupsResponse
+	(*RestoreClusterRequest)(nil),         // 110: orbit.api.v1.RestoreClusterRequest
+	(*GetRestoreRequest)(nil),             // 111: orbit.api.v1.GetRestoreRequest
+	(*Restore)(nil),                       // 112: orbit.api.v1.Restore
+	(*ResumeClusterRequest)(nil),          // 113: orbit.api.v1.ResumeClusterRequest
+	(*ResumeClusterResponse)(nil),         // 114: orbit.api.v1.ResumeClusterResponse
+	(*PendingWork)(nil),                   // 115: orbit.api.v1.PendingWork
+	(*CreateScheduleRequest)(nil),         // 116: orbit.api.v1.CreateScheduleRequest
+	(*Schedule)(nil),                      // 117: orbit.api.v1.Schedule
+	(*ScheduleBacklog)(nil),               // 118: orbit.api.v1.ScheduleBacklog
+	(*ScheduleOccurrence)(nil),            // 119: orbit.api.v1.ScheduleOccurrence
+	(*ListSchedulesRequest)(nil),          // 120: orbit.api.v1.ListSchedulesRequest
+	(*ListSchedulesResponse)(nil),         // 121: orbit.api.v1.ListSchedulesResponse
+	(*GetScheduleRequest)(nil),            // 122: orbit.api.v1.GetScheduleRequest
+	(*UpdateScheduleRequest)(nil),         // 123: orbit.api.v1.UpdateScheduleRequest
+	(*DeleteScheduleRequest)(nil),         // 124: orbit.api.v1.DeleteScheduleRequest
+	(*DeleteScheduleResponse)(nil),        // 125: orbit.api.v1.DeleteScheduleResponse
+	(*PauseScheduleRequest)(nil),          // 126: orbit.api.v1.PauseScheduleRequest
+	(*ResumeScheduleRequest)(nil),         // 127: orbit.api.v1.ResumeScheduleRequest
+	(*TriggerScheduleRequest)(nil),        // 128: orbit.api.v1.TriggerScheduleRequest
+	(*TriggerScheduleResponse)(nil),       // 129: orbit.api.v1.TriggerScheduleResponse
+	(*BackfillScheduleRequest)(nil),       // 130: orbit.api.v1.BackfillScheduleRequest
+	(*BackfillScheduleResponse)(nil),      // 131: orbit.api.v1.BackfillScheduleResponse
+	(*PreviewScheduleRequest)(nil),        // 132: orbit.api.v1.PreviewScheduleRequest
+	(*PreviewScheduleResponse)(nil),       // 133: orbit.api.v1.PreviewScheduleResponse
+	(*ListProblemsRequest)(nil),           // 134: orbit.api.v1.ListProblemsRequest
+	(*ListProblemsResponse)(nil),          // 135: orbit.api.v1.ListProblemsResponse
+	(*LimitBacklog)(nil),                  // 136: orbit.api.v1.LimitBacklog
+	(*StalledWork)(nil),                   // 137: orbit.api.v1.StalledWork
+	(*Problem)(nil),                       // 138: orbit.api.v1.Problem
+	(*ProblemGroup)(nil),                  // 139: orbit.api.v1.ProblemGroup
+	(*ProblemCause)(nil),                  // 140: orbit.api.v1.ProblemCause
+	(*ExecutionCount)(nil),                // 141: orbit.api.v1.ExecutionCount
+	(*ListBatchesRequest)(nil),            // 142: orbit.api.v1.ListBatchesRequest
+	(*ListBatchesResponse)(nil),           // 143: orbit.api.v1.ListBatchesResponse
+	(*ExplainExecutionRequest)(nil),       // 144: orbit.api.v1.ExplainExecutionRequest
+	(*Explanation)(nil),                   // 145: orbit.api.v1.Explanation
+	(*RootCause)(nil),                     // 146: orbit.api.v1.RootCause
+	(*StepSummary)(nil),                   // 147: orbit.api.v1.StepSummary
+	(*StatusCount)(nil),                   // 148: orbit.api.v1.StatusCount
+	(*UnitSummary)(nil),                   // 149: orbit.api.v1.UnitSummary
+	(*Wait)(nil),                          // 150: orbit.api.v1.Wait
+	(*BufferedSignal)(nil),                // 151: orbit.api.v1.BufferedSignal
+	(*SearchUnitsRequest)(nil),            // 152: orbit.api.v1.SearchUnitsRequest
+	(*SearchUnitsResponse)(nil),           // 153: orbit.api.v1.SearchUnitsResponse
+	(*GetUnitRequest)(nil),                // 154: orbit.api.v1.GetUnitRequest
+	(*Unit)(nil),                          // 155: orbit.api.v1.Unit
+	(*EvaluateExpressionRequest)(nil),     // 156: orbit.api.v1.EvaluateExpressionRequest
+	(*EvaluateExpressionResponse)(nil),    // 157: orbit.api.v1.EvaluateExpressionResponse
+	(*CountStepsRequest)(nil),             // 158: orbit.api.v1.CountStepsRequest
+	(*CountStepsResponse)(nil),            // 159: orbit.api.v1.CountStepsResponse
+	(*StepCount)(nil),                     // 160: orbit.api.v1.StepCount
+	(*GetActivityRequest)(nil),            // 161: orbit.api.v1.GetActivityRequest
+	(*GetActivityResponse)(nil),           // 162: orbit.api.v1.GetActivityResponse
+	(*ActivityInterval)(nil),              // 163: orbit.api.v1.ActivityInterval
+	(*Deployment)(nil),                    // 164: orbit.api.v1.Deployment
+	(*ListPinsRequest)(nil),               // 165: orbit.api.v1.ListPinsRequest
+	(*ListPinsResponse)(nil),              // 166: orbit.api.v1.ListPinsResponse
+	(*ChildPin)(nil),                      // 167: orbit.api.v1.ChildPin
+	(*GetCallerRequest)(nil),              // 168: orbit.api.v1.GetCallerRequest
+	(*Caller)(nil),                        // 169: orbit.api.v1.Caller
+	(*Annotation)(nil),                    // 170: orbit.api.v1.Annotation
+	(*MigrateExecutionRequest)(nil),       // 171: orbit.api.v1.MigrateExecutionRequest
+	(*MigrateExecutionResponse)(nil),      // 172: orbit.api.v1.MigrateExecutionResponse
+	(*MigrationFinding)(nil),              // 173: orbit.api.v1.MigrationFinding
+	(*CheckMigrationRequest)(nil),         // 174: orbit.api.v1.CheckMigrationRequest
+	(*CheckMigrationResponse)(nil),        // 175: orbit.api.v1.CheckMigrationResponse
+	(*FindingGroup)(nil),                  // 176: orbit.api.v1.FindingGroup
+	(*RerunExecutionRequest)(nil),         // 177: orbit.api.v1.RerunExecutionRequest
+	(*RerunExecutionResponse)(nil),        // 178: orbit.api.v1.RerunExecutionResponse
+	(*RepeatedWork)(nil),                  // 179: orbit.api.v1.RepeatedWork
+	(*PreviewCommandRequest)(nil),         // 180: orbit.api.v1.PreviewCommandRequest
+	(*PreviewCommandResponse)(nil),        // 181: orbit.api.v1.PreviewCommandResponse
+	(*Effect)(nil),                        // 182: orbit.api.v1.Effect
+	(*WithdrawWorkflowRequest)(nil),       // 183: orbit.api.v1.WithdrawWorkflowRequest
+	(*WithdrawWorkflowResponse)(nil),      // 184: orbit.api.v1.WithdrawWorkflowResponse
+	(*ReinstateWorkflowRequest)(nil),      // 185: orbit.api.v1.ReinstateWorkflowRequest
+	(*ReinstateWorkflowResponse)(nil),     // 186: orbit.api.v1.ReinstateWorkflowResponse
+	(*DiffWorkflowRequest)(nil),           // 187: orbit.api.v1.DiffWorkflowRequest
+	(*DiffWorkflowResponse)(nil),          // 188: orbit.api.v1.DiffWorkflowResponse
+	(*ComparedVersion)(nil),               // 189: orbit.api.v1.ComparedVersion
+	(*DefinitionChange)(nil),              // 190: orbit.api.v1.DefinitionChange
+	(*BacktestWorkflowRequest)(nil),       // 191: orbit.api.v1.BacktestWorkflowRequest
+	(*BacktestWorkflowResponse)(nil),      // 192: orbit.api.v1.BacktestWorkflowResponse
+	(*BacktestGroup)(nil),                 // 193: orbit.api.v1.BacktestGroup
+	(*BacktestExample)(nil),               // 194: orbit.api.v1.BacktestExample
+	(*LimitSettings)(nil),                 // 195: orbit.api.v1.LimitSettings
+	(*LimitOverride)(nil),                 // 196: orbit.api.v1.LimitOverride
+	(*Limit)(nil),                         // 197: orbit.api.v1.Limit
+	(*LimitUsage)(nil),                    // 198: orbit.api.v1.LimitUsage
+	(*SetLimitRequest)(nil),               // 199: orbit.api.v1.SetLimitRequest
+	(*SetLimitResponse)(nil),              // 200: orbit.api.v1.SetLimitResponse
+	(*ListLimitsRequest)(nil),             // 201: orbit.api.v1.ListLimitsRequest
+	(*ListLimitsResponse)(nil),            // 202: orbit.api.v1.ListLimitsResponse
+	(*GetLimitRequest)(nil),               // 203: orbit.api.v1.GetLimitRequest
+	(*GetLimitResponse)(nil),              // 204: orbit.api.v1.GetLimitResponse
+	(*LimitKey)(nil),                      // 205: orbit.api.v1.LimitKey
+	(*Permit)(nil),                        // 206: orbit.api.v1.Permit
+	(*DeleteLimitRequest)(nil),            // 207: orbit.api.v1.DeleteLimitRequest
+	(*DeleteLimitResponse)(nil),           // 208: orbit.api.v1.DeleteLimitResponse
+	(*LimitWait)(nil),                     // 209: orbit.api.v1.LimitWait
+	(*SignalByKeyRequest)(nil),            // 210: orbit.api.v1.SignalByKeyRequest
+	(*SignalByKeyResponse)(nil),           // 211: orbit.api.v1.SignalByKeyResponse
+	(*ListKeyedSignalsRequest)(nil),       // 212: orbit.api.v1.ListKeyedSignalsRequest
+	(*ListKeyedSignalsResponse)(nil),      // 213: orbit.api.v1.ListKeyedSignalsResponse
+	(*KeyedSignal)(nil),                   // 214: orbit.api.v1.KeyedSignal
+	(*KeyedWait)(nil),                     // 215: orbit.api.v1.KeyedWait
+	(*DeleteKeyedSignalsRequest)(nil),     // 216: orbit.api.v1.DeleteKeyedSignalsRequest
+	(*DeleteKeyedSignalsResponse)(nil),    // 217: orbit.api.v1.DeleteKeyedSignalsResponse
+	(*CompleteDeferredRequest)(nil),       // 218: orbit.api.v1.CompleteDeferredRequest
+	(*FailDeferredRequest)(nil),           // 219: orbit.api.v1.FailDeferredRequest
+	(*DeferredResultResponse)(nil),        // 220: orbit.api.v1.DeferredResultResponse
+	(*StreamExecutionRequest)(nil),        // 221: orbit.api.v1.StreamExecutionRequest
+	(*ExecutionUpdate)(nil),               // 222: orbit.api.v1.ExecutionUpdate
+	(*WebhookSettings)(nil),               // 223: orbit.api.v1.WebhookSettings
+	(*HmacSettings)(nil),                  // 224: orbit.api.v1.HmacSettings
+	(*Webhook)(nil),                       // 225: orbit.api.v1.Webhook
+	(*CreateWebhookRequest)(nil),          // 226: orbit.api.v1.CreateWebhookRequest
+	(*ListWebhooksRequest)(nil),           // 227: orbit.api.v1.ListWebhooksRequest
+	(*ListWebhooksResponse)(nil),          // 228: orbit.api.v1.ListWebhooksResponse
+	(*GetWebhookRequest)(nil),             // 229: orbit.api.v1.GetWebhookRequest
+	(*UpdateWebhookRequest)(nil),          // 230: orbit.api.v1.UpdateWebhookRequest
+	(*RotateWebhookSecretRequest)(nil),    // 231: orbit.api.v1.RotateWebhookSecretRequest
+	(*DeleteWebhookRequest)(nil),          // 232: orbit.api.v1.DeleteWebhookRequest
+	(*DeleteWebhookResponse)(nil),         // 233: orbit.api.v1.DeleteWebhookResponse
+	(*ListWebhookDeliveriesRequest)(nil),  // 234: orbit.api.v1.ListWebhookDeliveriesRequest
+	(*ListWebhookDeliveriesResponse)(nil), // 235: orbit.api.v1.ListWebhookDeliveriesResponse
+	(*WebhookDelivery)(nil),               // 236: orbit.api.v1.WebhookDelivery
+	nil,                                   // 237: orbit.api.v1.ListExecutionsRequest.AttributesEntry
+	nil,                                   // 238: orbit.api.v1.ExecutionFilter.AttributesEntry
+	nil,                                   // 239: orbit.api.v1.LimitSettings.OverridesEntry
 }
 var file_orbit_api_v1_orbit_proto_depIdxs = []int32{
 	4,   // 0: orbit.api.v1.RegisterWorkflowsResponse.workflows:type_name -> orbit.api.v1.RegisteredWorkflow
 	7,   // 1: orbit.api.v1.ListWorkflowsResponse.workflows:type_name -> orbit.api.v1.WorkflowSummary
 	18,  // 2: orbit.api.v1.StartExecutionResponse.state:type_name -> orbit.api.v1.ExecutionState
-	228, // 3: orbit.api.v1.ListExecutionsRequest.attributes:type_name -> orbit.api.v1.ListExecutionsRequest.AttributesEntry
+	237, // 3: orbit.api.v1.ListExecutionsRequest.attributes:type_name -> orbit.api.v1.ListExecutionsRequest.AttributesEntry
 	14,  // 4: orbit.api.v1.ListExecutionsResponse.executions:type_name -> orbit.api.v1.ExecutionSummary
 	16,  // 5: orbit.api.v1.ExecutionSummary.error:type_name -> orbit.api.v1.Error
-	136, // 6: orbit.api.v1.ExecutionSummary.problems:type_name -> orbit.api.v1.Problem
+	138, // 6: orbit.api.v1.ExecutionSummary.problems:type_name -> orbit.api.v1.Problem
 	15,  // 7: orbit.api.v1.ExecutionSummary.parent:type_name -> orbit.api.v1.ExecutionParent
 	14,  // 8: orbit.api.v1.ExecutionState.summary:type_name -> orbit.api.v1.ExecutionSummary
-	161, // 9: orbit.api.v1.GetHistoryResponse.annotations:type_name -> orbit.api.v1.Annotation
+	170, // 9: orbit.api.v1.GetHistoryResponse.annotations:type_name -> orbit.api.v1.Annotation
 	24,  // 10: orbit.api.v1.SignalExecutionRequest.start:type_name -> orbit.api.v1.SignalStart
-	229, // 11: orbit.api.v1.ExecutionFilter.attributes:type_name -> orbit.api.v1.ExecutionFilter.AttributesEntry
+	238, // 11: orbit.api.v1.ExecutionFilter.attributes:type_name -> orbit.api.v1.ExecutionFilter.AttributesEntry
 	35,  // 12: orbit.api.v1.StartBatchRequest.filter:type_name -> orbit.api.v1.ExecutionFilter
-	41,  // 13: orbit.api.v1.Batch.errors:type_name -> orbit.api.v1.BatchFault
-	44,  // 14: orbit.api.v1.Cluster.nodes:type_name -> orbit.api.v1.ClusterNode
-	45,  // 15: orbit.api.v1.ClusterNode.condition:type_name -> orbit.api.v1.NodeCondition
-	48,  // 16: orbit.api.v1.ClusterPlan.moves:type_name -> orbit.api.v1.PlannedMove
-	49,  // 17: orbit.api.v1.ClusterPlan.held:type_name -> orbit.api.v1.HeldLeadership
-	53,  // 18: orbit.api.v1.ClusterPlacement.nodes:type_name -> orbit.api.v1.NodePlacement
-	54,  // 19: orbit.api.v1.ClusterPlacement.shards:type_name -> orbit.api.v1.ShardReplicas
-	55,  // 20: orbit.api.v1.ShardReplicas.replicas:type_name -> orbit.api.v1.ShardReplica
-	65,  // 21: orbit.api.v1.CheckReport.shards:type_name -> orbit.api.v1.ShardCheck
-	66,  // 22: orbit.api.v1.ShardCheck.findings:type_name -> orbit.api.v1.Finding
-	67,  // 23: orbit.api.v1.ShardCheck.replicas:type_name -> orbit.api.v1.ReplicaCheck
-	71,  // 24: orbit.api.v1.Erasure.nodes:type_name -> orbit.api.v1.NodeErasure
-	74,  // 25: orbit.api.v1.Usage.workflows:type_name -> orbit.api.v1.WorkflowUsage
-	35,  // 26: orbit.api.v1.CountExecutionsRequest.filter:type_name -> orbit.api.v1.ExecutionFilter
-	139, // 27: orbit.api.v1.CountExecutionsResponse.groups:type_name -> orbit.api.v1.ExecutionCount
-	81,  // 28: orbit.api.v1.ListRunsResponse.runs:type_name -> orbit.api.v1.RunSummary
-	84,  // 29: orbit.api.v1.ListWorkersResponse.workers:type_name -> orbit.api.v1.WorkerSummary
-	87,  // 30: orbit.api.v1.WorkerSummary.contracts:type_name -> orbit.api.v1.WorkerContract
-	90,  // 31: orbit.api.v1.ListQueuesResponse.queues:type_name -> orbit.api.v1.QueueSummary
-	100, // 32: orbit.api.v1.ListBackupsResponse.backups:type_name -> orbit.api.v1.Backup
-	112, // 33: orbit.api.v1.Restore.resume:type_name -> orbit.api.v1.ResumeClusterResponse
-	113, // 34: orbit.api.v1.ResumeClusterResponse.overdue_timers:type_name -> orbit.api.v1.PendingWork
-	113, // 35: orbit.api.v1.ResumeClusterResponse.overdue_timeouts:type_name -> orbit.api.v1.PendingWork
-	113, // 36: orbit.api.v1.ResumeClusterResponse.tasks_in_flight:type_name -> orbit.api.v1.PendingWork
-	113, // 37: orbit.api.v1.ResumeClusterResponse.overdue_schedules:type_name -> orbit.api.v1.PendingWork
-	116, // 38: orbit.api.v1.Schedule.backlog:type_name -> orbit.api.v1.ScheduleBacklog
-	117, // 39: orbit.api.v1.Schedule.recent:type_name -> orbit.api.v1.ScheduleOccurrence
-	115, // 40: orbit.api.v1.ListSchedulesResponse.schedules:type_name -> orbit.api.v1.Schedule
-	137, // 41: orbit.api.v1.ListProblemsResponse.groups:type_name -> orbit.api.v1.ProblemGroup
-	135, // 42: orbit.api.v1.ListProblemsResponse.other_stalls:type_name -> orbit.api.v1.StalledWork
-	134, // 43: orbit.api.v1.ListProblemsResponse.limit_backlogs:type_name -> orbit.api.v1.LimitBacklog
-	138, // 44: orbit.api.v1.ProblemGroup.causes:type_name -> orbit.api.v1.ProblemCause
-	136, // 45: orbit.api.v1.ProblemCause.problem:type_name -> orbit.api.v1.Problem
-	40,  // 46: orbit.api.v1.ListBatchesResponse.batches:type_name -> orbit.api.v1.Batch
-	14,  // 47: orbit.api.v1.Explanation.summary:type_name -> orbit.api.v1.ExecutionSummary
-	147, // 48: orbit.api.v1.Explanation.units:type_name -> orbit.api.v1.UnitSummary
-	144, // 49: orbit.api.v1.Explanation.root_cause:type_name -> orbit.api.v1.RootCause
-	145, // 50: orbit.api.v1.Explanation.steps:type_name -> orbit.api.v1.StepSummary
-	16,  // 51: orbit.api.v1.Explanation.internal_error:type_name -> orbit.api.v1.Error
-	161, // 52: orbit.api.v1.Explanation.annotations:type_name -> orbit.api.v1.Annotation
-	200, // 53: orbit.api.v1.Explanation.limit:type_name -> orbit.api.v1.LimitWait
-	146, // 54: orbit.api.v1.StepSummary.counts:type_name -> orbit.api.v1.StatusCount
-	147, // 55: orbit.api.v1.StepSummary.unit:type_name -> orbit.api.v1.UnitSummary
-	16,  // 56: orbit.api.v1.UnitSummary.error:type_name -> orbit.api.v1.Error
-	148, // 57: orbit.api.v1.UnitSummary.wait:type_name -> orbit.api.v1.Wait
-	149, // 58: orbit.api.v1.Wait.unmatched:type_name -> orbit.api.v1.BufferedSignal
-	200, // 59: orbit.api.v1.Wait.limit:type_name -> orbit.api.v1.LimitWait
-	147, // 60: orbit.api.v1.SearchUnitsResponse.units:type_name -> orbit.api.v1.UnitSummary
-	147, // 61: orbit.api.v1.Unit.summary:type_name -> orbit.api.v1.UnitSummary
-	158, // 62: orbit.api.v1.CountStepsResponse.steps:type_name -> orbit.api.v1.StepCount
-	164, // 63: orbit.api.v1.MigrateExecutionResponse.obstacles:type_name -> orbit.api.v1.MigrationFinding
-	164, // 64: orbit.api.v1.MigrateExecutionResponse.warnings:type_name -> orbit.api.v1.MigrationFinding
-	173, // 65: orbit.api.v1.MigrateExecutionResponse.effects:type_name -> orbit.api.v1.Effect
-	35,  // 66: orbit.api.v1.CheckMigrationRequest.filter:type_name -> orbit.api.v1.ExecutionFilter
-	167, // 67: orbit.api.v1.CheckMigrationResponse.obstacles:type_name -> orbit.api.v1.FindingGroup
-	167, // 68: orbit.api.v1.CheckMigrationResponse.warnings:type_name -> orbit.api.v1.FindingGroup
-	170, // 69: orbit.api.v1.RerunExecutionResponse.repeats:type_name -> orbit.api.v1.RepeatedWork
-	173, // 70: orbit.api.v1.PreviewCommandResponse.effects:type_name -> orbit.api.v1.Effect
-	170, // 71: orbit.api.v1.PreviewCommandResponse.repeats:type_name -> orbit.api.v1.RepeatedWork
-	180, // 72: orbit.api.v1.DiffWorkflowResponse.from:type_name -> orbit.api.v1.ComparedVersion
-	180, // 73: orbit.api.v1.DiffWorkflowResponse.to:type_name -> orbit.api.v1.ComparedVersion
-	181, // 74: orbit.api.v1.DiffWorkflowResponse.changes:type_name -> orbit.api.v1.DefinitionChange
-	35,  // 75: orbit.api.v1.BacktestWorkflowRequest.filter:type_name -> orbit.api.v1.ExecutionFilter
-	184, // 76: orbit.api.v1.BacktestWorkflowResponse.groups:type_name -> orbit.api.v1.BacktestGroup
-	185, // 77: orbit.api.v1.BacktestGroup.examples:type_name -> orbit.api.v1.BacktestExample
-	230, // 78: orbit.api.v1.LimitSettings.overrides:type_name -> orbit.api.v1.LimitSettings.OverridesEntry
-	186, // 79: orbit.api.v1.Limit.settings:type_name -> orbit.api.v1.LimitSettings
-	189, // 80: orbit.api.v1.Limit.usage:type_name -> orbit.api.v1.LimitUsage
-	186, // 81: orbit.api.v1.SetLimitRequest.settings:type_name -> orbit.api.v1.LimitSettings
-	188, // 82: orbit.api.v1.SetLimitResponse.limit:type_name -> orbit.api.v1.Limit
-	188, // 83: orbit.api.v1.ListLimitsResponse.limits:type_name -> orbit.api.v1.Limit
-	188, // 84: orbit.api.v1.GetLimitResponse.limit:type_name -> orbit.api.v1.Limit
-	196, // 85: orbit.api.v1.GetLimitResponse.keys:type_name -> orbit.api.v1.LimitKey
-	197, // 86: orbit.api.v1.LimitKey.holders:type_name -> orbit.api.v1.Permit
-	197, // 87: orbit.api.v1.LimitKey.waiters:type_name -> orbit.api.v1.Permit
-	196, // 88: orbit.api.v1.LimitWait.usage:type_name -> orbit.api.v1.LimitKey
-	205, // 89: orbit.api.v1.ListKeyedSignalsResponse.signals:type_name -> orbit.api.v1.KeyedSignal
-	206, // 90: orbit.api.v1.ListKeyedSignalsResponse.waits:type_name -> orbit.api.v1.KeyedWait
-	215, // 91: orbit.api.v1.WebhookSettings.hmac:type_name -> orbit.api.v1.HmacSettings
-	214, // 92: orbit.api.v1.Webhook.settings:type_name -> orbit.api.v1.WebhookSettings
-	214, // 93: orbit.api.v1.CreateWebhookRequest.settings:type_name -> orbit.api.v1.WebhookSettings
-	216, // 94: orbit.api.v1.ListWebhooksResponse.webhooks:type_name -> orbit.api.v1.Webhook
-	214, // 95: orbit.api.v1.UpdateWebhookRequest.settings:type_name -> orbit.api.v1.WebhookSettings
-	227, // 96: orbit.api.v1.ListWebhookDeliveriesResponse.deliveries:type_name -> orbit.api.v1.WebhookDelivery
-	187, // 97: orbit.api.v1.LimitSettings.OverridesEntry.value:type_name -> orbit.api.v1.LimitOverride
-	2,   // 98: orbit.api.v1.OrbitService.RegisterWorkflows:input_type -> orbit.api.v1.RegisterWorkflowsRequest
-	5,   // 99: orbit.api.v1.OrbitService.ListWorkflows:input_type -> orbit.api.v1.ListWorkflowsRequest
-	8,   // 100: orbit.api.v1.OrbitService.GetWorkflow:input_type -> orbit.api.v1.GetWorkflowRequest
-	10,  // 101: orbit.api.v1.OrbitService.StartExecution:input_type -> orbit.api.v1.StartExecutionRequest
-	12,  // 102: orbit.api.v1.OrbitService.ListExecutions:input_type -> orbit.api.v1.ListExecutionsRequest
-	17,  // 103: orbit.api.v1.OrbitService.GetExecution:input_type -> orbit.api.v1.GetExecutionRequest
-	19,  // 104: orbit.api.v1.OrbitService.GetHistory:input_type -> orbit.api.v1.GetHistoryRequest
-	21,  // 105: orbit.api.v1.OrbitService.WaitExecution:input_type -> orbit.api.v1.WaitExecutionRequest
-	22,  // 106: orbit.api.v1.OrbitService.CancelExecution:input_type -> orbit.api.v1.CancelExecutionRequest
-	23,  // 107: orbit.api.v1.OrbitService.SignalExecution:input_type -> orbit.api.v1.SignalExecutionRequest
-	26,  // 108: orbit.api.v1.OrbitService.WaitReply:input_type -> orbit.api.v1.WaitReplyRequest
-	28,  // 109: orbit.api.v1.OrbitService.QueryExecution:input_type -> orbit.api.v1.QueryExecutionRequest
-	30,  // 110: orbit.api.v1.OrbitService.PauseExecution:input_type -> orbit.api.v1.PauseExecutionRequest
-	31,  // 111: orbit.api.v1.OrbitService.ResumeExecution:input_type -> orbit.api.v1.ResumeExecutionRequest
-	32,  // 112: orbit.api.v1.OrbitService.RedriveExecution:input_type -> orbit.api.v1.RedriveExecutionRequest
-	33,  // 113: orbit.api.v1.OrbitService.DeleteExecution:input_type -> orbit.api.v1.DeleteExecutionRequest
-	36,  // 114: orbit.api.v1.OrbitService.StartBatch:input_type -> orbit.api.v1.StartBatchRequest
-	38,  // 115: orbit.api.v1.OrbitService.GetBatch:input_type -> orbit.api.v1.GetBatchRequest
-	39,  // 116: orbit.api.v1.OrbitService.StopBatch:input_type -> orbit.api.v1.StopBatchRequest
-	42,  // 117: orbit.api.v1.OrbitService.GetCluster:input_type -> orbit.api.v1.GetClusterRequest
-	46,  // 118: orbit.api.v1.OrbitService.GetClusterPlan:input_type -> orbit.api.v1.GetClusterPlanRequest
-	50,  // 119: orbit.api.v1.OrbitService.GetClusterPlacement:input_type -> orbit.api.v1.GetClusterPlacementRequest
-	51,  // 120: orbit.api.v1.OrbitService.SetClusterReplicas:input_type -> orbit.api.v1.SetClusterReplicasRequest
-	56,  // 121: orbit.api.v1.OrbitService.TransferLeadership:input_type -> orbit.api.v1.TransferLeadershipRequest
-	60,  // 122: orbit.api.v1.OrbitService.LeaveCluster:input_type -> orbit.api.v1.LeaveClusterRequest
-	58,  // 123: orbit.api.v1.OrbitService.RaiseCluster:input_type -> orbit.api.v1.RaiseClusterRequest
-	61,  // 124: orbit.api.v1.OrbitService.DrainNode:input_type -> orbit.api.v1.DrainNodeRequest
-	63,  // 125: orbit.api.v1.OrbitService.CheckCluster:input_type -> orbit.api.v1.CheckClusterRequest
-	68,  // 126: orbit.api.v1.OrbitService.StartErasure:input_type -> orbit.api.v1.StartErasureRequest
-	69,  // 127: orbit.api.v1.OrbitService.GetErasure:input_type -> orbit.api.v1.GetErasureRequest
-	72,  // 128: orbit.api.v1.OrbitService.GetUsage:input_type -> orbit.api.v1.GetUsageRequest
-	75,  // 129: orbit.api.v1.OrbitService.CountExecutions:input_type -> orbit.api.v1.CountExecutionsRequest
-	77,  // 130: orbit.api.v1.OrbitService.ListUnits:input_type -> orbit.api.v1.ListUnitsRequest
-	79,  // 131: orbit.api.v1.OrbitService.ListRuns:input_type -> orbit.api.v1.ListRunsRequest
-	82,  // 132: orbit.api.v1.OrbitService.ListWorkers:input_type -> orbit.api.v1.ListWorkersRequest
-	85,  // 133: orbit.api.v1.OrbitService.DrainWorker:input_type -> orbit.api.v1.DrainWorkerRequest
-	88,  // 134: orbit.api.v1.OrbitService.ListQueues:input_type -> orbit.api.v1.ListQueuesRequest
-	91,  // 135: orbit.api.v1.OrbitService.InitCluster:input_type -> orbit.api.v1.InitClusterRequest
-	93,  // 136: orbit.api.v1.OrbitService.JoinCluster:input_type -> orbit.api.v1.JoinClusterRequest
-	95,  // 137: orbit.api.v1.OrbitService.SetLogLevel:input_type -> orbit.api.v1.SetLogLevelRequest
-	97,  // 138: orbit.api.v1.OrbitService.GetMetrics:input_type -> orbit.api.v1.GetMetricsRequest
-	99,  // 139: orbit.api.v1.OrbitService.CreateBackup:input_type -> orbit.api.v1.CreateBackupRequest
-	101, // 140: orbit.api.v1.OrbitService.ListBackups:input_type -> orbit.api.v1.ListBackupsRequest
-	103, // 141: orbit.api.v1.OrbitService.GetBackup:input_type -> orbit.api.v1.GetBackupRequest
-	104, // 142: orbit.api.v1.OrbitService.VerifyBackup:input_type -> orbit.api.v1.VerifyBackupRequest
-	106, // 143: orbit.api.v1.OrbitService.PruneBackups:input_type -> orbit.api.v1.PruneBackupsRequest
-	108, // 144: orbit.api.v1.OrbitService.RestoreCluster:input_type -> orbit.api.v1.RestoreClusterRequest
-	109, // 145: orbit.api.v1.OrbitService.GetRestore:input_type -> orbit.api.v1.GetRestoreRequest
-	111, // 146: orbit.api.v1.OrbitService.ResumeCluster:input_type -> orbit.api.v1.ResumeClusterRequest
-	114, // 147: orbit.api.v1.OrbitService.CreateSchedule:input_type -> orbit.api.v1.CreateScheduleRequest
-	118, // 148: orbit.api.v1.OrbitService.ListSchedules:input_type -> orbit.api.v1.ListSchedulesRequest
-	120, // 149: orbit.api.v1.OrbitService.GetSchedule:input_type -> orbit.api.v1.GetScheduleRequest
-	121, // 150: orbit.api.v1.OrbitService.UpdateSchedule:input_type -> orbit.api.v1.UpdateScheduleRequest
-	122, // 151: orbit.api.v1.OrbitService.DeleteSchedule:input_type -> orbit.api.v1.DeleteScheduleRequest
-	124, // 152: orbit.api.v1.OrbitService.PauseSchedule:input_type -> orbit.api.v1.PauseScheduleRequest
-	125, // 153: orbit.api.v1.OrbitService.ResumeSchedule:input_type -> orbit.api.v1.ResumeScheduleRequest
-	126, // 154: orbit.api.v1.OrbitService.TriggerSchedule:input_type -> orbit.api.v1.TriggerScheduleRequest
-	128, // 155: orbit.api.v1.OrbitService.BackfillSchedule:input_type -> orbit.api.v1.BackfillScheduleRequest
-	130, // 156: orbit.api.v1.OrbitService.PreviewSchedule:input_type -> orbit.api.v1.PreviewScheduleRequest
-	132, // 157: orbit.api.v1.OrbitService.ListProblems:input_type -> orbit.api.v1.ListProblemsRequest
-	140, // 158: orbit.api.v1.OrbitService.ListBatches:input_type -> orbit.api.v1.ListBatchesRequest
-	142, // 159: orbit.api.v1.OrbitService.ExplainExecution:input_type -> orbit.api.v1.ExplainExecutionRequest
-	150, // 160: orbit.api.v1.OrbitService.SearchUnits:input_type -> orbit.api.v1.SearchUnitsRequest
-	152, // 161: orbit.api.v1.OrbitService.GetUnit:input_type -> orbit.api.v1.GetUnitRequest
-	154, // 162: orbit.api.v1.OrbitService.EvaluateExpression:input_type -> orbit.api.v1.EvaluateExpressionRequest
-	156, // 163: orbit.api.v1.OrbitService.CountSteps:input_type -> orbit.api.v1.CountStepsRequest
-	159, // 164: orbit.api.v1.OrbitService.GetCaller:input_type -> orbit.api.v1.GetCallerRequest
-	162, // 165: orbit.api.v1.OrbitService.MigrateExecution:input_type -> orbit.api.v1.MigrateExecutionRequest
-	165, // 166: orbit.api.v1.OrbitService.CheckMigration:input_type -> orbit.api.v1.CheckMigrationRequest
-	168, // 167: orbit.api.v1.OrbitService.RerunExecution:input_type -> orbit.api.v1.RerunExecutionRequest
-	171, // 168: orbit.api.v1.OrbitService.PreviewCommand:input_type -> orbit.api.v1.PreviewCommandRequest
-	174, // 169: orbit.api.v1.OrbitService.WithdrawWorkflow:input_type -> orbit.api.v1.WithdrawWorkflowRequest
-	176, // 170: orbit.api.v1.OrbitService.ReinstateWorkflow:input_type -> orbit.api.v1.ReinstateWorkflowRequest
-	178, // 171: orbit.api.v1.OrbitService.DiffWorkflow:input_type -> orbit.api.v1.DiffWorkflowRequest
-	182, // 172: orbit.api.v1.OrbitService.BacktestWorkflow:input_type -> orbit.api.v1.BacktestWorkflowRequest
-	190, // 173: orbit.api.v1.OrbitService.SetLimit:input_type -> orbit.api.v1.SetLimitRequest
-	192, // 174: orbit.api.v1.OrbitService.ListLimits:input_type -> orbit.api.v1.ListLimitsRequest
-	194, // 175: orbit.api.v1.OrbitService.GetLimit:input_type -> orbit.api.v1.GetLimitRequest
-	198, // 176: orbit.api.v1.OrbitService.DeleteLimit:input_type -> orbit.api.v1.DeleteLimitRequest
-	201, // 177: orbit.api.v1.OrbitService.SignalByKey:input_type -> orbit.api.v1.SignalByKeyRequest
-	203, // 178: orbit.api.v1.OrbitService.ListKeyedSignals:input_type -> orbit.api.v1.ListKeyedSignalsRequest
-	207, // 179: orbit.api.v1.OrbitService.DeleteKeyedSignals:input_type -> orbit.api.v1.DeleteKeyedSignalsRequest
-	209, // 180: orbit.api.v1.OrbitService.CompleteDeferred:input_type -> orbit.api.v1.CompleteDeferredRequest
-	210, // 181: orbit.api.v1.OrbitService.FailDeferred:input_type -> orbit.api.v1.FailDeferredRequest
-	212, // 182: orbit.api.v1.OrbitService.StreamExecution:input_type -> orbit.api.v1.StreamExecutionRequest
-	217, // 183: orbit.api.v1.OrbitService.CreateWebhook:input_type -> orbit.api.v1.CreateWebhookRequest
-	218, // 184: orbit.api.v1.OrbitService.ListWebhooks:input_type -> orbit.api.v1.ListWebhooksRequest
-	220, // 185: orbit.api.v1.OrbitService.GetWebhook:input_type -> orbit.api.v1.GetWebhookRequest
-	221, // 186: orbit.api.v1.OrbitService.UpdateWebhook:input_type -> orbit.api.v1.UpdateWebhookRequest
-	222, // 187: orbit.api.v1.OrbitService.RotateWebhookSecret:input_type -> orbit.api.v1.RotateWebhookSecretRequest
-	223, // 188: orbit.api.v1.OrbitService.DeleteWebhook:input_type -> orbit.api.v1.DeleteWebhookRequest
-	225, // 189: orbit.api.v1.OrbitService.ListWebhookDeliveries:input_type -> orbit.api.v1.ListWebhookDeliveriesRequest
-	0,   // 190: orbit.api.v1.PayloadService.GetInput:input_type -> orbit.api.v1.GetPayloadRequest
-	0,   // 191: orbit.api.v1.PayloadService.GetOutput:input_type -> orbit.api.v1.GetPayloadRequest
-	3,   // 192: orbit.api.v1.OrbitService.RegisterWorkflows:output_type -> orbit.api.v1.RegisterWorkflowsResponse
-	6,   // 193: orbit.api.v1.OrbitService.ListWorkflows:output_type -> orbit.api.v1.ListWorkflowsResponse
-	9,   // 194: orbit.api.v1.OrbitService.GetWorkflow:output_type -> orbit.api.v1.GetWorkflowResponse
-	11,  // 195: orbit.api.v1.OrbitService.StartExecution:output_type -> orbit.api.v1.StartExecutionResponse
-	13,  // 196: orbit.api.v1.OrbitService.ListExecutions:output_type -> orbit.api.v1.ListExecutionsResponse
-	18,  // 197: orbit.api.v1.OrbitService.GetExecution:output_type -> orbit.api.v1.ExecutionState
-	20,  // 198: orbit.api.v1.OrbitService.GetHistory:output_type -> orbit.api.v1.GetHistoryResponse
-	18,  // 199: orbit.api.v1.OrbitService.WaitExecution:output_type -> orbit.api.v1.ExecutionState
-	18,  // 200: orbit.api.v1.OrbitService.CancelExecution:output_type -> orbit.api.v1.ExecutionState
-	25,  // 201: orbit.api.v1.OrbitService.SignalExecution:output_type -> orbit.api.v1.SignalExecutionResponse
-	27,  // 202: orbit.api.v1.OrbitService.WaitReply:output_type -> orbit.api.v1.WaitReplyResponse
-	29,  // 203: orbit.api.v1.OrbitService.QueryExecution:output_type -> orbit.api.v1.QueryExecutionResponse
-	18,  // 204: orbit.api.v1.OrbitService.PauseExecution:output_type -> orbit.api.v1.ExecutionState
-	18,  // 205: orbit.api.v1.OrbitService.ResumeExecution:output_type -> orbit.api.v1.ExecutionState
-	18,  // 206: orbit.api.v1.OrbitService.RedriveExecution:output_type -> orbit.api.v1.ExecutionState
-	34,  // 207: orbit.api.v1.OrbitService.DeleteExecution:output_type -> orbit.api.v1.DeleteExecutionResponse
-	37,  // 208: orbit.api.v1.OrbitService.StartBatch:output_type -> orbit.api.v1.StartBatchResponse
-	40,  // 209: orbit.api.v1.OrbitService.GetBatch:output_type -> orbit.api.v1.Batch
-	40,  // 210: orbit.api.v1.OrbitService.StopBatch:output_type -> orbit.api.v1.Batch
-	43,  // 211: orbit.api.v1.OrbitService.GetCluster:output_type -> orbit.api.v1.Cluster
-	47,  // 212: orbit.api.v1.OrbitService.GetClusterPlan:output_type -> orbit.api.v1.ClusterPlan
-	52,  // 213: orbit.api.v1.OrbitService.GetClusterPlacement:output_type -> orbit.api.v1.ClusterPlacement
-	52,  // 214: orbit.api.v1.OrbitService.SetClusterReplicas:output_type -> orbit.api.v1.ClusterPlacement
-	57,  // 215: orbit.api.v1.OrbitService.TransferLeadership:output_type -> orbit.api.v1.TransferLeadershipResponse
-	43,  // 216: orbit.api.v1.OrbitService.LeaveCluster:output_type -> orbit.api.v1.Cluster
-	59,  // 217: orbit.api.v1.OrbitService.RaiseCluster:output_type -> orbit.api.v1.RaiseClusterResponse
-	62,  // 218: orbit.api.v1.OrbitService.DrainNode:output_type -> orbit.api.v1.DrainNodeResponse
-	64,  // 219: orbit.api.v1.OrbitService.CheckCluster:output_type -> orbit.api.v1.CheckReport
-	70,  // 220: orbit.api.v1.OrbitService.StartErasure:output_type -> orbit.api.v1.Erasure
-	70,  // 221: orbit.api.v1.OrbitService.GetErasure:output_type -> orbit.api.v1.Erasure
-	73,  // 222: orbit.api.v1.OrbitService.GetUsage:output_type -> orbit.api.v1.Usage
-	76,  // 223: orbit.api.v1.OrbitService.CountExecutions:output_type -> orbit.api.v1.CountExecutionsResponse
-	78,  // 224: orbit.api.v1.OrbitService.ListUnits:output_type -> orbit.api.v1.ListUnitsResponse
-	80,  // 225: orbit.api.v1.OrbitService.ListRuns:output_type -> orbit.api.v1.ListRunsResponse
-	83,  // 226: orbit.api.v1.OrbitService.ListWorkers:output_type -> orbit.api.v1.ListWorkersResponse
-	86,  // 227: orbit.api.v1.OrbitService.DrainWorker:output_type -> orbit.api.v1.DrainWorkerResponse
-	89,  // 228: orbit.api.v1.OrbitService.ListQueues:output_type -> orbit.api.v1.ListQueuesResponse
-	92,  // 229: orbit.api.v1.OrbitService.InitCluster:output_type -> orbit.api.v1.InitClusterResponse
-	94,  // 230: orbit.api.v1.OrbitService.JoinCluster:output_type -> orbit.api.v1.JoinClusterResponse
-	96,  // 231: orbit.api.v1.OrbitService.SetLogLevel:output_type -> orbit.api.v1.SetLogLevelResponse
-	98,  // 232: orbit.api.v1.OrbitService.GetMetrics:output_type -> orbit.api.v1.GetMetricsResponse
-	100, // 233: orbit.api.v1.OrbitService.CreateBackup:output_type -> orbit.api.v1.Backup
-	102, // 234: orbit.api.v1.OrbitService.ListBackups:output_type -> orbit.api.v1.ListBackupsResponse
-	100, // 235: orbit.api.v1.OrbitService.GetBackup:output_type -> orbit.api.v1.Backup
-	105, // 236: orbit.api.v1.OrbitService.VerifyBackup:output_type -> orbit.api.v1.VerifyBackupResponse
-	107, // 237: orbit.api.v1.OrbitService.PruneBackups:output_type -> orbit.api.v1.PruneBackupsResponse
-	110, // 238: orbit.api.v1.OrbitService.RestoreCluster:output_type -> orbit.api.v1.Restore
-	110, // 239: orbit.api.v1.OrbitService.GetRestore:output_type -> orbit.api.v1.Restore
-	112, // 240: orbit.api.v1.OrbitService.ResumeCluster:output_type -> orbit.api.v1.ResumeClusterResponse
-	115, // 241: orbit.api.v1.OrbitService.CreateSchedule:output_type -> orbit.api.v1.Schedule
-	119, // 242: orbit.api.v1.OrbitService.ListSchedules:output_type -> orbit.api.v1.ListSchedulesResponse
-	115, // 243: orbit.api.v1.OrbitService.GetSchedule:output_type -> orbit.api.v1.Schedule
-	115, // 244: orbit.api.v1.OrbitService.UpdateSchedule:output_type -> orbit.api.v1.Schedule
-	123, // 245: orbit.api.v1.OrbitService.DeleteSchedule:output_type -> orbit.api.v1.DeleteScheduleResponse
-	115, // 246: orbit.api.v1.OrbitService.PauseSchedule:output_type -> orbit.api.v1.Schedule
-	115, // 247: orbit.api.v1.OrbitService.ResumeSchedule:output_type -> orbit.api.v1.Schedule
-	127, // 248: orbit.api.v1.OrbitService.TriggerSchedule:output_type -> orbit.api.v1.TriggerScheduleResponse
-	129, // 249: orbit.api.v1.OrbitService.BackfillSchedule:output_type -> orbit.api.v1.BackfillScheduleResponse
-	131, // 250: orbit.api.v1.OrbitService.PreviewSchedule:output_type -> orbit.api.v1.PreviewScheduleResponse
-	133, // 251: orbit.api.v1.OrbitService.ListProblems:output_type -> orbit.api.v1.ListProblemsResponse
-	141, // 252: orbit.api.v1.OrbitService.ListBatches:output_type -> orbit.api.v1.ListBatchesResponse
-	143, // 253: orbit.api.v1.OrbitService.ExplainExecution:output_type -> orbit.api.v1.Explanation
-	151, // 254: orbit.api.v1.OrbitService.SearchUnits:output_type -> orbit.api.v1.SearchUnitsResponse
-	153, // 255: orbit.api.v1.OrbitService.GetUnit:output_type -> orbit.api.v1.Unit
-	155, // 256: orbit.api.v1.OrbitService.EvaluateExpression:output_type -> orbit.api.v1.EvaluateExpressionResponse
-	157, // 257: orbit.api.v1.OrbitService.CountSteps:output_type -> orbit.api.v1.CountStepsResponse
-	160, // 258: orbit.api.v1.OrbitService.GetCaller:output_type -> orbit.api.v1.Caller
-	163, // 259: orbit.api.v1.OrbitService.MigrateExecution:output_type -> orbit.api.v1.MigrateExecutionResponse
-	166, // 260: orbit.api.v1.OrbitService.CheckMigration:output_type -> orbit.api.v1.CheckMigrationResponse
-	169, // 261: orbit.api.v1.OrbitService.RerunExecution:output_type -> orbit.api.v1.RerunExecutionResponse
-	172, // 262: orbit.api.v1.OrbitService.PreviewCommand:output_type -> orbit.api.v1.PreviewCommandResponse
-	175, // 263: orbit.api.v1.OrbitService.WithdrawWorkflow:output_type -> orbit.api.v1.WithdrawWorkflowResponse
-	177, // 264: orbit.api.v1.OrbitService.ReinstateWorkflow:output_type -> orbit.api.v1.ReinstateWorkflowResponse
-	179, // 265: orbit.api.v1.OrbitService.DiffWorkflow:output_type -> orbit.api.v1.DiffWorkflowResponse
-	183, // 266: orbit.api.v1.OrbitService.BacktestWorkflow:output_type -> orbit.api.v1.BacktestWorkflowResponse
-	191, // 267: orbit.api.v1.OrbitService.SetLimit:output_type -> orbit.api.v1.SetLimitResponse
-	193, // 268: orbit.api.v1.OrbitService.ListLimits:output_type -> orbit.api.v1.ListLimitsResponse
-	195, // 269: orbit.api.v1.OrbitService.GetLimit:output_type -> orbit.api.v1.GetLimitResponse
-	199, // 270: orbit.api.v1.OrbitService.DeleteLimit:output_type -> orbit.api.v1.DeleteLimitResponse
-	202, // 271: orbit.api.v1.OrbitService.SignalByKey:output_type -> orbit.api.v1.SignalByKeyResponse
-	204, // 272: orbit.api.v1.OrbitService.ListKeyedSignals:output_type -> orbit.api.v1.ListKeyedSignalsResponse
-	208, // 273: orbit.api.v1.OrbitService.DeleteKeyedSignals:output_type -> orbit.api.v1.DeleteKeyedSignalsResponse
-	211, // 274: orbit.api.v1.OrbitService.CompleteDeferred:output_type -> orbit.api.v1.DeferredResultResponse
-	211, // 275: orbit.api.v1.OrbitService.FailDeferred:output_type -> orbit.api.v1.DeferredResultResponse
-	213, // 276: orbit.api.v1.OrbitService.StreamExecution:output_type -> orbit.api.v1.ExecutionUpdate
-	216, // 277: orbit.api.v1.OrbitService.CreateWebhook:output_type -> orbit.api.v1.Webhook
-	219, // 278: orbit.api.v1.OrbitService.ListWebhooks:output_type -> orbit.api.v1.ListWebhooksResponse
-	216, // 279: orbit.api.v1.OrbitService.GetWebhook:output_type -> orbit.api.v1.Webhook
-	216, // 280: orbit.api.v1.OrbitService.UpdateWebhook:output_type -> orbit.api.v1.Webhook
-	216, // 281: orbit.api.v1.OrbitService.RotateWebhookSecret:output_type -> orbit.api.v1.Webhook
-	224, // 282: orbit.api.v1.OrbitService.DeleteWebhook:output_type -> orbit.api.v1.DeleteWebhookResponse
-	226, // 283: orbit.api.v1.OrbitService.ListWebhookDeliveries:output_type -> orbit.api.v1.ListWebhookDeliveriesResponse
-	1,   // 284: orbit.api.v1.PayloadService.GetInput:output_type -> orbit.api.v1.GetPayloadResponse
-	1,   // 285: orbit.api.v1.PayloadService.GetOutput:output_type -> orbit.api.v1.GetPayloadResponse
-	192, // [192:286] is the sub-list for method output_type
-	98,  // [98:192] is the sub-list for method input_type
-	98,  // [98:98] is the sub-list for extension type_name
-	98,  // [98:98] is the sub-list for extension extendee
-	0,   // [0:98] is the sub-list for field type_name
+	38,  // 13: orbit.api.v1.StartBatchResponse.prediction:type_name -> orbit.api.v1.BatchPrediction
+	39,  // 14: orbit.api.v1.BatchPrediction.refusals:type_name -> orbit.api.v1.PredictedRefusal
+	43,  // 15: orbit.api.v1.Batch.errors:type_name -> orbit.api.v1.BatchFault
+	46,  // 16: orbit.api.v1.Cluster.nodes:type_name -> orbit.api.v1.ClusterNode
+	47,  // 17: orbit.api.v1.ClusterNode.condition:type_name -> orbit.api.v1.NodeCondition
+	50,  // 18: orbit.api.v1.ClusterPlan.moves:type_name -> orbit.api.v1.PlannedMove
+	51,  // 19: orbit.api.v1.ClusterPlan.held:type_name -> orbit.api.v1.HeldLeadership
+	55,  // 20: orbit.api.v1.ClusterPlacement.nodes:type_name -> orbit.api.v1.NodePlacement
+	56,  // 21: orbit.api.v1.ClusterPlacement.shards:type_name -> orbit.api.v1.ShardReplicas
+	57,  // 22: orbit.api.v1.ShardReplicas.replicas:type_name -> orbit.api.v1.ShardReplica
+	67,  // 23: orbit.api.v1.CheckReport.shards:type_name -> orbit.api.v1.ShardCheck
+	68,  // 24: orbit.api.v1.ShardCheck.findings:type_name -> orbit.api.v1.Finding
+	69,  // 25: orbit.api.v1.ShardCheck.replicas:type_name -> orbit.api.v1.ReplicaCheck
+	73,  // 26: orbit.api.v1.Erasure.nodes:type_name -> orbit.api.v1.NodeErasure
+	76,  // 27: orbit.api.v1.Usage.workflows:type_name -> orbit.api.v1.WorkflowUsage
+	35,  // 28: orbit.api.v1.CountExecutionsRequest.filter:type_name -> orbit.api.v1.ExecutionFilter
+	141, // 29: orbit.api.v1.CountExecutionsResponse.groups:type_name -> orbit.api.v1.ExecutionCount
+	83,  // 30: orbit.api.v1.ListRunsResponse.runs:type_name -> orbit.api.v1.RunSummary
+	86,  // 31: orbit.api.v1.ListWorkersResponse.workers:type_name -> orbit.api.v1.WorkerSummary
+	89,  // 32: orbit.api.v1.WorkerSummary.contracts:type_name -> orbit.api.v1.WorkerContract
+	92,  // 33: orbit.api.v1.ListQueuesResponse.queues:type_name -> orbit.api.v1.QueueSummary
+	102, // 34: orbit.api.v1.ListBackupsResponse.backups:type_name -> orbit.api.v1.Backup
+	114, // 35: orbit.api.v1.Restore.resume:type_name -> orbit.api.v1.ResumeClusterResponse
+	115, // 36: orbit.api.v1.ResumeClusterResponse.overdue_timers:type_name -> orbit.api.v1.PendingWork
+	115, // 37: orbit.api.v1.ResumeClusterResponse.overdue_timeouts:type_name -> orbit.api.v1.PendingWork
+	115, // 38: orbit.api.v1.ResumeClusterResponse.tasks_in_flight:type_name -> orbit.api.v1.PendingWork
+	115, // 39: orbit.api.v1.ResumeClusterResponse.overdue_schedules:type_name -> orbit.api.v1.PendingWork
+	118, // 40: orbit.api.v1.Schedule.backlog:type_name -> orbit.api.v1.ScheduleBacklog
+	119, // 41: orbit.api.v1.Schedule.recent:type_name -> orbit.api.v1.ScheduleOccurrence
+	117, // 42: orbit.api.v1.ListSchedulesResponse.schedules:type_name -> orbit.api.v1.Schedule
+	139, // 43: orbit.api.v1.ListProblemsResponse.groups:type_name -> orbit.api.v1.ProblemGroup
+	137, // 44: orbit.api.v1.ListProblemsResponse.other_stalls:type_name -> orbit.api.v1.StalledWork
+	136, // 45: orbit.api.v1.ListProblemsResponse.limit_backlogs:type_name -> orbit.api.v1.LimitBacklog
+	140, // 46: orbit.api.v1.ProblemGroup.causes:type_name -> orbit.api.v1.ProblemCause
+	138, // 47: orbit.api.v1.ProblemCause.problem:type_name -> orbit.api.v1.Problem
+	42,  // 48: orbit.api.v1.ListBatchesResponse.batches:type_name -> orbit.api.v1.Batch
+	14,  // 49: orbit.api.v1.Explanation.summary:type_name -> orbit.api.v1.ExecutionSummary
+	149, // 50: orbit.api.v1.Explanation.units:type_name -> orbit.api.v1.UnitSummary
+	146, // 51: orbit.api.v1.Explanation.root_cause:type_name -> orbit.api.v1.RootCause
+	147, // 52: orbit.api.v1.Explanation.steps:type_name -> orbit.api.v1.StepSummary
+	16,  // 53: orbit.api.v1.Explanation.internal_error:type_name -> orbit.api.v1.Error
+	170, // 54: orbit.api.v1.Explanation.annotations:type_name -> orbit.api.v1.Annotation
+	209, // 55: orbit.api.v1.Explanation.limit:type_name -> orbit.api.v1.LimitWait
+	148, // 56: orbit.api.v1.StepSummary.counts:type_name -> orbit.api.v1.StatusCount
+	149, // 57: orbit.api.v1.StepSummary.unit:type_name -> orbit.api.v1.UnitSummary
+	16,  // 58: orbit.api.v1.UnitSummary.error:type_name -> orbit.api.v1.Error
+	150, // 59: orbit.api.v1.UnitSummary.wait:type_name -> orbit.api.v1.Wait
+	151, // 60: orbit.api.v1.Wait.unmatched:type_name -> orbit.api.v1.BufferedSignal
+	209, // 61: orbit.api.v1.Wait.limit:type_name -> orbit.api.v1.LimitWait
+	149, // 62: orbit.api.v1.SearchUnitsResponse.units:type_name -> orbit.api.v1.UnitSummary
+	149, // 63: orbit.api.v1.Unit.summary:type_name -> orbit.api.v1.UnitSummary
+	160, // 64: orbit.api.v1.CountStepsResponse.steps:type_name -> orbit.api.v1.StepCount
+	163, // 65: orbit.api.v1.GetActivityResponse.intervals:type_name -> orbit.api.v1.ActivityInterval
+	164, // 66: orbit.api.v1.GetActivityResponse.deployments:type_name -> orbit.api.v1.Deployment
+	167, // 67: orbit.api.v1.ListPinsResponse.pins:type_name -> orbit.api.v1.ChildPin
+	173, // 68: orbit.api.v1.MigrateExecutionResponse.obstacles:type_name -> orbit.api.v1.MigrationFinding
+	173, // 69: orbit.api.v1.MigrateExecutionResponse.warnings:type_name -> orbit.api.v1.MigrationFinding
+	182, // 70: orbit.api.v1.MigrateExecutionResponse.effects:type_name -> orbit.api.v1.Effect
+	35,  // 71: orbit.api.v1.CheckMigrationRequest.filter:type_name -> orbit.api.v1.ExecutionFilter
+	176, // 72: orbit.api.v1.CheckMigrationResponse.obstacles:type_name -> orbit.api.v1.FindingGroup
+	176, // 73: orbit.api.v1.CheckMigrationResponse.warnings:type_name -> orbit.api.v1.FindingGroup
+	179, // 74: orbit.api.v1.RerunExecutionResponse.repeats:type_name -> orbit.api.v1.RepeatedWork
+	182, // 75: orbit.api.v1.PreviewCommandResponse.effects:type_name -> orbit.api.v1.Effect
+	179, // 76: orbit.api.v1.PreviewCommandResponse.repeats:type_name -> orbit.api.v1.RepeatedWork
+	189, // 77: orbit.api.v1.DiffWorkflowResponse.from:type_name -> orbit.api.v1.ComparedVersion
+	189, // 78: orbit.api.v1.DiffWorkflowResponse.to:type_name -> orbit.api.v1.ComparedVersion
+	190, // 79: orbit.api.v1.DiffWorkflowResponse.changes:type_name -> orbit.api.v1.DefinitionChange
+	35,  // 80: orbit.api.v1.BacktestWorkflowRequest.filter:type_name -> orbit.api.v1.ExecutionFilter
+	193, // 81: orbit.api.v1.BacktestWorkflowResponse.groups:type_name -> orbit.api.v1.BacktestGroup
+	194, // 82: orbit.api.v1.BacktestGroup.examples:type_name -> orbit.api.v1.BacktestExample
+	239, // 83: orbit.api.v1.LimitSettings.overrides:type_name -> orbit.api.v1.LimitSettings.OverridesEntry
+	195, // 84: orbit.api.v1.Limit.settings:type_name -> orbit.api.v1.LimitSettings
+	198, // 85: orbit.api.v1.Limit.usage:type_name -> orbit.api.v1.LimitUsage
+	195, // 86: orbit.api.v1.SetLimitRequest.settings:type_name -> orbit.api.v1.LimitSettings
+	197, // 87: orbit.api.v1.SetLimitResponse.limit:type_name -> orbit.api.v1.Limit
+	197, // 88: orbit.api.v1.ListLimitsResponse.limits:type_name -> orbit.api.v1.Limit
+	197, // 89: orbit.api.v1.GetLimitResponse.limit:type_name -> orbit.api.v1.Limit
+	205, // 90: orbit.api.v1.GetLimitResponse.keys:type_name -> orbit.api.v1.LimitKey
+	206, // 91: orbit.api.v1.LimitKey.holders:type_name -> orbit.api.v1.Permit
+	206, // 92: orbit.api.v1.LimitKey.waiters:type_name -> orbit.api.v1.Permit
+	205, // 93: orbit.api.v1.LimitWait.usage:type_name -> orbit.api.v1.LimitKey
+	214, // 94: orbit.api.v1.ListKeyedSignalsResponse.signals:type_name -> orbit.api.v1.KeyedSignal
+	215, // 95: orbit.api.v1.ListKeyedSignalsResponse.waits:type_name -> orbit.api.v1.KeyedWait
+	224, // 96: orbit.api.v1.WebhookSettings.hmac:type_name -> orbit.api.v1.HmacSettings
+	223, // 97: orbit.api.v1.Webhook.settings:type_name -> orbit.api.v1.WebhookSettings
+	223, // 98: orbit.api.v1.CreateWebhookRequest.settings:type_name -> orbit.api.v1.WebhookSettings
+	225, // 99: orbit.api.v1.ListWebhooksResponse.webhooks:type_name -> orbit.api.v1.Webhook
+	223, // 100: orbit.api.v1.UpdateWebhookRequest.settings:type_name -> orbit.api.v1.WebhookSettings
+	236, // 101: orbit.api.v1.ListWebhookDeliveriesResponse.deliveries:type_name -> orbit.api.v1.WebhookDelivery
+	196, // 102: orbit.api.v1.LimitSettings.OverridesEntry.value:type_name -> orbit.api.v1.LimitOverride
+	2,   // 103: orbit.api.v1.OrbitService.RegisterWorkflows:input_type -> orbit.api.v1.RegisterWorkflowsRequest
+	5,   // 104: orbit.api.v1.OrbitService.ListWorkflows:input_type -> orbit.api.v1.ListWorkflowsRequest
+	8,   // 105: orbit.api.v1.OrbitService.GetWorkflow:input_type -> orbit.api.v1.GetWorkflowRequest
+	10,  // 106: orbit.api.v1.OrbitService.StartExecution:input_type -> orbit.api.v1.StartExecutionRequest
+	12,  // 107: orbit.api.v1.OrbitService.ListExecutions:input_type -> orbit.api.v1.ListExecutionsRequest
+	17,  // 108: orbit.api.v1.OrbitService.GetExecution:input_type -> orbit.api.v1.GetExecutionRequest
+	19,  // 109: orbit.api.v1.OrbitService.GetHistory:input_type -> orbit.api.v1.GetHistoryRequest
+	21,  // 110: orbit.api.v1.OrbitService.WaitExecution:input_type -> orbit.api.v1.WaitExecutionRequest
+	22,  // 111: orbit.api.v1.OrbitService.CancelExecution:input_type -> orbit.api.v1.CancelExecutionRequest
+	23,  // 112: orbit.api.v1.OrbitService.SignalExecution:input_type -> orbit.api.v1.SignalExecutionRequest
+	26,  // 113: orbit.api.v1.OrbitService.WaitReply:input_type -> orbit.api.v1.WaitReplyRequest
+	28,  // 114: orbit.api.v1.OrbitService.QueryExecution:input_type -> orbit.api.v1.QueryExecutionRequest
+	30,  // 115: orbit.api.v1.OrbitService.PauseExecution:input_type -> orbit.api.v1.PauseExecutionRequest
+	31,  // 116: orbit.api.v1.OrbitService.ResumeExecution:input_type -> orbit.api.v1.ResumeExecutionRequest
+	32,  // 117: orbit.api.v1.OrbitService.RedriveExecution:input_type -> orbit.api.v1.RedriveExecutionRequest
+	33,  // 118: orbit.api.v1.OrbitService.DeleteExecution:input_type -> orbit.api.v1.DeleteExecutionRequest
+	36,  // 119: orbit.api.v1.OrbitService.StartBatch:input_type -> orbit.api.v1.StartBatchRequest
+	40,  // 120: orbit.api.v1.OrbitService.GetBatch:input_type -> orbit.api.v1.GetBatchRequest
+	41,  // 121: orbit.api.v1.OrbitService.StopBatch:input_type -> orbit.api.v1.StopBatchRequest
+	44,  // 122: orbit.api.v1.OrbitService.GetCluster:input_type -> orbit.api.v1.GetClusterRequest
+	48,  // 123: orbit.api.v1.OrbitService.GetClusterPlan:input_type -> orbit.api.v1.GetClusterPlanRequest
+	52,  // 124: orbit.api.v1.OrbitService.GetClusterPlacement:input_type -> orbit.api.v1.GetClusterPlacementRequest
+	53,  // 125: orbit.api.v1.OrbitService.SetClusterReplicas:input_type -> orbit.api.v1.SetClusterReplicasRequest
+	58,  // 126: orbit.api.v1.OrbitService.TransferLeadership:input_type -> orbit.api.v1.TransferLeadershipRequest
+	62,  // 127: orbit.api.v1.OrbitService.LeaveCluster:input_type -> orbit.api.v1.LeaveClusterRequest
+	60,  // 128: orbit.api.v1.OrbitService.RaiseCluster:input_type -> orbit.api.v1.RaiseClusterRequest
+	63,  // 129: orbit.api.v1.OrbitService.DrainNode:input_type -> orbit.api.v1.DrainNodeRequest
+	65,  // 130: orbit.api.v1.OrbitService.CheckCluster:input_type -> orbit.api.v1.CheckClusterRequest
+	70,  // 131: orbit.api.v1.OrbitService.StartErasure:input_type -> orbit.api.v1.StartErasureRequest
+	71,  // 132: orbit.api.v1.OrbitService.GetErasure:input_type -> orbit.api.v1.GetErasureRequest
+	74,  // 133: orbit.api.v1.OrbitService.GetUsage:input_type -> orbit.api.v1.GetUsageRequest
+	77,  // 134: orbit.api.v1.OrbitService.CountExecutions:input_type -> orbit.api.v1.CountExecutionsRequest
+	79,  // 135: orbit.api.v1.OrbitService.ListUnits:input_type -> orbit.api.v1.ListUnitsRequest
+	81,  // 136: orbit.api.v1.OrbitService.ListRuns:input_type -> orbit.api.v1.ListRunsRequest
+	84,  // 137: orbit.api.v1.OrbitService.ListWorkers:input_type -> orbit.api.v1.ListWorkersRequest
+	87,  // 138: orbit.api.v1.OrbitService.DrainWorker:input_type -> orbit.api.v1.DrainWorkerRequest
+	90,  // 139: orbit.api.v1.OrbitService.ListQueues:input_type -> orbit.api.v1.ListQueuesRequest
+	93,  // 140: orbit.api.v1.OrbitService.InitCluster:input_type -> orbit.api.v1.InitClusterRequest
+	95,  // 141: orbit.api.v1.OrbitService.JoinCluster:input_type -> orbit.api.v1.JoinClusterRequest
+	97,  // 142: orbit.api.v1.OrbitService.SetLogLevel:input_type -> orbit.api.v1.SetLogLevelRequest
+	99,  // 143: orbit.api.v1.OrbitService.GetMetrics:input_type -> orbit.api.v1.GetMetricsRequest
+	101, // 144: orbit.api.v1.OrbitService.CreateBackup:input_type -> orbit.api.v1.CreateBackupRequest
+	103, // 145: orbit.api.v1.OrbitService.ListBackups:input_type -> orbit.api.v1.ListBackupsRequest
+	105, // 146: orbit.api.v1.OrbitService.GetBackup:input_type -> orbit.api.v1.GetBackupRequest
+	106, // 147: orbit.api.v1.OrbitService.VerifyBackup:input_type -> orbit.api.v1.VerifyBackupRequest
+	108, // 148: orbit.api.v1.OrbitService.PruneBackups:input_type -> orbit.api.v1.PruneBackupsRequest
+	110, // 149: orbit.api.v1.OrbitService.RestoreCluster:input_type -> orbit.api.v1.RestoreClusterRequest
+	111, // 150: orbit.api.v1.OrbitService.GetRestore:input_type -> orbit.api.v1.GetRestoreRequest
+	113, // 151: orbit.api.v1.OrbitService.ResumeCluster:input_type -> orbit.api.v1.ResumeClusterRequest
+	116, // 152: orbit.api.v1.OrbitService.CreateSchedule:input_type -> orbit.api.v1.CreateScheduleRequest
+	120, // 153: orbit.api.v1.OrbitService.ListSchedules:input_type -> orbit.api.v1.ListSchedulesRequest
+	122, // 154: orbit.api.v1.OrbitService.GetSchedule:input_type -> orbit.api.v1.GetScheduleRequest
+	123, // 155: orbit.api.v1.OrbitService.UpdateSchedule:input_type -> orbit.api.v1.UpdateScheduleRequest
+	124, // 156: orbit.api.v1.OrbitService.DeleteSchedule:input_type -> orbit.api.v1.DeleteScheduleRequest
+	126, // 157: orbit.api.v1.OrbitService.PauseSchedule:input_type -> orbit.api.v1.PauseScheduleRequest
+	127, // 158: orbit.api.v1.OrbitService.ResumeSchedule:input_type -> orbit.api.v1.ResumeScheduleRequest
+	128, // 159: orbit.api.v1.OrbitService.TriggerSchedule:input_type -> orbit.api.v1.TriggerScheduleRequest
+	130, // 160: orbit.api.v1.OrbitService.BackfillSchedule:input_type -> orbit.api.v1.BackfillScheduleRequest
+	132, // 161: orbit.api.v1.OrbitService.PreviewSchedule:input_type -> orbit.api.v1.PreviewScheduleRequest
+	134, // 162: orbit.api.v1.OrbitService.ListProblems:input_type -> orbit.api.v1.ListProblemsRequest
+	142, // 163: orbit.api.v1.OrbitService.ListBatches:input_type -> orbit.api.v1.ListBatchesRequest
+	144, // 164: orbit.api.v1.OrbitService.ExplainExecution:input_type -> orbit.api.v1.ExplainExecutionRequest
+	152, // 165: orbit.api.v1.OrbitService.SearchUnits:input_type -> orbit.api.v1.SearchUnitsRequest
+	154, // 166: orbit.api.v1.OrbitService.GetUnit:input_type -> orbit.api.v1.GetUnitRequest
+	156, // 167: orbit.api.v1.OrbitService.EvaluateExpression:input_type -> orbit.api.v1.EvaluateExpressionRequest
+	158, // 168: orbit.api.v1.OrbitService.CountSteps:input_type -> orbit.api.v1.CountStepsRequest
+	161, // 169: orbit.api.v1.OrbitService.GetActivity:input_type -> orbit.api.v1.GetActivityRequest
+	165, // 170: orbit.api.v1.OrbitService.ListPins:input_type -> orbit.api.v1.ListPinsRequest
+	168, // 171: orbit.api.v1.OrbitService.GetCaller:input_type -> orbit.api.v1.GetCallerRequest
+	171, // 172: orbit.api.v1.OrbitService.MigrateExecution:input_type -> orbit.api.v1.MigrateExecutionRequest
+	174, // 173: orbit.api.v1.OrbitService.CheckMigration:input_type -> orbit.api.v1.CheckMigrationRequest
+	177, // 174: orbit.api.v1.OrbitService.RerunExecution:input_type -> orbit.api.v1.RerunExecutionRequest
+	180, // 175: orbit.api.v1.OrbitService.PreviewCommand:input_type -> orbit.api.v1.PreviewCommandRequest
+	183, // 176: orbit.api.v1.OrbitService.WithdrawWorkflow:input_type -> orbit.api.v1.WithdrawWorkflowRequest
+	185, // 177: orbit.api.v1.OrbitService.ReinstateWorkflow:input_type -> orbit.api.v1.ReinstateWorkflowRequest
+	187, // 178: orbit.api.v1.OrbitService.DiffWorkflow:input_type -> orbit.api.v1.DiffWorkflowRequest
+	191, // 179: orbit.api.v1.OrbitService.BacktestWorkflow:input_type -> orbit.api.v1.BacktestWorkflowRequest
+	199, // 180: orbit.api.v1.OrbitService.SetLimit:input_type -> orbit.api.v1.SetLimitRequest
+	201, // 181: orbit.api.v1.OrbitService.ListLimits:input_type -> orbit.api.v1.ListLimitsRequest
+	203, // 182: orbit.api.v1.OrbitService.GetLimit:input_type -> orbit.api.v1.GetLimitRequest
+	207, // 183: orbit.api.v1.OrbitService.DeleteLimit:input_type -> orbit.api.v1.DeleteLimitRequest
+	210, // 184: orbit.api.v1.OrbitService.SignalByKey:input_type -> orbit.api.v1.SignalByKeyRequest
+	212, // 185: orbit.api.v1.OrbitService.ListKeyedSignals:input_type -> orbit.api.v1.ListKeyedSignalsRequest
+	216, // 186: orbit.api.v1.OrbitService.DeleteKeyedSignals:input_type -> orbit.api.v1.DeleteKeyedSignalsRequest
+	218, // 187: orbit.api.v1.OrbitService.CompleteDeferred:input_type -> orbit.api.v1.CompleteDeferredRequest
+	219, // 188: orbit.api.v1.OrbitService.FailDeferred:input_type -> orbit.api.v1.FailDeferredRequest
+	221, // 189: orbit.api.v1.OrbitService.StreamExecution:input_type -> orbit.api.v1.StreamExecutionRequest
+	226, // 190: orbit.api.v1.OrbitService.CreateWebhook:input_type -> orbit.api.v1.CreateWebhookRequest
+	227, // 191: orbit.api.v1.OrbitService.ListWebhooks:input_type -> orbit.api.v1.ListWebhooksRequest
+	229, // 192: orbit.api.v1.OrbitService.GetWebhook:input_type -> orbit.api.v1.GetWebhookRequest
+	230, // 193: orbit.api.v1.OrbitService.UpdateWebhook:input_type -> orbit.api.v1.UpdateWebhookRequest
+	231, // 194: orbit.api.v1.OrbitService.RotateWebhookSecret:input_type -> orbit.api.v1.RotateWebhookSecretRequest
+	232, // 195: orbit.api.v1.OrbitService.DeleteWebhook:input_type -> orbit.api.v1.DeleteWebhookRequest
+	234, // 196: orbit.api.v1.OrbitService.ListWebhookDeliveries:input_type -> orbit.api.v1.ListWebhookDeliveriesRequest
+	0,   // 197: orbit.api.v1.PayloadService.GetInput:input_type -> orbit.api.v1.GetPayloadRequest
+	0,   // 198: orbit.api.v1.PayloadService.GetOutput:input_type -> orbit.api.v1.GetPayloadRequest
+	3,   // 199: orbit.api.v1.OrbitService.RegisterWorkflows:output_type -> orbit.api.v1.RegisterWorkflowsResponse
+	6,   // 200: orbit.api.v1.OrbitService.ListWorkflows:output_type -> orbit.api.v1.ListWorkflowsResponse
+	9,   // 201: orbit.api.v1.OrbitService.GetWorkflow:output_type -> orbit.api.v1.GetWorkflowResponse
+	11,  // 202: orbit.api.v1.OrbitService.StartExecution:output_type -> orbit.api.v1.StartExecutionResponse
+	13,  // 203: orbit.api.v1.OrbitService.ListExecutions:output_type -> orbit.api.v1.ListExecutionsResponse
+	18,  // 204: orbit.api.v1.OrbitService.GetExecution:output_type -> orbit.api.v1.ExecutionState
+	20,  // 205: orbit.api.v1.OrbitService.GetHistory:output_type -> orbit.api.v1.GetHistoryResponse
+	18,  // 206: orbit.api.v1.OrbitService.WaitExecution:output_type -> orbit.api.v1.ExecutionState
+	18,  // 207: orbit.api.v1.OrbitService.CancelExecution:output_type -> orbit.api.v1.ExecutionState
+	25,  // 208: orbit.api.v1.OrbitService.SignalExecution:output_type -> orbit.api.v1.SignalExecutionResponse
+	27,  // 209: orbit.api.v1.OrbitService.WaitReply:output_type -> orbit.api.v1.WaitReplyResponse
+	29,  // 210: orbit.api.v1.OrbitService.QueryExecution:output_type -> orbit.api.v1.QueryExecutionResponse
+	18,  // 211: orbit.api.v1.OrbitService.PauseExecution:output_type -> orbit.api.v1.ExecutionState
+	18,  // 212: orbit.api.v1.OrbitService.ResumeExecution:output_type -> orbit.api.v1.ExecutionState
+	18,  // 213: orbit.api.v1.OrbitService.RedriveExecution:output_type -> orbit.api.v1.ExecutionState
+	34,  // 214: orbit.api.v1.OrbitService.DeleteExecution:output_type -> orbit.api.v1.DeleteExecutionResponse
+	37,  // 215: orbit.api.v1.OrbitService.StartBatch:output_type -> orbit.api.v1.StartBatchResponse
+	42,  // 216: orbit.api.v1.OrbitService.GetBatch:output_type -> orbit.api.v1.Batch
+	42,  // 217: orbit.api.v1.OrbitService.StopBatch:output_type -> orbit.api.v1.Batch
+	45,  // 218: orbit.api.v1.OrbitService.GetCluster:output_type -> orbit.api.v1.Cluster
+	49,  // 219: orbit.api.v1.OrbitService.GetClusterPlan:output_type -> orbit.api.v1.ClusterPlan
+	54,  // 220: orbit.api.v1.OrbitService.GetClusterPlacement:output_type -> orbit.api.v1.ClusterPlacement
+	54,  // 221: orbit.api.v1.OrbitService.SetClusterReplicas:output_type -> orbit.api.v1.ClusterPlacement
+	59,  // 222: orbit.api.v1.OrbitService.TransferLeadership:output_type -> orbit.api.v1.TransferLeadershipResponse
+	45,  // 223: orbit.api.v1.OrbitService.LeaveCluster:output_type -> orbit.api.v1.Cluster
+	61,  // 224: orbit.api.v1.OrbitService.RaiseCluster:output_type -> orbit.api.v1.RaiseClusterResponse
+	64,  // 225: orbit.api.v1.OrbitService.DrainNode:output_type -> orbit.api.v1.DrainNodeResponse
+	66,  // 226: orbit.api.v1.OrbitService.CheckCluster:output_type -> orbit.api.v1.CheckReport
+	72,  // 227: orbit.api.v1.OrbitService.StartErasure:output_type -> orbit.api.v1.Erasure
+	72,  // 228: orbit.api.v1.OrbitService.GetErasure:output_type -> orbit.api.v1.Erasure
+	75,  // 229: orbit.api.v1.OrbitService.GetUsage:output_type -> orbit.api.v1.Usage
+	78,  // 230: orbit.api.v1.OrbitService.CountExecutions:output_type -> orbit.api.v1.CountExecutionsResponse
+	80,  // 231: orbit.api.v1.OrbitService.ListUnits:output_type -> orbit.api.v1.ListUnitsResponse
+	82,  // 232: orbit.api.v1.OrbitService.ListRuns:output_type -> orbit.api.v1.ListRunsResponse
+	85,  // 233: orbit.api.v1.OrbitService.ListWorkers:output_type -> orbit.api.v1.ListWorkersResponse
+	88,  // 234: orbit.api.v1.OrbitService.DrainWorker:output_type -> orbit.api.v1.DrainWorkerResponse
+	91,  // 235: orbit.api.v1.OrbitService.ListQueues:output_type -> orbit.api.v1.ListQueuesResponse
+	94,  // 236: orbit.api.v1.OrbitService.InitCluster:output_type -> orbit.api.v1.InitClusterResponse
+	96,  // 237: orbit.api.v1.OrbitService.JoinCluster:output_type -> orbit.api.v1.JoinClusterResponse
+	98,  // 238: orbit.api.v1.OrbitService.SetLogLevel:output_type -> orbit.api.v1.SetLogLevelResponse
+	100, // 239: orbit.api.v1.OrbitService.GetMetrics:output_type -> orbit.api.v1.GetMetricsResponse
+	102, // 240: orbit.api.v1.OrbitService.CreateBackup:output_type -> orbit.api.v1.Backup
+	104, // 241: orbit.api.v1.OrbitService.ListBackups:output_type -> orbit.api.v1.ListBackupsResponse
+	102, // 242: orbit.api.v1.OrbitService.GetBackup:output_type -> orbit.api.v1.Backup
+	107, // 243: orbit.api.v1.OrbitService.VerifyBackup:output_type -> orbit.api.v1.VerifyBackupResponse
+	109, // 244: orbit.api.v1.OrbitService.PruneBackups:output_type -> orbit.api.v1.PruneBackupsResponse
+	112, // 245: orbit.api.v1.OrbitService.RestoreCluster:output_type -> orbit.api.v1.Restore
+	112, // 246: orbit.api.v1.OrbitService.GetRestore:output_type -> orbit.api.v1.Restore
+	114, // 247: orbit.api.v1.OrbitService.ResumeCluster:output_type -> orbit.api.v1.ResumeClusterResponse
+	117, // 248: orbit.api.v1.OrbitService.CreateSchedule:output_type -> orbit.api.v1.Schedule
+	121, // 249: orbit.api.v1.OrbitService.ListSchedules:output_type -> orbit.api.v1.ListSchedulesResponse
+	117, // 250: orbit.api.v1.OrbitService.GetSchedule:output_type -> orbit.api.v1.Schedule
+	117, // 251: orbit.api.v1.OrbitService.UpdateSchedule:output_type -> orbit.api.v1.Schedule
+	125, // 252: orbit.api.v1.OrbitService.DeleteSchedule:output_type -> orbit.api.v1.DeleteScheduleResponse
+	117, // 253: orbit.api.v1.OrbitService.PauseSchedule:output_type -> orbit.api.v1.Schedule
+	117, // 254: orbit.api.v1.OrbitService.ResumeSchedule:output_type -> orbit.api.v1.Schedule
+	129, // 255: orbit.api.v1.OrbitService.TriggerSchedule:output_type -> orbit.api.v1.TriggerScheduleResponse
+	131, // 256: orbit.api.v1.OrbitService.BackfillSchedule:output_type -> orbit.api.v1.BackfillScheduleResponse
+	133, // 257: orbit.api.v1.OrbitService.PreviewSchedule:output_type -> orbit.api.v1.PreviewScheduleResponse
+	135, // 258: orbit.api.v1.OrbitService.ListProblems:output_type -> orbit.api.v1.ListProblemsResponse
+	143, // 259: orbit.api.v1.OrbitService.ListBatches:output_type -> orbit.api.v1.ListBatchesResponse
+	145, // 260: orbit.api.v1.OrbitService.ExplainExecution:output_type -> orbit.api.v1.Explanation
+	153, // 261: orbit.api.v1.OrbitService.SearchUnits:output_type -> orbit.api.v1.SearchUnitsResponse
+	155, // 262: orbit.api.v1.OrbitService.GetUnit:output_type -> orbit.api.v1.Unit
+	157, // 263: orbit.api.v1.OrbitService.EvaluateExpression:output_type -> orbit.api.v1.EvaluateExpressionResponse
+	159, // 264: orbit.api.v1.OrbitService.CountSteps:output_type -> orbit.api.v1.CountStepsResponse
+	162, // 265: orbit.api.v1.OrbitService.GetActivity:output_type -> orbit.api.v1.GetActivityResponse
+	166, // 266: orbit.api.v1.OrbitService.ListPins:output_type -> orbit.api.v1.ListPinsResponse
+	169, // 267: orbit.api.v1.OrbitService.GetCaller:output_type -> orbit.api.v1.Caller
+	172, // 268: orbit.api.v1.OrbitService.MigrateExecution:output_type -> orbit.api.v1.MigrateExecutionResponse
+	175, // 269: orbit.api.v1.OrbitService.CheckMigration:output_type -> orbit.api.v1.CheckMigrationResponse
+	178, // 270: orbit.api.v1.OrbitService.RerunExecution:output_type -> orbit.api.v1.RerunExecutionResponse
+	181, // 271: orbit.api.v1.OrbitService.PreviewCommand:output_type -> orbit.api.v1.PreviewCommandResponse
+	184, // 272: orbit.api.v1.OrbitService.WithdrawWorkflow:output_type -> orbit.api.v1.WithdrawWorkflowResponse
+	186, // 273: orbit.api.v1.OrbitService.ReinstateWorkflow:output_type -> orbit.api.v1.ReinstateWorkflowResponse
+	188, // 274: orbit.api.v1.OrbitService.DiffWorkflow:output_type -> orbit.api.v1.DiffWorkflowResponse
+	192, // 275: orbit.api.v1.OrbitService.BacktestWorkflow:output_type -> orbit.api.v1.BacktestWorkflowResponse
+	200, // 276: orbit.api.v1.OrbitService.SetLimit:output_type -> orbit.api.v1.SetLimitResponse
+	202, // 277: orbit.api.v1.OrbitService.ListLimits:output_type -> orbit.api.v1.ListLimitsResponse
+	204, // 278: orbit.api.v1.OrbitService.GetLimit:output_type -> orbit.api.v1.GetLimitResponse
+	208, // 279: orbit.api.v1.OrbitService.DeleteLimit:output_type -> orbit.api.v1.DeleteLimitResponse
+	211, // 280: orbit.api.v1.OrbitService.SignalByKey:output_type -> orbit.api.v1.SignalByKeyResponse
+	213, // 281: orbit.api.v1.OrbitService.ListKeyedSignals:output_type -> orbit.api.v1.ListKeyedSignalsResponse
+	217, // 282: orbit.api.v1.OrbitService.DeleteKeyedSignals:output_type -> orbit.api.v1.DeleteKeyedSignalsResponse
+	220, // 283: orbit.api.v1.OrbitService.CompleteDeferred:output_type -> orbit.api.v1.DeferredResultResponse
+	220, // 284: orbit.api.v1.OrbitService.FailDeferred:output_type -> orbit.api.v1.DeferredResultResponse
+	222, // 285: orbit.api.v1.OrbitService.StreamExecution:output_type -> orbit.api.v1.ExecutionUpdate
+	225, // 286: orbit.api.v1.OrbitService.CreateWebhook:output_type -> orbit.api.v1.Webhook
+	228, // 287: orbit.api.v1.OrbitService.ListWebhooks:output_type -> orbit.api.v1.ListWebhooksResponse
+	225, // 288: orbit.api.v1.OrbitService.GetWebhook:output_type -> orbit.api.v1.Webhook
+	225, // 289: orbit.api.v1.OrbitService.UpdateWebhook:output_type -> orbit.api.v1.Webhook
+	225, // 290: orbit.api.v1.OrbitService.RotateWebhookSecret:output_type -> orbit.api.v1.Webhook
+	233, // 291: orbit.api.v1.OrbitService.DeleteWebhook:output_type -> orbit.api.v1.DeleteWebhookResponse
+	235, // 292: orbit.api.v1.OrbitService.ListWebhookDeliveries:output_type -> orbit.api.v1.ListWebhookDeliveriesResponse
+	1,   // 293: orbit.api.v1.PayloadService.GetInput:output_type -> orbit.api.v1.GetPayloadResponse
+	1,   // 294: orbit.api.v1.PayloadService.GetOutput:output_type -> orbit.api.v1.GetPayloadResponse
+	199, // [199:295] is the sub-list for method output_type
+	103, // [103:199] is the sub-list for method input_type
+	103, // [103:103] is the sub-list for extension type_name
+	103, // [103:103] is the sub-list for extension extendee
+	0,   // [0:103] is the sub-list for field type_name
 }
 
 func init() { file_orbit_api_v1_orbit_proto_init() }
@@ -18356,6 +19030,7 @@ func file_orbit_api_v1_orbit_proto_init() {
 		return
 	}
 	file_orbit_api_v1_orbit_proto_msgTypes[0].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[4].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[5].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[6].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[7].OneofWrappers = []any{}
@@ -18380,117 +19055,122 @@ func file_orbit_api_v1_orbit_proto_init() {
 	file_orbit_api_v1_orbit_proto_msgTypes[35].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[36].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[37].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[40].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[44].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[45].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[39].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[42].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[46].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[47].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[48].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[49].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[52].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[53].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[50].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[51].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[54].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[55].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[56].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[57].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[63].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[66].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[67].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[70].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[71].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[77].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[78].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[58].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[59].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[65].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[68].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[69].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[72].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[73].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[79].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[80].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[81].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[84].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[90].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[95].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[99].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[100].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[82].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[83].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[86].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[92].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[97].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[101].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[102].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[103].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[104].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[105].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[106].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[108].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[110].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[112].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[114].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[115].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[116].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[117].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[118].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[119].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[120].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[121].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[128].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[123].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[130].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[132].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[135].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[136].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[134].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[137].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[138].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[139].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[140].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[141].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[142].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[143].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[144].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[145].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[146].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[147].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[148].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[149].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[150].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[152].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[153].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[160].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[154].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[155].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[161].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[162].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[164].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[163].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[165].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[166].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[167].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[168].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[169].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[170].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[171].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[172].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[173].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[174].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[175].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[178].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[179].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[176].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[177].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[180].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[181].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[182].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[183].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[184].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[185].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[186].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[187].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[189].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[188].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[190].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[191].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[192].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[193].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[194].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[195].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[196].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[197].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[200].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[201].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[202].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[198].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[199].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[203].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[205].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[208].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[206].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[209].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[210].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[211].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[212].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[213].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[214].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[215].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[216].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[217].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[218].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[219].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[220].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[221].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[222].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[223].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[224].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[225].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[226].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[227].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[230].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[231].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[234].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[236].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_orbit_api_v1_orbit_proto_rawDesc), len(file_orbit_api_v1_orbit_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   231,
+			NumMessages:   240,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

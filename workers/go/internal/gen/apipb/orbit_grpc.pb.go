@@ -85,6 +85,8 @@ const (
 	OrbitService_GetUnit_FullMethodName               = "/orbit.api.v1.OrbitService/GetUnit"
 	OrbitService_EvaluateExpression_FullMethodName    = "/orbit.api.v1.OrbitService/EvaluateExpression"
 	OrbitService_CountSteps_FullMethodName            = "/orbit.api.v1.OrbitService/CountSteps"
+	OrbitService_GetActivity_FullMethodName           = "/orbit.api.v1.OrbitService/GetActivity"
+	OrbitService_ListPins_FullMethodName              = "/orbit.api.v1.OrbitService/ListPins"
 	OrbitService_GetCaller_FullMethodName             = "/orbit.api.v1.OrbitService/GetCaller"
 	OrbitService_MigrateExecution_FullMethodName      = "/orbit.api.v1.OrbitService/MigrateExecution"
 	OrbitService_CheckMigration_FullMethodName        = "/orbit.api.v1.OrbitService/CheckMigration"
@@ -183,6 +185,8 @@ type OrbitServiceClient interface {
 	GetUnit(ctx context.Context, in *GetUnitRequest, opts ...grpc.CallOption) (*Unit, error)
 	EvaluateExpression(ctx context.Context, in *EvaluateExpressionRequest, opts ...grpc.CallOption) (*EvaluateExpressionResponse, error)
 	CountSteps(ctx context.Context, in *CountStepsRequest, opts ...grpc.CallOption) (*CountStepsResponse, error)
+	GetActivity(ctx context.Context, in *GetActivityRequest, opts ...grpc.CallOption) (*GetActivityResponse, error)
+	ListPins(ctx context.Context, in *ListPinsRequest, opts ...grpc.CallOption) (*ListPinsResponse, error)
 	GetCaller(ctx context.Context, in *GetCallerRequest, opts ...grpc.CallOption) (*Caller, error)
 	MigrateExecution(ctx context.Context, in *MigrateExecutionRequest, opts ...grpc.CallOption) (*MigrateExecutionResponse, error)
 	CheckMigration(ctx context.Context, in *CheckMigrationRequest, opts ...grpc.CallOption) (*CheckMigrationResponse, error)
@@ -879,6 +883,26 @@ func (c *orbitServiceClient) CountSteps(ctx context.Context, in *CountStepsReque
 	return out, nil
 }
 
+func (c *orbitServiceClient) GetActivity(ctx context.Context, in *GetActivityRequest, opts ...grpc.CallOption) (*GetActivityResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(GetActivityResponse)
+	err := c.cc.Invoke(ctx, OrbitService_GetActivity_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *orbitServiceClient) ListPins(ctx context.Context, in *ListPinsRequest, opts ...grpc.CallOption) (*ListPinsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListPinsResponse)
+	err := c.cc.Invoke(ctx, OrbitService_ListPins_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *orbitServiceClient) GetCaller(ctx context.Context, in *GetCallerRequest, opts ...grpc.CallOption) (*Caller, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(Caller)
@@ -1218,6 +1242,8 @@ type OrbitServiceServer interface {
 	GetUnit(context.Context, *GetUnitRequest) (*Unit, error)
 	EvaluateExpression(context.Context, *EvaluateExpressionRequest) (*EvaluateExpressionResponse, error)
 	CountSteps(context.Context, *CountStepsRequest) (*CountStepsResponse, error)
+	GetActivity(context.Context, *GetActivityRequest) (*GetActivityResponse, error)
+	ListPins(context.Context, *ListPinsRequest) (*ListPinsResponse, error)
 	GetCaller(context.Context, *GetCallerRequest) (*Caller, error)
 	MigrateExecution(context.Context, *MigrateExecutionRequest) (*MigrateExecutionResponse, error)
 	CheckMigration(context.Context, *CheckMigrationRequest) (*CheckMigrationResponse, error)
@@ -1451,6 +1477,12 @@ func (UnimplementedOrbitServiceServer) EvaluateExpression(context.Context, *Eval
 }
 func (UnimplementedOrbitServiceServer) CountSteps(context.Context, *CountStepsRequest) (*CountStepsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method CountSteps not implemented")
+}
+func (UnimplementedOrbitServiceServer) GetActivity(context.Context, *GetActivityRequest) (*GetActivityResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method GetActivity not implemented")
+}
+func (UnimplementedOrbitServiceServer) ListPins(context.Context, *ListPinsRequest) (*ListPinsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListPins not implemented")
 }
 func (UnimplementedOrbitServiceServer) GetCaller(context.Context, *GetCallerRequest) (*Caller, error) {
 	return nil, status.Error(codes.Unimplemented, "method GetCaller not implemented")
@@ -2739,6 +2771,42 @@ func _OrbitService_CountSteps_Handler(srv interface{}, ctx context.Context, dec 
 	return interceptor(ctx, in, info, handler)
 }
 
+func _OrbitService_GetActivity_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(GetActivityRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OrbitServiceServer).GetActivity(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: OrbitService_GetActivity_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OrbitServiceServer).GetActivity(ctx, req.(*GetActivityRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _OrbitService_ListPins_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListPinsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OrbitServiceServer).ListPins(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: OrbitService_ListPins_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OrbitServiceServer).ListPins(ctx, req.(*ListPinsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _OrbitService_GetCaller_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(GetCallerRequest)
 	if err := dec(in); err != nil {
@@ -3470,6 +3538,14 @@ var OrbitService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "CountSteps",
 			Handler:    _OrbitService_CountSteps_Handler,
+		},
+		{
+			MethodName: "GetActivity",
+			Handler:    _OrbitService_GetActivity_Handler,
+		},
+		{
+			MethodName: "ListPins",
+			Handler:    _OrbitService_ListPins_Handler,
 		},
 		{
 			MethodName: "GetCaller",

@@ -34,18 +34,20 @@ class RegisterWorkflowsResponse(_message.Message):
     def __init__(self, workflows: _Optional[_Iterable[_Union[RegisteredWorkflow, _Mapping]]] = ...) -> None: ...
 
 class RegisteredWorkflow(_message.Message):
-    __slots__ = ("name", "version", "definition_hash", "created", "warnings")
+    __slots__ = ("name", "version", "definition_hash", "created", "warnings", "has_outdated_pins")
     NAME_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
     DEFINITION_HASH_FIELD_NUMBER: _ClassVar[int]
     CREATED_FIELD_NUMBER: _ClassVar[int]
     WARNINGS_FIELD_NUMBER: _ClassVar[int]
+    HAS_OUTDATED_PINS_FIELD_NUMBER: _ClassVar[int]
     name: str
     version: str
     definition_hash: str
     created: bool
     warnings: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, name: _Optional[str] = ..., version: _Optional[str] = ..., definition_hash: _Optional[str] = ..., created: bool = ..., warnings: _Optional[_Iterable[str]] = ...) -> None: ...
+    has_outdated_pins: bool
+    def __init__(self, name: _Optional[str] = ..., version: _Optional[str] = ..., definition_hash: _Optional[str] = ..., created: bool = ..., warnings: _Optional[_Iterable[str]] = ..., has_outdated_pins: bool = ...) -> None: ...
 
 class ListWorkflowsRequest(_message.Message):
     __slots__ = ("limit", "cursor")
@@ -501,7 +503,7 @@ class ExecutionFilter(_message.Message):
     def __init__(self, status: _Optional[str] = ..., workflow: _Optional[str] = ..., version: _Optional[str] = ..., since_ms: _Optional[int] = ..., until_ms: _Optional[int] = ..., attention: bool = ..., attributes: _Optional[_Mapping[str, str]] = ..., schedule: _Optional[str] = ..., problem: _Optional[str] = ..., error_code: _Optional[str] = ..., parent: _Optional[str] = ..., id_prefix: _Optional[str] = ..., without_attention: bool = ...) -> None: ...
 
 class StartBatchRequest(_message.Message):
-    __slots__ = ("filter", "action", "dry_run", "reason", "force", "steps", "redrive_action", "output", "signal", "payload", "execution_ids", "list_ids", "note", "version", "at", "drop_compensations", "update_queued_tasks", "has_execution_ids", "has_steps", "with_children")
+    __slots__ = ("filter", "action", "dry_run", "reason", "force", "steps", "redrive_action", "output", "signal", "payload", "execution_ids", "list_ids", "note", "version", "at", "drop_compensations", "update_queued_tasks", "has_execution_ids", "has_steps", "with_children", "from_step", "predict")
     FILTER_FIELD_NUMBER: _ClassVar[int]
     ACTION_FIELD_NUMBER: _ClassVar[int]
     DRY_RUN_FIELD_NUMBER: _ClassVar[int]
@@ -522,6 +524,8 @@ class StartBatchRequest(_message.Message):
     HAS_EXECUTION_IDS_FIELD_NUMBER: _ClassVar[int]
     HAS_STEPS_FIELD_NUMBER: _ClassVar[int]
     WITH_CHILDREN_FIELD_NUMBER: _ClassVar[int]
+    FROM_STEP_FIELD_NUMBER: _ClassVar[int]
+    PREDICT_FIELD_NUMBER: _ClassVar[int]
     filter: ExecutionFilter
     action: str
     dry_run: bool
@@ -542,19 +546,45 @@ class StartBatchRequest(_message.Message):
     has_execution_ids: bool
     has_steps: bool
     with_children: bool
-    def __init__(self, filter: _Optional[_Union[ExecutionFilter, _Mapping]] = ..., action: _Optional[str] = ..., dry_run: bool = ..., reason: _Optional[str] = ..., force: bool = ..., steps: _Optional[_Iterable[str]] = ..., redrive_action: _Optional[str] = ..., output: _Optional[bytes] = ..., signal: _Optional[str] = ..., payload: _Optional[bytes] = ..., execution_ids: _Optional[_Iterable[str]] = ..., list_ids: bool = ..., note: _Optional[str] = ..., version: _Optional[str] = ..., at: _Optional[str] = ..., drop_compensations: bool = ..., update_queued_tasks: bool = ..., has_execution_ids: bool = ..., has_steps: bool = ..., with_children: bool = ...) -> None: ...
+    from_step: str
+    predict: bool
+    def __init__(self, filter: _Optional[_Union[ExecutionFilter, _Mapping]] = ..., action: _Optional[str] = ..., dry_run: bool = ..., reason: _Optional[str] = ..., force: bool = ..., steps: _Optional[_Iterable[str]] = ..., redrive_action: _Optional[str] = ..., output: _Optional[bytes] = ..., signal: _Optional[str] = ..., payload: _Optional[bytes] = ..., execution_ids: _Optional[_Iterable[str]] = ..., list_ids: bool = ..., note: _Optional[str] = ..., version: _Optional[str] = ..., at: _Optional[str] = ..., drop_compensations: bool = ..., update_queued_tasks: bool = ..., has_execution_ids: bool = ..., has_steps: bool = ..., with_children: bool = ..., from_step: _Optional[str] = ..., predict: bool = ...) -> None: ...
 
 class StartBatchResponse(_message.Message):
-    __slots__ = ("batch_id", "total", "at_least", "execution_ids")
+    __slots__ = ("batch_id", "total", "at_least", "execution_ids", "prediction")
     BATCH_ID_FIELD_NUMBER: _ClassVar[int]
     TOTAL_FIELD_NUMBER: _ClassVar[int]
     AT_LEAST_FIELD_NUMBER: _ClassVar[int]
     EXECUTION_IDS_FIELD_NUMBER: _ClassVar[int]
+    PREDICTION_FIELD_NUMBER: _ClassVar[int]
     batch_id: str
     total: int
     at_least: bool
     execution_ids: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, batch_id: _Optional[str] = ..., total: _Optional[int] = ..., at_least: bool = ..., execution_ids: _Optional[_Iterable[str]] = ...) -> None: ...
+    prediction: BatchPrediction
+    def __init__(self, batch_id: _Optional[str] = ..., total: _Optional[int] = ..., at_least: bool = ..., execution_ids: _Optional[_Iterable[str]] = ..., prediction: _Optional[_Union[BatchPrediction, _Mapping]] = ...) -> None: ...
+
+class BatchPrediction(_message.Message):
+    __slots__ = ("tested", "refusals")
+    TESTED_FIELD_NUMBER: _ClassVar[int]
+    REFUSALS_FIELD_NUMBER: _ClassVar[int]
+    tested: int
+    refusals: _containers.RepeatedCompositeFieldContainer[PredictedRefusal]
+    def __init__(self, tested: _Optional[int] = ..., refusals: _Optional[_Iterable[_Union[PredictedRefusal, _Mapping]]] = ...) -> None: ...
+
+class PredictedRefusal(_message.Message):
+    __slots__ = ("code", "message", "execution_ids", "alternative", "parent_ids")
+    CODE_FIELD_NUMBER: _ClassVar[int]
+    MESSAGE_FIELD_NUMBER: _ClassVar[int]
+    EXECUTION_IDS_FIELD_NUMBER: _ClassVar[int]
+    ALTERNATIVE_FIELD_NUMBER: _ClassVar[int]
+    PARENT_IDS_FIELD_NUMBER: _ClassVar[int]
+    code: str
+    message: str
+    execution_ids: _containers.RepeatedScalarFieldContainer[str]
+    alternative: str
+    parent_ids: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, code: _Optional[str] = ..., message: _Optional[str] = ..., execution_ids: _Optional[_Iterable[str]] = ..., alternative: _Optional[str] = ..., parent_ids: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class GetBatchRequest(_message.Message):
     __slots__ = ("batch_id",)
@@ -1963,6 +1993,80 @@ class StepCount(_message.Message):
     executions: int
     stuck: int
     def __init__(self, step: _Optional[str] = ..., executions: _Optional[int] = ..., stuck: _Optional[int] = ...) -> None: ...
+
+class GetActivityRequest(_message.Message):
+    __slots__ = ("name", "period")
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    PERIOD_FIELD_NUMBER: _ClassVar[int]
+    name: str
+    period: str
+    def __init__(self, name: _Optional[str] = ..., period: _Optional[str] = ...) -> None: ...
+
+class GetActivityResponse(_message.Message):
+    __slots__ = ("interval_ms", "intervals", "deployments")
+    INTERVAL_MS_FIELD_NUMBER: _ClassVar[int]
+    INTERVALS_FIELD_NUMBER: _ClassVar[int]
+    DEPLOYMENTS_FIELD_NUMBER: _ClassVar[int]
+    interval_ms: int
+    intervals: _containers.RepeatedCompositeFieldContainer[ActivityInterval]
+    deployments: _containers.RepeatedCompositeFieldContainer[Deployment]
+    def __init__(self, interval_ms: _Optional[int] = ..., intervals: _Optional[_Iterable[_Union[ActivityInterval, _Mapping]]] = ..., deployments: _Optional[_Iterable[_Union[Deployment, _Mapping]]] = ...) -> None: ...
+
+class ActivityInterval(_message.Message):
+    __slots__ = ("start_ms", "started", "completed", "failed", "failed_attempts", "duration_p50_ms", "duration_p95_ms")
+    START_MS_FIELD_NUMBER: _ClassVar[int]
+    STARTED_FIELD_NUMBER: _ClassVar[int]
+    COMPLETED_FIELD_NUMBER: _ClassVar[int]
+    FAILED_FIELD_NUMBER: _ClassVar[int]
+    FAILED_ATTEMPTS_FIELD_NUMBER: _ClassVar[int]
+    DURATION_P50_MS_FIELD_NUMBER: _ClassVar[int]
+    DURATION_P95_MS_FIELD_NUMBER: _ClassVar[int]
+    start_ms: int
+    started: int
+    completed: int
+    failed: int
+    failed_attempts: int
+    duration_p50_ms: int
+    duration_p95_ms: int
+    def __init__(self, start_ms: _Optional[int] = ..., started: _Optional[int] = ..., completed: _Optional[int] = ..., failed: _Optional[int] = ..., failed_attempts: _Optional[int] = ..., duration_p50_ms: _Optional[int] = ..., duration_p95_ms: _Optional[int] = ...) -> None: ...
+
+class Deployment(_message.Message):
+    __slots__ = ("version", "deployed_at_ms")
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    DEPLOYED_AT_MS_FIELD_NUMBER: _ClassVar[int]
+    version: str
+    deployed_at_ms: int
+    def __init__(self, version: _Optional[str] = ..., deployed_at_ms: _Optional[int] = ...) -> None: ...
+
+class ListPinsRequest(_message.Message):
+    __slots__ = ("child", "outdated")
+    CHILD_FIELD_NUMBER: _ClassVar[int]
+    OUTDATED_FIELD_NUMBER: _ClassVar[int]
+    child: str
+    outdated: bool
+    def __init__(self, child: _Optional[str] = ..., outdated: bool = ...) -> None: ...
+
+class ListPinsResponse(_message.Message):
+    __slots__ = ("pins",)
+    PINS_FIELD_NUMBER: _ClassVar[int]
+    pins: _containers.RepeatedCompositeFieldContainer[ChildPin]
+    def __init__(self, pins: _Optional[_Iterable[_Union[ChildPin, _Mapping]]] = ...) -> None: ...
+
+class ChildPin(_message.Message):
+    __slots__ = ("parent", "parent_version", "child", "child_version", "withdrawn", "latest")
+    PARENT_FIELD_NUMBER: _ClassVar[int]
+    PARENT_VERSION_FIELD_NUMBER: _ClassVar[int]
+    CHILD_FIELD_NUMBER: _ClassVar[int]
+    CHILD_VERSION_FIELD_NUMBER: _ClassVar[int]
+    WITHDRAWN_FIELD_NUMBER: _ClassVar[int]
+    LATEST_FIELD_NUMBER: _ClassVar[int]
+    parent: str
+    parent_version: str
+    child: str
+    child_version: str
+    withdrawn: bool
+    latest: str
+    def __init__(self, parent: _Optional[str] = ..., parent_version: _Optional[str] = ..., child: _Optional[str] = ..., child_version: _Optional[str] = ..., withdrawn: bool = ..., latest: _Optional[str] = ...) -> None: ...
 
 class GetCallerRequest(_message.Message):
     __slots__ = ()

@@ -1,0 +1,59 @@
+//! Reruns one execution for a batch. The origin's link to its successor ensures that there is only one rerun.
+
+use std::sync::Weak;
+
+use futures::future::BoxFuture;
+use orbit_wire::api as pb;
+use orbit_wire::engine::BatchRerun;
+
+use super::{EngineCore, Inner};
+use crate::error::{Code, Error, Result};
+use crate::failure::shutting_down;
+use crate::routing::RerunStarter;
+use crate::storage::batch::rerun_id;
+
+#[derive(Debug)]
+pub(super) struct BatchReruns(pub(super) Weak<Inner>);
+
+impl RerunStarter for BatchReruns {
+    fn start<'a>(&'a self, batch: &'a str, id: &'a str, rerun: &'a BatchRerun) -> BoxFuture<'a, Result<Vec<String>>> {
+        Box::pin(async move {
+            let engine = EngineCore(self.0.upgrade().ok_or_else(shutting_down)?);
+            engine.rerun_once(id, rerun, Some(rerun_id(batch, id))).await
+        })
+    }
+}
+
+impl EngineCore {
+    /// Without `new_id`, this is a dry run. The warnings name no units, because reading a batch needs only `list`.
+    pub(super) async fn rerun_once(&self, id: &str, rerun: &BatchRerun, new_id: Option<String>) -> Result<Vec<String>> {
+        let skipped = |why: &str| {
+            Err(Error::new(Code::InvalidRequest, format!("skipped: {why}; to run it anyway, rerun it by its id")))
+        };
+        let shard = self.shard(id)?;
+        let record = shard.run_record(id, None).await?;
+        match &record.successor {
+            Some(next) if Some(&next.execution_id) != new_id.as_ref() => return skipped("the execution is superseded"),
+            Some(next) if !next.is_pending => return Ok(Vec::new()),
+            _ => {}
+        }
+        if shard.recovery_state(id).await?.parent.is_some() {
+            return skipped("the execution is a child, whose parent may repeat the same work");
+        }
+        let request = pb::RerunExecutionRequest {
+            execution_id: id.to_owned(),
+            from_step: rerun.from_step.clone(),
+            version: rerun.version.clone(),
+            dry_run: new_id.is_none(),
+            new_execution_id: new_id,
+            ..Default::default()
+        };
+        let started = self.rerun_of(record, &request, &|_| false).await?;
+        // The origin stays a problem until its link is confirmed, which another try does.
+        if !request.dry_run && shard.run_record(id, None).await?.successor.is_some_and(|next| next.is_pending) {
+            let message = format!("the rerun {} has started, but {id} has not recorded that", started.execution_id);
+            return Err(Error::new(Code::OutcomeUnknown, message));
+        }
+        Ok(started.warnings)
+    }
+}

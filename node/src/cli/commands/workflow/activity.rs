@@ -1,0 +1,77 @@
+//! `orbit activity WORKFLOW`: starts, failures and durations over time.
+
+use serde::Deserialize;
+
+use crate::cli::Error;
+use crate::cli::args::remote::{Remote, RemoteCommand};
+use crate::cli::args::values;
+use crate::cli::output::{Output, table, time};
+use crate::client::{Call, Client};
+
+/// Show the starts, failures, durations and deployments of a workflow over time.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Activity {
+    /// Workflow name.
+    #[arg(value_parser = values::name)]
+    workflow: String,
+    /// The period that ends now.
+    #[arg(long, default_value = "day", value_parser = ["hour", "day", "week", "month"])]
+    period: String,
+    #[command(flatten)]
+    remote: Remote,
+}
+
+#[derive(Deserialize)]
+struct Response {
+    interval_ms: u64,
+    intervals: Vec<Interval>,
+    deployments: Vec<Deployment>,
+}
+
+#[derive(Deserialize)]
+struct Interval {
+    start_ms: u64,
+    started: u64,
+    completed: u64,
+    failed: u64,
+    failed_attempts: u64,
+    duration_p50_ms: Option<u64>,
+    duration_p95_ms: Option<u64>,
+}
+
+#[derive(Deserialize)]
+struct Deployment {
+    version: String,
+    deployed_at_ms: u64,
+}
+
+impl RemoteCommand for Activity {
+    fn remote(&self) -> &Remote {
+        &self.remote
+    }
+
+    async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
+        let call = Call::get(["v1", "workflows", &self.workflow, "activity"]).query("period", Some(&self.period));
+        self.remote.show(&client.send(&call).await?, output, print)
+    }
+}
+
+fn print(output: &mut Output, Response { interval_ms, intervals, deployments }: Response) {
+    let mut rows = Vec::new();
+    for interval in intervals {
+        let span = interval.start_ms..interval.start_ms.saturating_add(interval_ms);
+        let deployed = deployments.iter().filter(|one| span.contains(&one.deployed_at_ms));
+        let versions: Vec<_> = deployed.map(|one| one.version.as_str()).collect();
+        let counts = [interval.started, interval.completed, interval.failed, interval.failed_attempts];
+        if counts != [0; 4] || !versions.is_empty() {
+            let mut row = vec![time::seconds(interval.start_ms)];
+            row.extend(counts.map(|count| count.to_string()));
+            let durations = [interval.duration_p50_ms, interval.duration_p95_ms];
+            row.extend(durations.map(|ms| ms.map(workflow::case::duration).unwrap_or_default()));
+            row.push(versions.join(", "));
+            rows.push(row);
+        }
+    }
+    let headings = ["FROM", "STARTED", "COMPLETED", "FAILED", "FAILED ATTEMPTS", "P50", "P95", "DEPLOYED"];
+    table::print(output, &headings, rows, "No activity in this period.");
+}

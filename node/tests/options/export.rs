@@ -1,0 +1,41 @@
+//! `orbit export`.
+
+use super::*;
+
+#[test]
+fn export_writes_each_finished_run_once_in_the_format_of_replay() {
+    let job = document("job", "attributes: {who: {type: string, value: input.who}}\nsteps: [{id: work, task: t}]");
+    let endless = "steps: [{id: wait, await: {signal: go}}, {id: next, after: [wait], continue_as_new: {input: {}}}]";
+    let shop = Shop::new(&[&job, &document("endless", endless)]);
+    for (id, who) in [("-A:1", "ann"), ("b", "bob")] {
+        shop.post("executions", json!({"workflow": "job", "execution_id": id, "input": {"who": who, "iban": "DE89"}}));
+        shop.fail("work");
+    }
+    shop.start("endless", "e");
+    shop.post("executions/e/signals/go", json!({}));
+    eventually("the second run", || (shop.state("e")["run"] == 2).then_some(()));
+    let root = tempfile::tempdir().unwrap();
+    let export = |to: &str, flags: &str| {
+        let report = shop.node.cli(&format!("export --to {}/{to} {flags} --output json", root.path().display()));
+        pick(&serde_json::from_str(&report.unwrap()).unwrap(), "exported existing changed")
+    };
+    let files = |to: &str| root.path().join(to).read_dir().unwrap().map(|entry| entry.unwrap().path());
+
+    assert_eq!(export("all", "--finished-since 2200-01-01T00:00:00Z"), json!([0, 0, 0]));
+    assert_eq!(export("all", "--finished-since 25h"), json!([3, 0, 0]));
+    shop.run("redrive b");
+    shop.succeed("work");
+    assert_eq!(export("all", "--finished-since 25h"), json!([1, 2, 0]));
+    assert_eq!(files("all").map(|file| shop.run(&format!("replay {}", file.display()))).collect::<Vec<_>>(), [""; 4]);
+    assert_eq!(export("all", "--workflow endless"), json!([0, 1, 0]));
+
+    let has_iban = || files("ann").any(|file| std::fs::read_to_string(file).unwrap().contains("DE89"));
+    assert_eq!(export("ann", "--attr who=ann --omit-payloads"), json!([1, 0, 0]));
+    assert!(!has_iban());
+    assert_eq!(export("ann", "--attr who=ann"), json!([1, 0, 0]));
+    assert!(has_iban());
+    assert_says(
+        shop.node.cli(&format!("export --to {}", shop.node.write("file", "").display())).unwrap_err(),
+        "cannot write",
+    );
+}

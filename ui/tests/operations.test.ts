@@ -1,0 +1,114 @@
+// Filters, bulk recovery, charts and pinned children.
+import assert from "node:assert/strict";
+import { after, afterEach } from "node:test";
+import { startShop } from "./fixture/shop.ts";
+import { fill } from "./support/browser.ts";
+
+const { client, worker, uiTest, stop } = await startShop();
+after(stop);
+afterEach(() => void (worker.repaired = false));
+
+const version = "1.0.0";
+const tasks = {
+  "payments.charge": { version },
+  "payments.refund": { version },
+  "carrier.book": { version },
+  "crm.upsert": { version },
+};
+const deploy = (name: string, steps: object[], rest = {}) =>
+  client.post("workflows", { name, version, tasks, steps, ...rest });
+const book = { id: "book", task: "carrier.book", input: { fault: "address" } };
+
+uiTest("a count on the graph opens its list, which comparisons narrow for a bulk action", async (tab) => {
+  const attributes = {
+    amount: { type: "integer", value: "input.amount" },
+    name: { type: "string", value: "input.name" },
+  };
+  const review = { id: "review", when: "input.amount < 1000", sleep: "1h" };
+  await deploy("quote", [review, { id: "send", after: ["review"], sleep: "1h" }], { attributes });
+  for (const [name, amount] of Object.entries({ Smith: 90, Smythe: 200, Jones: 300, Small: 5000 })) {
+    await client.start("quote", name, { name, amount });
+  }
+  await tab.open("workflows/quote?step=send");
+  await tab.link("Show 1 execution at this step").waitFor();
+  await tab.audit();
+  await tab.link("3 running").click();
+  await tab.sees("At step: review");
+  await tab.button("More filters").click();
+  await tab.page.getByLabel("Filter by").selectOption("Attribute");
+  for (const [Name, comparison, Value] of [
+    ["amount", "over", "100"],
+    ["name", "starts with", "Sm"],
+  ]) {
+    await fill(tab.main, { Name, Value });
+    await tab.page.getByLabel("Comparison").selectOption(comparison);
+    await tab.button("Add filter").click();
+    await tab.sees(`Attribute ${Name}: ${comparison} ${Value}`);
+  }
+  await tab.lacks("Jones");
+  await tab.audit();
+  await tab.button("Pause…").click();
+  await tab.dialog.getByLabel("Reason").fill("Under review");
+  await tab.confirm("Pause 1 execution");
+  await client.reaches("Smythe", "PAUSED");
+});
+
+uiTest("a refused bulk redrive offers a rerun, which takes the failures off the overview", async (tab) => {
+  const charge = { id: "charge", task: "payments.charge", compensate: { task: "payments.refund" } };
+  await deploy("parcel", [charge, { ...book, after: ["charge"] }]);
+  for (const id of ["parcel-1", "parcel-2"]) {
+    await client.start("parcel", id);
+    await client.reaches(id, "FAILED");
+  }
+  await tab.open("?workflow=parcel");
+  await tab.button("Redrive all…", tab.region("Failed")).click();
+  await tab.sees(/2 executions would refuse it: .*compensations have already run/);
+  assert.ok(await tab.button("Redrive", tab.dialog).isDisabled());
+  await tab.audit();
+  worker.repaired = true;
+  await tab.button("Rerun 2 executions instead…").click();
+  await fill(tab.dialog, { "From step": "charge", "Reason (required)": "The carrier knows the postcode now" });
+  await tab.sees("2 executions would accept it");
+  await tab.audit();
+  await tab.confirm("Rerun 2 executions");
+  await tab.sees("2 of 2 done");
+  await tab.open("?workflow=parcel");
+  await tab.link("Failed 0").waitFor();
+});
+
+uiTest("the overview retries all waiting steps now", async (tab) => {
+  const retry = { initial_delay: "1h", max_delay: "1h" };
+  await deploy("lead", [{ id: "save", task: "crm.upsert", input: { fault: "quota" }, retry }]);
+  await client.start("lead", "lead-1");
+  await client.reaches("lead-1", "RETRY_WAIT", "save");
+  worker.repaired = true;
+  await tab.open("");
+  await tab.button("Retry all now…").click();
+  await tab.dialog.getByLabel("Reason").fill("The quota was raised");
+  await tab.confirm("Retry 1 execution now");
+  await client.reaches("lead-1", "COMPLETED");
+});
+
+uiTest("the charts show a failure and the deployment before it", async (tab) => {
+  await deploy("label", [{ id: "nap", sleep: "20ms" }]);
+  await client.start("label", "label-1");
+  await deploy("label", [book], { version: "1.1.0" });
+  await client.start("label", "label-2");
+  await tab.open("workflows/label?tab=activity");
+  await tab.page.getByLabel("Period").selectOption("Last hour");
+  await tab.sees("1m per bar");
+  for (const text of ["Executions: 1", "1.1.0"]) await tab.sees(text, tab.region("Failures"));
+  await tab.sees(/Median: \d/);
+  await tab.audit();
+  await tab.region("Failures").getByRole("slider").press("ArrowLeft");
+  await tab.sees("Executions: 0");
+});
+
+uiTest("a withdrawal names the parents that keep calling the version", async (tab) => {
+  await deploy("booking", [book]);
+  await deploy("trip", [{ id: "book", workflow: { name: "booking", version } }]);
+  await tab.open("workflows/booking?tab=versions");
+  await tab.button(/^Withdraw/).click();
+  await tab.sees("trip 1.0.0", tab.dialog);
+  await tab.audit();
+});
