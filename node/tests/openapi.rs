@@ -17,6 +17,7 @@ use crate::support::routes::{BodyKind, resolve, routes};
 use crate::support::{Answer, Ask, Node};
 
 mod callbacks;
+mod inspection;
 mod webhooks;
 
 const DOCUMENT: &str = "name: order
@@ -121,7 +122,7 @@ async fn responses_match_their_documented_schemas() {
     tasks(&mut fixture).await;
     executions(&mut fixture).await;
     commands(&mut fixture).await;
-    inspection(&mut fixture).await;
+    inspection::read_all(&mut fixture).await;
     many(&mut fixture).await;
     schedules(&mut fixture).await;
     migrations(&mut fixture).await;
@@ -388,27 +389,6 @@ async fn commands(fixture: &mut Fixture) {
     assert_eq!(fixture.ask("POST", &path, &target, Some(steps)).await.code(), "NOT_REDRIVABLE");
     let state = fixture.ask("POST", &path, &target, None).await;
     assert_eq!(state.status, 200, "{}", state.text());
-}
-
-async fn inspection(fixture: &mut Fixture) {
-    for (path, target) in [
-        ("/v1/caller", "/v1/caller"),
-        ("/v1/problems", "/v1/problems"),
-        ("/v1/pins", "/v1/pins"),
-        ("/v1/workflows/{name}/activity", "/v1/workflows/order/activity"),
-        ("/v1/executions", "/v1/executions?explain=true&oldest_first=true"),
-        ("/v1/executions:count", "/v1/executions:count?group_by=workflow,error_code"),
-        ("/v1/workflows/{name}/{version}/steps", "/v1/workflows/order/1.0.0/steps"),
-        ("/v1/executions/{id}/explanation", "/v1/executions/s-2/explanation"),
-        ("/v1/executions/{id}/units:search", "/v1/executions/s-2/units:search"),
-        ("/v1/executions/{id}/unit", "/v1/executions/s-2/unit?key=s"),
-        ("/v1/executions/{id}/history", "/v1/executions/s-2/history?unit=s&omit_payloads=true"),
-    ] {
-        assert_eq!(fixture.get(path, target).await.status, 200, "{target}");
-    }
-    let expression = Some(json!({"expression": "steps.s.output"}));
-    let answer = fixture.ask("POST", "/v1/executions/{id}/evaluate", "/v1/executions/s-2/evaluate", expression).await;
-    assert_eq!(answer.json(), json!({"value": "now"}));
 }
 
 async fn many(fixture: &mut Fixture) {
