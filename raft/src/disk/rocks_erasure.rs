@@ -224,7 +224,8 @@ mod tests {
         disk.db().delete("a secret key").unwrap();
         let (handle, (_running, stop)) = (disk.clone(), mpsc::channel());
         assert!(handle.erase_deleted(1 << 20, &stop).unwrap_err().contains("1 MiB are free"));
-        assert!(handle.erase_deleted(u64::MAX, &mpsc::channel().1).unwrap_err().contains("stopping"));
+        let (_, stopped) = mpsc::channel();
+        assert!(handle.erase_deleted(u64::MAX, &stopped).unwrap_err().contains("stopping"));
         assert!(reader.get("a secret key").unwrap().is_some() && holds(dir.path(), "secret"));
         drop(reader);
         handle.erase_deleted(u64::MAX, &stop).unwrap();
