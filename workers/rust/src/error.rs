@@ -41,6 +41,22 @@ pub enum Error {
     /// A payload could not be converted to or from JSON.
     #[error("invalid payload: {0}")]
     Json(#[from] serde_json::Error),
+    /// The work that could reply to a signal has ended.
+    #[error("{reason}")]
+    #[non_exhaustive]
+    SignalUnanswered {
+        /// The node's explanation.
+        reason: String,
+        /// The code of that work's failure, if it failed.
+        error_code: Option<String>,
+    },
+    /// No reply came in time. The signal may still take effect.
+    #[error("the signal has no reply yet; repeat it with the dedup id {dedup_id}")]
+    #[non_exhaustive]
+    ReplyTimeout {
+        /// The id with which it is safe to repeat the signal.
+        dedup_id: String,
+    },
 }
 
 impl Error {

@@ -28,7 +28,7 @@ mod worker;
 
 pub use client::{
     Client, Count, DeferredResult, Execution, Filter, KeyedSignal, Listing, Occurrence, Redrive, Schedule,
-    ScheduleEdit, ScheduleState, SignalByKey, Start, StreamOptions, Stub, Summary, Update,
+    ScheduleEdit, ScheduleState, SignalAndWait, SignalByKey, Start, StreamOptions, Stub, Summary, Update,
 };
 pub use connection::Connection;
 pub use context::{CancelReason, Context, Task};

@@ -112,7 +112,7 @@ fn attributes(call: &Call) -> Vec<KeyValue> {
         StartExecutionRequest GetExecutionRequest GetHistoryRequest WaitExecutionRequest CancelExecutionRequest
         SignalExecutionRequest QueryExecutionRequest PauseExecutionRequest ResumeExecutionRequest
         RedriveExecutionRequest DeleteExecutionRequest GetPayloadRequest ListUnitsRequest ListRunsRequest
-        StreamExecutionRequest
+        StreamExecutionRequest WaitReplyRequest
     );
     let workflow = field!(workflow of StartExecutionRequest ListExecutionsRequest SignalByKeyRequest);
     let attributes = [("orbit.execution.id", id), ("orbit.workflow.name", workflow)];

@@ -10,5 +10,6 @@ mod handler;
 mod lifecycle;
 mod observability;
 mod operations;
+mod replies;
 mod support;
 mod worker;

@@ -11,11 +11,13 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use serde_json::{Value, value::RawValue};
 use uuid::Uuid;
 
-use super::{Client, Listing, Redrive, Retry};
+use super::{Client, Listing, Redrive, Retry, SignalAndWait};
 use crate::{Error, json};
 
 /// Duration of one long poll. It must be shorter than the timeout of an attempt.
-const WAIT_MS: u64 = 10_000;
+pub(super) const WAIT_MS: u64 = 10_000;
+/// The pause before the next poll, because a draining node answers immediately.
+pub(super) const POLL_PAUSE: Duration = Duration::from_millis(50);
 
 /// A handle for one execution, across all its runs.
 #[derive(Clone, Debug)]
@@ -105,14 +107,23 @@ impl Execution {
 
     /// Sends a signal unless one with the same `dedup_id` was sent before.
     pub async fn signal_once(&self, name: &str, payload: impl Serialize, dedup_id: &str) -> Result<(), Error> {
-        let request = SignalExecutionRequest {
+        let request = SignalExecutionRequest { dedup_id: Some(dedup_id.into()), ..self.signal_request(name, payload)? };
+        rpc!(self.client, signal_execution, request).map(drop)
+    }
+
+    /// Prepares a signal. Await the result to send it and get its reply.
+    pub fn signal_and_wait<T: DeserializeOwned>(&self, name: &str, payload: impl Serialize) -> SignalAndWait<T> {
+        SignalAndWait::new(self.client.clone(), self.signal_request(name, payload).map(tonic::Request::new))
+    }
+
+    fn signal_request(&self, name: &str, payload: impl Serialize) -> Result<SignalExecutionRequest, Error> {
+        Ok(SignalExecutionRequest {
             execution_id: self.id.clone(),
             signal: name.into(),
             payload: json::encode(payload)?.into(),
-            dedup_id: Some(dedup_id.into()),
+            dedup_id: None,
             start: None,
-        };
-        rpc!(self.client, signal_execution, request).map(drop)
+        })
     }
 
     /// The current value of one of the workflow's queries.
@@ -144,8 +155,7 @@ impl Execution {
                     let code = code.unwrap_or_else(|| state.status.clone());
                     return Err(Error::Execution { status: state.status, code, message, details });
                 }
-                // Pause before the next poll, because a draining node answers immediately.
-                _ => tokio::time::sleep(Duration::from_millis(50)).await,
+                _ => tokio::time::sleep(POLL_PAUSE).await,
             }
         }
     }

@@ -15,11 +15,22 @@ pub struct Redrive {
     steps: Vec<String>,
     action: Option<&'static str>,
     output: Option<serde_json::Result<Vec<u8>>>,
+    input: Option<serde_json::Result<Vec<u8>>>,
+    change_compensations: bool,
+    end_attempt: bool,
 }
 
 impl Redrive {
     pub(super) fn new(execution: Execution) -> Self {
-        Self { execution, steps: Vec::new(), action: None, output: None }
+        Self {
+            execution,
+            steps: Vec::new(),
+            action: None,
+            output: None,
+            input: None,
+            change_compensations: false,
+            end_attempt: false,
+        }
     }
 
     /// Selects a unit, such as `charge` or `ship[3]`. Repeat it to select several.
@@ -31,6 +42,21 @@ impl Redrive {
     /// Marks the units as succeeded with this output, instead of running them.
     pub fn resolve(self, output: impl Serialize) -> Self {
         Self { action: Some("resolve"), output: Some(json::encode(output)), ..self }
+    }
+
+    /// Replaces the workflow's input. Nodes up to 0.8.0 ignore it.
+    pub fn input(self, input: impl Serialize) -> Self {
+        Self { input: Some(json::encode(input)), ..self }
+    }
+
+    /// Lets the [`input`](Self::input) change the compensation of work that began with the old input.
+    pub fn change_compensations(self) -> Self {
+        Self { change_compensations: true, ..self }
+    }
+
+    /// First ends the running attempts of the selected units, with an unknown outcome. Nodes up to 0.8.0 ignore it.
+    pub fn end_attempt(self) -> Self {
+        Self { end_attempt: true, ..self }
     }
 
     /// Fails suspended units permanently.
@@ -50,6 +76,9 @@ impl IntoFuture for Redrive {
                 steps: self.steps,
                 action: self.action.map(Into::into),
                 output: self.output.transpose()?.map(Into::into),
+                input: self.input.transpose()?.map(Into::into),
+                change_compensations: self.change_compensations,
+                end_attempt: self.end_attempt,
                 ..Default::default()
             };
             rpc!(self.execution.client, redrive_execution, request, IfUnapplied).map(drop)

@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use orbit_wire::api::{SignalExecutionRequest, SignalStart, StartExecutionRequest};
-use serde::Serialize;
+use serde::{Serialize, de::DeserializeOwned};
 use tonic::metadata::MetadataMap;
 use tonic::{Extensions, Request};
 use uuid::Uuid;
 
-use super::{Client, Execution};
+use super::{Client, Execution, SignalAndWait};
 use crate::{Error, json};
 
 /// A request to start an execution, from [`Client::start`].
@@ -81,6 +81,19 @@ impl Start {
 
     /// Like [`signal`](Self::signal), unless a signal with the same `dedup_id` was sent before.
     pub async fn signal_once(self, name: &str, payload: impl Serialize, dedup_id: &str) -> Result<Execution, Error> {
+        let client = self.client.clone();
+        let mut request = self.into_signal(name, payload)?;
+        request.get_mut().dedup_id = Some(dedup_id.into());
+        let reply = rpc!(client, signal_execution, request)?;
+        Ok(Execution { created: reply.created(), id: reply.execution_id, client })
+    }
+
+    /// Like [`signal`](Self::signal), but awaiting the result gives the reply to the signal.
+    pub fn signal_and_wait<T: DeserializeOwned>(self, name: &str, payload: impl Serialize) -> SignalAndWait<T> {
+        SignalAndWait::new(self.client.clone(), self.into_signal(name, payload))
+    }
+
+    fn into_signal(self, name: &str, payload: impl Serialize) -> Result<Request<SignalExecutionRequest>, Error> {
         let StartExecutionRequest { workflow, version, execution_id, priority, fairness_key, .. } = self.request;
         if self.request.start_at_ms.is_some() || self.request.start_after_ms.is_some() {
             return Err(Error::Setup("a signal-with-start cannot be delayed".into()));
@@ -89,12 +102,10 @@ impl Start {
             execution_id: execution_id.unwrap_or_default(),
             signal: name.into(),
             payload: json::encode(payload)?.into(),
-            dedup_id: Some(dedup_id.into()),
+            dedup_id: None,
             start: Some(SignalStart { workflow, version, input: self.input?.into(), fairness_key, priority }),
         };
-        let request = Request::from_parts(self.metadata, Extensions::new(), message);
-        let reply = rpc!(self.client, signal_execution, request)?;
-        Ok(Execution { created: reply.created(), id: reply.execution_id, client: self.client })
+        Ok(Request::from_parts(self.metadata, Extensions::new(), message))
     }
 }
 
