@@ -22,6 +22,7 @@ pub(crate) struct Annotation {
     pub(crate) origin_execution_id: String,
     pub(crate) origin_run: u32,
     pub(crate) from_step: String,
+    pub(crate) with_input: bool,
 }
 
 impl Annotation {

@@ -58,6 +58,7 @@ fn refund_changes_its_amount_only_on_request() {
     let refused = shop.send("executions/o/redrive", json!({"input": input(5, "new")}));
     assert_says(refused.text(), "`charge` began with the old input, and its compensation would get other values");
     let warnings = shop.run(&format!("redrive o --change-compensations --input {}", input(5, "new")));
+    assert_says(&warnings, "the compensations of these steps get the new values: `charge`");
     assert_says(warnings, "keep values from the old input: `charge`;");
     shop.run("cancel o");
     assert_eq!(shop.take("compensate:charge")["input"], 5);
@@ -71,6 +72,7 @@ fn rerun_takes_the_input_and_keeps_the_charge() {
     assert_says(refused.text(), "its compensation would get other values");
     shop.run(&format!("rerun o --from ship --id r --input {}", input(100, "new")));
     assert_eq!(shop.succeed("ship")["input"], "new");
+    assert_eq!(shop.get("executions/r/history")["annotations"][0]["with_input"], true);
     let other = json!({"from_step": "ship", "new_execution_id": "r", "input": input(100, "third")});
     assert_eq!(shop.send("executions/o/rerun", other).code(), "EXECUTION_EXISTS");
     shop.verify();

@@ -36,13 +36,17 @@ impl<'a> Facts<'a> {
         self.with_walk(&evaluate) != Facts { new_input: None, ..*self }.with_walk(&evaluate)
     }
 
+    fn changes_compensation(&self, key: &str) -> bool {
+        let undo = Key::from(format!("{COMPENSATE}{key}"));
+        !key::is_undo(key)
+            && self.compensation(key).is_some()
+            && self.unit(&undo).is_none()
+            && self.changes(|walk| walk.evaluate_call(&undo))
+    }
+
     /// Refuses to undo work with other values than it was done with, as with a refund of another amount.
     pub(crate) fn check_compensation_input(&self, key: &str) -> Result<(), String> {
-        let undo = Key::from(format!("{COMPENSATE}{key}"));
-        if key::is_undo(key) || self.compensation(key).is_none() || self.unit(&undo).is_some() {
-            return Ok(());
-        }
-        match self.changes(|walk| walk.evaluate_call(&undo)) {
+        match self.changes_compensation(key) {
             true => Err(format!(
                 "`{key}` began with the old input, and its compensation would get other values; keep those, or \
                  allow it with `change_compensations`"
@@ -70,18 +74,15 @@ impl<'a> Facts<'a> {
         self.with_walk(|walk| walk.function_input(key))
     }
 
-    /// A warning about those of the `kept` units that have read a value which changes.
-    pub(crate) fn outdated_steps<'k>(&self, kept: impl Iterator<Item = &'k Key>) -> Option<String> {
-        let mut steps = BTreeSet::new();
-        for key in kept.filter(|key| function_of(key).is_none()) {
-            let name = format!("`{}`", step_name(key));
-            if steps.len() < NAMED_MAX && !steps.contains(&name) && self.is_outdated(key) {
-                steps.insert(name);
-            }
-        }
-        let steps = Vec::from_iter(steps).join(", ");
+    /// Warnings about the `kept` units that have read a value which changes, or whose compensation will.
+    pub(crate) fn outdated_steps<'k>(&self, kept: impl Iterator<Item = &'k Key>) -> Vec<String> {
+        let kept = Vec::from_iter(kept.filter(|key| function_of(key).is_none()));
+        let outdated = step_names(&kept, |key| self.is_outdated(key));
         let advice = "rerun from a step to repeat it";
-        (!steps.is_empty()).then(|| format!("these steps keep values from the old input: {steps}; {advice}"))
+        let outdated = outdated.map(|steps| format!("these steps keep values from the old input: {steps}; {advice}"));
+        let undone = step_names(&kept, |key| self.changes_compensation(key));
+        let undone = undone.map(|steps| format!("the compensations of these steps get the new values: {steps}"));
+        outdated.into_iter().chain(undone).collect()
     }
 
     fn is_outdated(&self, key: &Key) -> bool {
@@ -101,4 +102,16 @@ impl<'a> Facts<'a> {
             (Vec::from_iter(expressions.map(|it| walk.computed(it, &scope))), value, walk.evaluate_call(key).ok())
         })
     }
+}
+
+/// The first steps that have a matching unit, as a list for a message.
+fn step_names(units: &[&Key], matches: impl Fn(&Key) -> bool) -> Option<String> {
+    let mut steps = BTreeSet::new();
+    for key in units {
+        let name = format!("`{}`", step_name(key));
+        if steps.len() < NAMED_MAX && !steps.contains(&name) && matches(key) {
+            steps.insert(name);
+        }
+    }
+    (!steps.is_empty()).then(|| Vec::from_iter(steps).join(", "))
 }

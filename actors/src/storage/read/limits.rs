@@ -141,11 +141,12 @@ pub(crate) fn key_usage(reader: &Reader<'_>, key: &LimitKey, listed: u64) -> Res
 /// Adds the settings of a limit to the usage of one of its keys.
 pub(crate) fn with_capacity(usage: pb::LimitKey, limit: &Limit) -> pb::LimitKey {
     let capacity = limit.capacity(&usage.key);
+    let is_timed = capacity.rate.is_some() || limit.record.quiet_period_ms.is_some();
     let has_room = capacity.concurrency.is_none_or(|concurrency| usage.held < u64::from(concurrency));
     pb::LimitKey {
         concurrency: capacity.concurrency,
         rate: capacity.rate.as_ref().map(rate_text),
-        next_grant_at_ms: usage.next_grant_at_ms.filter(|_| has_room && capacity.rate.is_some()),
+        next_grant_at_ms: usage.next_grant_at_ms.filter(|_| has_room && is_timed),
         ..usage
     }
 }

@@ -20,5 +20,5 @@
 {:else}
   {const { origin_execution_id: id, origin_run, from_step } = $derived(annotation)}
   Rerun of <a class="mono" href={href(["executions", id], { run: origin_run })}>{id}</a> from step
-  <code>{from_step}</code>.
+  <code>{from_step}</code>{annotation.with_input ? ", with a corrected input" : ""}.
 {/if}
