@@ -88,3 +88,11 @@ fn reply_that_no_sender_could_get_is_refused_at_deployment() {
         assert_says(answer.text(), message);
     }
 }
+
+#[test]
+fn sender_does_not_wait_if_no_step_can_reply() {
+    for (edit, reason) in [("", "no step replies to this signal"), ("when: 'false', reply_to: hear", "is left")] {
+        let shop = started(&format!("steps: [{}, {{id: nap, sleep: 1h}}]", TURN.replace("reply_to: hear", edit)));
+        assert_says(&reply(&shop, &send(&shop, "a"))["reason"], reason);
+    }
+}

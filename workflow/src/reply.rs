@@ -3,9 +3,11 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::definition::{Kind, Step};
 use crate::event::{Seq, TaskError};
 use crate::key::{self, Key, ROOT};
-use crate::working::{Event, Facts, Recorded};
+use crate::rerun::{is_in_handler, with_ancestors};
+use crate::working::{Event, Facts, LoadedDefinition, Recorded};
 
 /// In an event handler, the value of `reply_to` that stands for the handler's own signal.
 pub(crate) const OWN_EVENT: &str = "event";
@@ -24,6 +26,23 @@ impl Facts<'_> {
             return Some(handler.into());
         }
         key::chain(unit).skip(1).chain([ROOT]).map(|at| key::join(at, target)).find(|key| self.unit(key).is_some())
+    }
+}
+
+impl LoadedDefinition {
+    /// The top-level steps that are or contain a reply to this signal. `None` if a handler or a function may reply.
+    #[must_use]
+    pub fn replying_steps(&self, signal: &str) -> Option<Vec<&str>> {
+        let is_used = self.extras.functions.values().any(|function| function.uses.signals.contains(signal));
+        if is_used || self.handlers.event.contains_key(signal) {
+            return None;
+        }
+        let takes = |wait: &Step| matches!(&wait.kind, Kind::Await(it) if it.signals.iter().any(|name| name == signal));
+        let steps = self.extras.steps_of(self);
+        let steps =
+            steps.filter(|it| it.extras.reply_to.as_ref().and_then(|id| self.step_named(id)).is_some_and(takes));
+        let top = |step| with_ancestors(self, step).last().filter(|top| !is_in_handler(self, top));
+        steps.map(|it| top(it.step).map(|top| &*top.id)).collect()
     }
 }
 
@@ -58,7 +77,8 @@ pub struct ReplySearch {
     pub seq: Seq,
     /// Set while only a redrive could still lead to a reply, or nothing can.
     pub unanswered: Option<Unanswered>,
-    receiver: Option<Key>,
+    /// The wait or handler that has taken the signal.
+    pub receiver: Option<Key>,
     /// Number of unconsumed signals after this one.
     later: u64,
 }

@@ -74,7 +74,7 @@ fn language_cases_pass() {
 
 #[test]
 fn guide_cases_pass() {
-    assert_eq!(run_all("guide"), (102, 36), "cases and documents: none is lost");
+    assert_eq!(run_all("guide"), (103, 37), "cases and documents: none is lost");
 }
 
 #[test]

@@ -81,6 +81,14 @@ impl EngineCore {
     ) -> Result<RecoveryReport> {
         let id = &redrive.execution_id;
         let mut report = self.router()?.redrive_report(redrive, record, migrate, may_read).await;
+        let child = report.repeats.iter().map(|work| &work.execution_id).find(|other| *other != id);
+        if let Some(child) = child.filter(|_| migrate.is_some_and(|migrate| migrate.options.input.is_some())) {
+            let message = format!(
+                "child {child} would start again and repeat its work; rerun that child with its corrected input, and \
+                 resolve the step here"
+            );
+            return Err(Error::new(Code::NotRedrivable, message));
+        }
         if let Some(next) = &record.successor {
             let chain = self.rerun_chain(id, record, id).await?;
             self.report_redriven(&chain, &mut report).await?;

@@ -15,9 +15,11 @@ use super::commit_batch::CommitBatch;
 use super::decide::not_found;
 use super::loaded::{LoadedRun, RunNotes};
 use super::request::{Migrate, redrive_command};
+use super::start::with_defaults;
 use crate::context::Context;
 use crate::definitions::Definitions;
 use crate::error::{Code, Error, Result};
+use crate::limit::Target;
 use crate::storage::annotations::ANNOTATIONS_MAX;
 
 /// Maximum obstacles, and maximum warnings, in a response.
@@ -57,6 +59,9 @@ impl Migrate {
             }
             "migrated"
         };
+        if let Some(limit) = self.limit_with_other_key(context, run) {
+            check.refuse(format!("its key of the limit {limit} would change; let the run fail, then correct it"));
+        }
         check.warnings.extend(self.restore_warning(context, run));
         let mut response = pb::MigrateExecutionResponse {
             execution_id: run.execution_id().to_owned(),
@@ -68,6 +73,14 @@ impl Migrate {
         };
         add_findings(&mut response, &check);
         response
+    }
+
+    /// A workflow limit under which a running execution would hold the wrong permit after its input is corrected.
+    fn limit_with_other_key(&self, context: &Context, run: &Run) -> Option<String> {
+        let input = with_defaults(&self.definition, self.options.input.as_ref().filter(|_| !run.state().is_over())?)?;
+        let (catalog, old) = (context.definitions.limits().ok()?, run.state().head.input.as_ref());
+        let mut limits = catalog.matching(Target::Workflow(&self.definition.name));
+        limits.find(|it| it.key_of(run, old).ok() != it.key_of(run, Some(&input)).ok()).map(|it| it.name.clone())
     }
 
     fn restore_warning(&self, context: &Context, run: &Run) -> Option<MigrationFinding> {

@@ -151,7 +151,7 @@ impl ExecutionActorState {
 }
 
 /// The input as a run stores it. All rules that accept an input give it the same defaults.
-fn with_defaults(definition: &Definition, input: &Payload) -> Option<Payload> {
+pub(super) fn with_defaults(definition: &Definition, input: &Payload) -> Option<Payload> {
     match &definition.input {
         Some(contract) => contract_with_rules(contract, NEWEST_RULES).accept_input(input.clone()).ok(),
         None => Some(input.clone()),

@@ -18,7 +18,7 @@ use super::bucket::Bucket;
 use crate::error::Result;
 use crate::failure::of_storage;
 use crate::format;
-use crate::limit::{Catalog, Limit, address};
+use crate::limit::{Catalog, INVALID_KEY, Limit, address};
 use crate::storage::permits::{self, Role};
 use crate::storage::table::{self, delete, put};
 
@@ -256,7 +256,8 @@ impl<'a> OpenKey<'a> {
                 Ok(())
             }
             WhenFull::CancelRunning if self.concurrency > 0 => self.cancel_oldest(&positions),
-            WhenFull::Debounce => self.debounce(positions),
+            // Executions whose key has failed are unrelated, so none stands for another.
+            WhenFull::Debounce if self.key.key != INVALID_KEY => self.debounce(positions),
             _ => Ok(()),
         }
     }

@@ -5,12 +5,13 @@ use std::sync::Arc;
 use orbit_raft::state_store::key;
 use orbit_raft::state_store::read::Reader;
 use serde::{Deserialize, Serialize};
-use workflow::internal::working::{Event, ReplySearch, SearchEnd};
+use workflow::internal::working::{Event, ReplySearch, SearchEnd, Unanswered};
 use workflow::state::RunStatus;
 use workflow::value::Payload;
 
 use super::wait::Position;
 use super::{LocalReplica, ReadRegistry, ShardRead};
+use crate::definitions::Definitions;
 use crate::error::{Code, Error, Result};
 use crate::failure::of_storage;
 use crate::storage::payloads::{PayloadCache, event_outline};
@@ -51,8 +52,8 @@ impl ShardRead for FindReply {
     type Output = (Self, ReplyProgress);
 
     async fn run(&self, replica: &LocalReplica) -> Result<Self::Output> {
-        let mut next = self.clone();
-        let progress = replica.read(|group| group.read(|reader| next.advance(reader))).await?;
+        let (mut next, definitions) = (self.clone(), &replica.router.definitions);
+        let progress = replica.read(|group| group.read(|reader| next.advance(reader, definitions))).await?;
         Ok((next, progress))
     }
 }
@@ -62,11 +63,11 @@ impl FindReply {
         Self { id, dedup_id, created_at_ms: None, run, search: ReplySearch::new(seq), seen: seq }
     }
 
-    fn advance(&mut self, reader: &Reader<'_>) -> Result<ReplyProgress> {
+    fn advance(&mut self, reader: &Reader<'_>, definitions: &Definitions) -> Result<ReplyProgress> {
         let id = Arc::clone(&self.id);
         let run = RunSnapshot::open(reader, &id, Some(self.run))?;
         let (head, mut bytes) = (run.head(), 0);
-        self.check_signal(reader, head.first_created_at_ms)?;
+        let signal = self.check_signal(reader, head.first_created_at_ms)?;
         let position = reader.position(id.as_bytes()).map_err(of_storage)?.map(|at| (at.run, at.seq));
         for seq in self.seen + 1..=head.seq {
             let row = self.event(reader, self.run, seq)?.ok_or_else(|| of_storage("an event is missing"))?;
@@ -95,7 +96,25 @@ impl FindReply {
                 return Ok(ReplyProgress::Partial);
             }
         }
+        let definition = definitions.by_hash(&run.record().definition_hash)?;
+        if let Some(steps) = definition.as_ref().and_then(|definition| definition.replying_steps(&signal)) {
+            self.check_steps(&run, &steps)?;
+        }
         Ok(if self.search.unanswered.is_some() { ReplyProgress::Unanswered } else { ReplyProgress::Pending(position) })
+    }
+
+    /// Gives up if all steps that could reply have ended. A signal that is still buffered may reach the next run.
+    fn check_steps(&mut self, run: &RunSnapshot<'_>, steps: &[&str]) -> Result<()> {
+        let mut error_code = None;
+        for step in steps {
+            match run.unit(step)?.filter(|unit| unit.is_resolved() && self.search.receiver.is_some()) {
+                Some(unit) => error_code = error_code.or(unit.error.map(|error| error.code)),
+                None => return Ok(()),
+            }
+        }
+        let reason = if steps.is_empty() { "no step replies to this signal" } else { "no step is left to reply" };
+        self.search.unanswered.get_or_insert(Unanswered { reason: reason.to_owned(), error_code });
+        Ok(())
     }
 
     fn has_ended(&self, reader: &Reader<'_>) -> Result<bool> {
@@ -103,14 +122,15 @@ impl FindReply {
         Ok(!matches!(status, RunStatus::Running | RunStatus::Continued))
     }
 
-    fn check_signal(&mut self, reader: &Reader<'_>, created_at_ms: u64) -> Result<()> {
+    /// Returns the signal's name.
+    fn check_signal(&mut self, reader: &Reader<'_>, created_at_ms: u64) -> Result<String> {
         let (run, seq) = (self.run, self.search.seq);
         let event = self.event(reader, run, seq)?.map(|row| event_outline(seq, &row)).transpose()?;
         if let Some(Event::SignalReceived(signal)) = event.map(|recorded| recorded.event)
             && (self.dedup_id.is_none() || self.dedup_id == signal.dedup_id)
             && *self.created_at_ms.get_or_insert(created_at_ms) == created_at_ms
         {
-            return Ok(());
+            return Ok(signal.signal);
         }
         let advice = "pass the `run` and `seq` from the response to the signal";
         Err(Error::new(Code::NotFound, format!("event {seq} of run {run} of {} is not that signal; {advice}", self.id)))

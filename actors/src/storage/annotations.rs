@@ -51,7 +51,7 @@ pub(crate) fn public(record: &RunRecord) -> Vec<pb::Annotation> {
                 origin_execution_id: Some(origin.execution_id),
                 origin_run: Some(origin.run),
                 from_step: Some(origin.from_step),
-with_input: origin.with_input.then_some(true),
+                with_input: origin.with_input.then_some(true),
                 ..of_type("rerun")
             },
         })

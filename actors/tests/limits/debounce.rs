@@ -84,3 +84,16 @@ async fn pattern_counts_running_work_and_only_new_executions_time_out() {
     test.run("third").await;
     test.close().await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn executions_without_a_valid_key_all_run() {
+    let test = Setup::new().await;
+    test.set("sync", debounce()).await;
+    for id in ["a", "b"] {
+        test.start("job", id, "{}").await;
+        sleep(Duration::from_millis(10)).await;
+    }
+    test.run("a").await;
+    test.run("b").await;
+    test.close().await;
+}

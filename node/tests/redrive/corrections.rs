@@ -104,3 +104,35 @@ fn errors_name_the_value_that_is_wrong() {
         assert_says(&shop.ends("o", "FAILED")["error"], message);
     }
 }
+
+#[test]
+fn correction_cannot_skip_a_review_mix_items_or_bypass_a_limit() {
+    for (from, to, unit, message) in [
+        ("steps:", "steps:\n  - {id: review, task: t, when: input.zip == 'new'}", "ship", "the `when` of `review`"),
+        ("after: [charge]", "after: [charge], for: {each: '[input.zip]'}", "ship[0]", "the `for.each` of `ship`"),
+        ("steps:", "steps:\n  - {id: label, compute: input.zip}", "ship", "the `compute` of `label`"),
+        ("", "", "ship", "its key of the limit zip would change"),
+    ] {
+        let shop = charged(&ORDER.replace(from, to));
+        shop.fail(unit);
+        from.is_empty().then(|| shop.run("limit set zip --workflow order --key input.zip --concurrency 1"));
+        assert_says(shop.send("executions/o/redrive", json!({"input": input(100, "new")})).text(), message);
+    }
+}
+
+#[test]
+fn correction_changes_no_suspended_refund_and_repeats_no_charge_of_a_child() {
+    let shop = charged(&ORDER.replace("compensate: {", "compensate: {on_failure: suspend, "));
+    shop.fail("ship");
+    shop.run("cancel o");
+    shop.fail("compensate:charge");
+    assert_says(shop.send("executions/o/redrive", json!({"input": input(5, "old")})).text(), "would get other values");
+
+    let parent = document("parent", &format!("steps: [{{id: c, {}, input: '${{input}}'}}]", super::calls("child")));
+    let shop = Shop::new(&[&document("child", super::CHARGE_AND_MAIL), &parent]);
+    shop.start("parent", "p");
+    shop.succeed("charge");
+    shop.fail("mail");
+    shop.ends("p", "FAILED");
+    assert_says(shop.send("executions/p/redrive", json!({"input": {"a": 1}})).text(), "child p.c would start again");
+}

@@ -56,8 +56,7 @@ impl Migrate {
         let events = recovery.map(|recovery| recovery.events(&facts, &evaluated)).transpose()?.unwrap_or_default();
         if let Some(step) = unsafe_retry(&facts, &evaluated, &events) {
             check.refuse_step(&step, "may have taken effect, and its input would change; resolve or fail it");
-        }
-        if let Some(Err(reason)) = facts.new_input.map(|_| options.check_input(&facts, &events)) {
+        } else if let Some(Err(reason)) = facts.new_input.map(|_| options.check_input(&facts, &events)) {
             check.refuse(reason);
         }
         Ok(Plan { check, revised, events, input: options.input })

@@ -135,7 +135,7 @@ impl Redrive {
         if steps.is_empty() {
             return Err(Refusal::NotRedrivable(
                 "the execution is running and has no suspended step; to end a back-off, name its step; to end a \
-                 running attempt, also give `end_attempt`",
+                 running attempt, also give `end_attempt` (--end-attempt)",
             ));
         }
         let (mut backing_off, mut steps): (Vec<Key>, Vec<Key>) = steps.into_iter().partition(|key| {
@@ -149,9 +149,14 @@ impl Redrive {
         }
         if let Some(key) = steps.iter().find(|key| state.unit(key).is_some_and(|unit| unit.token.is_some())) {
             return Err(Refusal::NotRedrivable(match key::is_undo(key) || state.outermost_closing(key).is_none() {
-                true => "a named step is still running; to end it as an unknown outcome, give `end_attempt`",
+                true => "a named step is running; to end it as an unknown outcome, give `end_attempt` (--end-attempt)",
                 false => "a named step is being stopped, and ends when its `cancel_grace` has passed",
             }));
+        }
+        if steps.iter().filter_map(|key| state.unit(key)).any(|unit| unit.is_in_flight()) {
+            return Err(Refusal::NotRedrivable(
+                "a named step waits for a child or a delivery; redrive a child by its id",
+            ));
         }
         if !steps.iter().all(is_suspended) {
             return Err(Refusal::NotRedrivable(

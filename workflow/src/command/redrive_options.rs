@@ -61,6 +61,10 @@ impl RedriveOptions {
             if is_open && unit.opened {
                 facts.check_open_unit(key)?;
             }
+            // A redrive removes a unit that never began, which is then decided again.
+            if !key::is_handler(key) && (!is_open || unit.opened || unit.attempt > 0 || !retried.contains(key)) {
+                facts.check_decisions(key, is_open)?;
+            }
             let keeps_call = is_open && (unit.opened || unit.work.is_some() && !retried.contains(key));
             if !self.change_compensations && (keeps_call || unit.happened() || unit.is_in_flight()) {
                 facts.check_compensation_input(key)?;

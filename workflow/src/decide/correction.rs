@@ -7,6 +7,7 @@ use crate::definition::Kind;
 use crate::event::TaskError;
 use crate::function::function_of;
 use crate::key::{self, COMPENSATE, Key};
+use crate::state::Status;
 use crate::value::{Payload, Value};
 use crate::working::Facts;
 
@@ -40,7 +41,7 @@ impl<'a> Facts<'a> {
         let undo = Key::from(format!("{COMPENSATE}{key}"));
         !key::is_undo(key)
             && self.compensation(key).is_some()
-            && self.unit(&undo).is_none()
+            && self.state.undos.get(key).is_none_or(|undo| undo.outcome.is_none())
             && self.changes(|walk| walk.evaluate_call(&undo))
     }
 
@@ -49,10 +50,29 @@ impl<'a> Facts<'a> {
         match self.changes_compensation(key) {
             true => Err(format!(
                 "`{key}` began with the old input, and its compensation would get other values; keep those, or \
-                 allow it with `change_compensations`"
+                 allow it with `change_compensations` (--change-compensations)"
             )),
             false => Ok(()),
         }
+    }
+
+    /// Refuses to keep a decision that the new input would not give, such as skipping the review of a large amount.
+    pub(crate) fn check_decisions(&self, key: &str, is_open: bool) -> Result<(), String> {
+        let Some(step) = self.step(key).filter(|_| key::step_of(key) == key && !key::is_undo(key)) else {
+            return Ok(());
+        };
+        let items = step.for_each.as_ref().map(|it| &it.each).filter(|_| is_open);
+        let is_computed = self.unit(key).is_some_and(|unit| unit.status == Status::Succeeded);
+        let computed = if let (Kind::Compute(it), true) = (&step.kind, is_computed) { Some(it) } else { None };
+        for (field, expression) in [("when", step.when.as_ref()), ("compute", computed), ("for.each", items)] {
+            if expression.is_some_and(|it| self.changes(|walk| walk.computed(it, &walk.scope(key)))) {
+                let advice = format!("once the run has ended, rerun from `{}` or earlier", step.id);
+                return Err(format!(
+                    "the `{field}` of `{key}` was decided with the old input, and would differ; {advice}"
+                ));
+            }
+        }
+        Ok(())
     }
 
     /// Refuses to change what an unfinished unit cannot take up.
@@ -76,7 +96,8 @@ impl<'a> Facts<'a> {
 
     /// Warnings about the `kept` units that have read a value which changes, or whose compensation will.
     pub(crate) fn outdated_steps<'k>(&self, kept: impl Iterator<Item = &'k Key>) -> Vec<String> {
-        let kept = Vec::from_iter(kept.filter(|key| function_of(key).is_none()));
+        let is_skipped = |key: &Key| self.unit(key).is_some_and(|unit| unit.status == Status::Skipped);
+        let kept = Vec::from_iter(kept.filter(|key| function_of(key).is_none() && !is_skipped(key)));
         let outdated = step_names(&kept, |key| self.is_outdated(key));
         let advice = "rerun from a step to repeat it";
         let outdated = outdated.map(|steps| format!("these steps keep values from the old input: {steps}; {advice}"));
@@ -87,19 +108,15 @@ impl<'a> Facts<'a> {
 
     fn is_outdated(&self, key: &Key) -> bool {
         let Some(step) = self.step(key) else { return false };
-        let (computed, items) = match &step.kind {
-            Kind::Compute(expression) => (Some(expression), None),
-            _ => (None, step.for_each.as_ref().map(|it| &it.each).filter(|_| self.role(key) == Role::For)),
-        };
+        let items = step.for_each.as_ref().map(|it| &it.each).filter(|_| self.role(key) == Role::For);
         self.changes(|walk| {
             let scope = walk.scope(key);
-            let expressions = step.when.iter().chain(computed).chain(items);
             let value = match &step.kind {
                 Kind::Sleep(spec) => walk.duration(spec, &scope).map(Value::from).ok(),
                 Kind::SleepUntil(time) => walk.value(time, &scope).ok(),
                 _ => walk.function_input(key).map(|input| input.value()).ok(),
             };
-            (Vec::from_iter(expressions.map(|it| walk.computed(it, &scope))), value, walk.evaluate_call(key).ok())
+            (items.map(|it| walk.computed(it, &scope)), value, walk.evaluate_call(key).ok())
         })
     }
 }

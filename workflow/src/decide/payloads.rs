@@ -50,7 +50,10 @@ impl Walk<'_> {
     pub(super) fn naming<'k>(&self, value: &'k str, unit: &'k str) -> impl Fn(TaskError) -> TaskError + use<'k> {
         let (rules, unit) = (self.rules, if unit.is_empty() { "the workflow" } else { unit });
         move |error| match rules >= 2 && error.code == "PAYLOAD_TOO_LARGE" {
-            true => TaskError { message: format!("the {value} of {unit} is too large: {}", error.message), ..error },
+            true => TaskError {
+                message: format!("the {value} of {unit} is too large: {}", error.message.replace("kept", "allowed")),
+                ..error
+            },
             false => error,
         }
     }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::command::idempotency::DispatchedUnits;
+use crate::command::redrive_options::is_ended_attempt;
 use crate::decide::{Action, Role};
 use crate::function::{is_activation, step_name};
 use crate::key::{self, COMPENSATE};
@@ -76,6 +77,7 @@ impl Effects {
         let is_loop = matches!(facts.role(path), Role::For | Role::Repeat) && facts.unit(key).is_some_and(|u| u.opened);
         let waits = facts.unit(key).is_some_and(|unit| matches!(unit.status, Status::Waiting | Status::Open));
         let (kind, message) = match event {
+            ended if is_ended_attempt(ended) => ("cancel", format!("ends the attempt of {name} as an unknown outcome")),
             Event::StepScheduled(StepScheduled { step, attempt: 2.., input: Some(_), .. }) => {
                 match self.dispatched.unused_key(step, facts.state) {
                     Some(_) => ("revise", format!("runs {name} with a new input")),

@@ -19,6 +19,7 @@ pub fn plan_corrected_rerun(
     let (facts, mut warnings) = (Facts { new_input: Some(input), ..facts }, Vec::new());
     let plan = plan_edited(origin.state(), origin.definition(), new, from_step, |units| {
         for kept in units.iter_mut().filter(|kept| kept.extent != Extent::Abandoned) {
+            facts.check_decisions(&kept.source, kept.extent == Extent::Partial)?;
             if !change_compensations && (kept.extent == Extent::Partial || kept.unit.happened()) {
                 facts.check_compensation_input(&kept.source)?;
             }
@@ -29,7 +30,11 @@ pub fn plan_corrected_rerun(
         let others = units.iter().filter(|kept| kept.extent != Extent::Abandoned && !resumes_function(kept));
         warnings.extend(facts.outdated_steps(others.map(|kept| &kept.source)));
         warnings.extend(units.iter().find(|kept| resumes_function(kept)).map(|kept| {
-            format!("if `{}` now passes other values to a kept step, it is suspended as diverged", kept.source)
+            let advice = "then cancel it with --force, which undoes nothing, and rerun with another input or step";
+            format!(
+                "if `{}` now passes other values to a kept step, it is suspended as diverged; {advice}",
+                kept.source
+            )
         }));
         Ok(())
     })?;

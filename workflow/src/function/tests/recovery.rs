@@ -154,3 +154,13 @@ fn rerun_with_an_input_passes_it_to_the_function_that_it_resumes() {
     assert_eq!(again.journal(), ["main.pay@1"]);
     assert_eq!(again.run.state().input_unit("main.@2").unwrap().input, Some(input));
 }
+
+#[test]
+fn late_step_that_has_left_a_finished_scope_is_not_repeated() {
+    for (digest, expected) in [("same", &[][..]), ("other", &["main.pay@1"])] {
+        let mut run = activated();
+        run.add("main.s@1", r#"{"kind":"scope"}"#).call("main.s@1.pay@1", r#"{"target":"t","digest":"same"}"#);
+        run.returns("main.s@1", "1").add("main.pay@1", &format!(r#"{{"target":"t","digest":"{digest}","late":""}}"#));
+        assert_eq!(run.scheduled(), expected);
+    }
+}

@@ -46,7 +46,7 @@ pub(super) async fn wait(
         remote.show(&response, output, |output, _: Outcome| reply.into_iter().for_each(|json| output.data(json)))?;
         return reply.map(drop).ok_or_else(|| {
             Error::NoReply(match &outcome.reason {
-                Some(reason) => format!("{reason}; check `orbit show {execution_id}`"),
+                Some(reason) => format!("{reason}; check `orbit show {execution_id} --explain`"),
                 None => format!("there is no reply yet, but {advice}"),
             })
         });
