@@ -50,6 +50,10 @@ impl AddedKind {
         matches!(self, Self::Scope | Self::Race | Self::Repeat)
     }
 
+    pub(crate) fn is_effect(self) -> bool {
+        matches!(self, Self::Task | Self::Inline | Self::Workflow | Self::Signal)
+    }
+
     /// True if the step succeeds at once, with its input as its output.
     pub(crate) fn is_value(self) -> bool {
         matches!(self, Self::Value | Self::Publish | Self::Reply | Self::ContinueAsNew)
@@ -161,7 +165,7 @@ impl StepSpec {
     fn check_fields(&self) -> Result<(), String> {
         let is = |kind| self.kind == kind;
         let is_task = is(AddedKind::Task) || is(AddedKind::Inline);
-        let acts = is_task || is(AddedKind::Workflow) || is(AddedKind::Signal);
+        let acts = self.kind.is_effect();
         let (waits, sleeps) = (is(AddedKind::Await), is(AddedKind::Sleep) || is(AddedKind::SleepUntil));
         for (field, is_set, is_allowed) in [
             ("execution", self.execution.is_some(), is(AddedKind::Signal)),

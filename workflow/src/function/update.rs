@@ -138,16 +138,17 @@ impl<'a> Update<'a> {
         Ok(Some(added.clone().into()))
     }
 
-    /// A step of another scope with the name and input of a late one. The journal hides it once its scope has ended.
+    /// An effect with the name and input of a late one, which the journal hides because its scope has ended.
     fn moved_from(&self, step: &str, spec: &StepSpec) -> Option<String> {
-        spec.late.as_ref().filter(|_| !spec.kind.is_value() && !spec.digest.is_empty())?;
+        spec.late.as_ref().filter(|_| spec.kind.is_effect())?;
         let tables = self.facts.tables;
         let top = key::chain(step).find(|at| *at == self.function || key::last_segment(at).iteration.is_some())?;
         let rows = ['/', '.'].into_iter().flat_map(|separator| tables.added.with_prefix(format!("{top}{separator}")));
-        let (name, own_scope) = (format!("/{}@", name_of(step)), format!("{}/", key::parent(step)));
-        let named = rows.filter(|(row, _)| row.contains(&name) && !row.starts_with(&own_scope));
-        named.map(|(row, _)| row.replace('/', ".")).find(|key| {
-            tables.compiled_step(key).is_some_and(|it| it.spec.late.is_none() && it.spec.digest == spec.digest)
+        let is_same = |it: &StepSpec| it.kind.is_effect() && it.late.is_none() && it.digest == spec.digest;
+        let name = format!("/{}@", name_of(step));
+        rows.filter(|(row, _)| row.contains(&name)).map(|(row, _)| row.replace('/', ".")).find(|key| {
+            tables.compiled_step(key).is_some_and(|it| is_same(&it.spec))
+                && self.facts.unit(key::parent(key)).is_some_and(Unit::is_resolved)
         })
     }
 
