@@ -11731,6 +11731,7 @@ type Annotation struct {
 	OriginExecutionId  *string                `protobuf:"bytes,10,opt,name=origin_execution_id,json=originExecutionId,proto3,oneof" json:"origin_execution_id,omitempty"`
 	OriginRun          *uint32                `protobuf:"varint,11,opt,name=origin_run,json=originRun,proto3,oneof" json:"origin_run,omitempty"`
 	FromStep           *string                `protobuf:"bytes,12,opt,name=from_step,json=fromStep,proto3,oneof" json:"from_step,omitempty"`
+	WithInput          *bool                  `protobuf:"varint,13,opt,name=with_input,json=withInput,proto3,oneof" json:"with_input,omitempty"`
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -11847,6 +11848,13 @@ func (x *Annotation) GetFromStep() string {
 		return *x.FromStep
 	}
 	return ""
+}
+
+func (x *Annotation) GetWithInput() bool {
+	if x != nil && x.WithInput != nil {
+		return *x.WithInput
+	}
+	return false
 }
 
 type MigrateExecutionRequest struct {
@@ -17824,7 +17832,7 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\bpayloads\x18\x05 \x01(\bH\x01R\bpayloads\x88\x01\x01\x12\x10\n" +
 	"\x03ids\x18\x06 \x03(\tR\x03idsB\a\n" +
 	"\x05_nameB\v\n" +
-	"\t_payloads\"\xcb\x04\n" +
+	"\t_payloads\"\xfe\x04\n" +
 	"\n" +
 	"Annotation\x12\x12\n" +
 	"\x04type\x18\x01 \x01(\tR\x04type\x12\x10\n" +
@@ -17840,7 +17848,9 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	" \x01(\tH\x05R\x11originExecutionId\x88\x01\x01\x12\"\n" +
 	"\n" +
 	"origin_run\x18\v \x01(\rH\x06R\toriginRun\x88\x01\x01\x12 \n" +
-	"\tfrom_step\x18\f \x01(\tH\aR\bfromStep\x88\x01\x01B\x0f\n" +
+	"\tfrom_step\x18\f \x01(\tH\aR\bfromStep\x88\x01\x01\x12\"\n" +
+	"\n" +
+	"with_input\x18\r \x01(\bH\bR\twithInput\x88\x01\x01B\x0f\n" +
 	"\r_from_versionB\x17\n" +
 	"\x15_from_definition_hashB\n" +
 	"\n" +
@@ -17851,7 +17861,8 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\x14_origin_execution_idB\r\n" +
 	"\v_origin_runB\f\n" +
 	"\n" +
-	"_from_step\"\xea\x01\n" +
+	"_from_stepB\r\n" +
+	"\v_with_input\"\xea\x01\n" +
 	"\x17MigrateExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x13\n" +

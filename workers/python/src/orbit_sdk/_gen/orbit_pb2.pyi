@@ -2089,7 +2089,7 @@ class Caller(_message.Message):
     def __init__(self, name: _Optional[str] = ..., actions: _Optional[_Iterable[str]] = ..., workflows: _Optional[_Iterable[str]] = ..., operations: _Optional[_Iterable[str]] = ..., payloads: bool = ..., ids: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class Annotation(_message.Message):
-    __slots__ = ("type", "seq", "timestamp_ms", "from_version", "from_definition_hash", "version", "definition_hash", "revised_steps", "message", "origin_execution_id", "origin_run", "from_step")
+    __slots__ = ("type", "seq", "timestamp_ms", "from_version", "from_definition_hash", "version", "definition_hash", "revised_steps", "message", "origin_execution_id", "origin_run", "from_step", "with_input")
     TYPE_FIELD_NUMBER: _ClassVar[int]
     SEQ_FIELD_NUMBER: _ClassVar[int]
     TIMESTAMP_MS_FIELD_NUMBER: _ClassVar[int]
@@ -2102,6 +2102,7 @@ class Annotation(_message.Message):
     ORIGIN_EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
     ORIGIN_RUN_FIELD_NUMBER: _ClassVar[int]
     FROM_STEP_FIELD_NUMBER: _ClassVar[int]
+    WITH_INPUT_FIELD_NUMBER: _ClassVar[int]
     type: str
     seq: int
     timestamp_ms: int
@@ -2114,7 +2115,8 @@ class Annotation(_message.Message):
     origin_execution_id: str
     origin_run: int
     from_step: str
-    def __init__(self, type: _Optional[str] = ..., seq: _Optional[int] = ..., timestamp_ms: _Optional[int] = ..., from_version: _Optional[str] = ..., from_definition_hash: _Optional[str] = ..., version: _Optional[str] = ..., definition_hash: _Optional[str] = ..., revised_steps: _Optional[_Iterable[str]] = ..., message: _Optional[str] = ..., origin_execution_id: _Optional[str] = ..., origin_run: _Optional[int] = ..., from_step: _Optional[str] = ...) -> None: ...
+    with_input: bool
+    def __init__(self, type: _Optional[str] = ..., seq: _Optional[int] = ..., timestamp_ms: _Optional[int] = ..., from_version: _Optional[str] = ..., from_definition_hash: _Optional[str] = ..., version: _Optional[str] = ..., definition_hash: _Optional[str] = ..., revised_steps: _Optional[_Iterable[str]] = ..., message: _Optional[str] = ..., origin_execution_id: _Optional[str] = ..., origin_run: _Optional[int] = ..., from_step: _Optional[str] = ..., with_input: bool = ...) -> None: ...
 
 class MigrateExecutionRequest(_message.Message):
     __slots__ = ("execution_id", "version", "at", "drop_compensations", "dry_run", "update_queued_tasks")
