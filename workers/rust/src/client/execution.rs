@@ -96,7 +96,7 @@ impl Execution {
 
     /// Deletes a finished execution and frees its id. The request is retried only if it certainly had no effect.
     pub async fn delete(&self) -> Result<(), Error> {
-        let request = DeleteExecutionRequest { execution_id: self.id.clone() };
+        let request = DeleteExecutionRequest { execution_id: self.id.clone(), with_children: false };
         rpc!(self.client, delete_execution, request, IfUnapplied).map(drop)
     }
 
