@@ -37,7 +37,6 @@ enum Command {
     Migrate(Migrate),
     RetryNow,
     Rerun {
-        batch: String,
         rerun: BatchRerun,
     },
 }
@@ -142,9 +141,9 @@ async fn apply_with_retries(
             },
             Command::Redrive(redrive) => send_redrive(shard, id, redrive).await.map(|()| None),
             Command::RetryNow => retry_now(shard, id).await.map(|()| None),
-            Command::Rerun { batch, rerun } => {
+            Command::Rerun { rerun } => {
                 let reruns = router.reruns.get().ok_or_else(|| Error::new(Code::NoLeader, "the node is starting"))?;
-                return reruns.start(batch, id, rerun).await.map(Ok);
+                return reruns.start(id, rerun).await.map(Ok);
             }
             Command::Migrate(migrate) => {
                 let response = shard.migrate(id, migrate.clone()).await;
@@ -233,7 +232,7 @@ async fn command(router: &Router, batch: &str, action: Option<&Action>) -> Resul
         Action::Delete(delete) if delete.child_workflows.is_empty() => Request::Remove,
         Action::Delete(delete) => return Ok(Command::DeleteFamily(delete.child_workflows.clone())),
         Action::RetryNow(_) => return Ok(Command::RetryNow),
-        Action::Rerun(rerun) => return Ok(Command::Rerun { batch: batch.to_owned(), rerun: rerun.clone() }),
+        Action::Rerun(rerun) => return Ok(Command::Rerun { rerun: rerun.clone() }),
         Action::Migrate(target) => return migration(router, target, None).await,
     }))
 }

@@ -127,8 +127,6 @@ async fn run_batch(router: &Arc<Router>, shard: &Shard, rate: u32, id: &str) -> 
         } else if let Some(filter) = record.filter.clone() {
             let query = batch::query_for(record.action.as_ref(), batch::query(filter)?);
             observed.extend(next_chunk(router, query, chunk_size, &mut candidates, &mut record).await?);
-            // On a shard whose clock is behind, the batch's own reruns can seem older than the batch.
-            record.under_way.retain(|target| !target.contains(&batch::rerun_suffix(id)));
         } else {
             // The page is missing if the batch was stopped meanwhile. The write below then fails.
             let ids = shard.context.group.read(|reader| batch::ids(reader, id, record.id_pages_read))?;

@@ -48,7 +48,7 @@ impl EngineCore {
     async fn try_action(&self, action: &Action, id: &str) -> Result<Option<pb::PredictedRefusal>> {
         let shard = self.shard(id)?;
         match action {
-            Action::Rerun(rerun) => self.rerun_once(id, rerun, None).await.map(|_| None),
+            Action::Rerun(rerun) => self.rerun_once(id, rerun, true).await.map(|_| None),
             _ if shard.run_record(id, None).await?.successor.is_some() => {
                 Ok(Some(refusal(Code::NotRedrivable.as_str(), "a batch skips a superseded execution".to_owned())))
             }

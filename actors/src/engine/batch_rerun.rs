@@ -12,26 +12,31 @@ use crate::failure::shutting_down;
 use crate::routing::RerunStarter;
 use crate::storage::batch::rerun_id;
 
+/// On a shard whose clock is behind, a batch's own reruns can seem older than the batch. It skips those this new.
+const NEW_RERUN_MS: u64 = 10_000;
+
 #[derive(Debug)]
 pub(super) struct BatchReruns(pub(super) Weak<Inner>);
 
 impl RerunStarter for BatchReruns {
-    fn start<'a>(&'a self, batch: &'a str, id: &'a str, rerun: &'a BatchRerun) -> BoxFuture<'a, Result<Vec<String>>> {
+    fn start<'a>(&'a self, id: &'a str, rerun: &'a BatchRerun) -> BoxFuture<'a, Result<Vec<String>>> {
         Box::pin(async move {
             let engine = EngineCore(self.0.upgrade().ok_or_else(shutting_down)?);
-            engine.rerun_once(id, rerun, Some(rerun_id(batch, id))).await
+            engine.rerun_once(id, rerun, false).await
         })
     }
 }
 
 impl EngineCore {
-    /// Without `new_id`, this is a dry run. The warnings name no units, because reading a batch needs only `list`.
-    pub(super) async fn rerun_once(&self, id: &str, rerun: &BatchRerun, new_id: Option<String>) -> Result<Vec<String>> {
+    /// The warnings name no units, because reading a batch needs only `list`.
+    pub(super) async fn rerun_once(&self, id: &str, rerun: &BatchRerun, dry_run: bool) -> Result<Vec<String>> {
         let skipped = |why: &str| {
             Err(Error::new(Code::InvalidRequest, format!("skipped: {why}; to run it anyway, rerun it by its id")))
         };
         let shard = self.shard(id)?;
         let record = shard.run_record(id, None).await?;
+        let summary = self.show(id, None).await?.summary;
+        let new_id = (!dry_run).then(|| rerun_id(id, summary.created_at_ms));
         match &record.successor {
             Some(next) if Some(&next.execution_id) != new_id.as_ref() => return skipped("the execution is superseded"),
             Some(next) if !next.is_pending => return Ok(Vec::new()),
@@ -40,11 +45,18 @@ impl EngineCore {
         if shard.recovery_state(id).await?.parent.is_some() {
             return skipped("the execution is a child, whose parent may repeat the same work");
         }
+        if self.rerun_origin(id).await?.is_some() {
+            if !matches!(summary.status, "FAILED" | "TIMED_OUT") {
+                return skipped("the execution is itself a rerun, and has not failed");
+            } else if self.router()?.definitions.meta().now_ms() < summary.created_at_ms + NEW_RERUN_MS {
+                return skipped("the execution is a rerun that began only seconds ago");
+            }
+        }
         let request = pb::RerunExecutionRequest {
             execution_id: id.to_owned(),
             from_step: rerun.from_step.clone(),
             version: rerun.version.clone(),
-            dry_run: new_id.is_none(),
+            dry_run,
             new_execution_id: new_id,
             ..Default::default()
         };

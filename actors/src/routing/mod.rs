@@ -124,7 +124,7 @@ pub(crate) struct Router {
 /// Lets the batch runner start reruns, which the engine above it coordinates.
 pub(crate) trait RerunStarter: std::fmt::Debug + Send + Sync {
     /// Starts the one rerun of an execution for a batch, and returns its warnings. Idempotent.
-    fn start<'a>(&'a self, batch: &'a str, id: &'a str, rerun: &'a BatchRerun) -> BoxFuture<'a, Result<Vec<String>>>;
+    fn start<'a>(&'a self, id: &'a str, rerun: &'a BatchRerun) -> BoxFuture<'a, Result<Vec<String>>>;
 }
 
 impl Router {

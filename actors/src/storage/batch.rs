@@ -219,17 +219,11 @@ pub(crate) fn query_for(action: Option<&Action>, query: ExecutionQuery) -> Execu
     if matches!(action, Some(Action::Migrate(_))) { query.open_by_default() } else { query }
 }
 
-/// The id of the rerun that a batch starts for an execution. Every leader derives the same one.
-pub(crate) fn rerun_id(batch: &str, origin: &str) -> String {
-    match origin.split_at_checked(RERUN_PREFIX_MAX) {
-        Some((prefix, _)) => format!("{prefix}-{}{}", hex::encode(&Sha256::digest(origin)[..8]), rerun_suffix(batch)),
-        None => format!("{origin}{}", rerun_suffix(batch)),
-    }
-}
-
-/// The text in the ids of a batch's reruns and their children. It has the random end of the batch's UUID.
-pub(crate) fn rerun_suffix(batch: &str) -> String {
-    format!("-rerun-{}", batch.rsplit('-').next().unwrap_or(batch))
+/// The id of the rerun that any batch starts for an execution. A batch that is repeated after a restore must use the
+/// same one, because the idempotency keys derive from it.
+pub(crate) fn rerun_id(origin: &str, created_at_ms: u64) -> String {
+    let hash = Sha256::digest(format!("{origin}/{created_at_ms}"));
+    format!("{}-rerun-{}", &origin[..origin.floor_char_boundary(RERUN_PREFIX_MAX)], hex::encode(&hash[..6]))
 }
 
 /// True for the actions that an operator needs to free disk space.

@@ -39,3 +39,20 @@ fn export_writes_each_finished_run_once_in_the_format_of_replay() {
         "cannot write",
     );
 }
+
+#[test]
+fn export_without_payloads_has_no_excerpt_of_a_functions_step() {
+    let shop = Shop::new(&[&document("w", "functions: {f: {version: 1.0.0}}\nsteps: [{id: main, function: f}]")]);
+    let contracts = json!([{"task_name": "f()", "contract_version": "1.0.0"}]);
+    let worker = shop.post("workers/register", json!({"worker_id": "f", "runtime": "test", "contracts": contracts}));
+    let shop = Shop { session: worker["worker_session_id"].clone(), ..shop };
+    shop.start("w", "o");
+    let add = json!({"action": "add", "step": "main.v@1", "spec": {"kind": "value", "excerpt": "DE89"}});
+    shop.post("tasks/update-function", json!({"token": shop.poll()["token"], "entries": [add]}));
+    shop.run("cancel o --force");
+    let folder = tempfile::tempdir().unwrap();
+    shop.run(&format!("export --omit-payloads --to {}", folder.path().display()));
+    let file = std::fs::read_dir(&folder).unwrap().next().unwrap().unwrap();
+    let text = std::fs::read_to_string(file.path()).unwrap();
+    assert!(text.contains("StepAdded") && !text.contains("DE89"), "{text}");
+}

@@ -47,3 +47,14 @@ fn children_of_an_earlier_attempt_are_no_problem() {
         assert_failures(&shop, &[]);
     }
 }
+
+#[test]
+fn failed_child_that_a_rerun_keeps_stays_a_problem() {
+    let steps = format!("steps: [{{id: p, {}, on_failure: continue}}, {{id: m, task: t, after: [p]}}]", calls("pay"));
+    let shop = Shop::new(&[&document("pay", PAY), &document("order", &steps)]);
+    shop.start("order", "o");
+    shop.fail("charge");
+    shop.fail("m");
+    shop.run("rerun o --from m");
+    assert_failures(&shop, &["o.p"]);
+}

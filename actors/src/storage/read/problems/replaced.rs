@@ -68,8 +68,12 @@ pub(crate) fn verdict(reader: &Reader<'_>, child: &str, link: &Parent) -> Result
         _ => return Ok(Verdict::Current(None)),
     };
     let work = parent.unit(&link.step)?.and_then(|unit| unit.work);
-    let mut is_replaced =
-        is_superseded(parent.record(), parent.head()) || matches!(work, Some(Work::Child(last)) if last.id != child);
+    let mut is_replaced = is_superseded(parent.record(), parent.head());
+    // A rerun may keep a step that the parent went on from, with its failed child.
+    for at in workflow::key::chain(&link.step) {
+        is_replaced = is_replaced && !parent.unit(at)?.is_some_and(|unit| unit.lets_go());
+    }
+    is_replaced |= matches!(work, Some(Work::Child(last)) if last.id != child);
     // `b~1.pay` belongs to the first attempt of the block `b`.
     for (at, _) in link.step.match_indices('~') {
         let attempt = link.step[at + 1..].split('.').next().and_then(|number| number.parse::<u32>().ok());

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use ring::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
 
 use super::export::{DefinitionCache, HistoryExport};
 use super::{history, list};
@@ -176,7 +177,10 @@ impl Exporter<'_> {
             return Ok(());
         }
         let parameters = |call: Call| call.query("omit_payloads", omit_payloads.then_some(true));
-        let history = history::all_with(self.client, id, Some(run.number), 1, parameters).await?;
+        let mut history = history::all_with(self.client, id, Some(run.number), 1, parameters).await?;
+        if *omit_payloads {
+            history.events.iter_mut().for_each(remove_excerpt);
+        }
         let last = history.events.last().and_then(|event| serde_json::from_str::<EventTime>(event.get()).ok());
         if last.is_none_or(|last| last.timestamp_ms != end_ms) {
             self.report.changed += 1;
@@ -186,6 +190,15 @@ impl Exporter<'_> {
         write_atomically(&path, &export).map_err(|error| unwritable(&path, &error))?;
         self.report.exported += 1;
         Ok(())
+    }
+}
+
+/// The spec of a function's step has an excerpt and a digest of its input.
+fn remove_excerpt(event: &mut Box<RawValue>) {
+    let mut json: serde_json::Value = serde_json::from_str(event.get()).unwrap_or_default();
+    if let Some(spec) = json.get_mut("spec").and_then(serde_json::Value::as_object_mut) {
+        spec.retain(|field, _| !["excerpt", "digest"].contains(&field.as_str()));
+        *event = serde_json::value::to_raw_value(&json).unwrap_or_default();
     }
 }
 

@@ -12,7 +12,7 @@ use crate::client::migration::{Finding, FindingGroup, merge_groups};
 use crate::client::{Call, Client, Response};
 
 /// Maximum executions previewed for a filter. Each takes one request.
-const SAMPLE_MAX: usize = 100;
+pub(super) const SAMPLE_MAX: usize = 100;
 const TRUNCATED: &str = "does more than a preview can follow";
 
 #[derive(Deserialize)]

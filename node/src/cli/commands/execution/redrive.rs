@@ -47,7 +47,8 @@ pub(crate) struct Redrive {
     end_attempt: bool,
     #[command(flatten)]
     correction: CorrectionOptions,
-    /// With --filter: end the back-off of every step that waits for its next attempt, and redrive nothing else.
+    /// With --filter: end the back-off of every step that waits for its next attempt, and redrive nothing else. This
+    /// uses up one of its attempts.
     #[arg(long, conflicts_with_all = ["id", "steps", "action", "value", "input", "version", "drop_compensations"])]
     retry_now: bool,
     /// Only show what would follow.

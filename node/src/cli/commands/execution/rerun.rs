@@ -1,11 +1,14 @@
 //! `orbit rerun ID --from STEP`: starts a new execution that keeps the earlier results of a finished one.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 
 use super::bulk::{BulkAction, BulkOptions};
 use super::correction::{Correction, CorrectionOptions};
 use super::migrate::MigrationTarget;
 use super::prediction;
+use super::preview::SAMPLE_MAX;
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::{help, values};
@@ -101,10 +104,35 @@ impl Rerun {
             |version| MigrationTarget { version, at: None, drop_compensations: false, update_queued_tasks: false };
         let migration = self.version.as_deref().map(target);
         let action = BulkAction { action: "rerun", from_step: Some(&self.from), migration, ..BulkAction::default() };
+        if self.dry_run || !self.bulk.is_unattended() {
+            self.warn_of_repeats(&action, client, output).await?;
+        }
         match self.dry_run {
             true => prediction::show(&self.bulk, &self.remote, client, output, &action).await,
             false => self.bulk.act(&self.remote, client, output, &action).await,
         }
+    }
+
+    /// Prints the warnings of the first matches, grouped. The batch reports refusals itself.
+    async fn warn_of_repeats(
+        &self,
+        action: &BulkAction<'_>,
+        client: &Client,
+        output: &mut Output,
+    ) -> Result<(), Error> {
+        let (mut ids, mut counts) = (self.bulk.matches(client, action).await?.execution_ids, BTreeMap::new());
+        ids.truncate(SAMPLE_MAX);
+        let request = serde_json::json!({"from_step": self.from, "version": self.version, "dry_run": true});
+        for id in &ids {
+            let response = client.send(&Call::read_only_post(["v1", "executions", id, "rerun"]).json(&request)).await;
+            for warning in response.and_then(|response| response.read::<Warnings>()).unwrap_or_default().warnings {
+                *counts.entry(warning.replacen(&format!(" {id} "), " ID ", 1)).or_insert(0) += 1;
+            }
+        }
+        for (warning, count) in counts {
+            output.note(format_args!("warning: in {count} of {} tested, {warning}", ids.len()));
+        }
+        Ok(())
     }
 
     fn print(&self, id: &str, response: Response, output: &mut Output) {

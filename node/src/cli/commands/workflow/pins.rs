@@ -52,7 +52,7 @@ fn warn(Pin { parent, parent_version, child, child_version, withdrawn, latest }:
     let state = if withdrawn { ", which is withdrawn" } else { "" };
     let latest = latest.as_deref().unwrap_or("another version");
     output.note(format_args!(
-        "warning: {parent} {parent_version} still calls {child} {child_version}{state}; to use {latest}, pin it in a \
+        "note: {parent} {parent_version} still calls {child} {child_version}{state}; to use {latest}, pin it in a \
          new version of {parent}"
     ));
 }

@@ -48,8 +48,8 @@ impl RemoteCommand for Withdraw {
     async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
         self.target.send("withdraw", "Withdrew", client, output).await?;
         let WorkflowVersion { workflow, version, remote } = &self.target;
+        super::pins::warn_after_withdrawal(client, workflow, version, output).await;
         if remote.output == OutputFormat::Table {
-            super::pins::warn_after_withdrawal(client, workflow, version, output).await;
             output.note(format_args!(
                 "tip: its executions continue; move them with `orbit migrate --filter \
                  workflow={workflow},version={version} --to VERSION`"

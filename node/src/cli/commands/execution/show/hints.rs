@@ -26,6 +26,11 @@ pub(super) fn print(output: &mut Output, workflow: &str, notes: &RunNotes) {
     }
 }
 
+/// An id as the last argument of a command.
+pub(super) fn operand(id: &str) -> String {
+    format!("{}{id}", if id.starts_with('-') { "-- " } else { "" })
+}
+
 fn first_few(mut items: impl Iterator<Item = String>) -> Vec<String> {
     let mut listed: Vec<_> = items.by_ref().take(LISTED_MAX).collect();
     listed.extend(items.next().map(|_| "and more: see `orbit units`".to_owned()));

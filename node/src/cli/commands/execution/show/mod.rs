@@ -240,9 +240,12 @@ fn print_attention(output: &mut Output, state: &State) {
     if let Some(ErrorSummary { message, .. }) = &state.internal_error {
         output.line(format_args!("attention {message}"));
     } else if state.attention == 1 {
-        output.line(format_args!("attention {}", wording::one_unit_suspended(execution_id)));
+        output.line(format_args!("attention {}", wording::one_unit_suspended(hints::operand(execution_id))));
     } else if state.attention > 1 {
-        output.line(format_args!("attention {}", wording::units_suspended(state.attention, execution_id)));
+        output.line(format_args!(
+            "attention {}",
+            wording::units_suspended(state.attention, hints::operand(execution_id))
+        ));
     }
 }
 
