@@ -1,9 +1,10 @@
 //! `orbit signal --wait`: waits for the reply to a signal, and prints it.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use serde::Deserialize;
 use serde_json::value::RawValue;
+use tokio::time::Instant;
 
 use super::query::{PAUSE, WAIT};
 use crate::cli::Error;

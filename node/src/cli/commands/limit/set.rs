@@ -32,7 +32,7 @@ pub(crate) struct Set {
     #[arg(value_name = "LIMIT", value_parser = values::limit_name)]
     name: String,
     #[command(flatten)]
-    changes: Changes,
+    changes: Box<Changes>,
     /// Validate and print the result, but change nothing.
     #[arg(long)]
     dry_run: bool,
