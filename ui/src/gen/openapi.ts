@@ -28,6 +28,7 @@ export interface components {
             timestamp_ms: number;
             type: string;
             version?: string;
+            with_input?: boolean;
         };
         BackfillScheduleRequest: {
             from: string;
