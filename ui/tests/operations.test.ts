@@ -1,8 +1,10 @@
 // Filters, bulk recovery, charts and pinned children.
 import assert from "node:assert/strict";
 import { after, afterEach } from "node:test";
+import type { Route } from "playwright-core";
 import { startShop } from "./fixture/shop.ts";
 import { fill } from "./support/browser.ts";
+import { eventually } from "./support/eventually.ts";
 
 const { client, worker, uiTest, stop } = await startShop();
 after(stop);
@@ -76,6 +78,29 @@ uiTest("a refused bulk redrive offers a rerun, which takes the failures off the 
   await tab.link("Failed 0").waitFor();
 });
 
+uiTest("a bulk rerun shows the repeated work of a sample before it can start", async (tab) => {
+  const charge = { id: "charge", task: "payments.charge", when: "input.due" };
+  await deploy("fee", [charge]);
+  for (let n = 0; n < 21; n++) await client.start("fee", `fee-${n}`, { due: n !== 10 });
+  for (let n = 0; n < 21; n++) await client.reaches(`fee-${n}`, "COMPLETED");
+  await tab.open("executions?workflow=fee&status=completed");
+  await tab.button("Rerun…").click();
+  const held: Route[] = [];
+  await tab.page.route("**/fee-11/rerun", (route) => void held.push(route));
+  await fill(tab.dialog, { "From step": "charge", "Reason (required)": "The fee is due again" });
+  const route = await eventually("the dry run", () => held[0]);
+  assert.ok(await tab.button("Rerun 21 executions").isDisabled());
+  tab.expectedFailures = /fee-11/;
+  await route.abort();
+  await tab.sees("The first 20 reruns are a sample. The others may repeat other work.");
+  await tab.sees(/18 of 20: repeats charge/);
+  await tab.sees(/18 of 20: work that was not undone runs again with new idempotency keys: charge/);
+  await tab.sees(/1 of 20: the repeated work is unknown/);
+  await tab.audit();
+  await tab.confirm("Rerun 21 executions");
+  await tab.sees("21 of 21 done");
+});
+
 uiTest("the overview retries all waiting steps now", async (tab) => {
   const retry = { initial_delay: "1h", max_delay: "1h" };
   await deploy("lead", [{ id: "save", task: "crm.upsert", input: { fault: "quota" }, retry }]);
@@ -99,6 +124,11 @@ uiTest("the charts show a failure and the deployment before it", async (tab) => 
   await tab.sees("1m per bar");
   for (const text of ["Executions: 1", "1.1.0"]) await tab.sees(text, tab.region("Failures"));
   await tab.sees(/Median: \d/);
+  await tab
+    .region("Failures")
+    .getByText(/\d:\d\d:00/)
+    .nth(3)
+    .waitFor();
   await tab.audit();
   await tab.region("Failures").getByRole("slider").press("ArrowLeft");
   await tab.sees("Executions: 0");

@@ -51,14 +51,22 @@ uiTest("a stack trace has real lines, which fit into the widened panel", async (
   });
   await client.start("label", "label-1");
   const error = { error_code: "UNHANDLED_ERROR", error_message: "KeyError", details: { stack: STACK } };
-  await client.post("tasks/fail", { token: await takeTask(client, "print"), retryable: false, ...error });
+  await client.post("tasks/fail", {
+    token: await takeTask(client, "print"),
+    retryable: false,
+    unknown: true,
+    ...error,
+  });
   await client.reaches("label-1", "FAILED");
   const trace = tab.page.getByRole("group", { name: /-stack$/ });
   await tab.open("executions/label-1?unit=print");
   assert.equal(await trace.innerText(), STACK);
   assert.ok(await isClipped(trace));
+  await tab.sees("Outcome unknown", tab.timeline);
   await tab.button("Widen").click();
   assert.ok(!(await isClipped(trace)));
+  await tab.page.setViewportSize({ width: 1280, height: 900 });
+  assert.ok(!(await isClipped(tab.page.locator("[data-row]").getByText("print"))));
   await tab.audit();
   await tab.open("executions/label-1?tab=history");
   await tab.button("StepFailed").click();

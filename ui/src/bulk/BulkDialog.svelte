@@ -60,6 +60,7 @@
     predict,
   );
   const refused = $derived(prediction.data && !prediction.loading ? refusedIds(prediction.data) : []);
+  const awaitsWarnings = $derived(action === "rerun" && isPredictable && (prediction.loading || !prediction.data));
   const count = $derived(isMigration ? !check.loading && check.data?.movable : ids.length - refused.length);
 
   async function load() {
@@ -113,7 +114,7 @@
   title={actionOn(action, "executions")}
   confirm={count ? actionOn(action, executionCount(count)) : label}
   {danger}
-  disabled={!count}
+  disabled={!count || awaitsWarnings}
   {onconfirm}
   {onclose}
 >

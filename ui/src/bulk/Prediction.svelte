@@ -1,13 +1,13 @@
-<!-- @component The executions that would refuse a bulk action, each group with the action that fits it. -->
+<!-- @component What a bulk action would repeat, and who would refuse it, each group with the action that fits. -->
 <script lang="ts">
   import Finding from "../components/Finding.svelte";
   import { plural } from "../lib/format";
-  import type { BatchPrediction, PredictedRefusal } from "../lib/schemas";
+  import type { PredictedRefusal } from "../lib/schemas";
   import { ACTIONS, actionOn, executionCount, isPermitted, type BulkAction } from "./actions";
-  import { refusedIds } from "./preview";
+  import { refusedIds, type Prediction } from "./preview";
 
   interface Props {
-    prediction: BatchPrediction;
+    prediction: Prediction;
     ids: string[];
     onswitch: (action: BulkAction, ids: string[]) => void;
   }
@@ -25,12 +25,16 @@
   }
 </script>
 
+{#snippet examples(group: string[])}
+  <p class="mono muted">{group.slice(0, EXAMPLES).join(", ")}{group.length > EXAMPLES ? ", …" : ""}</p>
+{/snippet}
+
 {#if accepted}<Finding status="succeeded" message="{executionCount(accepted)} would accept it" />{/if}
 {#each prediction.refusals as refusal (refusal)}
   {const offer = $derived(offerFor(refusal))}
   {const refused = $derived(refusal.execution_ids)}
   <Finding status="failed" message="{executionCount(refused.length)} would refuse it: {refusal.message}">
-    <p class="mono muted">{refused.slice(0, EXAMPLES).join(", ")}{refused.length > EXAMPLES ? ", …" : ""}</p>
+    {@render examples(refused)}
     {#if offer}
       <button type="button" class="button small" onclick={() => onswitch(offer.action, offer.ids)}>
         {actionOn(offer.action, plural(offer.ids.length, offer.noun))} instead…
@@ -39,6 +43,17 @@
   </Finding>
 {/each}
 {#if prediction.tested < ids.length}<p class="muted">Only the first {prediction.tested} were tested.</p>{/if}
+{#if prediction.reruns?.size}
+  {const { size, groups } = $derived(prediction.reruns)}
+  {#if size < ids.length - refusedIds(prediction).length}
+    <p class="muted">The first {size} reruns are a sample. The others may repeat other work.</p>
+  {/if}
+  {#each groups as { status, message, ids: group } (message)}
+    <Finding {status} message="{group.length} of {size}: {message}">
+      {#if group.length < size}{@render examples(group)}{/if}
+    </Finding>
+  {/each}
+{/if}
 
 <style>
   button {

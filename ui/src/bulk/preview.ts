@@ -4,6 +4,7 @@ import type { BatchPrediction, BatchStarted, Executions } from "../lib/schemas";
 import { session } from "../lib/session.svelte";
 import type { Filter } from "../pages/executions/filter";
 import type { BulkAction } from "./actions";
+import { sampleReruns, type RerunSample } from "./rerunSample";
 
 export interface BulkRequest {
   action: BulkAction;
@@ -22,6 +23,8 @@ export interface Preview {
   total: number;
   at_least?: boolean;
 }
+
+export type Prediction = BatchPrediction & { reruns?: RerunSample };
 
 export const MAX_IDS = 10_000;
 const MAX_PAGES = 100;
@@ -50,10 +53,18 @@ export function dryRun({ action, target, workflow }: BulkRequest): Promise<Previ
   });
 }
 
-/** The refusals that a batch request would meet. */
-export async function predict(request: object): Promise<BatchPrediction | undefined> {
-  return (await send<BatchStarted>("POST", "executions:batch", { ...request, dry_run: true, predict: true }))
-    .prediction;
+/** The refusals that a batch request would meet, and the work that a rerun would repeat. */
+export async function predict(
+  request: { action: BulkAction; execution_ids: string[]; from_step?: string; version?: string },
+  signal: AbortSignal,
+): Promise<Prediction | undefined> {
+  const { action, execution_ids, from_step, version } = request;
+  const body = { ...request, dry_run: true, predict: true };
+  const { prediction } = await send<BatchStarted>("POST", "executions:batch", body);
+  if (!prediction || action !== "rerun") return prediction;
+  const refused = refusedIds(prediction);
+  const accepted = execution_ids.filter((id) => !refused.includes(id));
+  return { ...prediction, reruns: await sampleReruns(accepted, { from_step, version }, signal) };
 }
 
 export function refusedIds({ refusals }: BatchPrediction): string[] {

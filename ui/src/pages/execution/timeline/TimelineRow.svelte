@@ -67,7 +67,7 @@
     {:else if unit}
       <Status status={unitStatus(unit)} />
       {#if unit.outcome_unknown}
-        <Status status="unknown" label="Outcome unknown" />
+        <span class="unknown"><Status status="unknown" label="Outcome unknown" /></span>
       {:else if unit.attempt > 1}
         <small class="muted">attempt {unit.attempt}</small>
       {:else if unit.error}
@@ -150,6 +150,9 @@
     margin-right: 8px;
     overflow: hidden;
   }
+  .unknown {
+    display: contents;
+  }
   .track {
     position: relative;
     height: 100%;
@@ -163,6 +166,14 @@
     .number,
     .state small {
       display: none;
+    }
+  }
+  /* Only the icon stays, which leaves room for the name. */
+  @container (width < 24rem) {
+    .state .unknown > :global(*) {
+      gap: 0;
+      padding: 4px;
+      font-size: 0;
     }
   }
 </style>

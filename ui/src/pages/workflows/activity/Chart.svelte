@@ -22,6 +22,7 @@
   let { title, series, format, activity, chosenMs = $bindable() }: Props = $props();
 
   const LABEL_WIDTH = 70;
+  const TICK_WIDTH = 230;
   let width = $state(0);
   const { intervals, interval_ms, deployments } = $derived(activity);
   const top = $derived(
@@ -44,6 +45,12 @@
   );
   const deployed = $derived(marks.filter(({ x }) => Math.floor(x) === index).map(({ version }) => version));
   const caption = $derived(formatTime(chosen.start_ms) + (deployed.length ? `, deployed ${deployed.join(", ")}` : ""));
+
+  const ticks = $derived.by(() => {
+    const room = (TICK_WIDTH / width) * intervals.length;
+    const step = Math.ceil(room);
+    return [...intervals.keys()].filter((x) => !x || (x % step === 0 && x + room <= intervals.length));
+  });
 
   function bars({ field }: Series, thickness: number): string {
     // The smallest value stays visible beside a large one.
@@ -102,7 +109,10 @@
       </div>
     {/each}
   </div>
-  <small class="row spread muted"><span>{formatTime(intervals[0].start_ms)}</span><span>Now</span></small>
+  <small class="axis muted">
+    {#each ticks as x (x)}<span style:left="{pixels(x)}px">{formatTime(intervals[x].start_ms)}</span>{/each}
+    Now
+  </small>
 </section>
 
 <style>
@@ -116,6 +126,16 @@
     position: absolute;
     height: 100%;
     pointer-events: none;
+  }
+  .axis {
+    position: relative;
+    display: block;
+    text-align: right;
+  }
+  .axis span {
+    position: absolute;
+    padding-left: 4px;
+    border-left: 1px solid var(--border-strong);
   }
   svg {
     width: 100%;
