@@ -116,7 +116,7 @@ async fn large_input_and_output_are_each_written_to_the_log_once() {
     assert_eq!((occurrences(&events, &input), occurrences(&events, &output)), (2, 2));
     close(node).await;
 
-    let sizes: Vec<_> = log_entries(dir.path(), 0).iter().map(Vec::len).skip_while(|bytes| *bytes < 10_000).collect();
+    let sizes: Vec<_> = log_entries(dir.path(), 0).iter().map(Vec::len).filter(|bytes| *bytes >= 10_000).collect();
     assert!(sizes.len() == 2 && sizes.iter().all(|bytes| *bytes < (1 << 20) + 4_000), "{sizes:?}");
 }
 

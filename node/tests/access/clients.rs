@@ -38,11 +38,14 @@ async fn execution_routes_check_the_workflow_scope() {
         let path = format!("{}{query}", route.path)
             .replace("signals/{name}", "signals/go")
             .replace("{name}", "all")
+            .replace("/reply", "/reply?run=1&seq=2")
             .replace("/wait", "/wait?timeout_ms=1");
         let status =
             |id| call(&node, "shop", &format!("{} {}", route.method, path.replace("{id}", id)), body.clone()).status;
         assert_eq!(status("e0"), 403, "{path}");
-        assert!(matches!(status("e1"), 200..300 | 409), "{path}");
+        // That event is no signal, so it has no reply.
+        let own = status("e1");
+        assert!(if route.path.ends_with("/reply") { own == 404 } else { matches!(own, 200..300 | 409) }, "{path}");
     }
     assert_eq!(get(&node, "admin", "/v1/executions/e0").json()["last_seq"], 3);
     assert_eq!([start(&node, "shop", "bank", "x"), start(&node, "shop", "shop-a", "x")], [403, 201]);
