@@ -43,7 +43,7 @@ async fn execution_routes_check_the_workflow_scope() {
         let status =
             |id| call(&node, "shop", &format!("{} {}", route.method, path.replace("{id}", id)), body.clone()).status;
         assert_eq!(status("e0"), 403, "{path}");
-        // That event is no signal, so it has no reply.
+        // The reply route returns 404 within the scope, because event 2 is not a signal.
         let own = status("e1");
         assert!(if route.path.ends_with("/reply") { own == 404 } else { matches!(own, 200..300 | 409) }, "{path}");
     }
