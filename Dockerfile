@@ -14,7 +14,7 @@ RUN npm run build
 FROM ${RUST_IMAGE} AS skeleton
 WORKDIR /src
 COPY . .
-RUN sh packaging/skeleton /skeleton
+RUN sh node/packaging/skeleton /skeleton
 
 FROM ${RUST_IMAGE} AS build
 RUN apt-get update \

@@ -45,7 +45,7 @@ class Prometheus:
         return [series["metric"] for series in response["data"]["result"]]
 
     def wait_for(self, targets: int, alerts: dict[str, int]) -> None:
-        """Waits for these numbers of targets and of pending alerts. monitoring/tests checks when an alert fires."""
+        """Waits for these numbers of targets and of pending alerts. helm/monitoring/tests checks when they fire."""
 
         def matches() -> bool:
             names = (series["alertname"] for series in self.query('ALERTS{job="orbit/orbit"}'))
