@@ -1,7 +1,7 @@
 # The targets call the scripts in scripts/ and ci/. On a fresh machine, `make demo` and `make test` need only rustup.
 SHELL := bash
 .DEFAULT_GOAL := help
-.PHONY: help demo traces test quick try check advisories fix generate docs bench chaos long package clean
+.PHONY: help demo traces test quick try smoke check advisories fix generate docs bench chaos long package clean
 
 help: ## list the targets
 	@grep -hE '^[a-z]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z]+):.*## /\1\t/' | expand -t 10
@@ -20,6 +20,9 @@ quick: ## run `make check`, the check of the Rust API and the fast tests; do thi
 
 try: ## build and run the tests of one crate, such as CRATE=actors TEST=limits; KIND=unit or integration
 	@scripts/try "$(CRATE)" $(TEST)
+
+smoke: ## build orbit with plain Cargo and run one workflow; the only target meant for macOS too
+	@scripts/smoke
 
 check: ## check formatting, lints, dependencies and house rules
 	@ci/run-parts --target check

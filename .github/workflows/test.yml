@@ -26,3 +26,11 @@ jobs:
           persist-credentials: false
       - uses: ./.github/actions/setup
       - run: make test
+  macos:
+    runs-on: macos-15
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: make smoke

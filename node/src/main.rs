@@ -4,7 +4,7 @@ use std::process::ExitCode;
 
 /// The binary uses jemalloc, because a node allocates and frees thousands of actors and log entries per second. The
 /// system allocator would take a tenth of the node's CPU time.
-#[cfg(feature = "jemalloc")]
+#[cfg(all(feature = "jemalloc", target_os = "linux"))]
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 

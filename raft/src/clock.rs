@@ -140,14 +140,20 @@ pub trait Clock: Send + Sync + 'static {
     fn read(&self) -> Reading;
 }
 
-/// The clocks of this machine: the wall clock and `CLOCK_BOOTTIME`.
+/// The monotonic clock that also advances during suspend. On macOS, `CLOCK_MONOTONIC` does.
+#[cfg(target_os = "linux")]
+const SINCE_BOOT: ClockId = ClockId::Boottime;
+#[cfg(not(target_os = "linux"))]
+const SINCE_BOOT: ClockId = ClockId::Monotonic;
+
+/// The clocks of this machine: the wall clock and the time since boot.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct SystemClock;
 
 impl Clock for SystemClock {
     #[allow(clippy::disallowed_methods, reason = "this is the clock")]
     fn read(&self) -> Reading {
-        let boot = clock_gettime(ClockId::Boottime);
+        let boot = clock_gettime(SINCE_BOOT);
         Reading {
             // Treat a wall clock before 1970 as unset, and read it as zero.
             wall: SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default(),

@@ -1,4 +1,4 @@
-//! Kernel counters of the node processes.
+//! Kernel counters of the node processes. They come from `/proc` and `/sys`, so only Linux has them.
 //!
 //! Syncs are counted in one of two ways, and a report says which:
 //!
@@ -7,7 +7,6 @@
 //! - `device`: flushes of the data's block device (field 16 of its `stat`). The count includes other processes, and one
 //!   flush can serve several syncs.
 
-use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
@@ -110,7 +109,7 @@ fn perf_sum(text: &str) -> Option<u64> {
 
 /// The `stat` file of the device that holds a path.
 fn device(path: &Path) -> Option<PathBuf> {
-    let device = std::fs::metadata(path).ok()?.dev();
+    let device = rustix::fs::stat(path).ok()?.st_dev;
     let stat = PathBuf::from(format!("/sys/dev/block/{}:{}/stat", major(device), minor(device)));
     stat.exists().then_some(stat)
 }
@@ -175,6 +174,7 @@ mod tests {
     }
 
     #[test]
+    #[cfg(target_os = "linux")]
     fn process_counters_are_read_from_proc() {
         let pid = std::process::id();
         assert!(rss_bytes(pid).is_some_and(|bytes| bytes > 100_000));

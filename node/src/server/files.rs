@@ -7,12 +7,15 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 const RESERVED: u64 = 2_048;
 /// A warning is logged if the open file limit reduces the connections per listener below this number.
 const CONNECTIONS_LOW: usize = 1_000;
+/// The soft limit where the hard limit is unlimited, as on macOS. Some versions refuse more than this `OPEN_MAX`.
+const FALLBACK_LIMIT: u64 = 10_240;
 
 /// Raises the soft limit of this process to the hard limit.
 pub(super) fn raise_limit() {
     let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
-    if current != maximum
-        && let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum })
+    let wanted = maximum.unwrap_or(FALLBACK_LIMIT);
+    if current.is_some_and(|files| files < wanted)
+        && let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: Some(wanted), maximum })
     {
         tracing::warn!(%error, ?current, "failed to raise the open file limit");
     }
