@@ -1,7 +1,7 @@
 # The targets call the scripts in scripts/ and ci/. On a fresh machine, `make demo` and `make test` need only rustup.
 SHELL := bash
 .DEFAULT_GOAL := help
-.PHONY: help demo traces test quick try smoke check advisories fix generate docs bench chaos long package clean
+.PHONY: help demo traces test quick try smoke check advisories fix generate docs bench chaos long package dist version clean
 
 help: ## list the targets
 	@grep -hE '^[a-z]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z]+):.*## /\1\t/' | expand -t 10
@@ -52,6 +52,13 @@ long: ## run the long suite PART=name and write docs/runs/name.json; without PAR
 
 package: ## build a .deb, a tar archive and a symbol file; DIST=directory, PGO=1
 	@scripts/package
+
+dist: ## build the packages, the Helm chart and the five SDKs, with checksums; DIST=directory, ONLY="chart go …"
+	@scripts/dist $(ONLY)
+
+version: ## check that the node, the chart, the SDKs and the docs have one version; TO=1.2.3 sets it
+	@scripts/version $(TO)
+	@$(if $(TO),scripts/deps python && UPDATE_GOLDEN=1 ci/parts/helm -k golden_render)
 
 clean: ## remove build output
 	@scripts/clean

@@ -30,3 +30,9 @@ conda_tool() {
   find_conda >/dev/null || exec ci/skip "needs $1, or micromamba, mamba or conda to install it"
   conda_install "$prefix" "$2=$3"
 }
+
+# helm_install: puts the version of Helm on PATH that the chart's golden files were rendered with.
+helm_install() {
+  local version=4.2.0
+  conda_install "$ORBIT_CACHE/helm-$version" "kubernetes-helm=$version" && PATH="$ORBIT_CACHE/helm-$version/bin:$PATH"
+}

@@ -22,7 +22,7 @@ jobs:
           fetch-depth: 0
           persist-credentials: false
       - uses: ./.github/actions/setup
-      - run: make package docs
+      - run: make dist docs
       - uses: actions/upload-artifact@v4
         with:
           name: orbit

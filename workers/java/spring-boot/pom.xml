@@ -20,7 +20,7 @@
     <dependency>
       <groupId>orbit</groupId>
       <artifactId>orbit-sdk</artifactId>
-      <version>0.1.0</version>
+      <version>0.8.0</version>
     </dependency>
   </dependencies>
 
