@@ -317,7 +317,6 @@ groups:
           summary: The last restore point of {{ $labels.job }} is {{ $value | humanizeDuration }} old.
           runbook: docs/alerts.md#orbitrestorepointold
 
-      # The default backup.interval, plus two hours for the backup to run.
       # A node that has never erased reports 0, so it gets a day for its first erasure.
       - alert: OrbitErasureOverdue
         expr: |
@@ -329,6 +328,7 @@ groups:
           summary: Node {{ $labels.instance }} has not erased its deleted data in time.
           runbook: docs/alerts.md#orbiterasureoverdue
 
+      # The default backup.interval, plus two hours for the backup to run.
       - alert: OrbitBackupOld
         expr: time() - max by (job) (orbit_backup_last_timestamp_seconds != 0) > 26 * 3600
         for: 5m
