@@ -22,6 +22,7 @@ pub use crate::execution::request::StartTime;
 pub use crate::explain::parent_message;
 pub use crate::failure::describe_refused_migration;
 pub use crate::pattern::matches_pattern;
+pub use crate::routing::deletion_audit::{DeletionAudit, DeletionCause};
 pub use crate::routing::migration::RecoveryReport;
 pub use crate::routing::wire::{decode_register, encode_task};
 pub use crate::schedule::LiveOccurrences;

@@ -16,6 +16,7 @@ use crate::execution::Request;
 use crate::execution::request::{Migrate, Signal, redrive_command};
 use crate::failure::{describe_refused_migration, of_storage, superseded};
 use crate::format;
+use crate::routing::deletion_audit::DeletionCause;
 use crate::routing::{Router, ShardClient};
 use crate::storage::read;
 
@@ -76,7 +77,8 @@ pub(super) async fn apply_chunk(
         let outcome = apply_with_retries(router, command, &id, workflows, again, epoch).await;
         (id, outcome)
     });
-    let outcomes: Vec<_> = futures::stream::iter(acts).buffered(CONCURRENT_ACTIONS).collect().await;
+    let outcomes = futures::stream::iter(acts).buffered(CONCURRENT_ACTIONS).collect::<Vec<_>>();
+    let outcomes = DeletionCause::Batch(batch.to_owned()).scope(outcomes).await;
     let (mut done, mut errors, mut warnings) = (0, Vec::new(), Vec::new());
     for (execution_id, outcome) in outcomes {
         match outcome {

@@ -17,6 +17,7 @@ use crate::failure::unexpected_response;
 use crate::format;
 use crate::id::valid_new_id;
 use crate::routing::Router;
+use crate::routing::deletion_audit::DeletionCause;
 use crate::schedule::timing::TIME_MAX_MS;
 use crate::storage::read::history::HistoryPage;
 use crate::storage::read::{Page, fit_runs};
@@ -221,6 +222,11 @@ impl EngineCore {
         }
     }
 
+    /// The creation time of the latest run. It distinguishes executions that have had the same id.
+    pub async fn created_at_ms(&self, id: &str) -> Result<u64> {
+        Ok(self.shard(id)?.run_record(id, None).await?.created_at_ms)
+    }
+
     /// Deletes a finished execution with all its runs and records. Its children remain.
     ///
     /// # Errors
@@ -232,7 +238,7 @@ impl EngineCore {
     /// Like [`Self::delete`], with all descendants. Their workflows must match one of `patterns`.
     pub async fn delete_with_children(&self, id: &str, patterns: &[String]) -> Result<()> {
         self.shard(id)?.require_format(crate::format::DEEP_DELETES)?;
-        self.router()?.delete_descendants(id, patterns).await?;
+        DeletionCause::Ancestor(id.to_owned()).scope(self.router()?.delete_descendants(id, patterns)).await?;
         self.delete(id).await
     }
 

@@ -52,7 +52,7 @@ pub enum LimitEditor {
 
 impl EngineCore {
     pub async fn set_limit(&self, request: &pb::SetLimitRequest) -> Result<pb::SetLimitResponse> {
-        self.set_limit_in(request, &|_| true, LimitEditor::Admin).await
+        self.set_limit_in(request, &|_| true, LimitEditor::Admin).await.map(|(response, _)| response)
     }
 
     pub async fn limits(&self) -> Result<pb::ListLimitsResponse> {
@@ -67,12 +67,13 @@ impl EngineCore {
         self.delete_limit_in(name, &|_| true, LimitEditor::Admin).await
     }
 
+    /// Also returns whether the limit was locked before.
     pub async fn set_limit_in(
         &self,
         request: &pb::SetLimitRequest,
         scope: &Scope<'_>,
         editor: LimitEditor,
-    ) -> Result<pb::SetLimitResponse> {
+    ) -> Result<(pb::SetLimitResponse, bool)> {
         settings::check_name(&request.name)?;
         let (router, name, given) = (self.router()?, request.name.clone(), request.settings.clone());
         let parse = move || settings::parse(&given.unwrap_or_default()).map(|record| Limit::new(name, record));
@@ -111,11 +112,12 @@ impl EngineCore {
                 }
                 if old.is_some() { "updated" } else { "created" }
             };
-            Ok(Some(pb::SetLimitResponse {
+            let response = pb::SetLimitResponse {
                 limit: Some(settings::view(&limit)),
                 outcome: outcome.into(),
                 warnings: warnings.clone(),
-            }))
+            };
+            Ok(Some((response, old.is_some_and(|old| old.locked))))
         };
         update_with_retry("the limits are", attempt).await
     }

@@ -30,6 +30,7 @@ use crate::error::Result;
 use crate::format::Formats;
 use crate::health::ClusterHealth;
 use crate::peer::PeerClient;
+use crate::routing::deletion_audit::DeletionAudit;
 use crate::routing::worker_directory::WorkerDirectory;
 use crate::routing::{self, Router};
 use crate::settings::Settings;
@@ -57,6 +58,8 @@ pub struct EngineOptions {
     pub progress: ProgressOptions,
     /// Time between automatic erasures.
     pub erase_interval: Option<Duration>,
+    /// Records the executions that batches and deletions with children remove.
+    pub audit: Option<Arc<dyn DeletionAudit>>,
 }
 
 impl EngineCore {
@@ -77,8 +80,10 @@ impl EngineCore {
         node: NodeHandle,
         settings: Settings,
         create: Option<PeerAddress>,
-        EngineOptions { tracing, cache_bytes, data_dir, backup, placement, progress, erase_interval }: EngineOptions,
+        options: EngineOptions,
     ) -> Result<Self> {
+        let EngineOptions { tracing, cache_bytes, data_dir, backup, placement, progress, erase_interval, audit } =
+            options;
         let telemetry = Arc::new(Telemetry::new(node.instruments().clone(), tracing));
         let (identity, stale, pool) = (*node.identity(), node.stale(), node.blocking_pool());
         let health = ClusterHealth::new(identity.node, settings.disk_limits);
@@ -91,6 +96,9 @@ impl EngineCore {
         let journal = data_dir.as_deref().map(CrashJournal::open).unwrap_or_default();
         let (router, services) =
             build_router(peers, groups, Arc::clone(&telemetry), journal, progress, &formats, &settings)?;
+        if let Some(audit) = audit {
+            router.deletion_audit.get_or_init(|| audit);
+        }
         let backups = Backups::new(&router, backup, formats.clone(), settings.dice, identity.cluster);
         let cluster = Cluster::new(Arc::clone(&router), settings.clone(), placement, identity, formats);
         let random = settings.dice;

@@ -34,8 +34,13 @@ impl ShardClient {
     /// Sends a request to an execution on the shard's leader.
     pub(crate) async fn request(&self, id: &str, request: Request) -> Result<Response> {
         let until = Instant::now() + self.router.peers.leader_timeout();
+        let is_deletion = matches!(request, Request::Remove);
         // Box the future: it takes several kilobytes, which every layer of the gateway would otherwise copy.
-        Box::pin(forward_to_leader(&ExecutionRoute { shard: self, id }, id, request, until)).await
+        let result = Box::pin(forward_to_leader(&ExecutionRoute { shard: self, id }, id, request, until)).await;
+        if is_deletion {
+            self.router.audit_deletion(id, result.as_ref().err().map(|error| error.code));
+        }
+        result
     }
 
     /// Delivers messages from an outbox. Returns the shard's backup epoch after it has received them.

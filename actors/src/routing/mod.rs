@@ -33,6 +33,7 @@ use worker_directory::WorkerDirectory;
 
 mod client;
 mod correlation;
+pub(crate) mod deletion_audit;
 mod demand_schedule;
 mod descendants;
 mod epoch;
@@ -111,6 +112,7 @@ pub(crate) struct Router {
     pub(crate) formats: Formats,
     /// Set once the engine has started.
     pub(crate) reruns: std::sync::OnceLock<Box<dyn RerunStarter>>,
+    pub(crate) deletion_audit: std::sync::OnceLock<Arc<dyn deletion_audit::DeletionAudit>>,
     pub(crate) leaders: leaders::LeaderTable,
     pub(crate) read_cancellations: read_cancellation::ReadCancellations,
     forwarded_waits: tokio::sync::Semaphore,
@@ -151,6 +153,7 @@ impl Router {
             counters: Arc::clone(&services.counters),
             formats: services.formats.clone(),
             reruns: std::sync::OnceLock::new(),
+            deletion_audit: std::sync::OnceLock::new(),
             leaders: leaders::LeaderTable::new(shard_count),
             forwarded_waits: tokio::sync::Semaphore::new(function::FORWARDED_WAITS_MAX),
             read_cancellations: read_cancellation::ReadCancellations::default(),

@@ -2,6 +2,7 @@
 
 use std::collections::HashSet;
 use std::fs::File;
+use std::hash::BuildHasher;
 use std::io::{self, Write};
 use std::net::SocketAddr;
 use std::os::unix::fs::OpenOptionsExt;
@@ -9,6 +10,8 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use jiff::Timestamp;
+use orbit_actors::error::Code;
+use orbit_actors::internal::{DeletionAudit, DeletionCause};
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -60,6 +63,8 @@ pub(crate) struct Change {
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) with_children: bool,
     pub(crate) execution_id: Option<String>,
+    /// The execution whose deletion with children has removed this one.
+    pub(crate) ancestor_id: Option<String>,
     pub(crate) workflow: Option<String>,
     /// The version that is migrated to, withdrawn or tested.
     pub(crate) version: Option<String>,
@@ -79,11 +84,14 @@ pub(crate) struct Change {
     pub(crate) worker: Option<String>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) undo: bool,
-    /// The name of a limit. The next three fields are its requested settings.
+    /// The name of a limit. The next five fields are its requested settings.
     pub(crate) limit: Option<String>,
     pub(crate) task: Option<String>,
     pub(crate) concurrency: Option<u32>,
     pub(crate) rate: Option<String>,
+    pub(crate) within: Option<String>,
+    /// False only if the request unlocks the limit.
+    pub(crate) locked: Option<bool>,
     /// The id of a backup, or the comma-separated ids of the pruned backups.
     pub(crate) backup_id: Option<String>,
     /// The action that a batch applies to each execution.
@@ -107,6 +115,10 @@ impl Change {
         Self { execution_id: Some(id.to_owned()), ..Self::of(spec) }
     }
 
+    pub(crate) fn of_read(spec: &Spec) -> Self {
+        Self { action: READ, operation: Some(spec.id), ..Self::default() }
+    }
+
     pub(crate) fn of_node(spec: &Spec, node: impl Into<Value>) -> Self {
         Self { node: node.into(), ..Self::of(spec) }
     }
@@ -118,7 +130,7 @@ pub(super) struct Origin<'a> {
     pub(super) from: Option<SocketAddr>,
 }
 
-#[derive(Default)]
+#[derive(Debug, Default)]
 pub(crate) struct AuditLog {
     file: Option<Arc<Mutex<File>>>,
     /// True if every change is written to the node's log. This is the case if the node has credentials but no audit
@@ -129,11 +141,11 @@ pub(crate) struct AuditLog {
 }
 
 /// The reads that were recorded in one minute.
-#[derive(Default)]
+#[derive(Debug, Default)]
 struct RecentReads {
     minute: u64,
-    /// The caller, its subject, and the execution or else the route.
-    recorded: HashSet<[String; 3]>,
+    /// Keyed hashes of the caller, the target and the outcome.
+    recorded: HashSet<u64>,
 }
 
 fn append_to(path: &Path) -> io::Result<File> {
@@ -162,15 +174,16 @@ impl AuditLog {
         self.reads.is_some()
     }
 
-    /// Records a read of payloads, unless the caller has read the same execution in this minute.
-    pub(super) fn write_read(&self, origin: &Origin<'_>, spec: &Spec, execution_id: Option<String>) {
+    /// Records a read of payloads, unless the caller has had the same outcome for its target in this minute.
+    pub(super) fn write_read(&self, origin: &Origin<'_>, read: &Change, created_at_ms: u64, outcome: &str) {
         let Some(reads) = &self.reads else { return };
-        let target = execution_id.as_deref().unwrap_or(spec.http);
-        let key = [origin.caller, origin.subject.unwrap_or_default(), target].map(str::to_owned);
+        let target =
+            (&read.execution_id, created_at_ms, &read.path, read.operation.filter(|_| read.execution_id.is_none()));
         let (mut recent, minute) = (reads.lock().unwrap_or_else(PoisonError::into_inner), unix_time().as_secs() / 60);
         if recent.minute != minute {
             *recent = RecentReads { minute, recorded: HashSet::new() };
         }
+        let key = recent.recorded.hasher().hash_one((origin.caller, origin.subject, target, outcome));
         if recent.recorded.contains(&key) {
             return;
         }
@@ -178,8 +191,7 @@ impl AuditLog {
             recent.recorded.insert(key);
         }
         drop(recent);
-        let read = Change { action: READ, operation: Some(spec.id), execution_id, ..Change::default() };
-        self.write(origin, &read, "DONE");
+        self.write(origin, read, outcome);
     }
 
     pub(super) fn write(&self, origin: &Origin<'_>, change: &Change, outcome: &str) {
@@ -191,6 +203,17 @@ impl AuditLog {
         if let Err(error) = file.lock().unwrap_or_else(PoisonError::into_inner).write_all(record.as_bytes()) {
             tracing::error!(%error, record, "cannot write to audit.file");
         }
+    }
+}
+
+impl DeletionAudit for AuditLog {
+    fn record(&self, id: &str, cause: &DeletionCause, error: Option<Code>) {
+        let mut change = Change { action: "deleted", execution_id: Some(id.to_owned()), ..Change::default() };
+        match cause.clone() {
+            DeletionCause::Batch(batch) => change.batch_id = Some(batch),
+            DeletionCause::Ancestor(ancestor) => change.ancestor_id = Some(ancestor),
+        }
+        self.write(&Origin { caller: "node", subject: None, from: None }, &change, error.map_or("DONE", Code::as_str));
     }
 }
 
@@ -219,6 +242,7 @@ fn log(origin: &Origin<'_>, change: &Change, outcome: &str) {
         with_children = change.with_children.then_some(true),
         of_each = change.of_each,
         execution_id = change.execution_id.as_deref().map(cut),
+        ancestor_id = change.ancestor_id.as_deref().map(cut),
         workflow = change.workflow.as_deref().map(cut),
         version = change.version.as_deref().map(cut),
         new_execution_id = change.new_execution_id.as_deref().map(cut),
@@ -233,6 +257,8 @@ fn log(origin: &Origin<'_>, change: &Change, outcome: &str) {
         task = change.task.as_deref().map(cut),
         concurrency = change.concurrency,
         rate = change.rate.as_deref().map(cut),
+        within = change.within.as_deref().map(cut),
+        locked = change.locked,
         backup_id = change.backup_id.as_deref().map(cut),
         group = change.group,
         node,

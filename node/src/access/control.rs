@@ -2,7 +2,7 @@
 
 use std::fmt;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use axum::body::Body;
@@ -29,7 +29,7 @@ const DISCARD_BYTES_MAX: usize = 64 << 10;
 #[derive(Default)]
 pub(crate) struct AccessControl {
     pub(crate) authenticator: Option<Authenticator>,
-    pub(crate) audit: AuditLog,
+    pub(crate) audit: Arc<AuditLog>,
 }
 
 /// The identity and rights of one request's caller. The default value has full access.
@@ -44,6 +44,8 @@ pub(crate) struct Access {
     pub(crate) traceparent: Option<String>,
     /// True once the request's audit record is written, or if it needs none.
     audited: AtomicBool,
+    /// Present if the request is an audited read: the creation time of its execution, or 0.
+    pub(crate) read_created_at_ms: Option<AtomicU64>,
     /// Cancelled when the caller of an audited request leaves. Other requests are simply dropped.
     caller_left: CancellationToken,
 }
@@ -55,6 +57,13 @@ impl fmt::Debug for Access {
 }
 
 impl AccessControl {
+    /// True if a call of this operation must be recorded as a read. Changes have their own records, and histories name
+    /// the workers.
+    fn audits_read(&self, spec: &Spec) -> bool {
+        let is_read = spec.audit.is_none() && spec.permission != Permission::Needs(Right::Work);
+        self.audit.records_reads() && is_read && spec.payloads != Payloads::None
+    }
+
     /// Runs a request if its caller has the operation's permission.
     pub(super) async fn serve(
         self: &Arc<Self>,
@@ -78,10 +87,22 @@ impl AccessControl {
         // Do not audit a refused callback: anyone could fill the log that way, and the path contains the token.
         let is_callback = spec.permission == Permission::CompletionToken;
         let (audited, caller_left) = (is_callback.into(), CancellationToken::new());
-        let access = Arc::new(Access { control, connection, login, is_callback, traceparent, audited, caller_left });
+        let read_created_at_ms = self.audits_read(spec).then(AtomicU64::default);
+        let access = Arc::new(Access {
+            control,
+            connection,
+            login,
+            is_callback,
+            traceparent,
+            audited,
+            read_created_at_ms,
+            caller_left,
+        });
         let allowed = access.check_operation(spec);
         if spec.audit.is_none() {
             if let Err(error) = allowed {
+                let path = Some(request.uri().path().to_owned());
+                access.record_read(&Change { path, ..Change::of_read(spec) }, Some(error.code));
                 return refuse(request, error);
             }
             return tokio::select! {
@@ -200,15 +221,15 @@ impl Access {
         self.client().is_none_or(|client| client.payloads)
     }
 
-    /// True if a call of this operation must be recorded as a read. Changes have their own records, and histories name
-    /// the workers.
-    pub(crate) fn audits_read(&self, spec: &Spec) -> bool {
-        let is_read = spec.audit.is_none() && spec.permission != Permission::Needs(Right::Work);
-        self.control.audit.records_reads() && is_read && spec.payloads != Payloads::None && self.sees_payloads()
+    pub(crate) fn audits_read(&self) -> bool {
+        self.read_created_at_ms.is_some()
     }
 
-    pub(crate) fn record_read(&self, spec: &Spec, execution_id: Option<String>) {
-        self.control.audit.write_read(&self.origin(), spec, execution_id);
+    pub(crate) fn record_read(&self, read: &Change, error: Option<Code>) {
+        if let Some(created_at_ms) = &self.read_created_at_ms {
+            let outcome = error.map_or("DONE", Code::as_str);
+            self.control.audit.write_read(&self.origin(), read, created_at_ms.load(Ordering::Relaxed), outcome);
+        }
     }
 
     /// Resolves once the caller's credential no longer grants these rights. A streamed response must end at that point.
@@ -252,8 +273,12 @@ impl Access {
 
     /// Writes the audit record of a change. `error` is the error code, or `None` if the change succeeded.
     pub(crate) fn record(&self, change: &Change, error: Option<Code>) {
+        self.record_outcome(change, error.map_or("DONE", Code::as_str));
+    }
+
+    pub(crate) fn record_outcome(&self, change: &Change, outcome: &str) {
         self.audited.store(true, Ordering::Relaxed);
-        self.control.audit.write(&self.origin(), change, error.map_or("DONE", Code::as_str));
+        self.control.audit.write(&self.origin(), change, outcome);
     }
 
     fn origin(&self) -> Origin<'_> {

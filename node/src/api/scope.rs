@@ -1,5 +1,7 @@
 //! Limits a client to its workflows, and a worker identity to its tasks, sessions and task tokens.
 
+use std::sync::atomic::Ordering;
+
 use orbit_actors::api::{ExecutionState, Register, StoredWorkflow, TaskVersion};
 use orbit_actors::internal::ExecutionQuery;
 use orbit_wire::api as pb;
@@ -52,6 +54,9 @@ impl Service {
     pub(crate) async fn check_execution(&self, id: &str) -> Result<()> {
         super::validate::known_id(id)?;
         if self.sees_all_workflows() || self.sees(&self.engine().workflow_of(id).await?) {
+            if let Some(created_at_ms) = &self.access().read_created_at_ms {
+                created_at_ms.store(self.engine().created_at_ms(id).await?, Ordering::Relaxed);
+            }
             return Ok(());
         }
         Err(self.access().forbidden(format_args!("access the execution {id}")))

@@ -48,7 +48,7 @@ impl Security {
         let is_guarded = authenticator.as_ref().is_some_and(Authenticator::is_required);
         let api = Arc::new(Handshake { tls, refuses_plain: requires_tls, is_guarded, ..Handshake::default() });
         let token_relay = TokenRelay::watch(config, &mut reloader)?;
-        let audit = AuditLog::open(options, &mut reloader)?;
+        let audit = Arc::new(AuditLog::open(options, &mut reloader)?);
         for (key, is_set) in [("auth.optional", options.auth_optional), ("tls.optional", options.tls_optional)] {
             if is_set {
                 tracing::warn!("{key} is set, so this node is not secure; unset it when the migration is complete");

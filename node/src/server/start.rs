@@ -205,6 +205,7 @@ impl<'a> Startup<'a> {
             cache_bytes: config.cache_bytes,
             data_dir,
             backup: self.backup.clone(),
+            audit: Some(self.security.access.audit.clone()),
             erase_interval: config.erase_interval,
             placement,
             progress: ProgressOptions { stall_timeout: config.stall_timeout, ..ProgressOptions::default() },

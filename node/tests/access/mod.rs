@@ -1,5 +1,6 @@
 //! Permissions, scopes, revocation and the audit log. `cluster-tests/security` covers TLS and OIDC.
 
+mod audit_log;
 mod callbacks;
 mod clients;
 mod correlation;

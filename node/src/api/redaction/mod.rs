@@ -17,6 +17,7 @@ use prost_reflect::{DynamicMessage, ReflectMessage, Value as Field};
 use serde_json::Value;
 
 use crate::access::Access;
+use crate::access::audit::Change;
 use crate::error::{Code, Error, Result};
 use crate::http::{Call, transcode};
 use crate::operation::{Payloads, Spec};
@@ -58,7 +59,7 @@ pub(super) struct PayloadGuard {
 impl PayloadGuard {
     pub(super) fn new(spec: &'static Spec, access: &Arc<Access>) -> Self {
         let hides = spec.payloads != Payloads::None && !access.sees_payloads();
-        Self { spec, hides, reader: access.audits_read(spec).then(|| Arc::clone(access)), execution_id: None }
+        Self { spec, hides, reader: access.audits_read().then(|| Arc::clone(access)), execution_id: None }
     }
 
     pub(super) fn for_call(self, call: &Call) -> Self {
@@ -74,8 +75,12 @@ impl PayloadGuard {
     /// Audits a read, and hides an error that may quote a payload.
     pub(super) fn outcome<T>(&self, result: Result<T>) -> Result<T> {
         let reveals = result.as_ref().err().is_none_or(|error| !SHOWN_ERRORS.contains(&error.code));
-        if let Some(reader) = self.reader.as_ref().filter(|_| reveals) {
-            reader.record_read(self.spec, self.execution_id.clone());
+        let refusal = result.as_ref().err().map(|error| error.code).filter(|code| *code == Code::Forbidden);
+        if let Some(reader) = self.reader.as_ref().filter(|_| refusal.is_some() || (reveals && !self.hides)) {
+            reader.record_read(
+                &Change { execution_id: self.execution_id.clone(), ..Change::of_read(self.spec) },
+                refusal,
+            );
         }
         let hidden = "the message is hidden, because it may quote a payload";
         result.map_err(|error| if self.hides && reveals { Error::new(error.code, hidden) } else { error })

@@ -69,10 +69,12 @@ async fn set(service: Service, request: pb::SetLimitRequest) -> Result<pb::SetLi
     }
     let result =
         service.engine().set_limit_in(&request, &|workflow| service.sees_limits_of(workflow), editor(&service)).await;
-    let pb::LimitSettings { task, workflow, concurrency, rate, .. } = request.settings.unwrap_or_default();
+    let pb::LimitSettings { task, workflow, concurrency, rate, within, locked, .. } =
+        request.settings.unwrap_or_default();
+    let locked = locked.filter(|locked| *locked).or(matches!(result, Ok((_, true))).then_some(false));
     let (limit, dry_run) = (Some(request.name), request.dry_run);
-    let change = Change { limit, task, workflow, concurrency, rate, dry_run, ..Change::of(&SET) };
-    service.access().audit(&change, result.map_err(limit_error))
+    let change = Change { limit, task, workflow, concurrency, rate, within, locked, dry_run, ..Change::of(&SET) };
+    service.access().audit(&change, result.map(|(response, _)| response).map_err(limit_error))
 }
 
 async fn list(service: Service, _: pb::ListLimitsRequest) -> Result<pb::ListLimitsResponse> {
