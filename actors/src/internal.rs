@@ -11,7 +11,7 @@ pub use crate::engine::EngineCore;
 pub use crate::engine::backtest::BacktestReport;
 pub use crate::engine::batches::{BATCH_IDS_MAX, BatchRequest, MigrationTarget, RecoveryAction};
 pub use crate::engine::clock::TimeWarning;
-pub use crate::engine::limits::{LIMITS_MAX, LimitEditor};
+pub use crate::engine::limits::{LimitEditor, check_limit_count};
 pub use crate::engine::open::EngineOptions;
 pub use crate::engine::query_change::QueryChange;
 pub use crate::engine::released_events::{Update, UpdateKind};

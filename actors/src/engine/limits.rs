@@ -29,7 +29,7 @@ use crate::routing::Router;
 use crate::storage::table;
 
 /// Maximum number of limits in a cluster.
-pub const LIMITS_MAX: usize = 200;
+const LIMITS_MAX: usize = 200;
 /// Maximum stored size of all limits. Every node reloads them after a change, and one response lists them.
 const CATALOG_BYTES_MAX: usize = 1 << 20;
 /// Further room that only locked limits can use, so that clients cannot keep an admin from adding one.
@@ -78,7 +78,12 @@ impl EngineCore {
         let (router, name, given) = (self.router()?, request.name.clone(), request.settings.clone());
         let parse = move || settings::parse(&given.unwrap_or_default()).map(|record| Limit::new(name, record));
         let limit = self.compile_within_budget(request.encoded_len(), parse).await??;
-        check_scope(&limit, scope)?;
+        check_scope(&limit, scope).map_err(|mut error| {
+            if limit.record.task.is_some() {
+                error.message.push_str("; confine it to them with `within` (--within)");
+            }
+            error
+        })?;
         let unused = unused_warning(&limit, &router.definitions).await?;
         let warnings: Vec<_> = unused.into_iter().chain(override_warning(&limit.record)).collect();
         let attempt = || async {
@@ -236,16 +241,25 @@ fn check_revision(request: &pb::SetLimitRequest, old: Option<&LimitRecord>) -> R
     Err(Error::new(Code::DefinitionConflict, format!("limit {} {problem}", request.name)))
 }
 
+/// Checks that a cluster can have this many limits.
+pub fn check_limit_count(total: usize, unlocked: usize) -> Result<()> {
+    if unlocked > LIMITS_MAX || total > LIMITS_MAX + LOCKED_RESERVE {
+        return refused(format!(
+            "a cluster can have at most {LIMITS_MAX} limits, and {LOCKED_RESERVE} more that are locked; delete one, or \
+             combine several with a `key`"
+        ));
+    }
+    Ok(())
+}
+
 fn check_size(catalog: &Catalog, limit: &Limit) -> Result<()> {
     let all = || catalog.limits.iter().filter(|other| other.name != limit.name).chain([limit]);
-    let exceeds = |size: fn(&Limit) -> usize, max, reserve| {
-        all().map(size).sum::<usize>() > max + reserve
-            || all().filter(|one| !one.record.locked).map(size).sum::<usize>() > max
-    };
-    if exceeds(|_| 1, LIMITS_MAX, LOCKED_RESERVE) {
-        return refused(format!("a cluster can have {LIMITS_MAX} limits; delete one, or combine several with a `key`"));
-    }
-    if exceeds(|one| one.record.encoded_len(), CATALOG_BYTES_MAX, LOCKED_RESERVE_BYTES) {
+    let unlocked = || all().filter(|one| !one.record.locked);
+    check_limit_count(all().count(), unlocked().count())?;
+    let size = |one: &Limit| one.record.encoded_len();
+    if all().map(size).sum::<usize>() > CATALOG_BYTES_MAX + LOCKED_RESERVE_BYTES
+        || unlocked().map(size).sum::<usize>() > CATALOG_BYTES_MAX
+    {
         return refused(format!("all limits together can have {CATALOG_BYTES_MAX} bytes; remove some overrides"));
     }
     Ok(())

@@ -88,7 +88,10 @@ fn a_team_limits_only_its_own_tasks_and_holds_no_shared_permit_meanwhile() {
     for (flags, code) in [("--task * --within s*", "FORBIDDEN"), ("--task * --within shop-*-a", "INVALID_REQUEST")] {
         assert!(set_own(flags).unwrap_err().contains(code), "{flags}");
     }
+    assert!(set_own("--task *").unwrap_err().contains("--within"));
     assert!(set_own("--task * --within shop-*").unwrap().contains("shop-*"));
+    let listed = node.cli("limit list --token token-for-tests-shop").unwrap();
+    assert!(listed.contains("WITHIN\n") && listed.contains("shop-*"), "{listed}");
     assert_eq!(set(&node, "admin", "shared", ("task", "*")), 200);
     let sessions =
         ["shop-a", "bank"].map(|task| call(&node, "admin", "POST /v1/workers/register", registration(task, task)));
@@ -107,7 +110,10 @@ fn only_admins_change_a_locked_limit_and_there_is_always_room_for_one() {
     let (node, own) = (node(), ("workflow", "shop-a"));
     let run = |caller, command| node.cli(&format!("limit {command} --token token-for-tests-{caller}"));
     assert_eq!((0..=200).position(|number| set(&node, "shop", &format!("n{number}"), own) == 400), Some(200));
-    run("admin", "set cap --workflow shop-a --concurrency 1 --locked").unwrap();
+    assert!(run("shop", "list").unwrap().contains("WAITING\n"));
+    node.write("cap.yaml", "{name: cap, workflow: shop-a, concurrency: 1, locked: true}");
+    run("admin", "apply -f cap.yaml").unwrap();
+    assert!(run("shop", "list").unwrap().contains("LOCKED\n"));
     for command in ["set cap --concurrency 9", "set cap --clear locked", "set n0 --locked"] {
         assert!(run("shop", command).unwrap_err().contains("only admins"), "{command}");
     }

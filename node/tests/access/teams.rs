@@ -37,6 +37,7 @@ fn a_client_creates_only_its_own_names() {
     let (secret, settings) =
         ("a secret for tests", json!({"workflow": "shop-a", "scheme": "github", "execution_id": "${body.id}"}));
     call(&node, "shop", "POST /v1/webhooks", json!({"name": "shop-hook", "secret": secret, "settings": settings}));
+    assert_eq!(call(&node, "admin", "PUT /v1/webhooks/shop-hook", json!({"settings": settings})).status, 200);
     for (id, status) in [("shop-2", 200), ("bank-2", 404)] {
         github("shop-hook", secret, "application/json", json!({"id": id}).to_string()).send(node.http);
         assert_eq!(get(&node, "admin", &format!("/v1/executions/{id}")).status, status);

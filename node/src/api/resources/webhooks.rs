@@ -154,7 +154,7 @@ async fn update(service: Service, request: pb::UpdateWebhookRequest) -> Result<p
             if old.settings.as_ref().is_some_and(|old| old.workflow != settings.workflow) {
                 return Err(Error::invalid("the workflow of a webhook cannot change; create another webhook"));
             }
-            let id_patterns = service.id_patterns().unwrap_or_default();
+            let id_patterns = service.id_patterns().unwrap_or(old.id_patterns);
             Ok(WebhookRecord { settings: Some(settings.clone()), id_patterns, ..old })
         };
         write(&service, name, replace).await

@@ -2,9 +2,9 @@
 //!
 //! The node validates every limit in a dry run before the first change. Each limit is then a request of its own.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
-use orbit_actors::internal::LIMITS_MAX;
+use orbit_actors::internal::check_limit_count;
 use serde_json::{Map, Value};
 use workflow::value::Payload;
 
@@ -87,12 +87,14 @@ impl RemoteCommand for Apply {
 async fn validate(client: &Client, limits: &[(String, LimitDocument)]) -> Result<(), Error> {
     // Check the total number of limits here, because each dry run on the node sees only one of the new limits.
     let existing: Limits = client.send(&Call::get(["v1", "limits"])).await?.read()?;
-    let mut names: BTreeSet<_> = existing.limits.iter().map(|limit| &limit.name).collect();
+    let mut locks: BTreeMap<_, _> =
+        existing.limits.iter().map(|limit| (&limit.name, limit.settings.locked == Some(true))).collect();
     let mut errors = Vec::new();
     for (location, LimitDocument { name, settings }) in limits {
         let invalid = |why| LimitDocument::invalid(format!("{location} ({name})"), why);
-        if names.insert(name) && names.len() > LIMITS_MAX {
-            errors.push(invalid(format!("a cluster can have at most {LIMITS_MAX} limits")));
+        locks.insert(name, settings.get("locked") == Some(&Value::Bool(true)));
+        if let Err(error) = check_limit_count(locks.len(), locks.values().filter(|locked| !**locked).count()) {
+            errors.push(invalid(error.message));
             break;
         }
         match client.send(&SetRequest { settings, revision: None, dry_run: true }.call(name)).await {

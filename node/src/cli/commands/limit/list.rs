@@ -21,7 +21,8 @@ impl RemoteCommand for List {
 
     async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
         self.remote.show(&client.send(&Call::get(["v1", "limits"])).await?, output, |output, Limits { limits }| {
-            let headings = ["NAME", "TASK", "WORKFLOW", "KEY", "ALLOWS", "WHEN FULL", "HELD", "WAITING"];
+            let headings =
+                ["NAME", "TASK", "WORKFLOW", "KEY", "ALLOWS", "WHEN FULL", "HELD", "WAITING", "WITHIN", "LOCKED"];
             let rows = limits.iter().map(row).collect();
             table::print(output, &headings, rows, "There are no limits. `orbit limit set` makes one.");
             summary::print_usage_warnings(output, &limits);
@@ -43,5 +44,8 @@ fn row(Limit { name, settings, usage, .. }: &Limit) -> Vec<String> {
         settings.when_full.clone().unwrap_or_default(),
         usage.as_ref().map(|usage| usage.held.to_string()).unwrap_or_default(),
         usage.as_ref().map(|usage| usage.waiting.to_string()).unwrap_or_default(),
+        // Empty columns are omitted, so the limits of earlier releases are listed as before.
+        settings.within.clone().unwrap_or_default(),
+        if settings.locked == Some(true) { "yes" } else { "" }.to_owned(),
     ]
 }
