@@ -110,7 +110,7 @@ func (e *Execution) output(ctx context.Context, final *apipb.ExecutionState, tar
 	request := &apipb.GetPayloadRequest{ExecutionId: e.ID, Run: &final.Summary.Run}
 	var response apipb.GetPayloadResponse
 	if err := e.client.call(ctx, apipb.PayloadService_GetOutput_FullMethodName, request, &response); err != nil {
-		return fmt.Errorf("reading a large output, which needs Orbit 0.5 or later: %w", err)
+		return fmt.Errorf("reading a large or hidden output, which needs Orbit 0.5 or later: %w", err)
 	}
 	return decode(response.Payload, target)
 }

@@ -58,6 +58,11 @@ pub(crate) enum Error {
     Findings { findings: String },
     #[error("NO_HISTORY: {file} is not a history file: {why}; export one with `orbit history ID --output json`")]
     NoHistory { file: String, why: String },
+    #[error(
+        "NOT_REPLAYED: the history of {0} has no payloads; export it without --omit-payloads, and as a caller without \
+         `payloads = false`"
+    )]
+    NoPayloads(String),
     #[error("NOT_REPLAYED: {0}")]
     NotReplayed(workflow::internal::working::ReplayError),
     #[error(
@@ -188,6 +193,17 @@ impl Error {
             && refusal.code == code
         {
             refusal.message = format!("{}; {hint}", refusal.message);
+        }
+        self
+    }
+
+    /// Explains the refusal of a query parameter that older nodes do not know.
+    pub(super) fn with_upgrade_hint(mut self, parameter: &str) -> Self {
+        if let Self::Client(client::Error::Refused(refusal)) = &mut self
+            && refusal.code == "INVALID_REQUEST"
+            && refusal.message.contains(&format!("unknown query parameter `{parameter}`"))
+        {
+            "the node is too old for this command; upgrade it".clone_into(&mut refusal.message);
         }
         self
     }

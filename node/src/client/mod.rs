@@ -22,6 +22,7 @@ use crate::tls::{ClientFiles, with_advice};
 
 mod backoff;
 mod call;
+mod caller;
 pub(crate) mod correlation;
 mod credentials;
 mod error;

@@ -78,7 +78,7 @@ pub(crate) fn router(routes: Vec<Route>, gateway: &Arc<Gateway>) -> Router {
 }
 
 fn no_route() -> Error {
-    Error::new(Code::NotFound, "there is no such route; docs/api.md lists them")
+    Error::new(Code::NotFound, "there is no such route; docs/reference/routes.md lists them")
 }
 
 /// Splits `/a/{name}:start` into `/a/{name}` and `:start`.

@@ -30,6 +30,7 @@ attributes: {mode: {type: string, value: input.mode}}
 steps:
   - {id: each, for: {each: '[input.name]', as: one}, steps: [{id: inner, compute: one}]}
   - {id: wait, when: \"input.mode != 'complete'\", await: {signal: keyed, key: '${input.name}'}}
+  - {id: tell, signal: {execution: '${input.name}', name: '${input.name}'}, on_failure: continue}
   - id: x
     task: x
     input: '${input}'
@@ -213,12 +214,19 @@ fn support_sees_why_an_execution_is_stuck_and_redrives_it() {
         ("limit show x", "held"),
         ("schedule show x", "redacted"),
         ("signals x", "(hidden)"),
+        ("migrate --to 1.0.0 --yes --filter workflow=x,id_prefix=held", "1"),
+        ("export --to out", "no-payloads.json"),
         ("whoami", "hidden"),
         ("redrive suspend", "suspend"),
         ("redrive --yes --filter status=FAILED", "1"),
     ] {
         let printed = node.cli(&format!("{command} --token token-for-tests-support")).unwrap();
         assert!(printed.contains(expected) && !printed.contains(MARKER), "{command}: {printed}");
+    }
+    node.write("fail.json", node.cli("history fail -o json --token token-for-tests-support").unwrap());
+    for source in ["fail", "fail.json"] {
+        let error = node.cli(&format!("replay {source} --token token-for-tests-support")).unwrap_err();
+        assert!(error.contains("has no payloads"), "{error}");
     }
     assert!(audit(&node).iter().all(|record| record["action"] != "read"));
 }

@@ -1,6 +1,7 @@
 //! `orbit export`.
 
 use super::*;
+use crate::fake::{Fake, refusal};
 
 #[test]
 fn export_writes_each_finished_run_once_in_the_format_of_replay() {
@@ -32,6 +33,8 @@ fn export_writes_each_finished_run_once_in_the_format_of_replay() {
     let has_iban = || files("ann").any(|file| std::fs::read_to_string(file).unwrap().contains("DE89"));
     assert_eq!(export("ann", "--attr who=ann --omit-payloads"), json!([1, 0, 0]));
     assert!(!has_iban());
+    let replay = format!("replay {}", files("ann").next().unwrap().display());
+    assert_says(shop.node.cli(&replay).unwrap_err(), "without --omit-payloads");
     assert_eq!(export("ann", "--attr who=ann"), json!([1, 0, 0]));
     assert!(has_iban());
     assert_says(
@@ -55,4 +58,14 @@ fn export_without_payloads_has_no_excerpt_of_a_functions_step() {
     let file = std::fs::read_dir(&folder).unwrap().next().unwrap().unwrap();
     let text = std::fs::read_to_string(file.path()).unwrap();
     assert!(text.contains("StepAdded") && !text.contains("DE89"), "{text}");
+}
+
+#[test]
+fn export_and_activity_say_that_a_node_is_too_old() {
+    let folder = tempfile::tempdir().unwrap();
+    let export = ["export", "--to", folder.path().to_str().unwrap()];
+    for (command, parameter) in [(&export[..], "finished_since"), (&["activity", "w"], "period")] {
+        let message = format!("unknown query parameter `{parameter}`; expected `form`");
+        assert_says(Fake::new(move |_| refusal(400, "INVALID_REQUEST", &message)).orbit(command).1, "too old");
+    }
 }

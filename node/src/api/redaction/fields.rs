@@ -15,7 +15,7 @@ pub(super) const HIDDEN: &str = "(hidden)";
 /// Fields whose texts, numbers and flags are shown, alone or in a list.
 const VALUES: &str = "\
     action also_redriven batch_id catch_up_window cause change child_execution_id code compensation cron \
-    definition_hash error_code execution execution_id execution_ids from_definition_hash from_step from_version hash \
+    definition_hash error_code execution_id execution_ids from_definition_hash from_step from_version hash \
     id idempotency_key interval jitter kind language limit max_delay max_failures more name next_attempt next_cursor \
     next_version oldest_execution_id omitted origin_execution_id outcome overlap parent_attempt parent_execution_id \
     parent_unit queue_timeout quiet_period rate redelivery reply_to revised_steps rules running schedule_id \
@@ -84,10 +84,19 @@ fn object(owner: &str, fields: &Fields<'_>) -> Result<Value> {
             ("events", "spec") => {
                 Some(json!({"kind": from_str::<Fields<'_>>(raw.get())?.get("kind"), "redacted": true}))
             }
+            // A `signal` step computes its target from payloads.
+            ("signal", "name") if fields.contains_key("execution") => Some(HIDDEN.into()),
             ("settings", "overrides") => Some(json!({})),
             _ => field(name, raw.get())?,
         };
         shown.extend(value.map(|value| (name.clone(), value)));
+    }
+    // The SDKs fetch an omitted output. They then get `FORBIDDEN`, instead of returning the placeholder as a result.
+    if owner == "state"
+        && shown.contains_key("output")
+        && let Value::Array(omitted) = shown.entry("omitted").or_insert_with(|| json!([]))
+    {
+        omitted.push("output".into());
     }
     let mut shown = Value::Object(shown);
     if let Some(sentence) = shown.get("message").and_then(|_| sentences::describe(owner, &shown)) {

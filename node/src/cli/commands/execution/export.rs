@@ -28,6 +28,9 @@ pub(crate) struct HistoryExport {
     /// The normalized definitions to which the run was migrated.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     definitions: Vec<Box<RawValue>>,
+    /// True if the payloads were omitted or hidden.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) without_payloads: bool,
 }
 
 /// Normalized definitions, by workflow and version.
@@ -36,7 +39,9 @@ pub(super) type DefinitionCache = BTreeMap<(String, String), Box<RawValue>>;
 impl HistoryExport {
     /// Fetches the definitions that a history used.
     pub(crate) async fn fetch(client: &Client, history: HistoryPage) -> Result<Self, Error> {
-        Self::fetch_cached(client, history, &mut DefinitionCache::new()).await
+        let has_placeholder = history.events.iter().any(|event| event.get().contains(r#"{"redacted":true}"#));
+        let without_payloads = has_placeholder && client.has_hidden_payloads().await;
+        Ok(Self { without_payloads, ..Self::fetch_cached(client, history, &mut DefinitionCache::new()).await? })
     }
 
     pub(super) async fn fetch_cached(
@@ -66,13 +71,17 @@ impl HistoryExport {
         for version in migrations.iter().map(|migration| migration.version.as_str()).collect::<BTreeSet<_>>() {
             definitions.push(fetch(version).await?);
         }
-        Ok(Self { execution_id, run, events, definition, annotations, definitions })
+        Ok(Self { execution_id, run, events, definition, annotations, definitions, without_payloads: false })
     }
 
     pub(crate) fn read(path: &Path) -> Result<Self, Error> {
         let invalid = |why| Error::NoHistory { file: path.display().to_string(), why };
         let text = source::read(path)?.map_err(|fault| invalid(fault.to_string()))?;
         serde_json::from_str(&text).map_err(|error| invalid(error.to_string()))
+    }
+
+    pub(crate) fn require_payloads(&self) -> Result<(), Error> {
+        if self.without_payloads { Err(Error::NoPayloads(self.execution_id.clone())) } else { Ok(()) }
     }
 
     pub(crate) fn events(&self) -> Result<Vec<Recorded>, String> {

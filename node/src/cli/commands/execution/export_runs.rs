@@ -25,7 +25,7 @@ const ID_CHARS_MAX: usize = 100;
 /// Write the history of each finished run to a file that `replay` and `backtest` read.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Export {
-    /// Directory for the files. Runs that it already has are skipped.
+    /// Directory for the files, named `ID.RUN.CREATED-ENDED.json`. Runs that it already has are skipped.
     #[arg(long, value_name = "DIR")]
     to: PathBuf,
     /// Filter by workflow name.
@@ -37,7 +37,8 @@ pub(crate) struct Export {
     /// Filter by attribute, as in `list`.
     #[arg(long = "attr", value_name = "NAME=VALUE", value_parser = list::attribute)]
     attributes: Vec<(String, String)>,
-    /// Leave out inputs, outputs and the payloads of signals. Such a file cannot be replayed.
+    /// Leave out inputs, outputs and the payloads of signals. The files end in `.no-payloads.json`, and cannot be
+    /// replayed.
     #[arg(long)]
     omit_payloads: bool,
     #[command(flatten)]
@@ -88,6 +89,7 @@ struct Report {
 struct Exporter<'a> {
     options: &'a Export,
     client: &'a Client,
+    without_payloads: bool,
     definitions: DefinitionCache,
     report: Report,
 }
@@ -98,9 +100,18 @@ impl RemoteCommand for Export {
     }
 
     async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
+        // Fail before the first file if the node is too old.
+        let probe = Call::get(["v1", "executions"]).query("finished_since", Some(0)).query("limit", Some(1));
+        client.send(&probe).await.map_err(|error| Error::from(error).with_upgrade_hint("finished_since"))?;
+        let without_payloads = self.omit_payloads || client.has_hidden_payloads().await;
         fs::create_dir_all(&self.to).map_err(|error| unwritable(&self.to, &error))?;
-        let mut exporter =
-            Exporter { options: self, client, definitions: DefinitionCache::new(), report: Report::default() };
+        let mut exporter = Exporter {
+            options: self,
+            client,
+            without_payloads,
+            definitions: DefinitionCache::new(),
+            report: Report::default(),
+        };
         // Open executions can have finished runs. They come first, so that one that ends meanwhile is not missed.
         exporter.export_matches("statuses", "RUNNING,PAUSED,CONTINUED").await?;
         exporter.export_matches("finished_since", &self.finished_since.unwrap_or(0).to_string()).await?;
@@ -112,6 +123,7 @@ impl RemoteCommand for Export {
             OutputFormat::Table => {
                 let (runs, directory) = (counted(exported, "run"), self.to.display());
                 output.line(format_args!("Exported {runs} to {directory}, which already had {existing}."));
+                output.line(format_args!("The files are named ID.RUN.CREATED-ENDED.{}.", exporter.extension()));
             }
             format => output.value(format, &exporter.report),
         }
@@ -123,6 +135,10 @@ impl RemoteCommand for Export {
 }
 
 impl Exporter<'_> {
+    fn extension(&self) -> &'static str {
+        if self.without_payloads { "no-payloads.json" } else { "json" }
+    }
+
     async fn export_matches(&mut self, filter: &'static str, value: &str) -> Result<(), Error> {
         let (mut cursor, mut progress) = (None, Progress::new());
         loop {
@@ -170,8 +186,8 @@ impl Exporter<'_> {
     async fn export_run(&mut self, id: &str, run: &Run) -> Result<(), Error> {
         let Export { to, finished_since, omit_payloads, .. } = self.options;
         let Some(end_ms) = run.finished_at_ms.filter(|ms| *ms >= finished_since.unwrap_or(0)) else { return Ok(()) };
-        let kind = if *omit_payloads { ".no-payloads" } else { "" };
-        let path = to.join(format!("{}.{}.{}-{end_ms}{kind}.json", escaped(id), run.number, run.created_at_ms));
+        let extension = self.extension();
+        let path = to.join(format!("{}.{}.{}-{end_ms}.{extension}", escaped(id), run.number, run.created_at_ms));
         if path.exists() {
             self.report.existing += 1;
             return Ok(());
@@ -186,7 +202,8 @@ impl Exporter<'_> {
             self.report.changed += 1;
             return Ok(());
         }
-        let export = HistoryExport::fetch_cached(self.client, history, &mut self.definitions).await?;
+        let mut export = HistoryExport::fetch_cached(self.client, history, &mut self.definitions).await?;
+        export.without_payloads = self.without_payloads;
         write_atomically(&path, &export).map_err(|error| unwritable(&path, &error))?;
         self.report.exported += 1;
         Ok(())

@@ -80,6 +80,7 @@ impl Replay {
     }
 
     fn replay(&self, export: &HistoryExport, output: &mut Output) -> Result<(), Error> {
+        export.require_payloads()?;
         let (definition, migrations) = export.definitions().map_err(|why| self.no_history(why))?;
         let events = export.events().map_err(|why| self.no_history(why))?;
         match replay_migrated(&definition, &migrations, &export.execution_id, &events) {

@@ -52,7 +52,9 @@ impl RemoteCommand for Activity {
 
     async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
         let call = Call::get(["v1", "workflows", &self.workflow, "activity"]).query("period", Some(&self.period));
-        self.remote.show(&client.send(&call).await?, output, print)
+        // An older node takes `activity` for a version, and refuses the parameter.
+        let response = client.send(&call).await.map_err(|error| Error::from(error).with_upgrade_hint("period"))?;
+        self.remote.show(&response, output, print)
     }
 }
 

@@ -135,7 +135,13 @@ impl Migrate {
         if bulk.is_unattended() && !self.dry_run {
             return bulk.start(&self.remote, client, output, &self.action(&self.to)).await;
         }
-        let report = check::run(client, &filter::message(&conditions)?, self.target(&self.to)).await?;
+        let report = check::run(client, &filter::message(&conditions)?, self.target(&self.to)).await;
+        let is_forbidden = matches!(&report, Err(Error::Client(error)) if error.code() == Some("FORBIDDEN"));
+        if is_forbidden && !self.dry_run && client.has_hidden_payloads().await {
+            output.note("warning: skipped the check, which needs payloads; the batch lists those that cannot move");
+            return bulk.act(&self.remote, client, output, &self.action(&self.to)).await;
+        }
+        let report = report?;
         // With `--at-next-run`, include the executions that are already on the target version. They are reported as
         // unchanged, but the request cancels any other version that was chosen for their next run.
         // They may also have queued tasks from before their migration.

@@ -20,6 +20,7 @@ pub(super) fn test(
     for path in paths {
         for file in history_files(path)? {
             let export = HistoryExport::read(&file)?;
+            export.require_payloads()?;
             let events = export.events().map_err(|why| Error::NoHistory { file: file.display().to_string(), why })?;
             report.add(&export.execution_id, backtest(candidate, &export.execution_id, &events));
         }
