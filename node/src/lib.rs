@@ -47,6 +47,7 @@ mod log;
 mod net;
 mod operation;
 mod parse_error;
+mod private_files;
 mod protocol;
 mod reload;
 mod replicas;

@@ -1,7 +1,7 @@
 //! A folder or a bucket that holds backups.
 
 use std::fmt::Display;
-use std::io::ErrorKind;
+use std::io::{self, ErrorKind};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -18,6 +18,7 @@ use orbit_actors::internal::{BackupFault, BackupStore};
 use super::envelope::{FILE_BYTES_MAX, Keys};
 use super::s3::{self, Clients};
 use crate::config::{BackupFiles, Location};
+use crate::private_files;
 use crate::reload::Watched;
 use crate::tls::with_advice;
 
@@ -96,6 +97,22 @@ impl Target {
         let (name, legacy) = (path.to_owned(), self.keys.get().legacy().filter(|_| self.is_legacy));
         let file = self.with_keys(move |keys| legacy.as_ref().unwrap_or(&keys).seal(&name, &contents)).await;
         let file = file.map_err(|cause| self.failed("write to", &cause))?;
+        let created = self.on_local_file(path, |file| file.parent().map_or(Ok(()), private_files::create_dir)).await;
+        created.map_err(|error| self.failed("write to", &error))?;
+        self.upload(path, file).await?;
+        // `object_store` cannot set a mode. Ignore a failure, because some network file systems have no modes.
+        let _ = self.on_local_file(path, private_files::restrict).await;
+        Ok(())
+    }
+
+    /// Runs `job` on a blocking thread, unless the target is a bucket.
+    async fn on_local_file(&self, path: &str, job: fn(&std::path::Path) -> io::Result<()>) -> io::Result<()> {
+        let Location::Folder(root) = &self.location else { return Ok(()) };
+        let file = root.join(Path::from(path).as_ref());
+        tokio::task::spawn_blocking(move || job(&file)).await?
+    }
+
+    async fn upload(&self, path: &str, file: Bytes) -> Result<()> {
         let (clients, path) = (self.clients.get(), self.path(path));
         let needs_checksum = clients.needs_checksum.load(Ordering::Relaxed);
         let store = if needs_checksum { &clients.fallback } else { &clients.usual };

@@ -1,5 +1,7 @@
 //! `orbit export`.
 
+use std::os::unix::fs::MetadataExt;
+
 use super::*;
 use crate::fake::{Fake, refusal};
 
@@ -67,5 +69,20 @@ fn export_and_activity_say_that_a_node_is_too_old() {
     for (command, parameter) in [(&export[..], "finished_since"), (&["activity", "w"], "period")] {
         let message = format!("unknown query parameter `{parameter}`; expected `form`");
         assert_says(Fake::new(move |_| refusal(400, "INVALID_REQUEST", &message)).orbit(command).1, "too old");
+    }
+}
+
+#[test]
+fn other_users_cannot_read_exports_and_backups() {
+    let mut node = NodeProcess::dev("--backup-target=backups");
+    node.deploy("{name: w, version: 1.0.0, steps: [{id: a, compute: '1'}]}");
+    for command in ["start w --wait", "export --to exports/new", "backup create"] {
+        node.cli(command).unwrap();
+    }
+    node.stop();
+    let mut paths = vec![node.dir.path().join("exports"), node.dir.path().join("backups")];
+    while let Some(path) = paths.pop() {
+        assert_eq!(path.metadata().unwrap().mode() & 0o707, if path.is_dir() { 0o700 } else { 0o600 }, "{path:?}");
+        paths.extend(path.read_dir().into_iter().flatten().map(|entry| entry.unwrap().path()));
     }
 }

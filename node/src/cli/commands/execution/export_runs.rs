@@ -17,6 +17,7 @@ use crate::cli::args::values;
 use crate::cli::output::progress::Progress;
 use crate::cli::output::{Output, OutputFormat, counted};
 use crate::client::{self, Call, Client};
+use crate::private_files;
 
 const PAGE_SIZE: u32 = 1_000;
 /// Maximum characters of an id in a file name.
@@ -104,7 +105,7 @@ impl RemoteCommand for Export {
         let probe = Call::get(["v1", "executions"]).query("finished_since", Some(0)).query("limit", Some(1));
         client.send(&probe).await.map_err(|error| Error::from(error).with_upgrade_hint("finished_since"))?;
         let without_payloads = self.omit_payloads || client.has_hidden_payloads().await;
-        fs::create_dir_all(&self.to).map_err(|error| unwritable(&self.to, &error))?;
+        private_files::create_dir(&self.to).map_err(|error| unwritable(&self.to, &error))?;
         let mut exporter = Exporter {
             options: self,
             client,
