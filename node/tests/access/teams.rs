@@ -2,7 +2,8 @@
 
 use serde_json::{Value, json};
 
-use super::{call, entry, get, secured, start};
+use super::{SETTINGS, call, entry, get, secured, start, unstarted};
+use crate::compat::{compat, copy};
 use crate::process::NodeProcess;
 use crate::webhooks::github;
 
@@ -60,4 +61,31 @@ fn usage_covers_only_the_workflows_of_the_caller() {
         "stored_bytes": Value::Null});
     assert_eq!(usage, json!([own]));
     assert_eq!(node.cli("usage --token token-for-tests-admin").unwrap().lines().count(), 3);
+}
+
+#[test]
+fn format_4_refuses_only_the_features_that_it_cannot_store() {
+    let mut node = unstarted(&entry("client", "shop", "workflows = ['*'];ids = ['shop-*'];actions = ['*']"));
+    copy(&compat().join("0.8.0/store"), &node.dir.path().join("data"));
+    node.start("dev", &format!("{SETTINGS} --data-dir=data --cluster-shards=4 --retention=36500d"));
+    node.wait_until_ready();
+    let run = |caller: &str, command: &str| node.cli(&format!("{command} --token token-for-tests-{caller}"));
+    assert_eq!(["shop-1", "bank-1"].map(|id| start(&node, "shop", "release", id)), [201, 403]);
+    run("admin", "admin erase").unwrap();
+    let commands = [
+        ("shop", "webhook create shop-hook --workflow release"),
+        ("admin", "limit set locked --task t --concurrency 1 --locked"),
+        ("shop", "limit set shop-own --task t --concurrency 1 --within release"),
+        ("shop", "delete f4-origin --with-children"),
+        ("shop", "delete --filter schedule=f4-paused --with-children --yes"),
+        ("shop", "signals payment --key early --delete"),
+    ];
+    for (caller, command) in commands {
+        let error = run(caller, command).expect_err(command);
+        assert!(error.contains("CLUSTER_FORMAT") && error.contains("orbit cluster raise"), "{command}: {error}");
+    }
+    assert_eq!(call(&node, "admin", "POST /v1/cluster/raise", json!({})).status, 200);
+    for (caller, command) in commands {
+        run(caller, command).expect(command);
+    }
 }

@@ -54,7 +54,7 @@ const SETTINGS: [(&str, &str); 4] = [
 /// Timeout for all executions to finish. Some of them wait for half a minute.
 const FINISH_TIMEOUT: Duration = Duration::from_secs(120);
 
-fn compat() -> PathBuf {
+pub fn compat() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../compat")
 }
 
@@ -282,7 +282,7 @@ async fn await_final_statuses(node: &Node, worker: &Worker, is_since_0_2: bool) 
     }
 }
 
-fn copy(from: &Path, to: &Path) {
+pub fn copy(from: &Path, to: &Path) {
     fs::create_dir_all(to).unwrap();
     for entry in fs::read_dir(from).unwrap() {
         let path = entry.unwrap().path();
