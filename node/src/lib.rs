@@ -16,8 +16,8 @@
 //! - [`config`] has the settings
 //! - [`builtin`] has the tasks that the node runs itself
 //! - `tls`: certificates; `reload`: watches their files; `net`: outgoing connections
-//! - `error`, `parse_error`, `schema`, `health`, `protocol`, `replicas`, `signals`, `encoding`, `escape`, `util`:
-//!   shared code
+//! - `error`, `parse_error`, `schema`, `health`, `protocol`, `replicas`, `signals`, `encoding`, `escape`,
+//!   `private_files`, `util`: shared code
 //!
 //! `deprecated` keeps the names of earlier releases working, and `internal` serves the simulator. No other module uses
 //! these two.
