@@ -46,6 +46,8 @@ class Keys:
 
     def destroy(self, key_id: str) -> None:
         """Leaves an empty file, so that a late request cannot create a new key."""
+        if not self._path(key_id).exists():
+            raise KeyError(f"there is no key {key_id}, so nothing was destroyed; check the id")
         self._path(key_id).write_bytes(b"")
         _sync(self._path(key_id))
         _sync(self._folder)

@@ -64,3 +64,12 @@ def test_a_seal_opens_only_unchanged_and_for_its_field_and_person(tmp_path, text
     for field, changes in [("name", {}), ("iban", {"key_id": "8"}), ("iban", {"sealed": value.sealed[4:]})]:
         with pytest.raises(Failure, match="SEAL_BROKEN"):
             unseal(keys, field, replace(value, **changes))
+
+
+def test_destroying_is_repeatable_but_refuses_an_unknown_key(tmp_path):
+    keys = Keys(tmp_path)
+    with pytest.raises(KeyError, match="there is no key 7"):
+        keys.destroy("7")
+    assert keys.get_or_create("7")
+    keys.destroy("7")
+    keys.destroy("7")
