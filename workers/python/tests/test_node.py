@@ -1,6 +1,7 @@
 """The worker and the client against a real node."""
 
 import asyncio
+import hashlib
 import json
 import logging
 import threading
@@ -138,3 +139,25 @@ async def test_tls_with_a_token_or_a_client_certificate(sandbox):
     async with Client(address, tls=Tls(), token=ADMIN, retry_for=0) as untrusting:
         with pytest.raises(OrbitError, match="UNAVAILABLE"):
             await untrusting.start("echo")
+
+
+async def test_a_hidden_output_is_an_error_and_not_a_result(sandbox):
+    token = "the-token-of-support"
+    callers = f"""[[client]]
+id = "support"
+token_sha256 = "{hashlib.sha256(token.encode()).hexdigest()}"
+workflows = ["*"]
+actions = ["start", "read"]
+payloads = false
+"""
+    address = sandbox.dev(auth_admin_token=ADMIN, auth_callers_file=sandbox.write("callers", callers)).address("grpc")
+    async with Client(address, token=ADMIN) as admin, Client(address, token=token) as support:
+        await admin.deploy("{name: w, version: 1.0.0, steps: [{id: a, compute: '1'}], result: {redacted: true}}")
+        assert await (await admin.start("w")).result() == {"redacted": True}
+        with pytest.raises(OrbitError, match=r"FORBIDDEN: .* may not see payloads"):
+            await (await support.start("w")).result()
+
+
+async def test_a_refused_large_input_names_the_option_blobs(address):
+    with pytest.raises(OrbitError, match=r"PAYLOAD_TOO_LARGE: .* the option blobs"):
+        await execute(address, {"text": "x" * 2_500_000})

@@ -141,6 +141,8 @@ def orbit_error(error: grpc.RpcError, address: str) -> OrbitError:
     code, message = node_code(error), error.details() or ""
     if code == "METHOD_NOT_ALLOWED":
         message += "; the node is too old for this call, so upgrade it"
+    if code == "PAYLOAD_TOO_LARGE":
+        message += "; the option blobs keeps the large fields of a payload outside Orbit"
     if code is None and (variable := _proxy_variable(address)):
         proxy = os.environ[variable].rpartition("@")[2]  # Without its password.
         message += f" ({variable} names the proxy {proxy}, which applies unless no_proxy lists the node)"
