@@ -206,7 +206,7 @@ async fn refused_output_discards_the_steps_that_were_built_on_it() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn resuming_a_repeat_does_not_read_its_finished_iterations() {
+async fn resuming_a_repeat_reads_only_a_sample_of_its_finished_iterations() {
     let cluster = Cluster::start(1, settings(1)).await;
     let (node, mut costs) = (cluster.node(1), Vec::new());
     for (id, iterations) in [("short", 20), ("long", 1_000)] {
@@ -221,7 +221,7 @@ async fn resuming_a_repeat_does_not_read_its_finished_iterations() {
         let resume = async {
             signal(node, id).await;
             code = Activation::take(node).await;
-            assert_eq!(code.journal().await.len(), 3);
+            assert_eq!(code.journal().await.len(), 5);
         };
         costs.push(count(resume).await);
         code.update([entry("return", "main", "1")]).await;

@@ -2,8 +2,9 @@
 
 import hashlib
 import json
+import re
 from collections import Counter
-from collections.abc import Generator
+from collections.abc import Generator, Iterator
 from typing import Any
 
 from defective_worker import DEFECT, Failure, log
@@ -22,6 +23,11 @@ class Replay:
     def __init__(self, task: pb.Task, journal: list[pb.FunctionStep]) -> None:
         path, program = task.step_id.rpartition(".")[0], json.loads(task.input)
         self.log = program["log"]
+        finished = tuple(step.step + mark for step in journal if step.seq for mark in ".#")
+        sample = {re.sub(r"@[^.]+", "", step.step) for step in journal if step.step.startswith(finished)}
+        if sample - set(name_paths(path, program["steps"])) and DEFECT != "ignores-sample":
+            raise Failure("FUNCTION_DIVERGED")
+        journal = [step for step in journal if not step.step.startswith(finished)]
         self.unrequested = {step.step: json.loads(step.spec) for step in journal}
         self.received = {step.step: step for step in journal if step.seq}
         self.delivered: dict[str, pb.FunctionStep] = {}
@@ -116,6 +122,15 @@ class Replay:
             scope, number = f"{key}#{number}", number + 1
             self.unrequested.pop(scope, None)
             output = yield from self.wait(scope, self.close(scope, iterate(scope, output["value"])))
+
+
+def name_paths(scope: str, steps: list[Instruction]) -> Iterator[str]:
+    """This code is data, so it needs no trial replay to find its steps."""
+    for step in steps:
+        yield (path := f"{scope}.{step.get('name')}")
+        yield from name_paths(path, step.get("steps", []))
+        for branch in step.get("branches", []):
+            yield from name_paths(scope, branch)
 
 
 def gather(branches: list[Code]) -> Code:

@@ -34,6 +34,7 @@ DEFECTS = {
     "drops-unapplied-output": ("F12", "did not send the unapplied `complete`"),
     "never-parks": ("F14", "ended with `restart` instead of `park`"),
     "always-parks": ("F14", "ended with `park` instead of `restart`"),
+    "ignores-sample": ("F15", "with a step that has left a scope: sent"),
 }
 
 
@@ -49,7 +50,7 @@ def runs():
 
 def test_the_correct_worker_passes(runs):
     assert runs[None].returncode == 0, runs[None].stdout + runs[None].stderr
-    assert "14 passed, 0 failed" in runs[None].stdout
+    assert "15 passed, 0 failed" in runs[None].stdout
 
 
 @pytest.mark.parametrize("defect", DEFECTS)

@@ -28,7 +28,7 @@ class Run:
         if self.replay:
             self.replay.close()
         function = Worker("127.0.0.1:1").function("test", **options)(code)
-        journal = [step for key, step in sorted(self.steps.items()) if self.is_in_open_scope(key)]
+        journal = [step for _, step in sorted(self.steps.items())]
         self.replay = context.begin(function, pb.Task(step_id="main.@1", idempotency_key="seed"), journal)
         self.advance()
         return self
@@ -101,7 +101,7 @@ def outcome(seed, *, restarts):
         for key in source.sample(run.open(), min(len(run.open()), source.randint(1, 3))):
             run.resolve(key, str(run.seq).encode(), "FAILED" if source.random() < 0.2 else None)
         run.activate(code) if restarts else run.advance()
-        assert run.replay.failure is None, f"seed {seed}"
+        assert run.replay.failure is None and not run.replay.unverified.effects, f"seed {seed}"
     run.replay.close()
     return run.output, run.steps
 
@@ -270,7 +270,6 @@ def test_late_step_runs_before_steps_that_the_code_still_has(old):
     run = Run(program()).activate(program(old), uses=[Task("bank")]).resolve("main.pay@1")
     code = program(lambda ctx: ctx.scope("new", lambda: ctx.step("tip", echo, 2), late="run"), old)
     assert run.activate(code, uses=[Task("bank")]).resolve("main.new@1.tip@1", b"2").advance().output == [2, None]
-    assert json.loads(run.steps["main.new@1.tip@1"].spec)["late"] == "run"
 
 
 @pytest.mark.parametrize("is_low", [bool, lambda risk: risk["is_low"]])

@@ -71,6 +71,7 @@ async function simulate(seed, shouldRestart) {
   history.add({ type: "StepScheduled", step: "main.@1", queue: {} });
   for (let live = await replay(handler), seq = 1; ;) {
     assert.equal(live.failure, undefined, `SEED=${seed} repeats this: ${live.failure?.errorMessage}`);
+    assert.equal(live.unverified, undefined, `SEED=${seed} repeats this`);
     for (const { action, step, spec, payload } of live.entries.splice(0)) {
       if (action === "return" && entries.get(action + step) === payload) continue;
       entries.set(action + step, payload ?? JSON.parse(spec).digest);
@@ -265,7 +266,7 @@ for (const [kind, operation] of Object.entries({
     assert.equal((await replay(code("surcharge", 2, "fee"), records)).entries[0].action, "return");
     const inserted = (_, ctx) => operation(ctx, "audit", 2, late).then(() => code("fee", 1)(_, ctx));
     const added = (await replay(inserted, records)).entries;
-    assert.deepEqual([added[0].step, JSON.parse(added.at(-1).spec).late], ["main.audit@1", "run"]);
+    assert.equal(added[0].step, "main.audit@1");
   });
 }
 

@@ -2,6 +2,8 @@
 //!
 //! A *cursor* is the sequence number of the last result that the worker has received, or 0.
 
+use std::collections::BTreeSet;
+
 use super::spec::AddedKind;
 use crate::decide::iteration_key;
 use crate::event::Seq;
@@ -42,11 +44,13 @@ impl RunState {
             .filter_map(|link| Some((&link.step, self.unit(&link.step).filter(|unit| unit.done == Some(link.seq))?)))
     }
 
-    /// The direct steps of the scopes that were open at `cursor`, and the last finished iteration of each open
-    /// `repeat`. It continues behind the key `after`, unless that is empty.
+    /// The direct steps of the scopes that were open at `cursor`, the last finished iteration of each open `repeat`,
+    /// and a sample of the finished scopes. It continues behind the key `after`, unless that is empty.
     pub fn journal(&self, function: &str, cursor: Seq, after: &str) -> impl Iterator<Item = JournalStep<'_>> {
         let (mut keys, mut scopes) = (Vec::new(), vec![Key::from(function)]);
+        let mut sample = self.sampled_scopes(function);
         while let Some(scope) = scopes.pop() {
+            sample.remove(&*scope);
             for key in self.tables.added_to(&scope) {
                 let block = self.tables.added_kind(&key).filter(|kind| kind.is_block());
                 match block.filter(|_| self.result_at(&key, cursor).is_none()) {
@@ -63,11 +67,33 @@ impl RunState {
                 keys.push(key);
             }
         }
+        for scope in sample {
+            keys.extend(self.tables.added_to(scope));
+            if let Some(number) = key::last_segment(scope).iteration {
+                // The result of the iteration before it is its state.
+                let iterations = [number.saturating_sub(1), number].map(|it| iteration_key(key::step_of(scope), it));
+                keys.extend(iterations.into_iter().filter(|key| self.result_at(key, cursor).is_some()));
+            }
+        }
         keys.retain(|key| &**key > after);
         keys.sort_unstable();
+        keys.dedup();
         keys.into_iter().filter_map(move |key| {
             Some(JournalStep { spec: &self.tables.added_step(&key)?.spec, result: self.result_at(&key, cursor), key })
         })
+    }
+
+    /// The newest scope for each path of names, and the scopes around it. Only a new step changes them, so all pages
+    /// of a journal agree.
+    fn sampled_scopes(&self, function: &str) -> BTreeSet<&str> {
+        let mut sample = BTreeSet::new();
+        for (_, newest) in self.tables.sampled_scopes.with_prefix(format!("{function}/")) {
+            let mut scope: &str = newest;
+            while scope.len() > function.len() && sample.insert(scope) {
+                scope = key::parent(scope);
+            }
+        }
+        sample
     }
 
     /// True if a failed step may have taken effect or, for a scope, if a step in it has an unknown outcome.

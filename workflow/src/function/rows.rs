@@ -91,6 +91,15 @@ impl NewerTables {
         self.added.with_prefix(format!("{scope}/")).map(|(key, _)| Key::from(key.replace('/', ".")))
     }
 
+    /// Makes the scope of a new step the sample for all steps that differ from it only in instances and iterations.
+    fn sample_scope(&mut self, function: &str, step: &str) {
+        let scope = key::parent(step);
+        if scope != function {
+            let names: Vec<_> = key::segments(&step[function.len()..]).map(name_of).collect();
+            self.sampled_scopes.insert(format!("{function}/{}", names.join(".")).into(), scope.into());
+        }
+    }
+
     /// The scheduled inline steps of a function, in the order of their adding.
     pub fn ready_inline_steps(&self, function: &str) -> impl Iterator<Item = &Key> + use<'_> {
         self.ready_inline.with_prefix(format!("{function}/")).map(|(_, step)| step)
@@ -173,6 +182,7 @@ impl RunState {
         let Some(function) = function_of(step) else { return };
         let row = AddedStep { seq, spec: spec.to_string(), input: input.clone(), compiled: OnceLock::new() };
         self.tables.added.insert(row_key(step).into(), row);
+        self.tables.sample_scope(function, step);
         match self.tables.added_kind(step) {
             Some(AddedKind::Publish) => self.tables.published.insert(name_of(step).into(), step.clone()),
             Some(AddedKind::ContinueAsNew) => {

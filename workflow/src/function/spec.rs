@@ -69,7 +69,6 @@ pub(crate) struct StepSpec {
     pub digest: String,
     pub source: String,
     excerpt: String,
-    pub late: Option<String>,
     /// The time of a `value` in the origin of a rerun.
     pub kept_at_ms: Option<u64>,
     /// True for a failed scope whose outcome was unknown in the origin of a rerun.
@@ -200,7 +199,6 @@ impl StepSpec {
             (retry.multiplier.is_none_or(|it| (1.0..=1_000.0).contains(&it)), "`multiplier` is from 1 to 1000"),
             (retry.jitter.is_none_or(|it| (0.0..=1.0).contains(&it)), "`jitter` is from 0 to 1"),
             (self.language.as_ref().is_none_or(|it| is_runtime(it)), "`language` has 1 to 64 printable characters"),
-            (self.late.as_ref().is_none_or(|it| it.len() <= 512), "`late` has at most 512 bytes"),
             (self.excerpt.len().max(self.source.len()) <= 512, "`excerpt` and `source` have at most 512 bytes"),
         ];
         rules.into_iter().try_for_each(|(holds, rule)| require(holds, || rule.into()))

@@ -198,7 +198,7 @@ fn journal_has_only_the_open_iteration_as_of_its_cursor() {
     }
     let keys = |cursor| Vec::from_iter(run.run.state().journal("main", cursor, "").map(|step| step.key.to_string()));
     assert_eq!(keys(cursors[2]), ["main.l@1", "main.l@1#2", "main.l@1#3.v@1"]);
-    assert_eq!(keys(run.run.state().newest_cursor("main")), ["main.l@1"]);
+    assert_eq!(keys(run.run.state().newest_cursor("main")), ["main.l@1", "main.l@1#2", "main.l@1#3", "main.l@1#3.v@1"]);
 }
 
 #[test]

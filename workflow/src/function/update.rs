@@ -1,6 +1,5 @@
 //! The command with which a function's code changes its run. Repeating an entry has no further effect.
 
-use super::rows::name_of;
 use super::spec::{AddedKind, StepSpec, require};
 use super::{function_of, is_activation, is_added};
 use crate::command::{Command, CommandContext, Complete, Refusal, Token};
@@ -114,11 +113,6 @@ impl<'a> Update<'a> {
             return Ok((!is_same).then(|| self.suspend("FUNCTION_DIVERGED", message())));
         }
         let Some(unit) = self.open_scope(scope)? else { return Ok(None) };
-        if let Some(earlier) = self.moved_from(step, &spec) {
-            let advice = "if it has moved, let the old code finish this run; if it is new, rename it";
-            let message = format!("the late step {step} at {:?} would repeat {earlier}; {advice}", spec.source);
-            return Ok(Some(self.suspend("FUNCTION_DIVERGED", message)));
-        }
         let depth = key::segments(&scope[self.function.len()..]).count();
         require(depth <= DEPTH_MAX, || format!("scopes nest at most {DEPTH_MAX} levels deep"))?;
         require(self.open_steps(scope, unit) < OPEN_STEPS_MAX, || {
@@ -136,20 +130,6 @@ impl<'a> Update<'a> {
             self.check_reply(step, &spec.target)?;
         }
         Ok(Some(added.clone().into()))
-    }
-
-    /// An effect with the name and input of a late one, which the journal hides because its scope has ended.
-    fn moved_from(&self, step: &str, spec: &StepSpec) -> Option<String> {
-        spec.late.as_ref().filter(|_| spec.kind.is_effect())?;
-        let tables = self.facts.tables;
-        let top = key::chain(step).find(|at| *at == self.function || key::last_segment(at).iteration.is_some())?;
-        let rows = ['/', '.'].into_iter().flat_map(|separator| tables.added.with_prefix(format!("{top}{separator}")));
-        let is_same = |it: &StepSpec| it.kind.is_effect() && it.late.is_none() && it.digest == spec.digest;
-        let name = format!("/{}@", name_of(step));
-        rows.filter(|(row, _)| row.contains(&name)).map(|(row, _)| row.replace('/', ".")).find(|key| {
-            tables.compiled_step(key).is_some_and(|it| is_same(&it.spec))
-                && self.facts.unit(key::parent(key)).is_some_and(Unit::is_resolved)
-        })
     }
 
     fn check_reply(&self, step: &str, wait: &str) -> Result<(), String> {

@@ -80,4 +80,6 @@ row_kinds! {
     Published = 20,
     /// The last correction of the input.
     Correction = 21,
+    /// The newest scope that has a step with a given path of names.
+    SampledScope = 22,
 }

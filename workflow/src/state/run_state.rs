@@ -63,6 +63,8 @@ newer_tables! {
     Published => published: Table<Key>,
     /// The sequence number of the last redrive with an input.
     Correction => corrections: Table<Seq>,
+    /// The scope of the newest nested step by `FUNCTION/NAME.NAME…`.
+    SampledScope => sampled_scopes: Table<Key>,
 }
 
 impl HasPayloads for Seq {}

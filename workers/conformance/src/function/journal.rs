@@ -18,6 +18,8 @@ pub(crate) struct AddedStep {
 #[derive(Default)]
 pub(crate) struct Journal {
     pub steps: BTreeMap<String, AddedStep>,
+    /// True if the pages also have the finished blocks. Their code then runs in a trial, and writes to the log.
+    pub has_sample: bool,
     /// In history order.
     results: Vec<FunctionStep>,
 }
@@ -72,7 +74,8 @@ impl Journal {
 
     /// The page after a key. Like a real node, it sorts the steps by key.
     pub fn page(&self, after: &str) -> UpdateFunctionResponse {
-        let mut rest = self.steps.iter().filter(|(key, _)| key.as_str() > after && self.is_listed(key));
+        let mut rest =
+            self.steps.iter().filter(|(key, _)| key.as_str() > after && (self.has_sample || self.is_listed(key)));
         let encode = |(key, added): (&String, &AddedStep)| FunctionStep {
             step: key.clone(),
             spec: Some(added.spec.to_string().into()),

@@ -3,6 +3,7 @@ import type { Client } from "../client.js";
 import { OrbitError } from "../errors.js";
 import type { ExecutionSummary } from "../listing.js";
 import type { FunctionDefinition } from "./definition.js";
+import { unverifiedEffect } from "./divergence.js";
 import { FunctionHistory, type RecordedFunction } from "./history.js";
 import { ACTIVATION_SUFFIX } from "./protocol.js";
 import { Replay } from "./replay.js";
@@ -71,6 +72,8 @@ async function replayOffline(
   }
   const { failure } = replay;
   if (failure) return { status: "incompatible", reason: `${failure.errorCode}: ${failure.errorMessage}` };
+  const effect = replay.unverified?.effects[0];
+  if (effect) return { status: "unchecked", reason: unverifiedEffect(effect) };
   if (replay.journal.isReplayed) return { status: "compatible" };
   const [late] = replay.open.late;
   return { status: "unchecked", reason: `it matches up to the late step ${String(late)}, whose result it needs` };

@@ -141,7 +141,7 @@ export interface FunctionContext<Input = unknown> {
     payload: Fixed<T>,
     options?: SendOptions,
   ): StepPromise<null>;
-  /** Groups the steps that `body` adds. If it fails, they are compensated. A finished scope is not entered again. */
+  /** Groups the steps that `body` adds. If it fails, they are compensated. A replay returns its result. */
   scope<T, L extends Late = never>(name: string, body: () => T | Promise<T>, options?: ScopeOptions<L>): Result<T, L>;
   /** Runs each branch as a scope. The first to end decides, and the others are stopped and compensated. */
   race<B extends Record<string, () => unknown>, L extends Late = never>(

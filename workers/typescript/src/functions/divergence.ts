@@ -1,10 +1,12 @@
 // Describes how the code differs from the journal.
 import { differingField, specOf } from "./journal.js";
-import type { StepRecord } from "./protocol.js";
+import { parentOf, type StepRecord } from "./protocol.js";
+import type { SampledEffect } from "./sample.js";
 import { sourceLine } from "./source-line.js";
 import type { Spec } from "./spec.js";
 import type { Step } from "./step.js";
 
+const IF_MOVED = "If it has moved, let the old code finish this run.";
 const CAUSES =
   "If the code is unchanged, it reads a clock, a random number or other state outside a step; " +
   "`orbit-functions check` looks for that call.";
@@ -36,6 +38,28 @@ export function duplication(late: Step, reason: string): string {
     `the late step ${late.toString()} could repeat a recorded step. ` +
     `In a trial replay where late steps return null: ${reason}`
   );
+}
+
+export function omittedEffect(effect: SampledEffect): string {
+  return (
+    `the code no longer requests ${describeEffect(effect)}. ${IF_MOVED} ` +
+    'Declare a renamed step with "was" and a removed one in "retired". ' +
+    "The block must reach it even if its new steps return null, and whatever other blocks do to outer variables."
+  );
+}
+
+export function unverifiedEffect(effect: SampledEffect): string {
+  return effect.isInRetiredBlock
+    ? `${describeEffect(effect)}, is not retired with its block`
+    : `a trial replay where new steps return null does not reach ${describeEffect(effect)}`;
+}
+
+export function repeatedEffect(added: Step, effect: SampledEffect): string {
+  return `the new step ${added.toString()} could repeat an effect: ${unverifiedEffect(effect)}. ${IF_MOVED}`;
+}
+
+function describeEffect({ key, spec }: SampledEffect): string {
+  return `${key}, which was recorded at ${spec.source} in the finished block ${parentOf(key)}`;
 }
 
 export function lostSignal(wait: Step, retired: string): string {

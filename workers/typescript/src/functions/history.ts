@@ -2,6 +2,7 @@
 import type { HistoryEvent } from "../execution.js";
 import { stringify } from "../json.js";
 import { iterationOf, parentOf, type StepRecord } from "./protocol.js";
+import { blocksAround, namePath } from "./sample.js";
 
 const ATTEMPT_END = /^Step(Succeeded|Failed|Cancelled|Suspended|AttemptFailed|AttemptUncertain)$/;
 
@@ -55,14 +56,27 @@ export class FunctionHistory {
     }
     const unknown = new Set<string>();
     for (const step of this.#unknown) for (let key = step; key; key = parentOf(key)) unknown.add(key);
+    const isSampled = this.#sample();
     for (const record of this.#steps.values()) {
       if (record.error) record.error.unknown = unknown.has(record.step);
       let scope = parentOf(record.step);
-      if (iterationOf(record.step) && this.#lastIterations.get(scope) !== record.step) continue;
-      while (scope && !open.has(scope) && !this.#steps.get(scope)?.seq) scope = parentOf(scope);
+      const sampled = isSampled(record.step);
+      if (!sampled && iterationOf(record.step) && this.#lastIterations.get(scope) !== record.step) continue;
+      while (scope && !open.has(scope) && (sampled || !this.#steps.get(scope)?.seq)) scope = parentOf(scope);
       open.get(scope)?.records.push(record);
     }
     return [...open.values()];
+  }
+
+  /** Follows the engine: the sample has the blocks around the newest step of each name path. */
+  #sample(): (key: string) => boolean {
+    const added = [...this.#steps.keys()].filter((key) => !iterationOf(key));
+    const newest = new Map(added.map((key) => [namePath(key), key]));
+    const blocks = new Set([...newest.values()].flatMap(blocksAround));
+    return (key) =>
+      iterationOf(key)
+        ? blocks.has(key) || blocks.has(`${parentOf(key)}#${iterationOf(key) + 1}`)
+        : blocks.has(parentOf(key));
   }
 
   /** Follows the engine: an attempt in doubt, or a stop in flight, makes a step unknown until it succeeds. */

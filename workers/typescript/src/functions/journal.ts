@@ -37,7 +37,7 @@ export class Journal {
         const spec = specOf(record);
         if (!record.seq && ["inline", "await"].includes(spec.kind)) this.orphans.push(step);
         if (!record.seq && BLOCKS.includes(spec.kind)) this.openRetiredBlock ??= step;
-        // The journal hides the waits in a finished block.
+        // A finished block may have waits.
         const mayWait = spec.kind === "await" || (BLOCKS.includes(spec.kind) && record.seq > 0);
         if (mayWait && !record.error) this.retiredWaits.set(step, spec);
         continue;

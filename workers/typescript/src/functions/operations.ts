@@ -137,7 +137,7 @@ export class Operations implements FunctionContext {
       const json = replay.payload("state", state, Infinity);
       const enter = (step: Step): void => {
         replay.open.enter(step);
-        this.#iterate(step, replay.journal.firstIteration(step.key), parse(json), body);
+        this.#iterate(step, replay.nextIteration(step, 0), parse(json), body);
       };
       const convert: Convert = (last) => opaque((last as Iteration<unknown>).value);
       return { spec: { kind: "repeat", digest: digestOf(json) }, enter, convert };
@@ -191,10 +191,12 @@ export class Operations implements FunctionContext {
       if (options?.was !== undefined) this.#checkName(options.was);
       const step = replay.request(parent, name, operation, options);
       if (step.spec.kind !== "publish") parent.block.unawaited.add(step);
-      if (!step.hasResult && !step.isSkipped) operation.enter?.(step);
+      if (replay.mayEnter(step)) operation.enter?.(step);
       return new StepHandle(step, operation.convert, () => replay.cancel(step));
     } catch (error) {
       replay.invalid(`${parent.key}.${String(name)} at ${sourceLine()}: ${messageOf(error)}`);
+      // A trial of finished blocks records no failure, so nothing else would end such a loop.
+      if (replay.options.blockTrial && ++this.#ignoredCalls > MAX_OPEN_STEPS) throw error;
       return new StepHandle();
     }
   }
@@ -222,7 +224,7 @@ export class Operations implements FunctionContext {
     const step = replay.requestIteration(repeat, number);
     step.onResult = ({ payload = "", error }) => {
       const result = error ? undefined : (parse(payload) as Iteration<unknown>);
-      if (result?.done === false) this.#iterate(repeat, number + 1, result.value, body);
+      if (result?.done === false) this.#iterate(repeat, replay.nextIteration(repeat, number), result.value, body);
       else replay.open.leave(repeat);
     };
     replay.enter(step, async () => {

@@ -11,15 +11,17 @@ import { scope } from "../scope.js";
 import { MAX_ERROR_CHARS } from "../session/batch.js";
 import { checkInput, report } from "../task.js";
 import { declaredFailure, describe } from "../thrown.js";
+import { BlockTrial } from "./block-trial.js";
 import { type IdentityOptions, StepFailed } from "./context.js";
 import type { FunctionDefinition } from "./definition.js";
-import { lostSignal, mismatch, omission } from "./divergence.js";
+import { lostSignal, mismatch, omission, omittedEffect, repeatedEffect } from "./divergence.js";
 import { Journal, specOf } from "./journal.js";
 import { opaque } from "./opaque-references.js";
 import { OpenSteps } from "./open-steps.js";
 import { Operations } from "./operations.js";
 import type { Entry, Invocation, StepRecord } from "./protocol.js";
 import { ResultQueue } from "./result-queue.js";
+import { splitSample, type UnverifiedEffects } from "./sample.js";
 import { cachedSourceLine, sourceLine } from "./source-line.js";
 import { hash, keyText, type Spec } from "./spec.js";
 import { Step } from "./step.js";
@@ -27,7 +29,6 @@ import { Trials } from "./trials.js";
 
 /** The digest of the `value` step that records a skip. */
 const SKIPPED = "skipped";
-const EFFECTS = ["inline", "task", "workflow", "signal"];
 const USE_A_STEP = "something that is not a step, such as a timer, a file or a socket; move that into ctx.step";
 const NEVER_ABORTED = new AbortController().signal;
 
@@ -40,6 +41,8 @@ export interface ReplayOptions {
   /** The mocks of a test need the input of every inline step. */
   sendsInlineInputs?: boolean;
   isTrial?: boolean;
+  /** The trial of finished blocks that this replay belongs to. */
+  blockTrial?: BlockTrial;
 }
 
 export interface StepRequest {
@@ -58,10 +61,13 @@ export class Replay {
   failure?: FailureReport;
   /** The current turn has run before. */
   isRepeatedTurn = false;
+  unverified?: UnverifiedEffects;
   readonly #results = new ResultQueue();
   #withheld: { entry: Entry; step: Step }[];
   /** Set only during the replay, because it holds the whole journal. */
   #trials?: Trials;
+  /** It takes all turns before the code starts. */
+  #pendingTrial?: BlockTrial;
   #turn = 0;
   #inTurn = false;
 
@@ -73,10 +79,15 @@ export class Replay {
     private readonly onFailure: () => void = () => {},
   ) {
     this.root = new Step(invocation.path, { kind: "function" });
-    this.journal = new Journal(invocation.path, records, definition.retired);
+    const [required, sample] = options.isTrial || records.length === 0 ? [records, []] : splitSample(records);
+    this.journal = new Journal(invocation.path, required, definition.retired);
     this.#withheld = this.journal.orphans.map((step) => ({ entry: { action: "cancel", step }, step: this.root }));
-    if (this.journal.isReplayed || options.isTrial) return;
-    this.#trials = new Trials(records, (all) => new Replay(definition, invocation, all, { ...options, isTrial: true }));
+    if (records.length === 0 || options.isTrial) return;
+    const createTrial = (all: readonly StepRecord[], blockTrial?: BlockTrial): Replay =>
+      new Replay(definition, invocation, all, { ...options, isTrial: true, blockTrial });
+    this.#trials = new Trials(required, createTrial);
+    const trial = sample.length > 0 ? new BlockTrial(records, sample, (it) => createTrial(records, it)) : undefined;
+    if (trial?.hasTurn) this.#pendingTrial = trial;
   }
 
   get hasEnded(): boolean {
@@ -93,6 +104,7 @@ export class Replay {
 
   /** The caller must call `endTurn` when the microtask queue is empty. */
   beginTurn(): void {
+    if (this.#pendingTrial) return this.#pendingTrial.beginTurn();
     if (this.#trials?.current) return this.#trials.current.replay.beginTurn();
     this.#inTurn = true;
     this.isRepeatedTurn = !this.journal.isReplayed;
@@ -108,6 +120,8 @@ export class Replay {
 
   endTurn(): void {
     this.#inTurn = false;
+    if (this.options.blockTrial) return;
+    if (this.#pendingTrial) return this.#endTrialTurn(this.#pendingTrial);
     const duplication = this.#trials?.endTurn();
     if (duplication) this.#stop("FUNCTION_DIVERGED", duplication);
     const block = this.journal.openRetiredBlock;
@@ -153,7 +167,7 @@ export class Replay {
   request(parent: Step, name: string, { spec, payload, inline }: StepRequest, options: IdentityOptions = {}): Step {
     const { key, isFormer } = this.#identify(parent, name, options);
     const step = new Step(key, spec, parent);
-    if (options.late === "run") spec.late = "run";
+    step.was = options.was;
     const record = this.journal.take(key);
     const recorded = record && specOf(record);
     if (recorded) {
@@ -186,9 +200,20 @@ export class Replay {
     return this.#track(step, this.journal.take(step.key));
   }
 
-  /** Runs the code of a block, unless the block has a result. */
+  /** The iteration after `previous`, which is 0 at first. */
+  nextIteration({ key }: Step, previous: number): number {
+    if (this.options.blockTrial) return this.options.blockTrial.nextIteration(key, previous);
+    return previous ? previous + 1 : this.journal.firstIteration(key);
+  }
+
+  /** Only a trial enters a block that has a result. */
+  mayEnter(step: Step): boolean {
+    return this.options.blockTrial?.enters(step) ?? (!step.hasResult && !step.isSkipped);
+  }
+
+  /** Runs the code of a block. */
   enter(step: Step, body: () => unknown): void {
-    if (step.hasResult || step.isSkipped || this.failure) return;
+    if (!this.mayEnter(step) || this.failure) return;
     this.open.enter(step);
     const onUncaught = (error: unknown): void => {
       // The code may await the rejected promise in a later turn.
@@ -284,7 +309,17 @@ export class Replay {
       step.hasResult = true;
       this.#results.push(record);
     }
+    this.options.blockTrial?.onRequest(step);
     return step;
+  }
+
+  #endTrialTurn(trial: BlockTrial): void {
+    trial.replay.endTurn();
+    if (trial.hasTurn) return;
+    this.#pendingTrial = undefined;
+    this.unverified = trial.unverified();
+    const omitted = trial.omitted();
+    if (omitted) this.#stop("FUNCTION_DIVERGED", omittedEffect(omitted));
   }
 
   #emit(step: Step, entry: Entry): void {
@@ -292,7 +327,9 @@ export class Replay {
   }
 
   #release(step: Step, entry: Entry): void {
-    if (step.retiredConsumer) this.#stop("FUNCTION_DIVERGED", lostSignal(step, step.retiredConsumer));
+    const effect = entry.spec && this.unverified?.conflictWith(step, { isLate: !this.journal.isReplayed });
+    if (effect) this.#stop("FUNCTION_DIVERGED", repeatedEffect(step, effect));
+    else if (step.retiredConsumer) this.#stop("FUNCTION_DIVERGED", lostSignal(step, step.retiredConsumer));
     else this.entries.push(entry);
   }
 
@@ -315,8 +352,6 @@ export class Replay {
     for (const { entry, step } of late) {
       step.isSkipped ||= step.parent!.isSkipped || step.parent!.parent?.isSkipped === true;
       if (step.isSkipped) continue;
-      // Only the node can compare it with the steps in finished blocks.
-      if (entry.spec && EFFECTS.includes(step.spec.kind)) entry.spec = JSON.stringify({ ...step.spec, late: "run" });
       if (entry.action === "add" && step.maySkip) {
         step.isSkipped = true;
         this.open.leave(step);
@@ -331,6 +366,7 @@ export class Replay {
     if (!this.#inTurn) return this.invalid(`${step.toString()} ended after waiting for ${USE_A_STEP}`);
     try {
       const entry = toEntry();
+      this.options.blockTrial?.onEnd(step, entry);
       if (!entry || this.failure) return;
       this.#emit(step, entry);
       this.open.leave(step);
@@ -354,11 +390,14 @@ export class Replay {
   }
 
   #onBug(error: unknown): void {
+    if (this.options.blockTrial) return;
     this.failure ??= { ...report(error, NEVER_ABORTED, this.options), unknown: false };
     this.onFailure();
   }
 
   #stop(errorCode: string, errorMessage: string): void {
+    // Only the real replay judges the code.
+    if (this.options.blockTrial) return;
     this.failure ??= { errorCode, errorMessage, retryable: false, unknown: false };
     this.onFailure();
   }

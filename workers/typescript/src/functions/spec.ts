@@ -12,7 +12,6 @@ export interface Spec {
   excerpt?: string;
   ms?: number;
   /** Marks a step with `late: "run"`, or an effect that starts during a replay. */
-  late?: string;
   [setting: string]: unknown;
 }
 

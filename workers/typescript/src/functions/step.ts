@@ -20,6 +20,8 @@ export class Step {
   maySkip = false;
   /** It is a new wait, and this retired step may have its signal. */
   retiredConsumer?: string;
+  /** The former name that the code declares. */
+  was?: string;
   isSkipped = false;
   isCancelled = false;
   isLongSleep = false;

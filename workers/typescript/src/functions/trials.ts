@@ -10,6 +10,10 @@ import type { Step } from "./step.js";
 const BASE_ROUNDS = 1_000;
 const ROUNDS_PER_STEP = 10;
 
+export function maxRounds(records: readonly StepRecord[]): number {
+  return BASE_ROUNDS + ROUNDS_PER_STEP * records.length;
+}
+
 export class Trials {
   /** The results of the late steps that have run in this activation. */
   readonly results = new Map<string, StepRecord>();
@@ -28,7 +32,7 @@ export class Trials {
     const late = steps.find(({ key }) => !this.#covered.has(key));
     if (!late) return false;
     this.#covered.add(late.key);
-    const roundsLeft = BASE_ROUNDS + ROUNDS_PER_STEP * this.records.length;
+    const roundsLeft = maxRounds(this.records);
     this.current = { replay: this.createReplay(this.records), late, roundsLeft };
     return true;
   }

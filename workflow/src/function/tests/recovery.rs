@@ -54,7 +54,10 @@ fn rerun_resumes_a_loop_at_the_chosen_step() {
         origin.returns(&format!("main.l@1#{number}"), &format!(r#"{{"done":{}}}"#, number == 3));
     }
     let again = origin.returns("main", "1").rerun(MAIN, "main.l@1#2.b@1").unwrap();
-    assert_eq!(again.journal(), ["main.l@1 (open)", "main.l@1#1", "main.l@1#2.a@1"]);
+    assert_eq!(
+        again.journal(),
+        ["main.l@1 (open)", "main.l@1#1", "main.l@1#1.a@1", "main.l@1#1.b@1", "main.l@1#2.a@1"]
+    );
 }
 
 #[test]
@@ -156,11 +159,17 @@ fn rerun_with_an_input_passes_it_to_the_function_that_it_resumes() {
 }
 
 #[test]
-fn late_step_that_has_left_a_finished_scope_is_not_repeated() {
-    for (digest, expected) in [("same", &[][..]), ("other", &["main.pay@1"])] {
-        let mut run = activated();
-        run.add("main.s@1", r#"{"kind":"scope"}"#).call("main.s@1.pay@1", r#"{"target":"t","digest":"same"}"#);
-        run.returns("main.s@1", "1").add("main.pay@1", &format!(r#"{{"target":"t","digest":"{digest}","late":""}}"#));
-        assert_eq!(run.scheduled(), expected);
+fn journal_samples_the_newest_scope_for_each_path_of_names() {
+    let mut run = activated();
+    run.add("main.l@1", r#"{"kind":"repeat"}"#);
+    for number in 1..=9 {
+        for instance in (1..=2).filter(|_| number <= 4) {
+            let scope = format!("main.l@1#{number}.s@{instance}");
+            run.add(&scope, r#"{"kind":"scope"}"#).call(&format!("{scope}.pay@1"), TASK).returns(&scope, "1");
+        }
+        run.call(&format!("main.l@1#{number}.poll@1"), TASK);
+        run.returns(&format!("main.l@1#{number}"), r#"{"done":false}"#);
     }
+    let expected = [" (open)", "#3", "#4", "#4.poll@1", "#4.s@1", "#4.s@2", "#4.s@2.pay@1", "#8", "#9", "#9.poll@1"];
+    assert_eq!(run.journal(), expected.map(|suffix| format!("main.l@1{suffix}")));
 }

@@ -10,7 +10,7 @@ use rand::rngs::SmallRng;
 use serde_json::Value;
 use tokio::time::Instant;
 
-use super::replay::{Code, Journal, entry, parse};
+use super::replay::{Code, Journal, entry, is_sampled, parse};
 use crate::bank::execution::text;
 use crate::bank::features::Feature;
 use crate::bank::{FUNCTION_FAILPOINT, pick};
@@ -172,7 +172,7 @@ impl Activation {
 
     fn unmatched_step(&self) -> Option<String> {
         let matched = self.code.run(&self.journal).matched;
-        self.journal.keys().find(|key| !matched.contains(*key)).cloned()
+        self.journal.keys().find(|key| !matched.contains(*key) && !is_sampled(&self.journal, key)).cloned()
     }
 
     pub(super) fn receive(&mut self, purpose: Purpose, response: UpdateFunctionResponse) -> Result<(), Failure> {

@@ -50,6 +50,13 @@ pub(super) fn parse(json: &[u8]) -> Value {
     serde_json::from_slice(json).unwrap_or_default()
 }
 
+/// True for a step that is only in the sample of the finished blocks, so that a replay does not request it.
+pub(super) fn is_sampled(journal: &Journal, key: &str) -> bool {
+    let is_finished = |key: &str| journal.get(key).is_some_and(|step| step.seq > 0);
+    key.match_indices(['.', '#']).any(|(end, _)| is_finished(&key[..end]))
+        || key.strip_suffix("#1").is_some_and(|repeat| is_finished(&format!("{repeat}#2")))
+}
+
 fn join(branches: impl Iterator<Item = Result<(), Halt>>) -> Result<(), Halt> {
     branches.filter_map(Result::err).min().map_or(Ok(()), Err)
 }

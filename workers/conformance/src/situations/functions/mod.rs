@@ -83,6 +83,11 @@ pub(super) const SITUATIONS: &[Situation] = &[
         expected: "on SIGTERM parks a waiting function, or restarts one with unapplied entries",
         script: |kit| Box::pin(lifecycle::park(kit)),
     },
+    Situation {
+        name: "moved-step",
+        expected: "reports FUNCTION_DIVERGED if an effect has left a finished block, but accepts other changes there",
+        script: |kit| Box::pin(replay::moved_step(kit)),
+    },
 ];
 
 fn step(kind: &str, name: &str, input: u32) -> Value {

@@ -110,6 +110,28 @@ pub(super) async fn scope(kit: &mut Fixture) -> Verdict {
     Ok("entered only the open scope again".to_owned())
 }
 
+pub(super) async fn moved_step(kit: &mut Fixture) -> Verdict {
+    let code = |scope: &[Value], iteration: &[Value]| {
+        [block("scope", "s", scope), block("repeat", "r", iteration), step("task", "b", 2), step("inline", "a", 3)]
+    };
+    let original = [step("inline", "a", 1)];
+    kit.start_function(&code(&original, &original)).await?;
+    kit.expect_added(&["f.s@1", "f.s@1.a@1", "f.r@1", "f.r@1#1.a@1", "f.r@1#2.a@1", "f.r@1#3.a@1", "f.b@1"]).await?;
+    kit.revoke().await?;
+    kit.echo(&["f.b@1"]);
+
+    kit.function(|function| (function.mode, function.journal.has_sample) = (Mode::Diverged, true));
+    expect_divergence(kit, "a step that has left a scope", &code(&[], &original)).await?;
+    expect_divergence(kit, "a step that has left a repeat", &code(&original, &[])).await?;
+
+    kit.function(|function| function.mode = Mode::ApplyAll);
+    let extended = [step("inline", "new", 4), step("inline", "a", 5)];
+    kit.replay(&code(&extended, &extended)).await?;
+    kit.expect_added(&["f.a@1"]).await?;
+    kit.expect_return(&json!([[1], 3, 2, 3])).await?;
+    Ok("reported two moves, and accepted a new step and another input in finished blocks".to_owned())
+}
+
 pub(super) async fn repeat(kit: &mut Fixture) -> Verdict {
     let steps = [block("repeat", "r", &[step("task", "a", 1)])];
     kit.start_function(&steps).await?;

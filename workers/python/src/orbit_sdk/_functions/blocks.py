@@ -96,13 +96,13 @@ class Repeat:
         self._decode_result = hints.decoder(next((get_args(it)[0] for it in options if get_origin(it) is Done), Any))
 
     async def run(self, scope: Scope) -> None:
-        number = self._replay.journal.finished_iterations.get(scope.key, 1)
+        number = self._replay.next_iteration(scope.key, 0)
         output = {"done": False, "value": _json.parse(self._request.input)}
         spec = {"kind": "iteration", "source": self._request.spec["source"]}
         while not output["done"]:
             enter = partial(run_body, self._replay, partial(self._iterate, output["value"]))
             request = Request(scope, self._request.name, f"{scope.key}#{number}", spec, enter=enter)
-            output, number = await Step(self._replay, request), number + 1
+            output, number = await Step(self._replay, request), self._replay.next_iteration(scope.key, number)
         self._replay.expect_result(scope)
 
     async def _iterate(self, state: Any) -> dict[str, Any]:

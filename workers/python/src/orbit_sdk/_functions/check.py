@@ -75,6 +75,8 @@ def _replay(function: Function[Any, Any], task: pb.Task, journal: list[pb.Functi
         if replay.is_replaying:
             late = next(request for request in replay.open.values() if request.late_root)
             return "unchecked", f"the rest of the replay needs the result of the late {late}"
+        if replay.unverified.effects:
+            return "unchecked", replay.unverified.effects[0].describe_doubt()
         return "passed", ""
     finally:
         replay.close()

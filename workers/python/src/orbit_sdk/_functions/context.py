@@ -5,7 +5,7 @@ import inspect
 import logging
 import re
 from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from datetime import datetime
 from functools import partial
 from random import Random
@@ -18,6 +18,7 @@ from .._errors import Failure
 from .._gen import worker_pb2 as pb
 from .._handler import Handler, _accepts
 from . import blocks, hints, journal
+from .block_trial import BlockTrial
 from .definition import Function
 from .loop import SCOPE
 from .options import (
@@ -35,6 +36,7 @@ from .options import (
 )
 from .received import ReceivedSignal
 from .replay import Replay
+from .sample import split_sample
 from .step import Abort, Done, RaceResult, Request, Step, source_line
 from .targets import In, Out, R, Signal, Target
 from .trials import Trials
@@ -151,7 +153,7 @@ class FunctionContext:
         return Step(self._replay, request)
 
     def scope(self, name: str, body: Callable[[], Awaitable[T]], **options: Unpack[ScopeOptions]) -> Step[T]:
-        """Groups the steps that `body` adds. If it fails, they are compensated. A finished scope is not replayed."""
+        """Groups the steps that `body` adds. If it fails, they are compensated. A replay returns its result."""
         with self._request("scope", name, options, ScopeOptions) as request:
             request.decode = hints.decoder(hints.output_type(body))
             request.enter = partial(blocks.run_body, self._replay, body)
@@ -262,7 +264,21 @@ class _ReplayLogger(logging.LoggerAdapter[logging.Logger]):
 
 def begin(function: Function[Any, Any], task: pb.Task, steps: Sequence[pb.FunctionStep]) -> Replay:
     """Returns a replay of these recorded steps. Its first `advance` starts the code."""
+    steps, sample = split_sample(steps)
     replay = Replay(function, task, steps, Trials(partial(begin, function, task, steps), len(steps)))
+
+    def verify_sample() -> None:
+        with closing(BlockTrial(function, task, steps, sample)) as trial:
+            _spawn_code(trial)
+            trial.verify(replay)
+
+    replay.verify_sample = verify_sample if sample else None
+    _spawn_code(replay)
+    return replay
+
+
+def _spawn_code(replay: Replay) -> None:
+    function, task = replay.function, replay.task
 
     async def main() -> Any:
         try:
@@ -274,7 +290,6 @@ def begin(function: Function[Any, Any], task: pb.Task, steps: Sequence[pb.Functi
         return await function.code(input, FunctionContext(replay))
 
     replay.spawn(replay.root, partial(blocks.run_body, replay, main), contextvars.Context())
-    return replay
 
 
 def _encode_input(input: Any) -> bytes:

@@ -7,6 +7,7 @@ from typing import Any
 from .. import _json
 from .._gen import worker_pb2 as pb
 from .journal import blocks_around
+from .sample import name_path
 
 ATTEMPT_ENDS = {
     "StepSucceeded",
@@ -24,6 +25,7 @@ class History:
         self._open: set[str] = set()
         self._specs: defaultdict[str, dict[str, Any]] = defaultdict(dict)
         self._results: dict[str, pb.FunctionStep] = {}
+        self._newest_by_path: dict[str, str] = {}
         self._unknown: set[str] = set()
         self._in_flight: set[str] = set()
 
@@ -33,6 +35,7 @@ class History:
         self._track_outcome(kind, key, event)
         if kind == "StepAdded":
             self._specs[scope][key] = event["spec"]
+            self._newest_by_path[name_path(key)] = key
         elif kind == "StepScheduled" and segment.startswith("@"):
             self._activate(scope, event)
         elif kind == "StepClosing":
@@ -48,7 +51,8 @@ class History:
         for key, result in self._results.items():
             result.unknown = result.HasField("error_code") and key in unknown
         for path in sorted(self._open):
-            yield self._tasks[path], list(self._journal(path))
+            steps = {step.step: step for step in (*self._journal(path), *self._sample(path))}
+            yield self._tasks[path], list(steps.values())
 
     def _track_outcome(self, kind: str, key: str, event: dict[str, Any]) -> None:
         """Follows the engine: an attempt in doubt, or a stop in flight, makes a step unknown until it succeeds."""
@@ -96,6 +100,16 @@ class History:
             if finished:
                 yield self._step(f"{key}#{finished}", spec)
             yield from self._journal(f"{key}#{finished + 1}" if spec["kind"] == "repeat" else key)
+
+    def _sample(self, path: str) -> Iterator[pb.FunctionStep]:
+        """Follows the engine: the blocks around the newest step of each name path."""
+        blocks = {block for key in self._newest_by_path.values() for block in blocks_around(key)}
+        for block in sorted(block for block in blocks if block.startswith(f"{path}.")):
+            yield from (self._step(key, spec) for key, spec in self._specs.get(block, {}).items())
+            repeat, _, number = block.rpartition("#")
+            for key in (f"{repeat}#{int(number) - 1}", block) if number.isdigit() else ():
+                if key in self._results:
+                    yield self._step(key, self._specs[repeat.rpartition(".")[0]][repeat])
 
     def _step(self, key: str, spec: Any) -> pb.FunctionStep:
         step = pb.FunctionStep(step=key, spec=_json.encode(spec))

@@ -72,7 +72,7 @@ class Journal:
                     self.open_retired_block = self.open_retired_block or step.step
                 elif not step.seq and spec["kind"] not in ("task", "workflow", "signal"):
                     self.to_cancel.append(step.step)
-                # The journal hides the waits in a finished block.
+                # A finished block may have waits.
                 if spec["kind"] == "await" or (spec["kind"] in BLOCKS and step.seq):
                     self.retired_waits.add(step, spec)
                 continue

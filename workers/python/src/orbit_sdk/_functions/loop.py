@@ -73,6 +73,7 @@ class Loop(EventLoop):  # type: ignore[misc]
         self._ready: deque[asyncio.Handle] = deque()
         self._closing: list[Scope] = []
         self.runs = 0
+        self.is_silent = False
 
     def run_until_blocked(self) -> None:
         outer = asyncio._get_running_loop()
@@ -127,7 +128,7 @@ class Loop(EventLoop):  # type: ignore[misc]
         return task
 
     def call_exception_handler(self, context: dict[str, Any]) -> None:
-        if isinstance(error := context.get("exception"), Exception):
+        if isinstance(error := context.get("exception"), Exception) and not self.is_silent:
             # The garbage collector calls this. In Python 3.11, formatting a traceback there can break `ast.parse`.
             log.warning("in a durable function: %s: %r", context.get("message"), error)
 

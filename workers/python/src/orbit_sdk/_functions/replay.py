@@ -18,8 +18,9 @@ from .._context import current_context
 from .._errors import Failure
 from .._gen import worker_pb2 as pb
 from .definition import Function
-from .journal import EFFECTS, SKIPPED, Journal, blocks_around, difference
+from .journal import SKIPPED, Journal, blocks_around, difference
 from .loop import SCOPE, Loop, Scope
+from .sample import UnverifiedEffects
 from .step import UNKNOWN_LINE, Abort, Request, StepFailed, source_line
 from .trials import Trials
 
@@ -30,11 +31,14 @@ class Replay:
     """After `advance`, either `failure` is set, or `outbox` has the entries that may be sent."""
 
     def __init__(
-        self, function: Function[Any, Any], task: pb.Task, steps: Iterable[pb.FunctionStep], trials: Trials
+        self, function: Function[Any, Any], task: pb.Task, steps: Iterable[pb.FunctionStep], trials: Trials | None
     ) -> None:
         self.function, self.task = function, task
         # None after the replay, because it holds the whole journal.
-        self._trials: Trials | None = trials
+        self._trials = trials
+        # Runs the trial of the finished blocks, before the code starts.
+        self.verify_sample: Callable[[], None] | None = None
+        self.unverified = UnverifiedEffects()
         self.is_trial = False
         self.root = Scope(task.step_id.rpartition(".")[0])
         self.journal = Journal(self.root.key, steps, function._retired)
@@ -57,7 +61,7 @@ class Replay:
         self._expected: set[str] = set()
         self._long_sleeps: set[str] = set()
         self._late: set[str] = set()
-        self._results: list[tuple[int, str, pb.FunctionStep]] = []
+        self._results: list[tuple[float, str, pb.FunctionStep]] = []
         # Entries with their late roots, and steps with late="skip", that wait for the end of the replay.
         self._held: list[tuple[pb.FunctionEntry, str | None]] = [
             (pb.FunctionEntry(action="cancel", step=key), None) for key in self.journal.to_cancel
@@ -91,6 +95,9 @@ class Replay:
 
     def advance(self) -> None:
         """Delivers results until the code needs one that has not arrived."""
+        if verify := self.verify_sample:
+            self.verify_sample = None
+            verify()
         while True:
             self.loop.run_until_blocked()
             if self.failure or (self.is_trial and not self.is_replaying):
@@ -142,7 +149,7 @@ class Replay:
             except BaseException as error:  # noqa: BLE001 - even SystemExit fails only the activation
                 # Outside the loop, this is the garbage collector. A traceback there breaks `ast.parse` in Python 3.11.
                 if self.loop.is_running() and not scope.is_closed and not self.failure:
-                    self.failure = _failures.unhandled(error, stack_trace=self.function._options.stack_traces)
+                    self._on_bug(error)
 
         variables.run(SCOPE.set, scope)
         self.loop.create_task(run(), context=variables)
@@ -166,8 +173,6 @@ class Replay:
                 self.fail(f"{discarded} is never awaited")
         key = request.key
         self.open[key], request.scope.open_steps[key] = request, None
-        if request.late == "run":
-            request.spec["late"] = "run"
         if request.late_root:
             self._late.add(key)
         if (recorded := self.journal.unrequested.pop(key, None)) is not None:
@@ -184,6 +189,10 @@ class Replay:
             self._close_scope(scope)
             self.expect_result(scope)
 
+    def next_iteration(self, repeat: str, previous: int) -> int:
+        """A repeat begins with its last finished iteration, whose result is the state."""
+        return previous + 1 if previous else self.journal.finished_iterations.get(repeat, 1)
+
     def expect_result(self, scope: Scope) -> None:
         if scope.key in self.open:
             self._expected.add(scope.key)
@@ -192,6 +201,9 @@ class Replay:
         """The late steps and blocks that the code waits for, and that may continue."""
         roots = {self.open[key].late_root for key in self._late if key in self._expected or key in self._long_sleeps}
         return sorted(filter(None, roots - self._unreplayed_blocks()))
+
+    def _on_bug(self, error: BaseException) -> None:
+        self.failure = _failures.unhandled(error, stack_trace=self.function._options.stack_traces)
 
     def _unreplayed_blocks(self) -> set[str]:
         """A late block must first replay its own steps, or a renamed one would run again."""
@@ -216,9 +228,9 @@ class Replay:
                 message = f"the late step {entry.step} at {spec['source']} could repeat a recorded step"
                 self.fail(f"{message}; in a trial replay where late steps return None: {reason}", "FUNCTION_DIVERGED")
                 return
-            if spec["kind"] in EFFECTS:
-                # Only the node can compare it with the steps in finished blocks.
-                entry.spec = _json.encode(spec | {"late": "run"})
+            if (new := self.open.get(entry.step)) and (doubt := self.unverified.describe_conflict(new, is_late=True)):
+                self.fail(doubt, "FUNCTION_DIVERGED")
+                return
         self.outbox.extend(entry for entry, _ in released)
         self._held = [(entry, root) for entry, root in self._held if not root or root in blocked]
 
@@ -232,7 +244,8 @@ class Replay:
             self._begin(request, recorded)
 
     def _add(self, request: Request) -> None:
-        if message := self.journal.retired_waits.describe_conflict(request):
+        message = self.journal.retired_waits.describe_conflict(request) or self.unverified.describe_conflict(request)
+        if message:
             self.fail(message, "FUNCTION_DIVERGED")
         elif request.kind != "iteration":
             entry = pb.FunctionEntry(action="add", step=request.key, spec=_json.encode(request.spec))

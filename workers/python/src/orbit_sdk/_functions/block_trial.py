@@ -1,0 +1,122 @@
+"""A trial replay that enters the sampled finished blocks, to find an effect that has left its block.
+
+It sends nothing and compares no inputs. An error stops only the code that raised it.
+"""
+
+import heapq
+import math
+from bisect import bisect_right
+from collections.abc import Sequence
+from typing import Any
+
+from .. import _json
+from .._gen import worker_pb2 as pb
+from .definition import Function
+from .journal import EFFECTS, SKIPPED, blocks_around, name_of
+from .loop import Scope
+from .replay import Replay
+from .sample import SampledEffect, UnverifiedEffects, name_path
+from .step import Request
+from .trials import BASE_ROUNDS, ROUNDS_PER_STEP
+
+
+class BlockTrial(Replay):
+    def __init__(
+        self,
+        function: Function[Any, Any],
+        task: pb.Task,
+        steps: Sequence[pb.FunctionStep],
+        sample: Sequence[pb.FunctionStep],
+    ) -> None:
+        super().__init__(function, task, [*steps, *sample], None)
+        self.is_trial = self.loop.is_silent = True
+        self._keys = {step.step for step in (*steps, *sample)}
+        self._blocks = {block for key in self._keys for block in blocks_around(key)}
+        self._missing = {
+            step.step: SampledEffect(step.step, spec, step.step not in self.journal.unrequested)
+            for step in sample
+            if (spec := _json.parse(step.spec))["kind"] in EFFECTS and name_of(step.step) not in function._retired
+        }
+        self._iterations: dict[str, list[int]] = {}
+        parts = (key.rpartition("#") for key in self._keys | self._blocks)
+        for repeat, number in sorted((repeat, int(number)) for repeat, _, number in parts if number.isdigit()):
+            self._iterations.setdefault(repeat, []).append(number)
+        self._last_results = {
+            block: step.seq for step in sorted(sample, key=lambda it: it.seq) for block in blocks_around(step.step)
+        }
+        # The entered blocks. True once the code has ended, or has come as far as the recorded run.
+        self._is_complete: dict[str, bool] = {self.root.key: False}
+        # `SCOPE.NAME` of the requested steps without a record. They may be recorded steps with another key.
+        self._unrecorded: set[str] = set()
+
+    def verify(self, replay: Replay) -> None:
+        """Fails the real replay if an effect has left its block, and tells it which effects remain unverified."""
+        self.is_mocked = replay.is_mocked
+        for _ in range(BASE_ROUNDS + ROUNDS_PER_STEP * len(self._keys) if self._missing else 0):
+            replay.loop.runs += 1  # The watchdog must see the progress.
+            self.loop.run_until_blocked()
+            if not self._missing or not self._results:
+                break
+            self._deliver(heapq.heappop(self._results)[2])
+        if omitted := next(filter(self._is_omitted, self._missing.values()), None):
+            replay.fail(omitted.describe_omission(), "FUNCTION_DIVERGED")
+        elif self._missing:
+            replay.unverified = UnverifiedEffects(list(self._missing.values()), set(map(name_path, self._keys)))
+
+    def start(self, request: Request) -> None:
+        key, scope = request.key, request.scope
+        self.open[key], scope.open_steps[key] = request, None
+        recorded, result = self.journal.unrequested.pop(key, None), self.journal.results.get(key)
+        end = self._end_of(scope.key)
+        if request.kind in EFFECTS:
+            self._missing.pop(key, None)
+        if recorded is None:
+            self._unrecorded.add(key.rpartition("@")[0])
+        if request.enter and key in self._blocks:
+            self._is_complete[key] = request.kind == "race"
+            self._begin(request, request.spec)
+        if recorded and result:
+            request.is_skipped = recorded.get("digest") == SKIPPED
+            self.receive(result)
+        elif recorded and end < math.inf:
+            self._is_complete[scope.key] = True
+        elif request.late or (end < math.inf and request.kind != "iteration"):
+            request.is_skipped = True
+            heapq.heappush(self._results, (self._null_position(scope.key, end), key, pb.FunctionStep(step=key)))
+
+    def next_iteration(self, repeat: str, previous: int) -> int:
+        numbers = self._iterations.get(repeat, [])
+        index = bisect_right(numbers, previous)
+        return numbers[index] if index < len(numbers) else previous + 1
+
+    def end(self, scope: Scope, entry: pb.FunctionEntry) -> None:
+        if not scope.is_closed:
+            # A failure that the run did not have may be due to a None.
+            result = self._result_around(scope.key)
+            is_recorded = entry.cause or (result and result.error_code == entry.error_code)
+            self._is_complete[scope.key] = entry.action == "return" or bool(is_recorded)
+            self._close_scope(scope)
+
+    def fail(self, message: str, code: str = "") -> None:
+        """Only the real replay judges the code."""
+
+    def _on_bug(self, error: BaseException) -> None:
+        self._is_complete[self.current_scope().key] = False
+
+    def _result_around(self, key: str) -> pb.FunctionStep | None:
+        """The result of this block, or of the innermost finished one around it."""
+        return next(filter(None, map(self.journal.results.get, [key, *reversed(blocks_around(key))])), None)
+
+    def _end_of(self, block: str) -> float:
+        return result.seq if (result := self._result_around(block)) else math.inf
+
+    def _null_position(self, block: str, end: float) -> float:
+        """A None follows the results in its block, so that it wins no race, and precedes what stopped the block."""
+        return end if end == math.inf else self._last_results.get(block, 0) + 0.5
+
+    def _is_omitted(self, effect: SampledEffect) -> bool:
+        step = effect.key
+        while (block := blocks_around(step)[-1]) not in self._is_complete:
+            step = block
+        is_excused = effect.is_in_retired_block or step.rpartition("@")[0] in self._unrecorded
+        return self._is_complete[block] and self._end_of(block) < math.inf and not is_excused

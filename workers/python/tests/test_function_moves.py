@@ -1,0 +1,210 @@
+"""Code changes in and around finished blocks."""
+
+import asyncio
+from contextlib import suppress
+from functools import partial
+
+import pytest
+from function_support import CHARGE, REFUND, event, result
+from orbit_nodes.sandbox import orbit
+from orbit_sdk import Done, Failure, Signal, StepFailed
+from orbit_sdk._functions.check import check
+
+GO, STOP = Signal("go"), Signal("stop")
+
+
+async def nothing(*_):
+    pass
+
+
+async def scope(ctx, body):
+    await ctx.scope("block", body)
+
+
+async def fan_out(ctx, body):
+    await asyncio.gather(*(ctx.scope("block", body if n == 1 else ctx.now, key=n) for n in range(4)))
+
+
+async def loop(ctx, body):
+    async def iteration(number):
+        await (ctx.scope("inner", body) if number == 3 else ctx.now())
+        return Done(None) if number == 11 else number + 1
+
+    await ctx.repeat("block", 1, iteration)
+
+
+async def failed(ctx, body):
+    async def iteration(number):
+        if number == 1:
+            return 2
+        await body()
+        raise Failure("REFUSED")
+
+    with suppress(StepFailed):
+        await ctx.repeat("block", 1, iteration)
+
+
+async def hang(ctx, body):
+    await body()
+    await ctx.sleep("rest", "1d")
+
+
+async def loser(ctx, body):
+    await ctx.race("block", ctx.scope("slow", partial(hang, ctx, body)), ctx.wait_for_signal("stop", STOP))
+
+
+async def cancelled(ctx, body):
+    task = asyncio.create_task(ctx.scope("block", partial(hang, ctx, body)))
+    await ctx.wait_for_signal("stop", STOP)
+    task.cancel()
+
+
+BLOCKS = [scope, fan_out, loop, failed, loser, cancelled]
+RESTS = {loser: "main.block@1.slow@1.rest@1", cancelled: "main.block@1.rest@1"}
+
+
+def charge(cents, name="charge", **options):
+    return lambda ctx: ctx.call(name, CHARGE, cents, **options)
+
+
+def release(block, inside=nothing, *, before=nothing, after=nothing):
+    async def code(_, ctx):
+        await before(ctx)
+        await block(ctx, partial(inside, ctx))
+        await ctx.wait_for_signal("go", GO)
+        await after(ctx)
+
+    return code
+
+
+async def start(app, block, wait="main.go@1"):
+    """Leaves an execution that has charged 1 in the block, and waits without a worker."""
+    async with app.serve(release(block, charge(1)), GO, STOP):
+        app.execution = await app.start()
+        if block in RESTS:
+            await event(app.execution, "StepAdded", RESTS[block])
+            await app.execution.signal("stop")
+        await event(app.execution, "StepAdded", wait)
+
+
+async def verdict(app, code, **options):
+    function = app.worker().function(app.name, uses=[CHARGE, REFUND, GO, STOP], **options)(code)
+    [found] = [it async for it in check(app.client, [function])]
+    return found
+
+
+async def suspension(app, code, **options):
+    await app.execution.signal("go")
+    async with app.serve(code, GO, STOP, **options):
+        error = (await event(app.execution, "StepSuspended"))["error"]
+    assert (error["code"], app.bank.calls) == ("FUNCTION_DIVERGED", [1])
+    return error["message"]
+
+
+async def finish(app, code, **options):
+    await app.execution.signal("go")
+    async with app.serve(code, GO, STOP, **options):
+        await result(app.execution)
+    return app.bank.calls
+
+
+@pytest.mark.parametrize("block", BLOCKS)
+@pytest.mark.parametrize(
+    "move",
+    [
+        {"after": charge(1)},
+        {"after": lambda ctx: ctx.scope("later", partial(charge(2, "bill"), ctx))},
+        {"before": charge(2, "bill", late="run")},
+    ],
+)
+async def test_step_that_leaves_a_finished_block_is_not_repeated(app, block, move):
+    await start(app, block)
+    found = await verdict(app, release(block, **move))
+    message = await suspension(app, release(block, **move))
+    assert found.status == "failed" and message in found.reason
+    assert ".charge@1, which test_function_moves.py:" in message and "finished block main.block@" in message
+    async with app.serve(release(block, charge(1)), GO, STOP):
+        await app.execution.redrive()
+        await app.execution.result()
+    assert app.bank.calls == [1]
+
+
+async def test_step_that_leaves_an_early_iteration_of_an_open_loop_is_not_repeated(app):
+    async def open_loop(ctx, body):
+        async def iteration(number):
+            await (body() if number == 1 else ctx.now())
+            return Done(await ctx.wait_for_signal("go", GO)) if number == 11 else number + 1
+
+        await ctx.repeat("block", 1, iteration)
+
+    await start(app, open_loop, "main.block@1#11.go@1")
+    assert (await verdict(app, release(open_loop, charge(1)))).status == "passed"
+    assert "main.block@1#1.charge@1" in await suspension(app, release(open_loop, before=charge(2, late="run")))
+
+
+async def extended(ctx):
+    ctx.log.warning("a trial is silent")
+    await charge(7, "fee")(ctx)
+    await charge(8)(ctx)
+
+
+@pytest.mark.parametrize("block", BLOCKS)
+@pytest.mark.parametrize("inside", [charge(1), charge(9, "bill", was="charge"), extended])
+async def test_harmless_change_in_a_finished_block_continues(app, block, inside, caplog):
+    await start(app, block)
+    code = release(block, inside, before=charge(2, "tip", late="run"), after=charge(1))
+    assert (await verdict(app, release(block, inside))).status == "passed"
+    assert await finish(app, code) == [1, 2, 1]
+    assert "a trial is silent" not in caplog.text
+
+
+@pytest.mark.parametrize("block", BLOCKS)
+async def test_rerun_keeps_a_finished_block(app, block, function_node):
+    await start(app, block)
+    await finish(app, code := release(block, charge(1), after=charge(2)))
+    address = f"http://{function_node.http_address}"
+    rerun = orbit("rerun", app.execution.id, "--from", "main.charge@1", id=app.name, address=address)
+    assert rerun.returncode == 0, rerun.stderr
+    async with app.serve(code, GO, STOP):
+        await result(app.client.execution(app.name))
+    assert app.bank.calls == [1, 2, 2]
+
+
+async def needs_a_new_result(ctx):
+    await charge(await charge(7, "fee")(ctx) + 1)(ctx)
+
+
+async def test_block_that_cannot_replay_allows_other_steps(app):
+    await start(app, scope)
+    code = release(scope, needs_a_new_result, after=charge(2, "tip"))
+    assert (await verdict(app, code)).status == "unchecked"
+    assert await finish(app, code) == [1, 2]
+
+
+@pytest.mark.parametrize(
+    "move", [{"after": charge(2)}, {"after": charge(1, "bill")}, {"before": charge(2, "bill", late="run")}]
+)
+async def test_block_that_cannot_replay_refuses_a_similar_or_late_step(app, move):
+    await start(app, scope)
+    assert "could repeat" in await suspension(app, release(scope, needs_a_new_result, **move))
+
+
+async def test_step_of_a_retired_block_does_not_run_elsewhere(app):
+    await start(app, scope)
+    assert (await verdict(app, release(scope), retired=["charge"])).status == "passed"
+    assert "not retired" in await suspension(app, release(nothing, after=charge(2)), retired=["block"])
+
+
+async def test_scopes_that_change_outer_variables_continue(app):
+    async def shared(ctx, body):
+        seen = []
+
+        async def note():
+            seen.append(await ctx.step("note", len, seen))
+
+        for _ in range(3):
+            await ctx.scope("first", note)
+        await ctx.scope("second", body if seen else nothing)
+
+    await start(app, shared)
+    assert await finish(app, release(shared, charge(1), after=charge(1))) == [1, 1]

@@ -1,0 +1,103 @@
+// A trial replay that enters the sampled finished blocks, to find an effect that has left its block.
+//
+// It sends nothing and compares no inputs. An error stops only the code that threw it.
+import { nameOf, specOf } from "./journal.js";
+import { type Entry, iterationOf, parentOf, type StepRecord } from "./protocol.js";
+import type { Replay } from "./replay.js";
+import { blocksAround, EFFECTS, namePath, type SampledEffect, UnverifiedEffects } from "./sample.js";
+import type { Step } from "./step.js";
+import { maxRounds } from "./trials.js";
+
+export class BlockTrial {
+  readonly replay: Replay;
+  readonly #records: Map<string, StepRecord>;
+  /** The blocks whose steps the journal has. */
+  readonly #blocks: Set<string>;
+  readonly #missing = new Map<string, SampledEffect>();
+  readonly #iterations = new Map<string, number[]>();
+  readonly #lastResults = new Map<string, number>();
+  /** The entered blocks. True once the code has ended, or has come as far as the recorded run. */
+  readonly #isComplete = new Map<string, boolean>();
+  /** `SCOPE.NAME` of the requested steps without a record. They may be recorded steps with another key. */
+  readonly #unrecorded = new Set<string>();
+  #turnsLeft: number;
+
+  constructor(records: readonly StepRecord[], sample: readonly StepRecord[], create: (trial: BlockTrial) => Replay) {
+    const { journal, definition } = (this.replay = create(this));
+    this.#records = new Map(records.map((record) => [record.step, record]));
+    this.#blocks = new Set(records.flatMap(({ step }) => blocksAround(step)));
+    this.#turnsLeft = maxRounds(records);
+    for (const record of [...sample].sort((a, b) => a.seq - b.seq)) {
+      const [key, spec] = [record.step, specOf(record)];
+      for (const block of blocksAround(key)) this.#lastResults.set(block, record.seq);
+      if (!EFFECTS.includes(spec.kind) || definition.retired?.includes(nameOf(key))) continue;
+      this.#missing.set(key, { key, spec, isInRetiredBlock: !journal.has(key) });
+    }
+    const iterations = [...this.#records.keys(), ...this.#blocks].filter(iterationOf);
+    for (const key of iterations.sort((a, b) => iterationOf(a) - iterationOf(b))) {
+      if (!this.#iterations.has(parentOf(key))) this.#iterations.set(parentOf(key), []);
+      this.#iterations.get(parentOf(key))!.push(iterationOf(key));
+    }
+  }
+
+  get hasTurn(): boolean {
+    return this.#missing.size > 0 && this.#turnsLeft > 0 && this.replay.hasTurn;
+  }
+
+  beginTurn(): void {
+    this.#turnsLeft--;
+    this.replay.beginTurn();
+  }
+
+  /** An effect that the code of its block no longer requests. */
+  omitted(): SampledEffect | undefined {
+    return [...this.#missing.values()].find(({ key, isInRetiredBlock }) => {
+      const step = [key, ...blocksAround(key)].find((it) => this.#isComplete.has(parentOf(it)));
+      if (!step || isInRetiredBlock || this.#unrecorded.has(withoutInstance(step))) return false;
+      return this.#isComplete.get(parentOf(step)) && this.#resultAround(parentOf(step));
+    });
+  }
+
+  unverified(): UnverifiedEffects | undefined {
+    if (this.#missing.size === 0) return undefined;
+    return new UnverifiedEffects([...this.#missing.values()], new Set([...this.#records.keys()].map(namePath)));
+  }
+
+  enters({ key }: Step): boolean {
+    return this.#blocks.has(key);
+  }
+
+  nextIteration(repeat: string, previous: number): number {
+    return this.#iterations.get(repeat)?.find((number) => number > previous) ?? previous + 1;
+  }
+
+  onRequest(step: Step): void {
+    const { key, spec } = step;
+    const [isRecorded, end] = [this.#records.has(key), this.#resultAround(parentOf(key))?.seq];
+    if (EFFECTS.includes(spec.kind)) this.#missing.delete(key);
+    if (!isRecorded) this.#unrecorded.add(withoutInstance(key));
+    if (this.enters(step)) this.#isComplete.set(key, spec.kind === "race");
+    if (step.hasResult || iterationOf(key)) return;
+    if (isRecorded && end) this.#isComplete.set(parentOf(key), true);
+    else if (end || step.lateRoot === step) {
+      // A null follows the results in its block, so that it wins no race, and precedes what stopped the block.
+      step.isSkipped = true;
+      this.replay.receive({ step: key, seq: end ? (this.#lastResults.get(parentOf(key)) ?? 0) + 0.5 : Infinity });
+    }
+  }
+
+  /** There is no entry after a bug. A failure that the run did not have may be due to a null. */
+  onEnd({ key }: Step, entry: Entry | undefined): void {
+    const code = entry?.errorCode;
+    this.#isComplete.set(key, !!entry && (code === undefined || code === this.#resultAround(key)?.error?.code));
+  }
+
+  /** The result of this block, or of the innermost finished one around it. */
+  #resultAround(block: string): StepRecord | undefined {
+    return [block, ...blocksAround(block)].map((key) => this.#records.get(key)).find((record) => record?.seq);
+  }
+}
+
+function withoutInstance(key: string): string {
+  return key.slice(0, key.lastIndexOf("@"));
+}

@@ -1,0 +1,60 @@
+// The journal's sample of finished blocks, and the effects in it that the code may no longer have.
+import { differingField, nameOf } from "./journal.js";
+import { iterationOf, parentOf, type StepRecord } from "./protocol.js";
+import type { Spec } from "./spec.js";
+import type { Step } from "./step.js";
+
+export const EFFECTS = ["inline", "task", "workflow", "signal"];
+
+export interface SampledEffect {
+  key: string;
+  spec: Spec;
+  isInRetiredBlock: boolean;
+}
+
+/** `main.poll@1#7.get@2` becomes `main.poll.get`. */
+export function namePath(key: string): string {
+  return key.replace(/(\.\w+)@\w+(#\d+)?/g, "$1");
+}
+
+/** The innermost block comes first. */
+export function blocksAround(key: string): string[] {
+  const blocks = [];
+  while ((key = parentOf(key))) blocks.push(key);
+  return blocks;
+}
+
+/** Separates the steps that a replay must request from the sample. */
+export function splitSample(records: readonly StepRecord[]): [required: StepRecord[], sample: StepRecord[]] {
+  const finished = new Set(records.filter(({ seq }) => seq).map(({ step }) => step));
+  const last = new Map<string, number>();
+  for (const key of finished) last.set(parentOf(key), Math.max(last.get(parentOf(key)) ?? 0, iterationOf(key)));
+  const parts: [StepRecord[], StepRecord[]] = [[], []];
+  for (const record of records) {
+    const isEarlier = iterationOf(record.step) < (last.get(parentOf(record.step)) ?? 0);
+    parts[isEarlier || blocksAround(record.step).some((block) => finished.has(block)) ? 1 : 0].push(record);
+  }
+  return parts;
+}
+
+/** Effects of which the trial could not tell whether they are still in their blocks. */
+export class UnverifiedEffects {
+  constructor(
+    readonly effects: readonly SampledEffect[],
+    /** The name paths of all steps of the journal. */
+    private readonly recordedPaths: ReadonlySet<string>,
+  ) {}
+
+  /** An effect that a new step could repeat. A late one shows that the code has changed, so it needs no resemblance. */
+  conflictWith(step: Step, { isLate }: { isLate: boolean }): SampledEffect | undefined {
+    if (!EFFECTS.includes(step.spec.kind)) return undefined;
+    return this.effects.find((effect) => (isLate && !effect.isInRetiredBlock) || this.#resembles(step, effect));
+  }
+
+  #resembles({ key, spec, was }: Step, effect: SampledEffect): boolean {
+    const [path, isSameCall] = [namePath(key), !differingField(spec, effect.spec)];
+    if (path === namePath(effect.key)) return false;
+    if ([nameOf(key), was].includes(nameOf(effect.key))) return isSameCall || !this.recordedPaths.has(path);
+    return isSameCall && spec.kind !== "inline";
+  }
+}

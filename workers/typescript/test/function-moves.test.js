@@ -1,0 +1,101 @@
+// Code changes in and around finished blocks.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { check } from "../dist/src/functions/check.js";
+import { Failure, signalRef } from "../dist/src/index.js";
+import { Bank, eventOf, sharedNode } from "./function-support.js";
+import { serve, version } from "./support.js";
+
+const node = sharedNode();
+const [go, stop, late] = [signalRef("go"), signalRef("stop"), { late: "run" }];
+const nothing = async () => {};
+const hang = (ctx, body) => () => body().then(() => ctx.sleep("rest", 86_400_000));
+const loop = (ctx, body) =>
+  ctx.repeat("block", 1, (number) => body(number).then(() => ({ done: number === 11, value: number + 1 })));
+const refuse = () => Promise.reject(new Failure("REFUSED"));
+
+const BLOCKS = {
+  scope: (ctx, body) => ctx.scope("block", body),
+  fanOut: (ctx, body) => Promise.all([0, 1, 2].map((n) => ctx.scope("block", n === 1 ? body : () => ctx.now()))),
+  loop: (ctx, body) => loop(ctx, (n) => (n === 3 ? ctx.scope("inner", body) : ctx.now())),
+  openLoop: (ctx, body) => loop(ctx, (n) => (n === 1 ? body() : n === 11 ? ctx.waitForSignal("go", go) : ctx.now())),
+  failed: (ctx, body) => loop(ctx, (n) => (n === 2 ? body().then(refuse) : ctx.now())).catch(nothing),
+  loser: (ctx, body) => ctx.race("block", { slow: hang(ctx, body), fast: () => ctx.waitForSignal("stop", stop) }),
+  async cancelled(ctx, body) {
+    const scope = ctx.scope("block", hang(ctx, body));
+    await ctx.waitForSignal("stop", stop);
+    scope.cancel();
+    await scope.catch(nothing);
+  },
+};
+const RESTS = { loser: "main.block@1.slow@1.rest@1", cancelled: "main.block@1.rest@1" };
+let functions = 0;
+
+/** Charges 1 in a block, and continues with changed code. Returns the verdict of `check`, and the ledger's calls. */
+async function change(t, kind, changes) {
+  const [name, bank] = [`moves${functions++}`, new Bank()];
+  const release = (worker, { block = BLOCKS[kind], inside = nothing, before, after, retired }) =>
+    worker.function(name, { version, uses: [go, stop], retired }, async (_, ctx) => {
+      const pay = (step, cents, options) => ctx.step(step, bank.charge, cents, options);
+      await before?.(pay);
+      await block(ctx, () => inside(pay));
+      if (kind !== "openLoop") await ctx.waitForSignal("go", go);
+      await after?.(pay, ctx);
+    });
+  const [first, second] = [node.worker(), node.worker()];
+  const execution = await node.start(t, first, release(first, { inside: (pay) => pay("charge", 1) }));
+  if (RESTS[kind]) await eventOf(execution, "StepAdded", RESTS[kind]).then(() => execution.signal("stop"));
+  await eventOf(execution, "StepAdded", kind === "openLoop" ? "main.block@1#11.go@1" : "main.go@1");
+  await execution.stopWorker();
+  const { value } = await check(node.client, new Map([[`${name}()@${version}`, release(second, changes)]])).next();
+  await execution.signal("go");
+  serve(t, second);
+  for await (const { event } of execution.stream()) {
+    if (event?.type === "StepSuspended") return { ...value, calls: bank.calls, error: event.error };
+  }
+  return { ...value, calls: bank.calls };
+}
+
+const MOVES = {
+  "to the end": { after: (pay) => pay("charge", 1) },
+  "to a later scope, renamed": { after: (pay, ctx) => ctx.scope("later", () => pay("bill", 2)) },
+  "to the start, renamed": { before: (pay) => pay("bill", 2, late) },
+};
+const HARMLESS = {
+  "unchanged code": (pay) => pay("charge", 1),
+  "a declared rename": (pay) => pay("bill", 9, { was: "charge" }),
+  "a new step and input": (pay) => pay("fee", 7).then(() => pay("charge", 8)),
+};
+
+for (const kind of Object.keys(BLOCKS)) {
+  for (const [title, move] of Object.entries(MOVES)) {
+    test(`${kind}: a step that moves ${title} is not repeated`, async (t) => {
+      const { calls, reason, error } = await change(t, kind, move);
+      assert.deepEqual([calls, reason], [[1], `FUNCTION_DIVERGED: ${error?.message}`]);
+      assert.match(reason, /charge@1, which was recorded at function-moves.test.js:\d+ in the finished block main.b/);
+    });
+  }
+  for (const [title, inside] of Object.entries(HARMLESS)) {
+    test(`${kind}: ${title} continues, with the same name outside`, async (t) => {
+      const { calls, status, error } = await change(t, kind, { inside, after: (pay) => pay("charge", 1) });
+      assert.deepEqual([error, calls, status], [undefined, [1, 1], "compatible"]);
+    });
+  }
+}
+
+test("a block that cannot replay refuses only a similar or late step", async (t) => {
+  const inside = async (pay) => pay("charge", (await pay("fee", 7)).cents);
+  const { calls, status } = await change(t, "scope", { inside, after: (pay) => pay("tip", 1) });
+  assert.deepEqual([calls, status], [[1, 1], "unchecked"]);
+  for (const move of [MOVES["to the end"], MOVES["to the start, renamed"]]) {
+    const { calls, error } = await change(t, "scope", { inside, ...move });
+    assert.deepEqual([calls, error?.code], [[1], "FUNCTION_DIVERGED"]);
+  }
+});
+
+test("a retired step may be missing, but that of a retired block does not run elsewhere", async (t) => {
+  const removed = await change(t, "scope", { retired: ["charge"], before: (pay) => pay("tip", 2, late) });
+  assert.deepEqual([removed.error, removed.calls], [undefined, [1, 2]]);
+  const { calls, error } = await change(t, "scope", { block: nothing, retired: ["block"], ...MOVES["to the end"] });
+  assert.deepEqual([calls, error?.code], [[1], "FUNCTION_DIVERGED"]);
+});
