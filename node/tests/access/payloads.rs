@@ -242,7 +242,7 @@ async fn reads_of_payloads_are_audited_once_per_caller_execution_and_minute() {
     let mut client = orbit_wire::api::orbit_service_client::OrbitServiceClient::new(channel(&node).await);
     let request = orbit_wire::api::GetExecutionRequest { execution_id: "held".into(), run: None };
     client.get_execution(super::grpc("reader", request)).await.unwrap();
-    let reads = audit(&node).into_iter().filter(|record| record["action"] == "read");
+    let reads = audit(&node).into_iter().filter(|record| record["action"] == "read" && record["outcome"] == "DONE");
     let mut reads: Vec<_> = reads.map(|record| json!([record["caller"], record["execution_id"]])).collect();
     assert!(reads.len() < 10, "{reads:?}");
     // A new minute may have begun.

@@ -67,7 +67,7 @@ fn usage_covers_only_the_workflows_of_the_caller() {
 fn format_4_refuses_only_the_features_that_it_cannot_store() {
     let mut node = unstarted(&entry("client", "shop", "workflows = ['*'];ids = ['shop-*'];actions = ['*']"));
     copy(&compat().join("0.8.0/store"), &node.dir.path().join("data"));
-    node.start("dev", &format!("{SETTINGS} --data-dir=data --cluster-shards=4 --retention=36500d"));
+    node.start("dev", &format!("{SETTINGS} --data-dir=data --node-name=orbit-1 --cluster-shards=4 --retention=36500d"));
     node.wait_until_ready();
     let run = |caller: &str, command: &str| node.cli(&format!("{command} --token token-for-tests-{caller}"));
     assert_eq!(["shop-1", "bank-1"].map(|id| start(&node, "shop", "release", id)), [201, 403]);
