@@ -16,6 +16,7 @@ use std::time::Duration;
 use rocksdb::BottommostLevelCompaction;
 use tokio::time::Instant;
 
+use super::rocks_options::COMPACTION_BYTES_MAX;
 use super::{KeyRange, RocksDisk};
 
 type Result<T> = std::result::Result<T, Box<dyn std::error::Error>>;
@@ -43,6 +44,18 @@ pub(super) struct Erasure<'a> {
 
 impl Erasure<'_> {
     pub(super) fn run(&self, available_bytes: u64) -> Result<()> {
+        // New rows are spread over all keys. This limit cuts their tables into narrow ones. Otherwise the compaction
+        // of one range would take a wide table down, and rewrite all that it overlaps.
+        self.limit_compactions(STEP_BYTES / 2)?;
+        let result = self.erase(available_bytes);
+        result.and(self.limit_compactions(COMPACTION_BYTES_MAX))
+    }
+
+    fn limit_compactions(&self, bytes: u64) -> Result<()> {
+        Ok(self.disk.set_options(&[("max_compaction_bytes", &bytes.to_string())])?)
+    }
+
+    fn erase(&self, available_bytes: u64) -> Result<()> {
         let db = self.disk.db();
         let tables = self.property("rocksdb.live-sst-files-size")?;
         // Each round of blob files rewrites all tables, so a round is at least as large as they are.

@@ -23,6 +23,9 @@ const TOTAL_ORDER: &str = "prefix_seek_opt_in_only=true";
 /// The manifest is replaced once it has doubled, and exceeds 1 MiB. An erasure relies on this to remove deleted keys.
 const SMALL_MANIFEST: &str = "max_manifest_file_size=1048576;max_manifest_space_amp_pct=100";
 
+/// Maximum input of one compaction. It is RocksDB's default for the state's size of table files.
+pub(super) const COMPACTION_BYTES_MAX: u64 = 400 << 20;
+
 /// The state's block cache size if `StorageOptions` sets none. Only the deprecated `set_state_cache_bytes` changes it.
 pub(crate) static DEFAULT_STATE_CACHE_BYTES: AtomicUsize = AtomicUsize::new(64 << 20);
 
@@ -40,6 +43,7 @@ pub(super) fn options(role: RocksRole, storage: StorageOptions) -> Result<Option
     options.set_paranoid_checks(true);
     options.set_track_and_verify_wals_in_manifest(true);
     options.set_max_background_jobs(2);
+    options.set_max_compaction_bytes(COMPACTION_BYTES_MAX);
     // Without a size limit, RocksDB rotates its info log only at startup.
     options.set_max_log_file_size(4 << 20);
     options.set_keep_log_file_num(4);
