@@ -65,9 +65,9 @@ fn plant(node: &NodeProcess, person: &str) {
 }
 
 fn delete(node: &NodeProcess, person: &str) {
+    post(node, &format!("webhooks/{person}/rotate"), &json!({"grace_ms": 1}));
     cli(node, &format!("delete --with-children --yes --filter attr.person={}", marker(person, "attribute")));
     cli(node, &format!("signals keyed --key {person} --delete"));
-    post(node, &format!("webhooks/{person}/rotate"), &json!({"grace_ms": 0}));
 }
 
 fn assert_intact(node: &NodeProcess, person: &str) {
@@ -89,6 +89,7 @@ fn deleted_data_leaves_every_file_of_five_nodes_despite_a_crash_and_moving_repli
     // This moves the markers into compressed tables and blob files.
     cli(&nodes[1], "admin erase");
     plant(&nodes[0], "new");
+    post(&nodes[0], "webhooks/live/rotate", &json!({"grace_ms": 3_600_000}));
     ["old", "new"].into_iter().for_each(|person| delete(&nodes[2], person));
     let compressed = ["attribute.sst", "small.sst", "large.blob", "signal.sst", "secret.sst"].map(str::to_owned).into();
     assert!(found(&nodes, "old").is_superset(&compressed), "{:?}", found(&nodes, "old"));

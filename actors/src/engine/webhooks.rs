@@ -92,6 +92,24 @@ impl EngineCore {
     }
 }
 
+/// Deletes the previous secrets whose grace period has ended.
+pub(super) async fn drop_expired_secrets(router: &Router) -> Result<()> {
+    let is_expired = |webhook: &Webhook| {
+        webhook.record.previous_secret.is_some() && webhook.record.previous_secret_until_ms <= router.now_ms()
+    };
+    let drop_one = || async {
+        let catalog = router.current_webhooks().await?;
+        let Some((name, webhook)) = catalog.webhooks.iter().find(|(_, webhook)| is_expired(webhook)) else {
+            return Ok::<_, Error>(Some(false));
+        };
+        let (revision, old) = (catalog.revision + 1, webhook.record.clone());
+        let record = WebhookRecord { previous_secret: None, previous_secret_until_ms: 0, revision, ..old };
+        Ok(commit(router, &catalog, name, Some(&record)).await?.then_some(true))
+    };
+    while update_with_retry("the webhooks are", drop_one).await? {}
+    Ok(())
+}
+
 /// Writes or deletes a webhook. Returns false if `catalog` is no longer current.
 async fn commit(router: &Router, catalog: &Catalog, name: &str, record: Option<&WebhookRecord>) -> Result<bool> {
     let meta = router.definitions.meta();

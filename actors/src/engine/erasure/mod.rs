@@ -25,6 +25,7 @@ use tokio::time::{sleep, timeout};
 
 use super::EngineCore;
 use super::replica_manager::SharedManager;
+use super::webhooks::drop_expired_secrets;
 use crate::cluster::members;
 use crate::error::{Code, Error, Result};
 use crate::failure::shutting_down;
@@ -154,6 +155,7 @@ impl Eraser {
     /// Passes a request to the coordinator. Returns its time, which exceeds that of all earlier requests.
     async fn request(&self, nodes: &[Member], unless_since_ms: Option<u64>) -> Result<u64> {
         let before_ms = self.router.definitions.meta().wall_ms().max(report(nodes).requested_at_ms() + 1);
+        drop_expired_secrets(&self.router).await?;
         let coordinator = nodes.iter().find(|node| node.state.is_ok()).ok_or_else(shutting_down)?;
         let (step, unless_since_ms) = (EraseStep::Coordinate.into(), unless_since_ms.unwrap_or(before_ms));
         self.call(coordinator.id, Erase { step, before_ms, unless_since_ms }).await.map(|_| before_ms)
