@@ -45,8 +45,15 @@ impl Router {
     /// Deletes the descendants of a finished execution, deepest first, so that a retry finds the rest. Deletes nothing
     /// unless all have finished, and belong to workflows that match one of `patterns`.
     pub(crate) async fn delete_descendants(self: &Arc<Self>, id: &str, patterns: &[String]) -> Result<()> {
-        let pages = stream::iter(0..self.shard_count()).map(|shard| self.candidates(shard, id)).buffered(CONCURRENCY);
-        let levels = generations(id, pages.try_concat().await?);
+        let mut candidates = self.all_candidates(id).await?;
+        // Shards are read at different times, so a concurrent deletion can make a child look like an orphan.
+        if orphans(id, &candidates).next().is_some() {
+            let suspects: BTreeSet<_> = orphans(id, &candidates).map(|one| one.id.clone()).collect();
+            candidates = self.all_candidates(id).await?;
+            let problem = "these may be descendants, but their parents are gone; check and delete them first";
+            refuse(Code::InvalidRequest, problem, orphans(id, &candidates).filter(|one| suspects.contains(&one.id)))?;
+        }
+        let levels = generations(id, candidates);
         if levels.is_empty() {
             return Err(read::not_found(id, None));
         }
@@ -66,6 +73,11 @@ impl Router {
         Ok(())
     }
 
+    async fn all_candidates(self: &Arc<Self>, id: &str) -> Result<Vec<Relative>> {
+        let pages = stream::iter(0..self.shard_count()).map(|shard| self.candidates(shard, id));
+        pages.buffered(CONCURRENCY).try_concat().await
+    }
+
     async fn candidates(self: &Arc<Self>, shard: ShardId, id: &str) -> Result<Vec<Relative>> {
         let mut found: Vec<Relative> = Vec::new();
         while found.len() <= CANDIDATES_MAX / usize::from(self.shard_count()) {
@@ -80,6 +92,16 @@ impl Router {
         let message = format!("{id} has too many descendants; first delete them with the filter parent={id}");
         Err(Error::new(Code::InvalidRequest, message))
     }
+}
+
+/// The candidates whose parent is gone, and may have descended from `id`. Only that parent could tell.
+fn orphans<'a>(id: &str, candidates: &'a [Relative]) -> impl Iterator<Item = &'a Relative> {
+    let present: BTreeSet<_> = candidates.iter().map(|one| (one.id.as_str(), one.created_at_ms)).collect();
+    let (prefix, exists) = (format!("{id}."), candidates.iter().any(|one| one.id == id));
+    candidates.iter().filter(move |one| {
+        let is_gone = |(parent, at): &(String, u64)| parent.starts_with(&prefix) && !present.contains(&(parent, *at));
+        exists && one.parent.as_ref().is_some_and(is_gone)
+    })
 }
 
 /// The execution, its children, their children and so on. Candidates that only have a similar id are left out.

@@ -49,6 +49,18 @@ fn descendants_are_deleted_only_if_all_may_be_and_similar_ids_are_kept() {
 }
 
 #[test]
+fn children_of_a_deleted_child_are_not_left_behind_in_silence() {
+    let node = node();
+    start(&node, "admin", "shop-top", "x");
+    assert_eq!(get(&node, "admin", "/v1/executions/x/wait").json()["status"], "COMPLETED");
+    let delete = |target| call(&node, "admin", &format!("DELETE /v1/executions/{target}"), Value::Null);
+    assert_eq!(delete("x.a.1").status, 204);
+    assert!(delete("x?with_children=true").text().contains("delete them first: x.a.1.a.0, x.a.1.a.1"));
+    assert_eq!(["x.a.1.a.0", "x.a.1.a.1", "x?with_children=true"].map(|target| delete(target).status), [204; 3]);
+    assert_eq!(get(&node, "admin", "/v1/executions:count").json()["count"], 0);
+}
+
+#[test]
 fn deleted_signal_is_not_delivered_and_stays_a_duplicate() {
     let node = node();
     let send =
