@@ -44,7 +44,7 @@ bench: ## run the Criterion benchmarks; BENCH=name selects one
 	@scripts/bench $(BENCH)
 
 chaos: ## inject faults into real clusters for 15 minutes, with a report per run; MINUTES=…, SEED=first seed
-	@scripts/deps rust network disks vde go
+	@scripts/deps rust network disks vde go python
 	@scripts/chaos many --minutes $(or $(MINUTES),15) --from $(or $(SEED),1)
 
 long: ## run the long suite PART=name and write docs/runs/name.json; without PART, list the suites

@@ -5,8 +5,10 @@ use std::collections::BTreeMap;
 use orbit_cluster_tests::operation::Operation;
 use orbit_cluster_tests::race;
 use orbit_cluster_tests::report::{CheckerResult, FaultWindow};
-use orbit_harness::load::{limits, migrations};
+use orbit_harness::load::{callbacks, limits, migrations};
 use serde::{Deserialize, Serialize};
+
+use crate::workload::functions;
 
 pub const OPERATIONS_UNDER_FAULTS: &str = "successful operations under faults";
 pub const EXECUTIONS: &str = "executions";
@@ -21,7 +23,7 @@ pub const LEADERS_IN_MAJORITY: &str = "leaders in a majority partition";
 
 /// The minimum coverage counts that each run must reach.
 const RUN_MINIMUMS: [(&str, u64); 3] = [(OPERATIONS_UNDER_FAULTS, 30), (EXECUTIONS, 10), (TASK_RESULTS, 10)];
-/// The cases that a series of runs must cover, in addition to both outcomes of each race, migrations and limits.
+/// The cases that a series of runs must cover, in addition to both outcomes of each race and the workloads' cases.
 const SERIES_CASES: [&str; 6] =
     [MAJORITY_CHECKS, LEADER_CHANGES, LEADERS_HIT, LEADERS_SPARED, LEADERS_IN_MINORITY, LEADERS_IN_MAJORITY];
 
@@ -58,7 +60,7 @@ impl Coverage {
     pub fn missing(&self) -> Vec<&'static str> {
         let cases =
             SERIES_CASES.iter().chain(race::PAIRS.as_flattened()).chain(&migrations::CASES).chain(&limits::CASES);
-        cases.copied().filter(|name| self.count(name) == 0).collect()
+        cases.chain(&callbacks::CASES).chain(&functions::CASES).copied().filter(|name| self.count(name) == 0).collect()
     }
 }
 

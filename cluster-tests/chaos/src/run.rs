@@ -71,6 +71,7 @@ async fn test(
     let mut workload =
         isolated(cluster, "the workflows are deployed", async move { Workload::start(&deploying, &plan).await })
             .await?;
+    workload.add_functions(context.world, cluster, schedule)?;
     for index in 0..schedule.phases.len() {
         // Stop early: the run is already invalid, and further faults would only obscure the cause.
         if !cluster.shared.surprises().is_empty() {

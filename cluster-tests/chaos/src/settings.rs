@@ -15,6 +15,12 @@ pub struct Settings {
     /// The program built from cluster-tests/porcupine/history.
     #[arg(long, env = "ORBIT_PORCUPINE")]
     pub porcupine: PathBuf,
+    /// The repository, which has the worker for durable functions.
+    #[arg(long, env = "ORBIT_ROOT")]
+    pub checkout: PathBuf,
+    /// A Python virtual environment with the dependencies of the SDK.
+    #[arg(long, env = "ORBIT_PYTHON")]
+    pub python: PathBuf,
     /// The commit to record for each run.
     #[arg(long, env = "ORBIT_COMMIT")]
     pub commit: String,

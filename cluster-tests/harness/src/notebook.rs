@@ -91,7 +91,8 @@ impl Notebook {
     }
 
     /// Counts a case that a workload has exercised.
-    pub(crate) fn cover(&self, case: &str) {
+    #[doc(hidden)]
+    pub fn cover(&self, case: &str) {
         *lock(&self.covered).entry(case.to_owned()).or_default() += 1;
     }
 

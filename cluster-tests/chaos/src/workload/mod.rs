@@ -1,12 +1,14 @@
-//! Generates the client operations. It runs the simulator's clients and workers, plus the [`registers`] and [`timers`]
-//! workloads.
+//! Generates the client operations. It runs the simulator's clients and workers, plus the [`registers`], [`timers`]
+//! and [`functions`] workloads.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use orbit_harness::Worker;
-use orbit_harness::load::{RetryingClient, Shared, caller, contest, limits, migrations, random, schedules, workload};
+use orbit_harness::load::{
+    RetryingClient, Shared, callbacks, caller, contest, limits, migrations, random, schedules, workload,
+};
+use orbit_harness::{Worker, World};
 use rand::SeedableRng;
 use rand::rngs::SmallRng;
 use tokio::sync::watch;
@@ -18,6 +20,7 @@ use crate::error::{Error, Result};
 use crate::liveness;
 use crate::schedule::Schedule;
 
+pub mod functions;
 mod registers;
 mod timers;
 
@@ -49,12 +52,16 @@ impl Workload {
         client.deploy(liveness::DOCUMENT).await;
         let mut clients = JoinSet::new();
         clients.spawn(timers::run(Arc::clone(shared)));
-        // Migrations replace a caller. With a failpoint, their checks could end the run before its expected symptom.
-        let migrates = !schedule.upgrades() && schedule.failpoint.is_none();
-        if migrates {
+        let skew_ms = if schedule.skews_clocks() { schedules::FAULTY_SKEW_MS } else { schedules::SKEW_MS };
+        let mut first_caller = 0;
+        if has_all_workloads(schedule) {
+            callbacks::prepare(shared).await;
+            clients.spawn(callbacks::run(Arc::clone(shared), fork(), skew_ms));
             clients.spawn(migrations::run(Arc::clone(shared), fork()));
+            // Each of the two replaces a caller.
+            first_caller = 2;
         }
-        for number in usize::from(migrates)..CALLERS {
+        for number in first_caller..CALLERS {
             clients.spawn(caller::run(Arc::clone(shared), number, fork()));
         }
         for number in CALLERS..CALLERS + CONTESTANTS {
@@ -70,10 +77,17 @@ impl Workload {
         // The checks of limits could also hide the symptom of another failpoint.
         if !schedule.upgrades() && schedule.failpoint.as_ref().is_none_or(|name| name.starts_with("permit-")) {
             limits::prepare(shared).await;
-            let skew_ms = if schedule.skews_clocks() { schedules::FAULTY_SKEW_MS } else { schedules::SKEW_MS };
             clients.spawn(limits::run(Arc::clone(shared), fork(), skew_ms));
         }
         Self { shared: Arc::clone(shared), clients, _workers: start_workers(shared) }
+    }
+
+    /// Adds durable functions, whose worker is a process.
+    pub fn add_functions(&mut self, world: &World, cluster: &Cluster, schedule: &Schedule) -> Result<()> {
+        if has_all_workloads(schedule) {
+            self.clients.spawn(functions::FunctionWorker::start(world, cluster)?.run(Arc::clone(&self.shared)));
+        }
+        Ok(())
     }
 
     /// Stops starting executions, and waits until each client has seen its execution end.
@@ -101,10 +115,16 @@ impl Workload {
     }
 }
 
+/// The previous release lacks some features. With a failpoint, their checks could end the run before its symptom.
+fn has_all_workloads(schedule: &Schedule) -> bool {
+    !schedule.upgrades() && schedule.failpoint.is_none()
+}
+
 /// Starts two workers per node. One runs the workload's tasks and can fail over to other nodes. The other stays on its
 /// node and serves the [`liveness`] checks. The first workload worker polls over HTTP, and all others use streams.
 fn start_workers(shared: &Shared) -> JoinSet<()> {
-    let tasks = [workload::TASKS.as_slice(), &contest::TASKS, &random::TASKS, &limits::TASKS].concat();
+    let tasks =
+        [workload::TASKS.as_slice(), &contest::TASKS, &random::TASKS, &limits::TASKS, &callbacks::TASKS].concat();
     let mut nodes = shared.at.borrow().clone();
     let mut workers = JoinSet::new();
     for number in 0..nodes.len() {
