@@ -130,8 +130,9 @@ impl Erasure<'_> {
         let old = fs::read_to_string(dir.join("CURRENT"))?;
         for _ in 0..PADDINGS_MAX {
             self.flush_tombstone(PADDING_BYTES)?;
-            self.compact(&KeyRange::prefix(&UNUSED_PREFIX), BottommostLevelCompaction::ForceOptimized)?;
             if fs::read_to_string(dir.join("CURRENT"))? != old {
+                // Compact only once, because these tables also hold new rows, and so overlap many others.
+                self.compact(&KeyRange::prefix(&UNUSED_PREFIX), BottommostLevelCompaction::ForceOptimized)?;
                 return Ok(dir.join(old.trim_end()));
             }
         }
