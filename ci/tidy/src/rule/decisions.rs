@@ -8,21 +8,31 @@ const FOLDER: &str = "docs/decisions/";
 /// Pages in the decisions folder that are not decisions.
 const ABOUT: &[&str] = &["README.md", "template.md"];
 
-/// Finds decisions without a four-digit number, and duplicate numbers.
+/// Finds pages without decisions, and duplicate numbers.
 #[must_use]
 pub fn check(tree: &Tree) -> Vec<Finding> {
     let mut found = Vec::new();
     let mut taken: BTreeMap<&str, &str> = BTreeMap::new();
-    for (path, _) in tree.files() {
-        let Some(name) = path.strip_prefix(FOLDER).filter(|name| !ABOUT.contains(name)) else { continue };
-        let number = name.split_once('-').map_or("", |(number, _)| number);
-        if number.len() != 4 || !number.bytes().all(|b| b.is_ascii_digit()) || !name.ends_with(".md") {
-            found.push(Finding::about("decisions", path, "is not named like 0001-what-was-decided.md"));
-        } else if let Some(first) = taken.insert(number, path) {
-            found.push(Finding::about("decisions", path, format!("has the number of {first}")));
+    for (path, text) in tree.files() {
+        if path.strip_prefix(FOLDER).is_none_or(|name| ABOUT.contains(&name)) {
+            continue;
+        }
+        let numbers: Vec<_> = text.lines().filter_map(decision_number).collect();
+        if numbers.is_empty() {
+            found.push(Finding::about("decisions", path, "has no heading like `## 0001: What was decided`"));
+        }
+        for number in numbers {
+            if let Some(first) = taken.insert(number, path) {
+                found.push(Finding::about("decisions", path, format!("repeats the number {number} of {first}")));
+            }
         }
     }
     found
+}
+
+fn decision_number(line: &str) -> Option<&str> {
+    let (number, _) = line.strip_prefix("## ")?.split_once(':')?;
+    (number.len() == 4 && number.bytes().all(|byte| byte.is_ascii_digit())).then_some(number)
 }
 
 #[cfg(test)]
@@ -32,9 +42,9 @@ mod tests {
     #[test]
     fn duplicate_and_missing_numbers_are_reported() {
         let found = check(&Tree::of(&[
-            ("docs/decisions/0001-a.md", ""),
-            ("docs/decisions/0001-b.md", ""),
-            ("docs/decisions/0002-c.md", ""),
+            ("docs/decisions/0001-a.md", "## 0001: A"),
+            ("docs/decisions/0001-b.md", "## 0003: B\n## 0001: C"),
+            ("docs/decisions/0002-c.md", "## 0002: D"),
             ("docs/decisions/later.md", ""),
             ("docs/decisions/template.md", ""),
         ]));
