@@ -18,21 +18,24 @@ from long_measure import record, sandbox, set_up
 from orbit_nodes.measured import Figures, Node, Run, connect, request, require, since, three_nodes
 
 STORE_BYTES = 2 << 30
-# Values from 16 KiB on go to blob files.
-PAYLOAD_BYTES = (12 << 10, 256 << 10)
+# Values from 16 KiB on go to blob files, as the input does. Each step copies one part of it into a table file.
+PART_BYTES = 12 << 10
+PARTS = 20
 CLIENTS = 16
 PERIOD_S = 60
 RATIO_MIN = 0.7
 WORKFLOW = "{name: one, version: 1.0.0, steps: [{id: a, compute: '1'}]}"
+COPIES = [{"id": f"s{part}", "compute": f"input.parts[{part}]"} for part in range(PARTS)]
 
 
-def fill(node: Node, size: int, count: int) -> None:
+def fill(node: Node, count: int) -> None:
     def start(first: int) -> None:
         with connect(node.http) as connection:
             for n in range(first, count, CLIENTS):
-                name = f"{'kept' if n % 10 else 'gone'}-{size}-{n}"
-                text = base64.b64encode(random.Random(name).randbytes(size * 3 // 4)).decode()
-                request(connection, "executions", {"workflow": "one", "execution_id": name, "input": {"text": text}})
+                name = f"{'kept' if n % 10 else 'gone'}-{n}"
+                rng = random.Random(name)
+                parts = [base64.b64encode(rng.randbytes(PART_BYTES * 3 // 4)).decode() for _ in range(PARTS)]
+                request(connection, "executions", {"workflow": "fill", "execution_id": name, "input": {"parts": parts}})
 
     with ThreadPoolExecutor(CLIENTS) as pool:
         list(pool.map(start, range(CLIENTS)))
@@ -78,10 +81,10 @@ def leader_changes(node: Node) -> float:
 def measure(run: Run) -> Figures:
     nodes = three_nodes(run, 12)
     nodes[0].call("workflows", WORKFLOW)
-    for size in PAYLOAD_BYTES:
-        fill(nodes[0], size, run.scaled(STORE_BYTES // 2 // size))
+    nodes[0].call("workflows", json.dumps({"name": "fill", "version": "1.0.0", "steps": COPIES, "result": 1}))
+    fill(nodes[0], run.scaled(STORE_BYTES // (2 * PARTS * PART_BYTES)))
     nodes[0].command("delete", "--yes", "--filter=id_prefix=gone")
-    stored = nodes[0].call("usage")["workflows"][0]["stored_bytes"]
+    stored = sum(workflow["stored_bytes"] for workflow in nodes[0].call("usage")["workflows"])
     before = throughput(nodes, lambda: time.sleep(run.scaled(PERIOD_S)))
     changes, began = sum(map(leader_changes, nodes)), time.monotonic()
     during = throughput(nodes, lambda: erase(nodes[0]))
