@@ -94,10 +94,11 @@ async def verdict(app, code, **options):
 
 
 async def suspension(app, code, **options):
+    calls = list(app.bank.calls)
     await app.execution.signal("go")
     async with app.serve(code, GO, STOP, **options):
         error = (await event(app.execution, "StepSuspended"))["error"]
-    assert (error["code"], app.bank.calls) == ("FUNCTION_DIVERGED", [1])
+    assert (error["code"], app.bank.calls) == ("FUNCTION_DIVERGED", calls)
     return error["message"]
 
 
@@ -105,6 +106,13 @@ async def finish(app, code, **options):
     await app.execution.signal("go")
     async with app.serve(code, GO, STOP, **options):
         await result(app.execution)
+    return app.bank.calls
+
+
+async def redrive(app, code, **options):
+    async with app.serve(code, GO, STOP, **options):
+        await app.execution.redrive()
+        await app.execution.result()
     return app.bank.calls
 
 
@@ -123,10 +131,7 @@ async def test_step_that_leaves_a_finished_block_is_not_repeated(app, block, mov
     message = await suspension(app, release(block, **move))
     assert found.status == "failed" and message in found.reason
     assert ".charge@1, which test_function_moves.py:" in message and "finished block main.block@" in message
-    async with app.serve(release(block, charge(1)), GO, STOP):
-        await app.execution.redrive()
-        await app.execution.result()
-    assert app.bank.calls == [1]
+    assert await redrive(app, release(block, charge(1))) == [1]
 
 
 async def test_step_that_leaves_an_early_iteration_of_an_open_loop_is_not_repeated(app):
@@ -145,7 +150,7 @@ async def test_step_that_leaves_an_early_iteration_of_an_open_loop_is_not_repeat
 async def extended(ctx):
     ctx.log.warning("a trial is silent")
     await charge(7, "fee")(ctx)
-    await charge(8)(ctx)
+    await charge(8, was="charge")(ctx)
 
 
 @pytest.mark.parametrize("block", BLOCKS)
@@ -191,7 +196,7 @@ async def test_block_that_cannot_replay_refuses_a_similar_or_late_step(app, move
 
 async def test_step_of_a_retired_block_does_not_run_elsewhere(app):
     await start(app, scope)
-    assert (await verdict(app, release(scope), retired=["charge"])).status == "passed"
+    assert (await verdict(app, release(scope), retired=["charge"])).status == "unchecked"
     assert "not retired" in await suspension(app, release(nothing, after=charge(2)), retired=["block"])
 
 
@@ -208,3 +213,86 @@ async def test_scopes_that_change_outer_variables_continue(app):
 
     await start(app, shared)
     assert await finish(app, release(shared, charge(1), after=charge(1))) == [1, 1]
+
+
+@pytest.mark.parametrize("inside", [charge(2), lambda ctx: ctx.call("charge", REFUND, 1)])
+async def test_call_that_a_block_has_swapped_is_not_repeated(app, inside):
+    await start(app, scope)
+    assert 'was="charge"' in await suspension(app, release(scope, inside, after=charge(1, "bill")))
+    assert await redrive(app, release(scope, charge(2, was="charge"), after=charge(1, "bill"))) == [1, 1]
+
+
+async def test_changed_input_alone_continues(app):
+    await start(app, scope)
+    assert await finish(app, release(scope, charge(2), before=charge(3, "tip", late="run"), after=charge(2))) == [
+        1,
+        3,
+        2,
+    ]
+
+
+def iterations(body):
+    """Runs `body(number, seen)(ctx)` for 1 to 3. `seen` is an outer variable with the numbers so far."""
+
+    async def block(ctx, _):
+        seen = []
+
+        async def iteration(number):
+            seen.append(number)
+            await body(number, seen)(ctx)
+            return Done(None) if number == 3 else number + 1
+
+        await ctx.repeat("block", 1, iteration)
+
+    return block
+
+
+def keyed_scopes(body):
+    async def block(ctx, _):
+        for number in (1, 2, 3):
+            await ctx.scope("block", partial(body(number, None), ctx), key=number)
+
+    return block
+
+
+@pytest.mark.parametrize("blocks", [iterations, keyed_scopes])
+async def test_check_finds_a_move_out_of_an_older_block(app, blocks):
+    await start(app, original := blocks(lambda n, _: charge(n)))
+    assert (await verdict(app, release(original))).status == "passed"
+    found = await verdict(app, release(blocks(lambda n, _: charge(n) if n > 1 else nothing), after=charge(1)))
+    assert found.status == "failed" and "a worker would not notice" in found.reason
+
+
+async def test_check_enters_blocks_without_steps(app):
+    await start(app, block := iterations(lambda n, seen: charge(n) if n == 3 or len(seen) == 2 else nothing))
+    assert (await verdict(app, release(block))).status == "passed"
+
+
+@pytest.mark.parametrize("blocks", [iterations, keyed_scopes])
+async def test_target_of_retired_blocks_is_refused_with_any_input(app, blocks):
+    await start(app, blocks(lambda n, _: charge(n)))
+    assert "not retired" in await suspension(app, release(nothing, after=charge(1, "bill")), retired=["block"])
+    assert await redrive(app, release(nothing, after=charge(4, "tip")), retired=["block", "charge"]) == [1, 2, 3, 4]
+
+
+async def test_target_of_a_single_retired_block_continues_with_another_input(app):
+    await start(app, scope)
+    assert await finish(app, release(nothing, after=charge(2, "tip")), retired=["block"]) == [1, 2]
+
+
+async def test_key_from_an_outer_variable_refuses_only_the_same_call(app):
+    await start(app, block := iterations(lambda n, seen: charge(n, key=len(seen))))
+    assert "another key" in await suspension(app, release(block, after=charge(3)))
+    assert await redrive(app, release(block, after=charge(4))) == [1, 2, 3, 4]
+
+
+@pytest.mark.parametrize(
+    "body", [lambda n, seen: charge(seen[n - 1]), lambda n, seen: charge(n) if len(seen) == n else nothing]
+)
+@pytest.mark.parametrize("retired", [[], ["charge"]])
+async def test_suspension_for_an_outer_variable_has_a_way_out(app, body, retired):
+    await start(app, iterations(body))
+    assert "if the code is unchanged" in await suspension(app, release(iterations(body), after=charge(4)))
+    name = "bill" if retired else "charge"
+    repaired = iterations(lambda n, seen: charge(seen[n - 1] if retired else n, name))
+    assert await redrive(app, release(repaired, after=charge(4, name)), retired=retired) == [1, 2, 3, 4]

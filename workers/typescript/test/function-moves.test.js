@@ -31,27 +31,42 @@ const BLOCKS = {
 const RESTS = { loser: "main.block@1.slow@1.rest@1", cancelled: "main.block@1.rest@1" };
 let functions = 0;
 
-/** Charges 1 in a block, and continues with changed code. Returns the verdict of `check`, and the ledger's calls. */
-async function change(t, kind, changes) {
+/**
+ * Charges 1 in a block, or runs `original`, and continues with changed code. A suspended run is redriven with `repair`.
+ * Returns the verdict of `check`, and the ledger's calls.
+ */
+async function change(t, kind, changes, { original = { inside: (pay) => pay("charge", 1) }, repair, asTask } = {}) {
   const [name, bank] = [`moves${functions++}`, new Bank()];
-  const release = (worker, { block = BLOCKS[kind], inside = nothing, before, after, retired }) =>
-    worker.function(name, { version, uses: [go, stop], retired }, async (_, ctx) => {
-      const pay = (step, cents, options) => ctx.step(step, bank.charge, cents, options);
+  const release = (worker, { block = BLOCKS[kind], inside = nothing, before, after, retired }) => {
+    const task = worker.task(`${name}_charge`, { version }, bank.charge);
+    return worker.function(name, { version, uses: [go, stop, task], retired }, async (_, ctx) => {
+      const pay = (step, cents, options) =>
+        asTask ? ctx.call(step, task, cents, options) : ctx.step(step, bank.charge, cents, options);
       await before?.(pay);
-      await block(ctx, () => inside(pay));
+      await block(ctx, () => inside(pay), pay);
       if (kind !== "openLoop") await ctx.waitForSignal("go", go);
       await after?.(pay, ctx);
     });
+  };
   const [first, second] = [node.worker(), node.worker()];
-  const execution = await node.start(t, first, release(first, { inside: (pay) => pay("charge", 1) }));
+  const execution = await node.start(t, first, release(first, original));
   if (RESTS[kind]) await eventOf(execution, "StepAdded", RESTS[kind]).then(() => execution.signal("stop"));
   await eventOf(execution, "StepAdded", kind === "openLoop" ? "main.block@1#11.go@1" : "main.go@1");
   await execution.stopWorker();
   const { value } = await check(node.client, new Map([[`${name}()@${version}`, release(second, changes)]])).next();
   await execution.signal("go");
-  serve(t, second);
+  const stopSecond = serve(t, second);
   for await (const { event } of execution.stream()) {
-    if (event?.type === "StepSuspended") return { ...value, calls: bank.calls, error: event.error };
+    if (event?.type !== "StepSuspended") continue;
+    if (repair) {
+      await stopSecond();
+      const third = node.worker();
+      release(third, repair);
+      serve(t, third);
+      await execution.redrive();
+      await execution.result();
+    }
+    return { ...value, calls: bank.calls, error: event.error };
   }
   return { ...value, calls: bank.calls };
 }
@@ -64,7 +79,7 @@ const MOVES = {
 const HARMLESS = {
   "unchanged code": (pay) => pay("charge", 1),
   "a declared rename": (pay) => pay("bill", 9, { was: "charge" }),
-  "a new step and input": (pay) => pay("fee", 7).then(() => pay("charge", 8)),
+  "a new step and input": (pay) => pay("fee", 7).then(() => pay("charge", 8, { was: "charge" })),
 };
 
 for (const kind of Object.keys(BLOCKS)) {
@@ -96,6 +111,82 @@ test("a block that cannot replay refuses only a similar or late step", async (t)
 test("a retired step may be missing, but that of a retired block does not run elsewhere", async (t) => {
   const removed = await change(t, "scope", { retired: ["charge"], before: (pay) => pay("tip", 2, late) });
   assert.deepEqual([removed.error, removed.calls], [undefined, [1, 2]]);
+  assert.equal((await change(t, "scope", { retired: ["charge"] })).status, "unchecked");
   const { calls, error } = await change(t, "scope", { block: nothing, retired: ["block"], ...MOVES["to the end"] });
   assert.deepEqual([calls, error?.code], [[1], "FUNCTION_DIVERGED"]);
 });
+
+for (const asTask of [false, true]) {
+  test(`${asTask ? "a task" : "an inline step"} that a block has swapped is not repeated`, async (t) => {
+    const inside = (pay) => pay("charge", 2);
+    const after = (pay) => pay(asTask ? "bill" : "charge", 1);
+    const { calls, error } = await change(t, "scope", { inside, after }, { asTask });
+    assert.deepEqual([calls, error?.code], [[1], "FUNCTION_DIVERGED"]);
+    const alone = await change(t, "scope", { inside, before: (pay) => pay("tip", 3, late), after: inside }, { asTask });
+    assert.deepEqual([alone.error, alone.calls], [undefined, [1, 3, 2]]);
+  });
+}
+
+/** Runs the body for 1 to 3. `seen` is an outer variable with the numbers so far. */
+const iterations = (body) => (ctx, _, pay) => {
+  const seen = [];
+  return ctx.repeat("block", 1, async (number) => {
+    seen.push(number);
+    await body(pay, number, seen);
+    return { done: number === 3, value: number + 1 };
+  });
+};
+const keyedScopes = (body) => async (ctx, _, pay) => {
+  for (const key of [1, 2, 3]) await ctx.scope("block", async () => body(pay, key), { key });
+};
+const chargeEach = (pay, n) => pay("charge", n);
+
+for (const [title, blocks] of Object.entries({ iterations, keyedScopes })) {
+  const original = { block: blocks(chargeEach) };
+  test(`${title}: check finds a move out of an older block`, async (t) => {
+    const block = blocks((pay, n) => n > 1 && pay("charge", n));
+    const { status, reason } = await change(t, title, { block }, { original });
+    assert.equal(status, "incompatible");
+    assert.match(reason, /a worker would not notice/);
+  });
+
+  test(`${title}: the target of retired blocks is refused with any input`, async (t) => {
+    const moved = { block: nothing, retired: ["block"], after: (pay) => pay("bill", 1) };
+    const repair = { block: nothing, retired: ["block", "charge"], after: (pay) => pay("tip", 4) };
+    const { calls, error } = await change(t, title, moved, { original, repair, asTask: true });
+    assert.deepEqual([calls, error?.code], [[1, 2, 3, 4], "FUNCTION_DIVERGED"]);
+  });
+}
+
+test("the target of a single retired block continues with another input", async (t) => {
+  const changes = { block: nothing, retired: ["block"], after: (pay) => pay("tip", 2) };
+  assert.deepEqual((await change(t, "scope", changes, { asTask: true })).calls, [1, 2]);
+});
+
+test("check enters blocks without steps", async (t) => {
+  const original = { block: iterations((pay, n, seen) => (n === 3 || seen.length === 2) && pay("charge", n)) };
+  assert.equal((await change(t, "loop", original, { original })).status, "compatible");
+});
+
+test("a key from an outer variable refuses only the same call", async (t) => {
+  const block = iterations((pay, n, seen) => pay("charge", n, { key: seen.length }));
+  const run = (cents) => change(t, "loop", { block, after: (pay) => pay("charge", cents) }, { original: { block } });
+  assert.deepEqual((await run(4)).calls, [1, 2, 3, 4]);
+  assert.deepEqual((await run(3)).calls, [1, 2, 3]);
+});
+
+const OUTER_READS = {
+  index: (name) => iterations((pay, n, seen) => pay(name, seen[n - 1].valueOf())),
+  count: (name) => iterations((pay, n, seen) => seen.length === n && pay(name, n)),
+};
+for (const [title, named] of Object.entries(OUTER_READS)) {
+  test(`a suspension for an outer variable (${title}) has a way out`, async (t) => {
+    const original = { block: named("charge"), after: (pay) => pay("charge", 4) };
+    const renamed = { block: named("bill"), after: (pay) => pay("bill", 4), retired: ["charge"] };
+    for (const repair of [{ ...original, block: iterations(chargeEach) }, renamed]) {
+      const { calls, error } = await change(t, "loop", original, { original, repair });
+      assert.deepEqual(calls, [1, 2, 3, 4]);
+      assert.match(error.message, /If the code is unchanged, the block reads an outer variable/);
+    }
+  });
+}

@@ -1,10 +1,10 @@
 // A trial replay that enters the sampled finished blocks, to find an effect that has left its block.
 //
-// It sends nothing and compares no inputs. An error stops only the code that threw it.
-import { nameOf, specOf } from "./journal.js";
+// It sends nothing. An error stops only the code that threw it.
+import { BLOCKS, nameOf, specOf } from "./journal.js";
 import { type Entry, iterationOf, parentOf, type StepRecord } from "./protocol.js";
 import type { Replay } from "./replay.js";
-import { blocksAround, EFFECTS, namePath, type SampledEffect, UnverifiedEffects } from "./sample.js";
+import { blocksAround, callOf, EFFECTS, namePath, type SampledEffect, UnverifiedEffects } from "./sample.js";
 import type { Step } from "./step.js";
 import { maxRounds } from "./trials.js";
 
@@ -14,29 +14,38 @@ export class BlockTrial {
   /** The blocks whose steps the journal has. */
   readonly #blocks: Set<string>;
   readonly #missing = new Map<string, SampledEffect>();
-  readonly #iterations = new Map<string, number[]>();
+  readonly #changed: SampledEffect[] = [];
+  /** The next iteration that the journal has, after `KEY#0` and after each one that it has. */
+  readonly #nextIterations = new Map<string, number>();
   readonly #lastResults = new Map<string, number>();
   /** The entered blocks. True once the code has ended, or has come as far as the recorded run. */
   readonly #isComplete = new Map<string, boolean>();
-  /** `SCOPE.NAME` of the requested steps without a record. They may be recorded steps with another key. */
-  readonly #unrecorded = new Set<string>();
+  /** The counts of the calls without a record, by `SCOPE.NAME`. They may be recorded steps with another key. */
+  readonly #unrecorded = new Map<string, Map<string, number>>();
   #turnsLeft: number;
 
   constructor(records: readonly StepRecord[], sample: readonly StepRecord[], create: (trial: BlockTrial) => Replay) {
-    const { journal, definition } = (this.replay = create(this));
+    const { journal, definition, options } = (this.replay = create(this));
     this.#records = new Map(records.map((record) => [record.step, record]));
     this.#blocks = new Set(records.flatMap(({ step }) => blocksAround(step)));
+    const unsampled = new Set<string>();
+    for (const { step } of records.filter((record) => record.seq && BLOCKS.includes(specOf(record).kind))) {
+      if (options.hasAllBlocks) this.#blocks.add(step);
+      else if (!this.#blocks.has(step)) unsampled.add(namePath(step));
+    }
     this.#turnsLeft = maxRounds(records);
     for (const record of [...sample].sort((a, b) => a.seq - b.seq)) {
       const [key, spec] = [record.step, specOf(record)];
       for (const block of blocksAround(key)) this.#lastResults.set(block, record.seq);
       if (!EFFECTS.includes(spec.kind) || definition.retired?.includes(nameOf(key))) continue;
-      this.#missing.set(key, { key, spec, isInRetiredBlock: !journal.has(key) });
+      const hasUnsampledSiblings = blocksAround(key).some((block) => unsampled.has(namePath(block)));
+      this.#missing.set(key, { key, spec, isInRetiredBlock: !journal.has(key), hasUnsampledSiblings });
     }
-    const iterations = [...this.#records.keys(), ...this.#blocks].filter(iterationOf);
+    const iterations = [...new Set([...this.#records.keys(), ...this.#blocks])].filter(iterationOf);
+    const previous = new Map<string, string>();
     for (const key of iterations.sort((a, b) => iterationOf(a) - iterationOf(b))) {
-      if (!this.#iterations.has(parentOf(key))) this.#iterations.set(parentOf(key), []);
-      this.#iterations.get(parentOf(key))!.push(iterationOf(key));
+      this.#nextIterations.set(previous.get(parentOf(key)) ?? `${parentOf(key)}#0`, iterationOf(key));
+      previous.set(parentOf(key), key);
     }
   }
 
@@ -59,8 +68,10 @@ export class BlockTrial {
   }
 
   unverified(): UnverifiedEffects | undefined {
-    if (this.#missing.size === 0) return undefined;
-    return new UnverifiedEffects([...this.#missing.values()], new Set([...this.#records.keys()].map(namePath)));
+    const effects = [...this.#missing.values(), ...this.#changed];
+    if (effects.length === 0) return undefined;
+    this.#matchChangedKeys();
+    return new UnverifiedEffects(effects, new Set([...this.#records.keys()].map(namePath)));
   }
 
   enters({ key }: Step): boolean {
@@ -68,14 +79,23 @@ export class BlockTrial {
   }
 
   nextIteration(repeat: string, previous: number): number {
-    return this.#iterations.get(repeat)?.find((number) => number > previous) ?? previous + 1;
+    return this.#nextIterations.get(`${repeat}#${previous}`) ?? previous + 1;
   }
 
   onRequest(step: Step): void {
     const { key, spec } = step;
     const [isRecorded, end] = [this.#records.has(key), this.#resultAround(parentOf(key))?.seq];
-    if (EFFECTS.includes(spec.kind)) this.#missing.delete(key);
-    if (!isRecorded) this.#unrecorded.add(withoutInstance(key));
+    const [name, effect] = [nameOf(key), this.#missing.get(key)];
+    const call = callOf(name, spec);
+    if (effect && EFFECTS.includes(spec.kind)) {
+      this.#missing.delete(key);
+      const isChanged = step.was !== name && call !== callOf(name, effect.spec);
+      if (isChanged) this.#changed.push({ ...effect, change: "input or target" });
+    }
+    if (!isRecorded) {
+      const calls = this.#unrecorded.get(withoutInstance(key)) ?? new Map<string, number>();
+      this.#unrecorded.set(withoutInstance(key), calls.set(call, (calls.get(call) ?? 0) + 1));
+    }
     if (this.enters(step)) this.#isComplete.set(key, spec.kind === "race");
     if (step.hasResult || iterationOf(key)) return;
     if (isRecorded && end) this.#isComplete.set(parentOf(key), true);
@@ -90,6 +110,17 @@ export class BlockTrial {
   onEnd({ key }: Step, entry: Entry | undefined): void {
     const code = entry?.errorCode;
     this.#isComplete.set(key, !!entry && (code === undefined || code === this.#resultAround(key)?.error?.code));
+  }
+
+  /** An effect is still in its block if that makes the same call with the same name. */
+  #matchChangedKeys(): void {
+    for (const effect of this.#missing.values()) {
+      const calls = this.#unrecorded.get(withoutInstance(effect.key));
+      const call = callOf(nameOf(effect.key), effect.spec);
+      if (!calls?.get(call)) continue;
+      calls.set(call, calls.get(call)! - 1);
+      effect.change = "key";
+    }
   }
 
   /** The result of this block, or of the innermost finished one around it. */

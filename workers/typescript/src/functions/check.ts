@@ -5,8 +5,10 @@ import type { ExecutionSummary } from "../listing.js";
 import type { FunctionDefinition } from "./definition.js";
 import { unverifiedEffect } from "./divergence.js";
 import { FunctionHistory, type RecordedFunction } from "./history.js";
+import { nameOf, specOf } from "./journal.js";
 import { ACTIVATION_SUFFIX } from "./protocol.js";
 import { Replay } from "./replay.js";
+import { EFFECTS, splitSample } from "./sample.js";
 import { runTurn } from "./scheduler.js";
 
 const OPTIONS = { logger: { info() {}, warn() {} }, parkAfterMs: Infinity };
@@ -36,7 +38,7 @@ export async function* check(
     }
     for (const recorded of isRelevant.get(key) ? await openFunctions(client, execution) : []) {
       const definition = functions.get(recorded.contract);
-      if (definition) yield { executionId, ...(await replayOffline(definition, execution, recorded)) };
+      if (definition) yield { executionId, ...(await judge(definition, execution, recorded)) };
       else if (names.some((name) => recorded.contract.startsWith(name + ACTIVATION_SUFFIX))) {
         yield { executionId, status: "unchecked", reason: `this code does not serve ${recorded.contract}` };
       }
@@ -56,14 +58,38 @@ async function openFunctions(client: Client, { id, run }: ExecutionSummary): Pro
   return history.openFunctions();
 }
 
+/** Predicts the worker's verdict, and then enters the finished blocks that a worker does not see. */
+async function judge(
+  definition: FunctionDefinition,
+  execution: ExecutionSummary,
+  recorded: RecordedFunction,
+): Promise<Verdict> {
+  const predicted = await replayOffline(definition, execution, recorded, { hasAllBlocks: false });
+  const [, inner] = splitSample(recorded.allRecords);
+  if (predicted.status === "incompatible" || inner.length === 0) return predicted;
+  const { status, reason } = await replayOffline(definition, execution, recorded, { hasAllBlocks: true });
+  if (status === "incompatible") return { status, reason: `a worker would not notice this: ${reason}` };
+  if (status === "unchecked") return { status, reason };
+  const retired = inner.find(
+    (it) => definition.retired?.includes(nameOf(it.step)) && EFFECTS.includes(specOf(it).kind),
+  );
+  if (!retired || predicted.status === "unchecked") return predicted;
+  return {
+    status: "unchecked",
+    reason: `the retired step ${retired.step} may have moved to code that the run has not reached`,
+  };
+}
+
 async function replayOffline(
   definition: FunctionDefinition,
   { id, run }: ExecutionSummary,
   recorded: RecordedFunction,
+  { hasAllBlocks }: { hasAllBlocks: boolean },
 ): Promise<Verdict> {
   const invocation = { ...recorded, executionId: id, run, maxPayloadBytes: Infinity };
-  const replay = new Replay(definition, invocation, recorded.records, OPTIONS);
-  let seq = recorded.records.reduce((last, record) => Math.max(last, record.seq), 0);
+  const records = hasAllBlocks ? recorded.allRecords : recorded.records;
+  const replay = new Replay(definition, invocation, records, { ...OPTIONS, hasAllBlocks });
+  let seq = records.reduce((last, record) => Math.max(last, record.seq), 0);
   while (replay.hasTurn) {
     await new Promise<void>((resolve) => runTurn(replay, resolve));
     for (const { step = "" } of replay.entries.splice(0)) {

@@ -7,6 +7,9 @@ import type { Spec } from "./spec.js";
 import type { Step } from "./step.js";
 
 const IF_MOVED = "If it has moved, let the old code finish this run.";
+const IF_UNCHANGED =
+  "If the code is unchanged, the block reads an outer variable that skipped blocks change: let it reach the step " +
+  "without that variable, for example from the state of its repeat, and redrive.";
 const CAUSES =
   "If the code is unchanged, it reads a clock, a random number or other state outside a step; " +
   "`orbit-functions check` looks for that call.";
@@ -44,18 +47,23 @@ export function omittedEffect(effect: SampledEffect): string {
   return (
     `the code no longer requests ${describeEffect(effect)}. ${IF_MOVED} ` +
     'Declare a renamed step with "was" and a removed one in "retired". ' +
-    "The block must reach it even if its new steps return null, and whatever other blocks do to outer variables."
+    `The block must reach it even if its new steps return null. ${IF_UNCHANGED}`
   );
 }
 
 export function unverifiedEffect(effect: SampledEffect): string {
+  if (effect.change) return `${describeEffect(effect)}, now has another ${effect.change}`;
   return effect.isInRetiredBlock
     ? `${describeEffect(effect)}, is not retired with its block`
     : `a trial replay where new steps return null does not reach ${describeEffect(effect)}`;
 }
 
 export function repeatedEffect(added: Step, effect: SampledEffect): string {
-  return `the new step ${added.toString()} could repeat an effect: ${unverifiedEffect(effect)}. ${IF_MOVED}`;
+  let advice = effect.isInRetiredBlock ? 'If it is removed, add its name to "retired".' : IF_UNCHANGED;
+  if (effect.change === "input or target") {
+    advice = `If both are meant to run, give the step in the block its own name as "was". ${advice}`;
+  }
+  return `the new step ${added.toString()} could repeat an effect: ${unverifiedEffect(effect)}. ${IF_MOVED} ${advice}`;
 }
 
 function describeEffect({ key, spec }: SampledEffect): string {

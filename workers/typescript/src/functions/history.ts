@@ -12,7 +12,10 @@ export interface RecordedFunction {
   contract: string;
   input: string;
   seed: string;
+  /** The journal that a worker gets. */
   records: StepRecord[];
+  /** The journal with all finished blocks. */
+  allRecords: StepRecord[];
 }
 
 interface StepEvent extends HistoryEvent {
@@ -24,7 +27,7 @@ interface StepEvent extends HistoryEvent {
 }
 
 export class FunctionHistory {
-  readonly #functions = new Map<string, Omit<RecordedFunction, "records">>();
+  readonly #functions = new Map<string, Omit<RecordedFunction, "records" | "allRecords">>();
   readonly #steps = new Map<string, StepRecord>();
   readonly #lastIterations = new Map<string, string>();
   /** Units that are closing or have ended. */
@@ -52,13 +55,15 @@ export class FunctionHistory {
     const open = new Map<string, RecordedFunction>();
     for (const [path, recorded] of this.#functions) {
       const isClosed = this.#closed.has(path) || this.#closed.has(path.replace(/~\d+$/, ""));
-      if (!isClosed) open.set(path, { ...recorded, records: [] });
+      if (!isClosed) open.set(path, { ...recorded, records: [], allRecords: [] });
     }
     const unknown = new Set<string>();
     for (const step of this.#unknown) for (let key = step; key; key = parentOf(key)) unknown.add(key);
     const isSampled = this.#sample();
     for (const record of this.#steps.values()) {
       if (record.error) record.error.unknown = unknown.has(record.step);
+      const path = blocksAround(record.step).find((block) => open.has(block));
+      if (path) open.get(path)!.allRecords.push(record);
       let scope = parentOf(record.step);
       const sampled = isSampled(record.step);
       if (!sampled && iterationOf(record.step) && this.#lastIterations.get(scope) !== record.step) continue;

@@ -1,7 +1,7 @@
 import { iterationOf, parentOf, type StepRecord } from "./protocol.js";
 import type { Spec } from "./spec.js";
 
-const BLOCKS = ["scope", "race", "repeat"];
+export const BLOCKS = ["scope", "race", "repeat"];
 
 export function nameOf(key: string): string {
   return key.slice(key.lastIndexOf(".") + 1, key.lastIndexOf("@"));

@@ -40,6 +40,8 @@ export interface ReplayOptions {
   guards?: "off" | "default" | "strict";
   /** The mocks of a test need the input of every inline step. */
   sendsInlineInputs?: boolean;
+  /** The records have all finished blocks instead of a sample. */
+  hasAllBlocks?: boolean;
   isTrial?: boolean;
   /** The trial of finished blocks that this replay belongs to. */
   blockTrial?: BlockTrial;

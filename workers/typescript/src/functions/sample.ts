@@ -10,6 +10,15 @@ export interface SampledEffect {
   key: string;
   spec: Spec;
   isInRetiredBlock: boolean;
+  /** The sample lacks another instance of a block around it, which may have had any input. */
+  hasUnsampledSiblings: boolean;
+  /** Set if its block still requests it, with this difference. */
+  change?: "input or target" | "key";
+}
+
+/** The target and input of an effect. An inline step has no target, so its name stands for one. */
+export function callOf(name: string, { kind, target, digest }: Spec): string {
+  return [kind, kind === "inline" ? name : target, digest].join(" ");
 }
 
 /** `main.poll@1#7.get@2` becomes `main.poll.get`. */
@@ -39,20 +48,36 @@ export function splitSample(records: readonly StepRecord[]): [required: StepReco
 
 /** Effects of which the trial could not tell whether they are still in their blocks. */
 export class UnverifiedEffects {
+  readonly #unreached: SampledEffect[] = [];
+  readonly #changed = new Map<string, SampledEffect[]>();
+
   constructor(
     readonly effects: readonly SampledEffect[],
     /** The name paths of all steps of the journal. */
     private readonly recordedPaths: ReadonlySet<string>,
-  ) {}
+  ) {
+    for (const effect of effects) {
+      const call = callOf(nameOf(effect.key), effect.spec);
+      if (!effect.change) this.#unreached.push(effect);
+      else if (this.#changed.has(call)) this.#changed.get(call)!.push(effect);
+      else this.#changed.set(call, [effect]);
+    }
+  }
 
-  /** An effect that a new step could repeat. A late one shows that the code has changed, so it needs no resemblance. */
+  /** An effect that a new step could repeat. */
   conflictWith(step: Step, { isLate }: { isLate: boolean }): SampledEffect | undefined {
     if (!EFFECTS.includes(step.spec.kind)) return undefined;
-    return this.effects.find((effect) => (isLate && !effect.isInRetiredBlock) || this.#resembles(step, effect));
+    const changed = [nameOf(step.key), ...(step.was ? [step.was] : [])]
+      .flatMap((name) => this.#changed.get(callOf(name, step.spec)) ?? [])
+      .find(({ key, change }) => change !== "key" || namePath(key) !== namePath(step.key));
+    if (changed) return changed;
+    // A late step shows that the code has changed, so it needs no resemblance.
+    return this.#unreached.find((effect) => (isLate && !effect.isInRetiredBlock) || this.#resembles(step, effect));
   }
 
   #resembles({ key, spec, was }: Step, effect: SampledEffect): boolean {
-    const [path, isSameCall] = [namePath(key), !differingField(spec, effect.spec)];
+    const [path, field] = [namePath(key), differingField(spec, effect.spec)];
+    const isSameCall = !field || (field === "digest" && effect.isInRetiredBlock && effect.hasUnsampledSiblings);
     if (path === namePath(effect.key)) return false;
     if ([nameOf(key), was].includes(nameOf(effect.key))) return isSameCall || !this.recordedPaths.has(path);
     return isSameCall && spec.kind !== "inline";

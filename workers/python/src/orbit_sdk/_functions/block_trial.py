@@ -1,21 +1,22 @@
 """A trial replay that enters the sampled finished blocks, to find an effect that has left its block.
 
-It sends nothing and compares no inputs. An error stops only the code that raised it.
+It sends nothing. An error stops only the code that raised it.
 """
 
 import heapq
 import math
 from bisect import bisect_right
+from collections import Counter
 from collections.abc import Sequence
 from typing import Any
 
 from .. import _json
 from .._gen import worker_pb2 as pb
 from .definition import Function
-from .journal import EFFECTS, SKIPPED, blocks_around, name_of
+from .journal import BLOCKS, EFFECTS, SKIPPED, blocks_around, name_of
 from .loop import Scope
 from .replay import Replay
-from .sample import SampledEffect, UnverifiedEffects, name_path
+from .sample import Call, SampledEffect, UnverifiedEffects, call_of, name_path
 from .step import Request
 from .trials import BASE_ROUNDS, ROUNDS_PER_STEP
 
@@ -27,16 +28,29 @@ class BlockTrial(Replay):
         task: pb.Task,
         steps: Sequence[pb.FunctionStep],
         sample: Sequence[pb.FunctionStep],
+        *,
+        has_all_blocks: bool,
     ) -> None:
         super().__init__(function, task, [*steps, *sample], None)
         self.is_trial = self.loop.is_silent = True
         self._keys = {step.step for step in (*steps, *sample)}
         self._blocks = {block for key in self._keys for block in blocks_around(key)}
+        specs = {step.step: _json.parse(step.spec) for step in (*steps, *sample)}
+        finished = {step.step for step in (*steps, *sample) if step.seq and specs[step.step]["kind"] in BLOCKS}
+        if has_all_blocks:
+            self._blocks |= finished
+        unsampled = set(map(name_path, finished - self._blocks))
         self._missing = {
-            step.step: SampledEffect(step.step, spec, step.step not in self.journal.unrequested)
-            for step in sample
-            if (spec := _json.parse(step.spec))["kind"] in EFFECTS and name_of(step.step) not in function._retired
+            key: SampledEffect(
+                key,
+                specs[key],
+                is_in_retired_block=key not in self.journal.unrequested,
+                has_unsampled_siblings=not unsampled.isdisjoint(blocks_around(name_path(key))),
+            )
+            for key in (step.step for step in sample)
+            if specs[key]["kind"] in EFFECTS and name_of(key) not in function._retired
         }
+        self._changed: list[SampledEffect] = []
         self._iterations: dict[str, list[int]] = {}
         parts = (key.rpartition("#") for key in self._keys | self._blocks)
         for repeat, number in sorted((repeat, int(number)) for repeat, _, number in parts if number.isdigit()):
@@ -46,8 +60,8 @@ class BlockTrial(Replay):
         }
         # The entered blocks. True once the code has ended, or has come as far as the recorded run.
         self._is_complete: dict[str, bool] = {self.root.key: False}
-        # `SCOPE.NAME` of the requested steps without a record. They may be recorded steps with another key.
-        self._unrecorded: set[str] = set()
+        # The calls without a record, by `SCOPE.NAME`. They may be recorded steps with another key.
+        self._unrecorded: dict[str, Counter[Call]] = {}
 
     def verify(self, replay: Replay) -> None:
         """Fails the real replay if an effect has left its block, and tells it which effects remain unverified."""
@@ -60,18 +74,22 @@ class BlockTrial(Replay):
             self._deliver(heapq.heappop(self._results)[2])
         if omitted := next(filter(self._is_omitted, self._missing.values()), None):
             replay.fail(omitted.describe_omission(), "FUNCTION_DIVERGED")
-        elif self._missing:
-            replay.unverified = UnverifiedEffects(list(self._missing.values()), set(map(name_path, self._keys)))
+        elif effects := [*self._missing.values(), *self._changed]:
+            self._match_changed_keys()
+            replay.unverified = UnverifiedEffects(effects, self._keys)
 
     def start(self, request: Request) -> None:
         key, scope = request.key, request.scope
         self.open[key], scope.open_steps[key] = request, None
         recorded, result = self.journal.unrequested.pop(key, None), self.journal.results.get(key)
         end = self._end_of(scope.key)
-        if request.kind in EFFECTS:
-            self._missing.pop(key, None)
+        call = call_of(request.name, request.spec)
+        effect = self._missing.pop(key, None) if request.kind in EFFECTS else None
+        if effect and effect.call != call and not request.accepts_recorded:
+            effect.change = "input or target"
+            self._changed.append(effect)
         if recorded is None:
-            self._unrecorded.add(key.rpartition("@")[0])
+            self._unrecorded.setdefault(key.rpartition("@")[0], Counter())[call] += 1
         if request.enter and key in self._blocks:
             self._is_complete[key] = request.kind == "race"
             self._begin(request, request.spec)
@@ -102,6 +120,13 @@ class BlockTrial(Replay):
 
     def _on_bug(self, error: BaseException) -> None:
         self._is_complete[self.current_scope().key] = False
+
+    def _match_changed_keys(self) -> None:
+        """An effect is still in its block if that makes the same call with the same name."""
+        for effect in self._missing.values():
+            if (calls := self._unrecorded.get(effect.key.rpartition("@")[0])) and calls[effect.call]:
+                calls[effect.call] -= 1
+                effect.change = "key"
 
     def _result_around(self, key: str) -> pb.FunctionStep | None:
         """The result of this block, or of the innermost finished one around it."""

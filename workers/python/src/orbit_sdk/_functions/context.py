@@ -262,13 +262,15 @@ class _ReplayLogger(logging.LoggerAdapter[logging.Logger]):
         return message, keywords | {"extra": {**(self.extra or {}), **(keywords.get("extra") or {})}}
 
 
-def begin(function: Function[Any, Any], task: pb.Task, steps: Sequence[pb.FunctionStep]) -> Replay:
+def begin(
+    function: Function[Any, Any], task: pb.Task, steps: Sequence[pb.FunctionStep], *, has_all_blocks: bool = False
+) -> Replay:
     """Returns a replay of these recorded steps. Its first `advance` starts the code."""
     steps, sample = split_sample(steps)
     replay = Replay(function, task, steps, Trials(partial(begin, function, task, steps), len(steps)))
 
     def verify_sample() -> None:
-        with closing(BlockTrial(function, task, steps, sample)) as trial:
+        with closing(BlockTrial(function, task, steps, sample, has_all_blocks=has_all_blocks)) as trial:
             _spawn_code(trial)
             trial.verify(replay)
 

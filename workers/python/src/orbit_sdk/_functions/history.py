@@ -46,13 +46,16 @@ class History:
             for step in event["steps"]:
                 self._results.pop(step, None)
 
-    def open_functions(self) -> Iterator[tuple[pb.Task, list[pb.FunctionStep]]]:
+    def open_functions(self) -> Iterator[tuple[pb.Task, list[pb.FunctionStep], list[pb.FunctionStep]]]:
+        """Yields each activation with the journal that a worker gets, and with one that has all blocks."""
         unknown = self._unknown.union(*map(blocks_around, self._unknown))
         for key, result in self._results.items():
             result.unknown = result.HasField("error_code") and key in unknown
+        # Follows the engine: the sample has the blocks around the newest step of each name path.
+        sample = {block for key in self._newest_by_path.values() for block in blocks_around(key)}
+        everything = {*self._specs, *self._results}
         for path in sorted(self._open):
-            steps = {step.step: step for step in (*self._journal(path), *self._sample(path))}
-            yield self._tasks[path], list(steps.values())
+            yield self._tasks[path], self._journal_with(path, sample), self._journal_with(path, everything)
 
     def _track_outcome(self, kind: str, key: str, event: dict[str, Any]) -> None:
         """Follows the engine: an attempt in doubt, or a stop in flight, makes a step unknown until it succeeds."""
@@ -101,9 +104,10 @@ class History:
                 yield self._step(f"{key}#{finished}", spec)
             yield from self._journal(f"{key}#{finished + 1}" if spec["kind"] == "repeat" else key)
 
-    def _sample(self, path: str) -> Iterator[pb.FunctionStep]:
-        """Follows the engine: the blocks around the newest step of each name path."""
-        blocks = {block for key in self._newest_by_path.values() for block in blocks_around(key)}
+    def _journal_with(self, path: str, blocks: set[str]) -> list[pb.FunctionStep]:
+        return list({step.step: step for step in (*self._journal(path), *self._steps_in(path, blocks))}.values())
+
+    def _steps_in(self, path: str, blocks: set[str]) -> Iterator[pb.FunctionStep]:
         for block in sorted(block for block in blocks if block.startswith(f"{path}.")):
             yield from (self._step(key, spec) for key, spec in self._specs.get(block, {}).items())
             repeat, _, number = block.rpartition("#")

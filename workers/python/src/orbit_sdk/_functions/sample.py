@@ -1,15 +1,22 @@
 """The journal's sample of finished blocks, and the effects in it that the code may no longer have."""
 
 import re
-from collections.abc import Sequence
-from dataclasses import dataclass, field
-from typing import Any
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+from typing import Any, Literal
 
 from .._gen import worker_pb2 as pb
-from .journal import EFFECTS, blocks_around, name_of
+from .journal import EFFECTS, INPUT_FIELDS, blocks_around, name_of
 from .step import Request
 
 INSTANCE = re.compile(r"(\.\w+)@\w+(#\d+)?")
+IF_MOVED = "if it has moved, let the old code finish this run"
+IF_UNCHANGED = (
+    "if the code is unchanged, the block reads an outer variable that skipped blocks change: let it reach the step "
+    "without that variable, for example from the state of its repeat, and redrive"
+)
+
+Call = tuple[str | None, ...]
 
 
 def name_path(key: str) -> str:
@@ -28,11 +35,24 @@ def split_sample(steps: Sequence[pb.FunctionStep]) -> tuple[list[pb.FunctionStep
     return [it for it in steps if it.step not in sampled], [it for it in steps if it.step in sampled]
 
 
+def call_of(name: str, spec: dict[str, Any]) -> Call:
+    """The target and input of an effect. An inline step has no target, so its name stands for one."""
+    return spec["kind"], name if spec["kind"] == "inline" else spec.get("target"), *map(spec.get, INPUT_FIELDS)
+
+
 @dataclass
 class SampledEffect:
     key: str
     spec: dict[str, Any]
     is_in_retired_block: bool
+    # True if the sample lacks another instance of a block around it, which may have had any input.
+    has_unsampled_siblings: bool
+    # Set if its block still requests it, with this difference.
+    change: Literal["input or target", "key"] | None = None
+
+    @property
+    def call(self) -> Call:
+        return call_of(name_of(self.key), self.spec)
 
     def __str__(self) -> str:
         block = self.key.rpartition(".")[0]
@@ -41,37 +61,56 @@ class SampledEffect:
     def describe_omission(self) -> str:
         name = name_of(self.key)
         return (
-            f"the code no longer requests {self}; if it has moved, let the old code finish this run; declare a "
-            f'renamed step with was="{name}", or a removed step with retired=["{name}"]; '
-            "the block must reach it even if its new steps return None, and whatever other blocks do to outer variables"
+            f'the code no longer requests {self}; {IF_MOVED}; declare a renamed step with was="{name}", or a removed '
+            f'step with retired=["{name}"]; the block must reach it even if its new steps return None; {IF_UNCHANGED}'
         )
 
     def describe_doubt(self) -> str:
+        if self.change:
+            return f"{self}, now has another {self.change}"
         if self.is_in_retired_block:
             return f"{self}, is not retired with its block"
         return f"a trial replay where new steps return None does not reach {self}"
 
+    def describe_repetition(self, new: Request) -> str:
+        advice = IF_UNCHANGED
+        if self.is_in_retired_block:
+            advice = f'if it is removed, add "{name_of(self.key)}" to retired'
+        elif self.change == "input or target":
+            advice = f'if both are meant to run, give the step in the block was="{name_of(self.key)}"; {advice}'
+        return f"the new {new} could repeat an effect: {self.describe_doubt()}; {IF_MOVED}; {advice}"
 
-@dataclass
+
 class UnverifiedEffects:
     """Effects of which the trial could not tell whether they are still in their blocks."""
 
-    effects: list[SampledEffect] = field(default_factory=list)
-    # The name paths of all steps of the journal.
-    recorded_paths: set[str] = field(default_factory=set)
+    def __init__(self, effects: Sequence[SampledEffect] = (), recorded_keys: Iterable[str] = ()) -> None:
+        self.effects = effects
+        self._recorded_paths = set(map(name_path, recorded_keys))
+        self._unreached = [effect for effect in effects if not effect.change]
+        self._changed: dict[Call, list[SampledEffect]] = {}
+        for effect in effects:
+            if effect.change:
+                self._changed.setdefault(effect.call, []).append(effect)
 
     def describe_conflict(self, new: Request, *, is_late: bool = False) -> str | None:
-        """A late step shows that the code has changed, so it needs no resemblance."""
-        for effect in self.effects if new.kind in EFFECTS else ():
+        """A late step shows that the code has changed, so it needs no resemblance to an unreached effect."""
+        if not self.effects or new.kind not in EFFECTS:
+            return None
+        for name in filter(None, (new.name, new.was)):
+            for effect in self._changed.get(call_of(name, new.spec), ()):
+                if effect.change != "key" or name_path(new.key) != name_path(effect.key):
+                    return effect.describe_repetition(new)
+        for effect in self._unreached:
             if (is_late and not effect.is_in_retired_block) or self._resembles(new, effect):
-                advice = "if it has moved, let the old code finish this run"
-                return f"the new {new} could repeat an effect: {effect.describe_doubt()}; {advice}"
+                return effect.describe_repetition(new)
         return None
 
     def _resembles(self, new: Request, effect: SampledEffect) -> bool:
         if (path := name_path(new.key)) == name_path(effect.key):
             return False
-        is_same_call = all(new.spec.get(it) == effect.spec.get(it) for it in ("target", "digest"))
+        fields = ("target",) if effect.is_in_retired_block and effect.has_unsampled_siblings else ("target", "digest")
+        is_same_call = all(new.spec.get(it) == effect.spec.get(it) for it in fields)
         if name_of(effect.key) in (new.name, new.was):
-            return is_same_call or path not in self.recorded_paths
+            return is_same_call or path not in self._recorded_paths
         return is_same_call and new.kind != "inline"
