@@ -109,3 +109,9 @@ def test_exit_status_and_explicit_incremental_setting_pass_through(checkout, mon
     assert mirrored(checkout, "echo $CARGO_INCREMENTAL") == "0\n"
     monkeypatch.setenv("CARGO_INCREMENTAL", "1")
     assert mirrored(checkout, "CI=true source scripts/env.sh; echo $CARGO_INCREMENTAL") == "1\n"
+
+
+def test_run_after_an_incremental_one_compiles_nothing(checkout):
+    assert "Compiling" in shell(checkout, CARGO_RUN, "env", "CARGO_INCREMENTAL=1", "ci/mirror")
+    assert "Compiling" not in mirrored(checkout, CARGO_RUN)
+    assert "Compiling" in shell(checkout, CARGO_RUN, "env", "CARGO_INCREMENTAL=0", "ci/mirror")
