@@ -50,6 +50,7 @@ impl RemoteCommand for Erase {
             let started = client.send(&Call::post(PATH, Idempotency::Idempotent).json(&json!({}))).await?;
             requested_ms = started.read::<Erasure>()?.requested_at_ms;
             output.note("the erasure continues if you stop this command; --status shows its progress");
+            output.note("it first waits for running backups, and for the next restore point if logs are archived");
             follow(client, requested_ms).await?;
         }
         let response = client.send(&Call::get(PATH)).await?;
