@@ -23,7 +23,7 @@ functions: {f: {version: 1.0.0, uses: {signals: [go]}}}
 steps: [{id: main, function: f}]
 ";
 const INLINE: &str = r#"{"kind":"inline"}"#;
-const AWAIT: &str = r#"{"kind":"await","target":"go"}"#;
+const AWAIT: &str = r#"{"kind":"await","target":"go","build_id":"a"}"#;
 
 fn entry(action: &str, step: &str, payload: &str) -> FunctionEntry {
     let payload = Some(payload.to_owned().into());
@@ -78,7 +78,8 @@ impl Activation {
     async fn journal(&mut self) -> Vec<pb::FunctionStep> {
         let (mut steps, mut journal_after) = (Vec::new(), Some(String::new()));
         while journal_after.is_some() {
-            let page = self.send(UpdateFunctionRequest { journal_after, ..Default::default() }).await;
+            let page =
+                self.send(UpdateFunctionRequest { journal_after, build_id: "a".into(), ..Default::default() }).await;
             steps.extend(page.steps);
             journal_after = page.journal_after;
         }

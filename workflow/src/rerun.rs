@@ -69,6 +69,7 @@ enum Extent {
     /// Some of a container's content. The container is open in the new run.
     Partial,
     /// Only the fact that a kept container ended without this unit, as with the loser of a race.
+    /// A step of a function also keeps its content and results, but no compensation.
     Abandoned,
 }
 

@@ -53,7 +53,7 @@ impl ExecutionActorState {
             return Ok(progress);
         };
         match &request.journal_after {
-            Some(after) => read_journal(run.state(), function, after, &mut progress.response),
+            Some(after) => read_journal(run.state(), function, after, &request.build_id, &mut progress.response),
             None => {
                 read_results(run.state(), function, &mut progress.response);
                 self.dispatch_inline(commit, update, &mut progress);
@@ -218,9 +218,16 @@ fn read_results(state: &RunState, function: &str, response: &mut pb::UpdateFunct
     response.cursor = state.newest_cursor(function);
 }
 
-fn read_journal(state: &RunState, function: &str, after: &str, response: &mut pb::UpdateFunctionResponse) {
+fn read_journal(
+    state: &RunState,
+    function: &str,
+    after: &str,
+    build_id: &str,
+    response: &mut pb::UpdateFunctionResponse,
+) {
+    response.is_sampled = state.is_newest_build(function, build_id);
     let mut bytes = 0;
-    for step in state.journal(function, response.cursor, after) {
+    for step in state.journal(function, response.cursor, after, response.is_sampled) {
         if bytes >= RESPONSE_BYTES_MAX {
             response.journal_after = response.steps.last().map(|last| last.step.clone());
             return;

@@ -1,6 +1,9 @@
 """Code changes in and around finished blocks."""
 
 import asyncio
+import os
+import subprocess
+import sys
 from contextlib import suppress
 from functools import partial
 
@@ -170,28 +173,20 @@ async def test_rerun_keeps_a_finished_block(app, block, function_node):
     address = f"http://{function_node.http_address}"
     rerun = orbit("rerun", app.execution.id, "--from", "main.charge@1", id=app.name, address=address)
     assert rerun.returncode == 0, rerun.stderr
-    async with app.serve(code, GO, STOP):
-        await result(app.client.execution(app.name))
-    assert app.bank.calls == [1, 2, 2]
+    app.execution = app.client.execution(app.name)
+    assert "no longer requests" in await suspension(app, release(block, after=charge(1)))
+    assert await redrive(app, code) == [1, 2, 2]
 
 
 async def needs_a_new_result(ctx):
     await charge(await charge(7, "fee")(ctx) + 1)(ctx)
 
 
-async def test_block_that_cannot_replay_allows_other_steps(app):
+async def test_block_that_raises_before_its_effect_is_a_divergence(app):
     await start(app, scope)
-    code = release(scope, needs_a_new_result, after=charge(2, "tip"))
-    assert (await verdict(app, code)).status == "unchecked"
-    assert await finish(app, code) == [1, 2]
-
-
-@pytest.mark.parametrize(
-    "move", [{"after": charge(2)}, {"after": charge(1, "bill")}, {"before": charge(2, "bill", late="run")}]
-)
-async def test_block_that_cannot_replay_refuses_a_similar_or_late_step(app, move):
-    await start(app, scope)
-    assert "could repeat" in await suspension(app, release(scope, needs_a_new_result, **move))
+    code = release(scope, needs_a_new_result, after=charge(2, "bill"))
+    assert (await verdict(app, code)).status == "failed"
+    assert "even if its new steps return None" in await suspension(app, code)
 
 
 async def test_step_of_a_retired_block_does_not_run_elsewhere(app):
@@ -256,11 +251,60 @@ def keyed_scopes(body):
 
 
 @pytest.mark.parametrize("blocks", [iterations, keyed_scopes])
-async def test_check_finds_a_move_out_of_an_older_block(app, blocks):
+async def test_new_build_finds_a_move_out_of_an_older_block(app, blocks, monkeypatch):
     await start(app, original := blocks(lambda n, _: charge(n)))
     assert (await verdict(app, release(original))).status == "passed"
-    found = await verdict(app, release(blocks(lambda n, _: charge(n) if n > 1 else nothing), after=charge(1)))
-    assert found.status == "failed" and "a worker would not notice" in found.reason
+    monkeypatch.setenv("ORBIT_BUILD_ID", "next")
+    moved = release(blocks(lambda n, _: charge(n) if n > 1 else nothing), after=charge(1))
+    assert (await verdict(app, moved)).status == "failed"
+    assert "no longer requests" in await suspension(app, moved)
+
+
+async def test_doubt_about_an_older_block_outlasts_further_steps(app, monkeypatch):
+    async def later(ctx):
+        await ctx.wait_for_signal("stop", STOP)
+        await charge(1, "bill")(ctx)
+
+    await start(app, iterations(lambda n, _: charge(n)))
+    monkeypatch.setenv("ORBIT_BUILD_ID", "next")
+    swapped = release(iterations(lambda n, _: charge(n if n > 1 else 9)), after=later)
+    await app.execution.signal("go")
+    async with app.serve(swapped, GO, STOP):
+        await event(app.execution, "StepAdded", "main.stop@1")
+    await app.execution.signal("stop")
+    assert "could repeat" in await suspension(app, swapped)
+
+
+async def test_only_the_first_resumption_of_a_build_reads_all_iterations(app, monkeypatch):
+    async def code(_, ctx):
+        await loop(ctx, partial(charge(1), ctx))
+        while True:
+            await ctx.wait_for_signal("go", GO)
+
+    async with app.serve(code, GO):
+        execution = await app.start()
+        await event(execution, "StepAdded", "main.go@1")
+    seen = []
+    for waits, build in enumerate(["", "next", "next"], start=1):
+        monkeypatch.setenv("ORBIT_BUILD_ID", build)
+        await execution.signal("go")
+        async with app.serve(code, GO, worker=app.worker(on_replay=seen.append)):
+            await event(execution, "StepAdded", f"main.go@{waits + 1}")
+    assert [it.steps for it in seen] == [9, 26, 11]
+
+
+def test_build_id_follows_the_code_but_not_its_location(tmp_path):
+    def build(folder, imported="", beside=""):
+        (root := tmp_path / folder / "lib").mkdir(parents=True)
+        (root / "imported.py").write_text(imported)
+        (root.parent / "beside.py").write_text(beside)
+        main = "import lib.imported, orbit_sdk._functions.build_id as it; print(it.build_id([lambda: 0]))"
+        (root.parent / "main.py").write_text(main)
+        environment = os.environ | {"PYTHONPATH": os.pathsep.join(sys.path)}
+        return subprocess.check_output([sys.executable, root.parent / "main.py"], env=environment)
+
+    assert build("a") == (same := build("b"))
+    assert same not in (build("c", imported="x = 1"), build("d", beside="x = 1"))
 
 
 async def test_check_enters_blocks_without_steps(app):
@@ -269,7 +313,7 @@ async def test_check_enters_blocks_without_steps(app):
 
 
 @pytest.mark.parametrize("blocks", [iterations, keyed_scopes])
-async def test_target_of_retired_blocks_is_refused_with_any_input(app, blocks):
+async def test_call_of_any_retired_block_is_refused(app, blocks):
     await start(app, blocks(lambda n, _: charge(n)))
     assert "not retired" in await suspension(app, release(nothing, after=charge(1, "bill")), retired=["block"])
     assert await redrive(app, release(nothing, after=charge(4, "tip")), retired=["block", "charge"]) == [1, 2, 3, 4]
@@ -280,8 +324,9 @@ async def test_target_of_a_single_retired_block_continues_with_another_input(app
     assert await finish(app, release(nothing, after=charge(2, "tip")), retired=["block"]) == [1, 2]
 
 
-async def test_key_from_an_outer_variable_refuses_only_the_same_call(app):
-    await start(app, block := iterations(lambda n, seen: charge(n, key=len(seen))))
+async def test_changed_key_refuses_only_the_same_call(app):
+    await start(app, iterations(lambda n, _: charge(n, key=1)))
+    block = iterations(lambda n, _: charge(n, key=2))
     assert "another key" in await suspension(app, release(block, after=charge(3)))
     assert await redrive(app, release(block, after=charge(4))) == [1, 2, 3, 4]
 
@@ -289,10 +334,6 @@ async def test_key_from_an_outer_variable_refuses_only_the_same_call(app):
 @pytest.mark.parametrize(
     "body", [lambda n, seen: charge(seen[n - 1]), lambda n, seen: charge(n) if len(seen) == n else nothing]
 )
-@pytest.mark.parametrize("retired", [[], ["charge"]])
-async def test_suspension_for_an_outer_variable_has_a_way_out(app, body, retired):
+async def test_unchanged_loop_with_an_outer_variable_continues(app, body):
     await start(app, iterations(body))
-    assert "if the code is unchanged" in await suspension(app, release(iterations(body), after=charge(4)))
-    name = "bill" if retired else "charge"
-    repaired = iterations(lambda n, seen: charge(seen[n - 1] if retired else n, name))
-    assert await redrive(app, release(repaired, after=charge(4, name)), retired=retired) == [1, 2, 3, 4]
+    assert await finish(app, release(iterations(body), after=charge(3))) == [1, 2, 3, 3]

@@ -5,12 +5,14 @@ import { Worker as Thread } from "node:worker_threads";
 import { payloadsOf } from "./blobs/transfer.js";
 import { attempt, messageOf, OrbitError } from "./errors.js";
 import { Failover } from "./failover.js";
+import { buildId, codeDigest } from "./functions/build-id.js";
 import type { FunctionContext } from "./functions/context.js";
 import { contractsOf, type FunctionDefinition, type FunctionOptions } from "./functions/definition.js";
 import { installGuards, noteCodeFile } from "./functions/guards.js";
 import { FunctionHost } from "./functions/host.js";
 import { inspection } from "./functions/inspection.js";
 import { checkName } from "./functions/spec.js";
+import { applicationFrame } from "./functions/source-line.js";
 import { WorkerService } from "./gen/orbit/worker/v1/worker_pb.js";
 import { checkInteger, connectionOptions, MAX_TIMER_MS, parseAddresses } from "./options.js";
 import type { ConnectionOptions, FunctionReplayed, Logger, Metric } from "./options.js";
@@ -79,6 +81,7 @@ const STDERR_LOGGER: Logger = {
  */
 export class Worker {
   readonly #tasks = new Map<string, TaskDefinition>();
+  readonly #codeDigests: string[] = [];
   readonly #functions = new Map<string, FunctionDefinition>();
   readonly #functionLimits: { parkAfterMs: number; maxIdleFunctions: number; maxTurnMs: number };
   readonly #config: Omit<SessionConfig, "contracts">;
@@ -152,6 +155,7 @@ export class Worker {
       this.#functions.set(key, definition);
       inspection.current?.functions.set(key, definition);
     }
+    this.#codeDigests.push(codeDigest(handler.toString(), applicationFrame()?.file));
     return definition;
   }
 
@@ -197,8 +201,9 @@ export class Worker {
       },
       send,
     });
-    const [functions, onReplay] = [this.#functions, this.#onReplay.bind(this)];
-    const host = new FunctionHost({ ...limits, ...shared, guards, functions, onReplay, runner, post: send });
+    const code = { functions: this.#functions, buildId: buildId(this.#codeDigests), guards };
+ const onReplay = this.#onReplay.bind(this);
+    const host = new FunctionHost({ ...limits, ...shared, ...code, onReplay, runner, post: send });
     const stop = (): void => {
       send({ type: "stop", graceMs });
       runner.announceShutdown();

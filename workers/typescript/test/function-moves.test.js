@@ -1,6 +1,10 @@
 // Code changes in and around finished blocks.
 import assert from "node:assert/strict";
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
 import { test } from "node:test";
+import { codeDigest } from "../dist/src/functions/build-id.js";
 import { check } from "../dist/src/functions/check.js";
 import { Failure, signalRef } from "../dist/src/index.js";
 import { Bank, eventOf, sharedNode } from "./function-support.js";
@@ -35,7 +39,7 @@ let functions = 0;
  * Charges 1 in a block, or runs `original`, and continues with changed code. A suspended run is redriven with `repair`.
  * Returns the verdict of `check`, and the ledger's calls.
  */
-async function change(t, kind, changes, { original = { inside: (pay) => pay("charge", 1) }, repair, asTask } = {}) {
+async function change(t, kind, changes, { original = { inside: (pay) => pay("charge", 1) }, repair, asTask, build } = {}) {
   const [name, bank] = [`moves${functions++}`, new Bank()];
   const release = (worker, { block = BLOCKS[kind], inside = nothing, before, after, retired }) => {
     const task = worker.task(`${name}_charge`, { version }, bank.charge);
@@ -55,6 +59,10 @@ async function change(t, kind, changes, { original = { inside: (pay) => pay("cha
   await execution.stopWorker();
   const { value } = await check(node.client, new Map([[`${name}()@${version}`, release(second, changes)]])).next();
   await execution.signal("go");
+  if (build) {
+    process.env.ORBIT_BUILD_ID = build;
+    t.after(() => delete process.env.ORBIT_BUILD_ID);
+  }
   const stopSecond = serve(t, second);
   for await (const { event } of execution.stream()) {
     if (event?.type !== "StepSuspended") continue;
@@ -98,14 +106,10 @@ for (const kind of Object.keys(BLOCKS)) {
   }
 }
 
-test("a block that cannot replay refuses only a similar or late step", async (t) => {
+test("a block that throws before its effect is a divergence", async (t) => {
   const inside = async (pay) => pay("charge", (await pay("fee", 7)).cents);
-  const { calls, status } = await change(t, "scope", { inside, after: (pay) => pay("tip", 1) });
-  assert.deepEqual([calls, status], [[1, 1], "unchecked"]);
-  for (const move of [MOVES["to the end"], MOVES["to the start, renamed"]]) {
-    const { calls, error } = await change(t, "scope", { inside, ...move });
-    assert.deepEqual([calls, error?.code], [[1], "FUNCTION_DIVERGED"]);
-  }
+  const { calls, status, error } = await change(t, "scope", { inside, after: (pay) => pay("bill", 1) });
+  assert.deepEqual([calls, status, error?.code], [[1], "incompatible", "FUNCTION_DIVERGED"]);
 });
 
 test("a retired step may be missing, but that of a retired block does not run elsewhere", async (t) => {
@@ -143,14 +147,13 @@ const chargeEach = (pay, n) => pay("charge", n);
 
 for (const [title, blocks] of Object.entries({ iterations, keyedScopes })) {
   const original = { block: blocks(chargeEach) };
-  test(`${title}: check finds a move out of an older block`, async (t) => {
+  test(`${title}: a new build finds a move out of an older block`, async (t) => {
     const block = blocks((pay, n) => n > 1 && pay("charge", n));
-    const { status, reason } = await change(t, title, { block }, { original });
-    assert.equal(status, "incompatible");
-    assert.match(reason, /a worker would not notice/);
+    const { calls, status, error } = await change(t, title, { block, ...MOVES["to the end"] }, { original, build: "2" });
+    assert.deepEqual([calls, status, error?.code], [[1, 2, 3], "incompatible", "FUNCTION_DIVERGED"]);
   });
 
-  test(`${title}: the target of retired blocks is refused with any input`, async (t) => {
+  test(`${title}: the call of any retired block is refused`, async (t) => {
     const moved = { block: nothing, retired: ["block"], after: (pay) => pay("bill", 1) };
     const repair = { block: nothing, retired: ["block", "charge"], after: (pay) => pay("tip", 4) };
     const { calls, error } = await change(t, title, moved, { original, repair, asTask: true });
@@ -168,25 +171,37 @@ test("check enters blocks without steps", async (t) => {
   assert.equal((await change(t, "loop", original, { original })).status, "compatible");
 });
 
-test("a key from an outer variable refuses only the same call", async (t) => {
-  const block = iterations((pay, n, seen) => pay("charge", n, { key: seen.length }));
-  const run = (cents) => change(t, "loop", { block, after: (pay) => pay("charge", cents) }, { original: { block } });
+test("a changed key refuses only the same call", async (t) => {
+  const [original, changed] = [1, 2].map((key) => ({ block: iterations((pay, n) => pay("charge", n, { key })) }));
+  const run = (cents) => change(t, "loop", { ...changed, after: (pay) => pay("charge", cents) }, { original });
   assert.deepEqual((await run(4)).calls, [1, 2, 3, 4]);
   assert.deepEqual((await run(3)).calls, [1, 2, 3]);
 });
 
 const OUTER_READS = {
-  index: (name) => iterations((pay, n, seen) => pay(name, seen[n - 1].valueOf())),
-  count: (name) => iterations((pay, n, seen) => seen.length === n && pay(name, n)),
+  index: iterations((pay, n, seen) => pay("charge", seen[n - 1].valueOf())),
+  count: iterations((pay, n, seen) => seen.length === n && pay("charge", n)),
 };
-for (const [title, named] of Object.entries(OUTER_READS)) {
-  test(`a suspension for an outer variable (${title}) has a way out`, async (t) => {
-    const original = { block: named("charge"), after: (pay) => pay("charge", 4) };
-    const renamed = { block: named("bill"), after: (pay) => pay("bill", 4), retired: ["charge"] };
-    for (const repair of [{ ...original, block: iterations(chargeEach) }, renamed]) {
-      const { calls, error } = await change(t, "loop", original, { original, repair });
-      assert.deepEqual(calls, [1, 2, 3, 4]);
-      assert.match(error.message, /If the code is unchanged, the block reads an outer variable/);
-    }
+for (const [title, block] of Object.entries(OUTER_READS)) {
+  test(`an unchanged loop with an outer variable (${title}) continues`, async (t) => {
+    const original = { block, after: (pay) => pay("charge", 3) };
+    const { calls, error } = await change(t, "loop", original, { original });
+    assert.deepEqual([calls, error], [[1, 2, 3, 3], undefined]);
   });
 }
+
+test("the build id follows the sources of the package, but not its location or data", (t) => {
+  const digest = (changes) => {
+    const root = mkdtempSync(join(tmpdir(), "orbit-build-"));
+    t.after(() => rmSync(root, { recursive: true }));
+    for (const [path, text] of Object.entries({ "package.json": "{}", "app/main.js": "", "lib/pay.ts": "", ...changes })) {
+      mkdirSync(dirname(join(root, path)), { recursive: true });
+      writeFileSync(join(root, path), text);
+    }
+    return codeDigest("", join(root, "app/main.js"));
+  };
+  assert.equal(digest(), digest({ "worker.log": "1" }));
+  assert.notEqual(digest(), digest({ "lib/pay.ts": "1" }));
+  assert.notEqual(digest(), digest({ "package-lock.json": "1" }));
+  assert.notEqual(codeDigest("", "[eval]"), codeDigest("", "[eval]"));
+});

@@ -93,7 +93,7 @@ impl Coroutine {
             "idempotency_key": call.and_then(|unit| unit.idempotency_key.as_ref()),
             "input": call.and_then(|unit| unit.input.as_ref()).map_or("null", Payload::as_str),
         });
-        let journal = state.journal(function, state.newest_cursor(function), "");
+        let journal = state.journal(function, state.newest_cursor(function), "", true);
         let steps: Vec<_> = journal.map(|step| encode_step(run, &step.key, Some(step.spec), step.result)).collect();
         self.request(&json!({"type": "start", "id": self.id, "task": task, "steps": steps}))
     }

@@ -4,6 +4,7 @@
 
 use std::collections::BTreeSet;
 
+use super::function_of;
 use super::spec::AddedKind;
 use crate::decide::iteration_key;
 use crate::event::Seq;
@@ -44,9 +45,58 @@ impl RunState {
             .filter_map(|link| Some((&link.step, self.unit(&link.step).filter(|unit| unit.done == Some(link.seq))?)))
     }
 
-    /// The direct steps of the scopes that were open at `cursor`, the last finished iteration of each open `repeat`,
-    /// and a sample of the finished scopes. It continues behind the key `after`, unless that is empty.
-    pub fn journal(&self, function: &str, cursor: Seq, after: &str) -> impl Iterator<Item = JournalStep<'_>> {
+    /// True if this build has added the function's newest step, and so agrees with all its finished blocks.
+    #[must_use]
+    pub fn is_newest_build(&self, function: &str, build_id: &str) -> bool {
+        !build_id.is_empty() && self.tables.functions.get(function).is_some_and(|row| row.build_id == build_id)
+    }
+
+    /// The steps and finished iterations at `cursor`. It continues behind the key `after`, unless that is empty.
+    pub fn journal<'a>(
+        &'a self,
+        function: &'a str,
+        cursor: Seq,
+        after: &str,
+        is_sampled: bool,
+    ) -> impl Iterator<Item = JournalStep<'a>> {
+        let keys: Box<dyn Iterator<Item = Key>> = if is_sampled {
+            Box::new(self.sampled_keys(function, cursor, after).into_iter())
+        } else {
+            let first = self.next_key(function, if after.is_empty() { function } else { after });
+            Box::new(std::iter::successors(first, move |key| self.next_key(function, key)))
+        };
+        keys.filter_map(move |key| {
+            let (spec, result) = (&self.tables.added_step(&key)?.spec, self.result_at(&key, cursor));
+            (result.is_some() || key::last_segment(&key).iteration.is_none()).then_some(JournalStep {
+                key,
+                spec,
+                result,
+            })
+        })
+    }
+
+    /// Walks the steps and iterations depth first, so that a page reads only its own rows.
+    fn next_key(&self, function: &str, key: &str) -> Option<Key> {
+        if key == function {
+            return self.tables.added_to(function).next();
+        }
+        let child = match self.tables.added_kind(key).filter(|_| function_of(key) == Some(function))? {
+            AddedKind::Repeat if key::last_segment(key).iteration.is_none() => Some(iteration_key(key, 1)),
+            kind if kind.is_block() => self.tables.added_to(key).next(),
+            _ => None,
+        };
+        let sibling = |at: &str| match key::last_segment(at).iteration {
+            Some(number) => {
+                let last_finished = self.unit(key::step_of(at))?.iteration?;
+                (number <= last_finished).then(|| iteration_key(key::step_of(at), number + 1))
+            }
+            None => self.tables.next_sibling(at),
+        };
+        child.or_else(|| key::chain(key).take_while(|at| at.len() > function.len()).find_map(sibling))
+    }
+
+    /// The direct steps of the open and the sampled scopes, and the last finished iteration of each open `repeat`.
+    fn sampled_keys(&self, function: &str, cursor: Seq, after: &str) -> Vec<Key> {
         let (mut keys, mut scopes) = (Vec::new(), vec![Key::from(function)]);
         let mut sample = self.sampled_scopes(function);
         while let Some(scope) = scopes.pop() {
@@ -78,9 +128,7 @@ impl RunState {
         keys.retain(|key| &**key > after);
         keys.sort_unstable();
         keys.dedup();
-        keys.into_iter().filter_map(move |key| {
-            Some(JournalStep { spec: &self.tables.added_step(&key)?.spec, result: self.result_at(&key, cursor), key })
-        })
+        keys
     }
 
     /// The newest scope for each path of names, and the scopes around it. Only a new step changes them, so all pages

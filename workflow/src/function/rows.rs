@@ -22,6 +22,8 @@ pub struct FunctionRow {
     pub(crate) last_result: Seq,
     /// The `continue_as_new` step, whose input is that of the next run.
     pub(crate) continuation: Option<Key>,
+    /// The `build_id` of the newest step, which may be empty.
+    pub(crate) build_id: String,
 }
 
 /// The record of a `StepAdded`.
@@ -91,12 +93,26 @@ impl NewerTables {
         self.added.with_prefix(format!("{scope}/")).map(|(key, _)| Key::from(key.replace('/', ".")))
     }
 
+    /// The step that follows `step` in [`Self::added_to`] of its scope.
+    pub(super) fn next_sibling(&self, step: &str) -> Option<Key> {
+        let next = self.added.key_after(&format!("{}/", key::parent(step)), &row_key(step))?;
+        Some(next.replace('/', ".").into())
+    }
+
     /// Makes the scope of a new step the sample for all steps that differ from it only in instances and iterations.
     fn sample_scope(&mut self, function: &str, step: &str) {
         let scope = key::parent(step);
         if scope != function {
             let names: Vec<_> = key::segments(&step[function.len()..]).map(name_of).collect();
             self.sampled_scopes.insert(format!("{function}/{}", names.join(".")).into(), scope.into());
+        }
+    }
+
+    fn note_build(&mut self, function: &str, step: &str) {
+        let build_id = self.compiled_step(step).map_or("", |compiled| &compiled.spec.build_id);
+        if self.functions.get(function).is_some_and(|row| row.build_id != build_id) {
+            let build_id = build_id.to_owned();
+            self.functions.entry(&function.into(), FunctionRow::default).build_id = build_id;
         }
     }
 
@@ -183,6 +199,7 @@ impl RunState {
         let row = AddedStep { seq, spec: spec.to_string(), input: input.clone(), compiled: OnceLock::new() };
         self.tables.added.insert(row_key(step).into(), row);
         self.tables.sample_scope(function, step);
+        self.tables.note_build(function, step);
         match self.tables.added_kind(step) {
             Some(AddedKind::Publish) => self.tables.published.insert(name_of(step).into(), step.clone()),
             Some(AddedKind::ContinueAsNew) => {

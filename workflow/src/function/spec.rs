@@ -60,6 +60,14 @@ impl AddedKind {
     }
 }
 
+/// What an abandoned step has left behind.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Abandoned {
+    InEffect,
+    NoEffect,
+}
+
 /// `docs/function-protocol.md` describes the fields.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -69,10 +77,14 @@ pub(crate) struct StepSpec {
     pub digest: String,
     pub source: String,
     excerpt: String,
+    /// The worker's build, if its code agrees with all finished blocks.
+    pub build_id: String,
     /// The time of a `value` in the origin of a rerun.
     pub kept_at_ms: Option<u64>,
     /// True for a failed scope whose outcome was unknown in the origin of a rerun.
     pub kept_unknown: bool,
+    /// Set if, in the origin of a rerun, a block ended without this step or one around it.
+    pub kept_abandoned: Option<Abandoned>,
     execution: Option<String>,
     pub key: Option<String>,
     ms: Option<u64>,
@@ -177,6 +189,7 @@ impl StepSpec {
             ("deadline_ms", self.deadline_ms.is_some(), acts || waits || self.kind.is_block()),
             ("kept_at_ms", self.kept_at_ms.is_some(), false),
             ("kept_unknown", self.kept_unknown, false),
+            ("kept_abandoned", self.kept_abandoned.is_some(), false),
             ("retry", self.retry.is_some(), acts),
             ("suspend", self.suspend, acts || waits),
             ("compensate", self.compensate.is_some(), acts || is(AddedKind::Scope)),
@@ -200,6 +213,7 @@ impl StepSpec {
             (retry.jitter.is_none_or(|it| (0.0..=1.0).contains(&it)), "`jitter` is from 0 to 1"),
             (self.language.as_ref().is_none_or(|it| is_runtime(it)), "`language` has 1 to 64 printable characters"),
             (self.excerpt.len().max(self.source.len()) <= 512, "`excerpt` and `source` have at most 512 bytes"),
+            (self.build_id.len() <= 64, "`build_id` has at most 64 bytes"),
         ];
         rules.into_iter().try_for_each(|(holds, rule)| require(holds, || rule.into()))
     }

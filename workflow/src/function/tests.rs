@@ -196,7 +196,8 @@ fn journal_has_only_the_open_iteration_as_of_its_cursor() {
         cursors.push(run.run.state().newest_cursor("main"));
         run.returns(&format!("main.l@1#{number}"), &format!(r#"{{"done":{}}}"#, number == 3));
     }
-    let keys = |cursor| Vec::from_iter(run.run.state().journal("main", cursor, "").map(|step| step.key.to_string()));
+    let keys =
+        |cursor| Vec::from_iter(run.run.state().journal("main", cursor, "", true).map(|step| step.key.to_string()));
     assert_eq!(keys(cursors[2]), ["main.l@1", "main.l@1#2", "main.l@1#3.v@1"]);
     assert_eq!(keys(run.run.state().newest_cursor("main")), ["main.l@1", "main.l@1#2", "main.l@1#3", "main.l@1#3.v@1"]);
 }

@@ -2,9 +2,11 @@
 
 use std::collections::{BTreeMap, HashSet};
 
+use super::function::is_in_effect;
 use super::{Extent, KeptUnit};
 use crate::command::BATCH_BYTES_MAX;
 use crate::event::{CloseReason, Seq, SkipReason};
+use crate::function::is_added;
 use crate::function::spec::AddedKind;
 use crate::key::{self, COMPENSATE, Key};
 use crate::state::{Execution, FanOut, Status};
@@ -19,7 +21,7 @@ pub(super) fn write(origin: &RunState, units: &[KeptUnit<'_>]) -> Vec<Event> {
     for kept in units {
         let (step, unit) = (new_key(&kept.source), kept.unit);
         let done = unit.done.unwrap_or(unit.since);
-        if kept.extent == Extent::Abandoned {
+        if kept.extent == Extent::Abandoned && !is_added(&step) {
             ordered.push((done, StepCancelled { step }.into()));
             continue;
         }
@@ -30,7 +32,9 @@ pub(super) fn write(origin: &RunState, units: &[KeptUnit<'_>]) -> Vec<Event> {
             ordered.push((unit.since, StepOpened { step: step.clone(), attempt: 1 }.into()));
         }
         ordered.extend(activation(origin, kept).into_iter().flatten().map(|event| (unit.since, event)));
-        if kept.extent == Extent::Whole {
+        if kept.extent == Extent::Abandoned && !matches!(unit.status, Status::Succeeded | Status::Failed) {
+            ordered.push((done, StepCancelled { step }.into()));
+        } else if kept.extent != Extent::Partial {
             ordered.extend(outcome(step, kept).into_iter().map(|event| (done, event)));
         }
     }
@@ -53,8 +57,16 @@ fn adding(origin: &RunState, kept: &KeptUnit<'_>) -> Option<(Seq, Event)> {
     if origin.tables.added_kind(&kept.source) == Some(AddedKind::Value) {
         spec.insert("kept_at_ms".to_owned(), kept.unit.finished_at_ms.into());
     }
+    if kept.extent == Extent::Abandoned {
+        // It was due when the origin stopped the step.
+        spec.remove("compensate");
+        let remains = if is_in_effect(origin, &kept.source) { "in_effect" } else { "no_effect" };
+        spec.insert("kept_abandoned".to_owned(), remains.into());
+    }
+    // The input or the version may have changed, so the worker must verify all kept blocks.
+    spec.remove("build_id");
     spec.remove("kept_unknown");
-    if kept.extent == Extent::Whole && kept.unit.opened && origin.has_unknown_outcome(&kept.source, kept.unit) {
+    if kept.extent != Extent::Partial && kept.unit.opened && origin.has_unknown_outcome(&kept.source, kept.unit) {
         spec.insert("kept_unknown".to_owned(), true.into());
     }
     let spec = Payload::parse(&serde_json::Value::from(spec).to_string()).ok()?;

@@ -5,7 +5,7 @@ use std::collections::HashSet;
 use super::{Extent, KeptUnit, with_ancestors};
 use crate::event::{CloseReason, Seq};
 use crate::function::rows::name_of;
-use crate::function::spec::AddedKind;
+use crate::function::spec::{Abandoned, AddedKind};
 use crate::function::{function_of, is_added};
 use crate::key::{self, ROOT};
 use crate::migration::keeps_contract;
@@ -60,6 +60,21 @@ fn has_lost(origin: &RunState, step: &str) -> bool {
     let is_race = origin.tables.added_kind(scope) == Some(AddedKind::Race);
     let closing = origin.closing(scope).filter(|closing| done.is_none_or(|done| closing.seq < done));
     closing.is_some_and(|it| it.reason == CloseReason::Done || is_race && it.reason == CloseReason::Failed)
+        || abandoned_earlier(origin, step).is_some()
+}
+
+/// Set if the origin is a rerun, and has only the record of this step. It lacks the closings and compensations.
+pub(super) fn abandoned_earlier(origin: &RunState, key: &str) -> Option<Abandoned> {
+    origin.tables.compiled_step(key)?.spec.kept_abandoned
+}
+
+/// True if a step may have taken effect, and no compensation has undone it.
+pub(super) fn is_in_effect(origin: &RunState, key: &str) -> bool {
+    if let Some(abandoned) = abandoned_earlier(origin, key) {
+        return abandoned == Abandoned::InEffect;
+    }
+    origin.unit(key).is_some_and(|it| it.idempotency_key.is_some() && (it.happened() || it.is_in_flight()))
+        && !key::chain(key).any(|at| origin.undos.get(at).is_some_and(|it| it.outcome == Some(UndoOutcome::Done)))
 }
 
 /// Refuses to repeat an added step that may still be in effect, unless it is `chosen`, follows the result of that, or
@@ -79,10 +94,7 @@ pub(super) fn check_repeats(
                 || element(**key) == element(chosen) && added_seq(origin, key) > result
         })
     });
-    let in_effect = unasked.filter(|key| {
-        origin.unit(key).is_some_and(|it| it.idempotency_key.is_some() && (it.happened() || it.is_in_flight()))
-            && !key::chain(key).any(|at| origin.undos.get(at).is_some_and(|it| it.outcome == Some(UndoOutcome::Done)))
-    });
+    let in_effect = unasked.filter(|key| is_in_effect(origin, key));
     in_effect.min_by_key(|key| added_seq(origin, key)).map_or(Ok(()), |key| {
         let done = origin.unit(key).and_then(|unit| unit.done).unwrap_or(Seq::MAX);
         // Of two concurrent steps, neither stands for the other.
@@ -100,7 +112,7 @@ pub(super) fn check_version(
     kept: &[KeptUnit<'_>],
     versions: [&LoadedDefinition; 2],
 ) -> Result<(), String> {
-    for kept in kept.iter().filter(|kept| is_added(&kept.source)) {
+    for kept in kept.iter().filter(|kept| is_added(&kept.source) && kept.extent != Extent::Abandoned) {
         let (key, id) = (&kept.source, document_step(&kept.source));
         let [before, after] = versions.map(|it| Some(&it.extras.step_of(it, id)?.extras.function.as_ref()?.name));
         let undo = origin.tables.compiled_step(key).and_then(|compiled| compiled.spec.compensate.as_deref());

@@ -169,14 +169,11 @@ impl<'a> Selection<'a> {
     fn keep_whole(&mut self, node: &Node<'a>) -> Result<(), String> {
         self.keep(node, Extent::Whole)?;
         self.children(node).iter().try_for_each(|child| {
-            if self.is_abandoned(child) { self.keep(child, Extent::Abandoned) } else { self.keep_whole(child) }
+            if self.is_abandoned(child) { self.keep_abandoned(child) } else { self.keep_whole(child) }
         })
     }
 
     fn keep(&mut self, node: &Node<'a>, extent: Extent) -> Result<(), String> {
-        if extent == Extent::Abandoned && is_added(&node.key) {
-            return Ok(());
-        }
         let activation = node.first_activation(self.origin);
         let (source, output) = (node.key.clone(), node.unit.output.clone());
         self.kept.push(KeptUnit {
@@ -217,6 +214,7 @@ impl<'a> Selection<'a> {
         let path = key::enclosing(&node.key).unwrap_or(ROOT);
         let mut closings = [path, key::unit_of(path)].into_iter().filter_map(|at| self.origin.closing(at));
         node.unit.status == Status::Cancelled
+            || super::function::abandoned_earlier(self.origin, &node.key).is_some()
             || node.unit.done.is_none_or(|done| closings.any(|closing| closing.seq < done))
     }
 

@@ -295,6 +295,16 @@ impl<V> Table<V> {
             .take_while(move |(key, _)| key.starts_with(&prefix))
     }
 
+    /// The first key with `prefix` that is greater than `after`.
+    pub(crate) fn key_after(&self, prefix: &str, after: &str) -> Option<Key> {
+        self.load_prefix(prefix);
+        let keys = self.cached_keys.borrow();
+        keys.range::<str, _>((Bound::Excluded(after), Bound::Unbounded))
+            .next()
+            .filter(|key| key.starts_with(prefix))
+            .cloned()
+    }
+
     // Collects the keys up front, so that the caller can load further rows while it iterates.
     fn cached_under(&self, top: &str) -> impl Iterator<Item = (&Key, &V)> {
         let cached = self.cached_keys.borrow();

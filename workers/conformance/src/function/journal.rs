@@ -19,7 +19,7 @@ pub(crate) struct AddedStep {
 pub(crate) struct Journal {
     pub steps: BTreeMap<String, AddedStep>,
     /// True if the pages also have the finished blocks. Their code then runs in a trial, and writes to the log.
-    pub has_sample: bool,
+    pub has_finished_blocks: bool,
     /// In history order.
     results: Vec<FunctionStep>,
 }
@@ -72,10 +72,12 @@ impl Journal {
         Ok(())
     }
 
-    /// The page after a key. Like a real node, it sorts the steps by key.
+    /// The page after a key. As on a real node, the steps are not in history order.
     pub fn page(&self, after: &str) -> UpdateFunctionResponse {
-        let mut rest =
-            self.steps.iter().filter(|(key, _)| key.as_str() > after && (self.has_sample || self.is_listed(key)));
+        let mut rest = self
+            .steps
+            .iter()
+            .filter(|(key, _)| key.as_str() > after && (self.has_finished_blocks || self.is_listed(key)));
         let encode = |(key, added): (&String, &AddedStep)| FunctionStep {
             step: key.clone(),
             spec: Some(added.spec.to_string().into()),

@@ -47,7 +47,7 @@ export class Activation implements Runnable {
     readonly task: ActivationTask,
   ) {
     this.id = task.id;
-    if (task.hasJournal) this.#request({ journalAfter: "" });
+    if (task.hasJournal) this.#request({ journalAfter: "", buildId: host.options.buildId });
     else this.#start();
     host.wake(this);
   }
@@ -57,6 +57,10 @@ export class Activation implements Runnable {
     if (!replay) return undefined;
     if (replay.failure) this.#fail(replay.failure);
     const isRunning = this.#state === "running";
+    if (isRunning && replay.needsFullJournal) {
+      [this.#state, this.#replay] = ["loading", undefined];
+      return void this.#request({ journalAfter: "" });
+    }
     if (!isRunning || !replay.hasTurn)
       for (const finished of this.#outcomes.splice(0)) this.#report(replay, ...finished);
     if (!isRunning) return undefined;
@@ -81,7 +85,7 @@ export class Activation implements Runnable {
       // The cause may be the output of an inline step. That step then fails, and the next attempt goes on.
       this.#fail({ errorCode: "FUNCTION_INVALID", errorMessage: response.error, retryable: true, unknown: false });
     } else if (response.ended) this.#end();
-    else if (this.#state === "loading") this.#onJournal(response);
+    else if (this.#state === "loading") this.#onJournal(request, response);
     else if (this.#state === "running") this.#onProgress(request, response);
     else if (this.#state === "leaving" && ["park", "restart"].includes(request.entries[0]?.action ?? "")) {
       this.#request({ entries: request.entries, waitMs: RESEND_WAIT_MS });
@@ -110,24 +114,26 @@ export class Activation implements Runnable {
     this.host.wake(this);
   }
 
-  #start(): void {
+  #start(isSampled = false): void {
     const { host, definition, task } = this;
     const records = this.#journal.splice(0);
-    this.#replay = new Replay(definition, task, records, host.options, () => host.wake(this));
+    const options = isSampled ? { ...host.options, isSampled } : host.options;
+    this.#replay = new Replay(definition, task, records, options, () => host.wake(this));
     this.#state = "running";
     if (records.length > 0) host.options.onReplay({ function: definition.name, steps: records.length });
-    if (records.length > LONG_REPLAY_STEPS) {
-      this.#replay.warn(`replaying ${records.length} steps; use ctx.repeat, which resumes at its open iteration`);
+    const { requiredSteps } = this.#replay;
+    if (requiredSteps > LONG_REPLAY_STEPS) {
+      this.#replay.warn(`replaying ${requiredSteps} steps; use ctx.repeat, which resumes at its open iteration`);
     }
   }
 
-  #onJournal({ steps, cursor, journalAfter }: UpdateResponse): void {
+  #onJournal({ buildId }: UpdateRequest, { steps, cursor, journalAfter, isSampled }: UpdateResponse): void {
     for (const step of steps) this.#journal.push(step);
     this.#cursor = cursor;
     // The journal does not say whether an open inline step is scheduled.
     this.#needsSlots = true;
-    if (journalAfter === undefined) this.#start();
-    else this.#request({ journalAfter });
+    if (journalAfter === undefined) this.#start(isSampled);
+    else this.#request({ journalAfter, buildId });
   }
 
   #onProgress(request: UpdateRequest, { steps, cursor, tasks, hasReadySteps }: UpdateResponse): void {

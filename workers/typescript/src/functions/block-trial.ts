@@ -1,10 +1,10 @@
-// A trial replay that enters the sampled finished blocks, to find an effect that has left its block.
+// A trial replay that enters the finished blocks, to find an effect that has left its block.
 //
 // It sends nothing. An error stops only the code that threw it.
 import { BLOCKS, nameOf, specOf } from "./journal.js";
-import { type Entry, iterationOf, parentOf, type StepRecord } from "./protocol.js";
+import { iterationOf, parentOf, type StepRecord } from "./protocol.js";
 import type { Replay } from "./replay.js";
-import { blocksAround, callOf, EFFECTS, namePath, type SampledEffect, UnverifiedEffects } from "./sample.js";
+import { blocksAround, callOf, EFFECTS, namePath, type RecordedEffect, UnverifiedEffects } from "./finished-blocks.js";
 import type { Step } from "./step.js";
 import { maxRounds } from "./trials.js";
 
@@ -13,33 +13,29 @@ export class BlockTrial {
   readonly #records: Map<string, StepRecord>;
   /** The blocks whose steps the journal has. */
   readonly #blocks: Set<string>;
-  readonly #missing = new Map<string, SampledEffect>();
-  readonly #changed: SampledEffect[] = [];
+  readonly #missing = new Map<string, RecordedEffect>();
+  readonly #changed: RecordedEffect[] = [];
   /** The next iteration that the journal has, after `KEY#0` and after each one that it has. */
   readonly #nextIterations = new Map<string, number>();
   readonly #lastResults = new Map<string, number>();
-  /** The entered blocks. True once the code has ended, or has come as far as the recorded run. */
-  readonly #isComplete = new Map<string, boolean>();
+  readonly #entered = new Set<string>();
   /** The counts of the calls without a record, by `SCOPE.NAME`. They may be recorded steps with another key. */
   readonly #unrecorded = new Map<string, Map<string, number>>();
   #turnsLeft: number;
 
-  constructor(records: readonly StepRecord[], sample: readonly StepRecord[], create: (trial: BlockTrial) => Replay) {
+  constructor(records: readonly StepRecord[], inner: readonly StepRecord[], create: (trial: BlockTrial) => Replay) {
     const { journal, definition, options } = (this.replay = create(this));
     this.#records = new Map(records.map((record) => [record.step, record]));
     this.#blocks = new Set(records.flatMap(({ step }) => blocksAround(step)));
-    const unsampled = new Set<string>();
-    for (const { step } of records.filter((record) => record.seq && BLOCKS.includes(specOf(record).kind))) {
-      if (options.hasAllBlocks) this.#blocks.add(step);
-      else if (!this.#blocks.has(step)) unsampled.add(namePath(step));
+    for (const record of options.isSampled ? [] : records) {
+      if (record.seq && BLOCKS.includes(specOf(record).kind)) this.#blocks.add(record.step);
     }
     this.#turnsLeft = maxRounds(records);
-    for (const record of [...sample].sort((a, b) => a.seq - b.seq)) {
+    for (const record of [...inner].sort((a, b) => a.seq - b.seq)) {
       const [key, spec] = [record.step, specOf(record)];
       for (const block of blocksAround(key)) this.#lastResults.set(block, record.seq);
       if (!EFFECTS.includes(spec.kind) || definition.retired?.includes(nameOf(key))) continue;
-      const hasUnsampledSiblings = blocksAround(key).some((block) => unsampled.has(namePath(block)));
-      this.#missing.set(key, { key, spec, isInRetiredBlock: !journal.has(key), hasUnsampledSiblings });
+      this.#missing.set(key, { key, spec, isInRetiredBlock: !journal.has(key) });
     }
     const iterations = [...new Set([...this.#records.keys(), ...this.#blocks])].filter(iterationOf);
     const previous = new Map<string, string>();
@@ -59,11 +55,11 @@ export class BlockTrial {
   }
 
   /** An effect that the code of its block no longer requests. */
-  omitted(): SampledEffect | undefined {
+  omitted(): RecordedEffect | undefined {
     return [...this.#missing.values()].find(({ key, isInRetiredBlock }) => {
-      const step = [key, ...blocksAround(key)].find((it) => this.#isComplete.has(parentOf(it)));
+      const step = [key, ...blocksAround(key)].find((it) => this.#entered.has(parentOf(it)));
       if (!step || isInRetiredBlock || this.#unrecorded.has(withoutInstance(step))) return false;
-      return this.#isComplete.get(parentOf(step)) && this.#resultAround(parentOf(step));
+      return this.#resultAround(parentOf(step));
     });
   }
 
@@ -96,20 +92,13 @@ export class BlockTrial {
       const calls = this.#unrecorded.get(withoutInstance(key)) ?? new Map<string, number>();
       this.#unrecorded.set(withoutInstance(key), calls.set(call, (calls.get(call) ?? 0) + 1));
     }
-    if (this.enters(step)) this.#isComplete.set(key, spec.kind === "race");
-    if (step.hasResult || iterationOf(key)) return;
-    if (isRecorded && end) this.#isComplete.set(parentOf(key), true);
-    else if (end || step.lateRoot === step) {
+    if (this.enters(step)) this.#entered.add(key);
+    if (step.hasResult || iterationOf(key) || (isRecorded && end)) return;
+    if (end || step.lateRoot === step) {
       // A null follows the results in its block, so that it wins no race, and precedes what stopped the block.
       step.isSkipped = true;
       this.replay.receive({ step: key, seq: end ? (this.#lastResults.get(parentOf(key)) ?? 0) + 0.5 : Infinity });
     }
-  }
-
-  /** There is no entry after a bug. A failure that the run did not have may be due to a null. */
-  onEnd({ key }: Step, entry: Entry | undefined): void {
-    const code = entry?.errorCode;
-    this.#isComplete.set(key, !!entry && (code === undefined || code === this.#resultAround(key)?.error?.code));
   }
 
   /** An effect is still in its block if that makes the same call with the same name. */

@@ -8,7 +8,7 @@ import { FunctionHistory, type RecordedFunction } from "./history.js";
 import { nameOf, specOf } from "./journal.js";
 import { ACTIVATION_SUFFIX } from "./protocol.js";
 import { Replay } from "./replay.js";
-import { EFFECTS, splitSample } from "./sample.js";
+import { EFFECTS, splitJournal } from "./finished-blocks.js";
 import { runTurn } from "./scheduler.js";
 
 const OPTIONS = { logger: { info() {}, warn() {} }, parkAfterMs: Infinity };
@@ -58,37 +58,10 @@ async function openFunctions(client: Client, { id, run }: ExecutionSummary): Pro
   return history.openFunctions();
 }
 
-/** Predicts the worker's verdict, and then enters the finished blocks that a worker does not see. */
-async function judge(
-  definition: FunctionDefinition,
-  execution: ExecutionSummary,
-  recorded: RecordedFunction,
-): Promise<Verdict> {
-  const predicted = await replayOffline(definition, execution, recorded, { hasAllBlocks: false });
-  const [, inner] = splitSample(recorded.allRecords);
-  if (predicted.status === "incompatible" || inner.length === 0) return predicted;
-  const { status, reason } = await replayOffline(definition, execution, recorded, { hasAllBlocks: true });
-  if (status === "incompatible") return { status, reason: `a worker would not notice this: ${reason}` };
-  if (status === "unchecked") return { status, reason };
-  const retired = inner.find(
-    (it) => definition.retired?.includes(nameOf(it.step)) && EFFECTS.includes(specOf(it).kind),
-  );
-  if (!retired || predicted.status === "unchecked") return predicted;
-  return {
-    status: "unchecked",
-    reason: `the retired step ${retired.step} may have moved to code that the run has not reached`,
-  };
-}
-
-async function replayOffline(
-  definition: FunctionDefinition,
-  { id, run }: ExecutionSummary,
-  recorded: RecordedFunction,
-  { hasAllBlocks }: { hasAllBlocks: boolean },
-): Promise<Verdict> {
+async function judge(definition: FunctionDefinition, { id, run }: ExecutionSummary, recorded: RecordedFunction): Promise<Verdict> {
   const invocation = { ...recorded, executionId: id, run, maxPayloadBytes: Infinity };
-  const records = hasAllBlocks ? recorded.allRecords : recorded.records;
-  const replay = new Replay(definition, invocation, records, { ...OPTIONS, hasAllBlocks });
+  const { records } = recorded;
+  const replay = new Replay(definition, invocation, records, OPTIONS);
   let seq = records.reduce((last, record) => Math.max(last, record.seq), 0);
   while (replay.hasTurn) {
     await new Promise<void>((resolve) => runTurn(replay, resolve));
@@ -100,7 +73,13 @@ async function replayOffline(
   if (failure) return { status: "incompatible", reason: `${failure.errorCode}: ${failure.errorMessage}` };
   const effect = replay.unverified?.effects[0];
   if (effect) return { status: "unchecked", reason: unverifiedEffect(effect) };
-  if (replay.journal.isReplayed) return { status: "compatible" };
-  const [late] = replay.open.late;
-  return { status: "unchecked", reason: `it matches up to the late step ${String(late)}, whose result it needs` };
+  if (!replay.journal.isReplayed) {
+    const [late] = replay.open.late;
+    return { status: "unchecked", reason: `it matches up to the late step ${String(late)}, whose result it needs` };
+  }
+  const [, inner] = splitJournal(records);
+  const retired = inner.find((it) => definition.retired?.includes(nameOf(it.step)) && EFFECTS.includes(specOf(it).kind));
+  if (!retired) return { status: "compatible" };
+  const reason = `the retired step ${retired.step} may have moved to code that the run has not reached`;
+  return { status: "unchecked", reason };
 }

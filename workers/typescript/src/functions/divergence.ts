@@ -1,7 +1,7 @@
 // Describes how the code differs from the journal.
 import { differingField, specOf } from "./journal.js";
 import { parentOf, type StepRecord } from "./protocol.js";
-import type { SampledEffect } from "./sample.js";
+import type { RecordedEffect } from "./finished-blocks.js";
 import { sourceLine } from "./source-line.js";
 import type { Spec } from "./spec.js";
 import type { Step } from "./step.js";
@@ -43,7 +43,7 @@ export function duplication(late: Step, reason: string): string {
   );
 }
 
-export function omittedEffect(effect: SampledEffect): string {
+export function omittedEffect(effect: RecordedEffect): string {
   return (
     `the code no longer requests ${describeEffect(effect)}. ${IF_MOVED} ` +
     'Declare a renamed step with "was" and a removed one in "retired". ' +
@@ -51,14 +51,14 @@ export function omittedEffect(effect: SampledEffect): string {
   );
 }
 
-export function unverifiedEffect(effect: SampledEffect): string {
+export function unverifiedEffect(effect: RecordedEffect): string {
   if (effect.change) return `${describeEffect(effect)}, now has another ${effect.change}`;
   return effect.isInRetiredBlock
     ? `${describeEffect(effect)}, is not retired with its block`
     : `a trial replay where new steps return null does not reach ${describeEffect(effect)}`;
 }
 
-export function repeatedEffect(added: Step, effect: SampledEffect): string {
+export function repeatedEffect(added: Step, effect: RecordedEffect): string {
   let advice = effect.isInRetiredBlock ? 'If it is removed, add its name to "retired".' : IF_UNCHANGED;
   if (effect.change === "input or target") {
     advice = `If both are meant to run, give the step in the block its own name as "was". ${advice}`;
@@ -66,7 +66,7 @@ export function repeatedEffect(added: Step, effect: SampledEffect): string {
   return `the new step ${added.toString()} could repeat an effect: ${unverifiedEffect(effect)}. ${IF_MOVED} ${advice}`;
 }
 
-function describeEffect({ key, spec }: SampledEffect): string {
+function describeEffect({ key, spec }: RecordedEffect): string {
   return `${key}, which was recorded at ${spec.source} in the finished block ${parentOf(key)}`;
 }
 

@@ -2,7 +2,7 @@
 import type { HistoryEvent } from "../execution.js";
 import { stringify } from "../json.js";
 import { iterationOf, parentOf, type StepRecord } from "./protocol.js";
-import { blocksAround, namePath } from "./sample.js";
+import { blocksAround } from "./finished-blocks.js";
 
 const ATTEMPT_END = /^Step(Succeeded|Failed|Cancelled|Suspended|AttemptFailed|AttemptUncertain)$/;
 
@@ -12,10 +12,8 @@ export interface RecordedFunction {
   contract: string;
   input: string;
   seed: string;
-  /** The journal that a worker gets. */
+  /** The full journal. */
   records: StepRecord[];
-  /** The journal with all finished blocks. */
-  allRecords: StepRecord[];
 }
 
 interface StepEvent extends HistoryEvent {
@@ -27,9 +25,8 @@ interface StepEvent extends HistoryEvent {
 }
 
 export class FunctionHistory {
-  readonly #functions = new Map<string, Omit<RecordedFunction, "records" | "allRecords">>();
+  readonly #functions = new Map<string, Omit<RecordedFunction, "records">>();
   readonly #steps = new Map<string, StepRecord>();
-  readonly #lastIterations = new Map<string, string>();
   /** Units that are closing or have ended. */
   readonly #closed = new Set<string>();
   readonly #unknown = new Set<string>();
@@ -55,33 +52,16 @@ export class FunctionHistory {
     const open = new Map<string, RecordedFunction>();
     for (const [path, recorded] of this.#functions) {
       const isClosed = this.#closed.has(path) || this.#closed.has(path.replace(/~\d+$/, ""));
-      if (!isClosed) open.set(path, { ...recorded, records: [], allRecords: [] });
+      if (!isClosed) open.set(path, { ...recorded, records: [] });
     }
     const unknown = new Set<string>();
     for (const step of this.#unknown) for (let key = step; key; key = parentOf(key)) unknown.add(key);
-    const isSampled = this.#sample();
     for (const record of this.#steps.values()) {
       if (record.error) record.error.unknown = unknown.has(record.step);
       const path = blocksAround(record.step).find((block) => open.has(block));
-      if (path) open.get(path)!.allRecords.push(record);
-      let scope = parentOf(record.step);
-      const sampled = isSampled(record.step);
-      if (!sampled && iterationOf(record.step) && this.#lastIterations.get(scope) !== record.step) continue;
-      while (scope && !open.has(scope) && (sampled || !this.#steps.get(scope)?.seq)) scope = parentOf(scope);
-      open.get(scope)?.records.push(record);
+      if (path) open.get(path)!.records.push(record);
     }
     return [...open.values()];
-  }
-
-  /** Follows the engine: the sample has the blocks around the newest step of each name path. */
-  #sample(): (key: string) => boolean {
-    const added = [...this.#steps.keys()].filter((key) => !iterationOf(key));
-    const newest = new Map(added.map((key) => [namePath(key), key]));
-    const blocks = new Set([...newest.values()].flatMap(blocksAround));
-    return (key) =>
-      iterationOf(key)
-        ? blocks.has(key) || blocks.has(`${parentOf(key)}#${iterationOf(key) + 1}`)
-        : blocks.has(parentOf(key));
   }
 
   /** Follows the engine: an attempt in doubt, or a stop in flight, makes a step unknown until it succeeds. */
@@ -106,7 +86,6 @@ export class FunctionHistory {
     const isIteration = iterationOf(step) > 0 && !error;
     const spec = this.#steps.get(isIteration ? parentOf(step) : step)?.spec;
     if (!spec) return;
-    if (isIteration) this.#lastIterations.set(parentOf(step), step);
     // A rerun keeps the clock readings of its origin.
     const { kind, kept_at_ms: finishedAtMs = timestampMs } = JSON.parse(spec) as { kind: string; kept_at_ms?: number };
     if (error && kind === "workflow") this.#unknown.add(step);

@@ -27,6 +27,7 @@ export interface UpdateRequest {
   waitMs: number;
   only?: string[];
   journalAfter?: string;
+  buildId?: string;
 }
 
 /** A step of the journal, or a new result. */
@@ -49,6 +50,7 @@ export interface UpdateResponse {
   tasks: Omit<Task, "input">[];
   hasReadySteps: boolean;
   journalAfter?: string;
+  isSampled?: boolean;
   /** An error that resending does not fix. */
   error?: string;
 }

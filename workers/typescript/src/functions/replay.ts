@@ -21,7 +21,7 @@ import { OpenSteps } from "./open-steps.js";
 import { Operations } from "./operations.js";
 import type { Entry, Invocation, StepRecord } from "./protocol.js";
 import { ResultQueue } from "./result-queue.js";
-import { splitSample, type UnverifiedEffects } from "./sample.js";
+import { splitJournal, type UnverifiedEffects } from "./finished-blocks.js";
 import { cachedSourceLine, sourceLine } from "./source-line.js";
 import { hash, keyText, type Spec } from "./spec.js";
 import { Step } from "./step.js";
@@ -40,8 +40,9 @@ export interface ReplayOptions {
   guards?: "off" | "default" | "strict";
   /** The mocks of a test need the input of every inline step. */
   sendsInlineInputs?: boolean;
-  /** The records have all finished blocks instead of a sample. */
-  hasAllBlocks?: boolean;
+  /** The records have only a sample of the finished blocks. */
+  isSampled?: boolean;
+  buildId?: string;
   isTrial?: boolean;
   /** The trial of finished blocks that this replay belongs to. */
   blockTrial?: BlockTrial;
@@ -59,6 +60,8 @@ export class Replay {
   readonly open = new OpenSteps();
   readonly journal: Journal;
   readonly root: Step;
+  /** The number of recorded steps that the code must request. */
+  readonly requiredSteps: number;
   /** Fails the activation. The code cannot catch it, and gets no further result. */
   failure?: FailureReport;
   /** The current turn has run before. */
@@ -81,14 +84,15 @@ export class Replay {
     private readonly onFailure: () => void = () => {},
   ) {
     this.root = new Step(invocation.path, { kind: "function" });
-    const [required, sample] = options.isTrial || records.length === 0 ? [records, []] : splitSample(records);
+    const [required, inner] = options.isTrial || records.length === 0 ? [records, []] : splitJournal(records);
+    this.requiredSteps = required.length;
     this.journal = new Journal(invocation.path, required, definition.retired);
     this.#withheld = this.journal.orphans.map((step) => ({ entry: { action: "cancel", step }, step: this.root }));
     if (records.length === 0 || options.isTrial) return;
     const createTrial = (all: readonly StepRecord[], blockTrial?: BlockTrial): Replay =>
       new Replay(definition, invocation, all, { ...options, isTrial: true, blockTrial });
     this.#trials = new Trials(required, createTrial);
-    const trial = sample.length > 0 ? new BlockTrial(records, sample, (it) => createTrial(records, it)) : undefined;
+    const trial = inner.length > 0 ? new BlockTrial(records, inner, (it) => createTrial(records, it)) : undefined;
     if (trial?.hasTurn) this.#pendingTrial = trial;
   }
 
@@ -100,7 +104,13 @@ export class Replay {
     return this.#inTurn;
   }
 
+  /** The cause of the doubt may be an outer variable of a block that the sample lacks. The code does not start. */
+  get needsFullJournal(): boolean {
+    return !!this.options.isSampled && !!this.unverified;
+  }
+
   get hasTurn(): boolean {
+    if (this.needsFullJournal) return false;
     return !this.failure && !this.hasEnded && (this.#turn === 0 || this.#results.size > 0 || !!this.#trials?.current);
   }
 
@@ -180,6 +190,7 @@ export class Replay {
       if (difference) this.#stop("FUNCTION_DIVERGED", difference);
     } else {
       spec.source = this.journal.isReplayed ? cachedSourceLine(this.definition, name) : sourceLine();
+      if (!this.unverified) spec.build_id = this.options.buildId;
       // The limit may have been higher when a step was recorded.
       if (payload) this.#withinLimit("input", payload);
       step.isNew = true;
@@ -320,7 +331,7 @@ export class Replay {
     if (trial.hasTurn) return;
     this.#pendingTrial = undefined;
     this.unverified = trial.unverified();
-    const omitted = trial.omitted();
+    const omitted = !this.needsFullJournal && trial.omitted();
     if (omitted) this.#stop("FUNCTION_DIVERGED", omittedEffect(omitted));
   }
 
@@ -368,7 +379,6 @@ export class Replay {
     if (!this.#inTurn) return this.invalid(`${step.toString()} ended after waiting for ${USE_A_STEP}`);
     try {
       const entry = toEntry();
-      this.options.blockTrial?.onEnd(step, entry);
       if (!entry || this.failure) return;
       this.#emit(step, entry);
       this.open.leave(step);

@@ -9,6 +9,7 @@ export interface Spec {
   target?: string;
   digest?: string;
   source?: string;
+  build_id?: string;
   excerpt?: string;
   ms?: number;
   /** Marks a step with `late: "run"`, or an effect that starts during a replay. */

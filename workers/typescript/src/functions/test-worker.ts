@@ -3,6 +3,7 @@ import { createInterface } from "node:readline";
 import { setImmediate } from "node:timers/promises";
 import type { Logger } from "../options.js";
 import { contractsOf, type FunctionDefinition } from "./definition.js";
+import { splitJournal } from "./finished-blocks.js";
 import { sourceOf } from "./document.js";
 import { parentOf, type StepRecord } from "./protocol.js";
 import { Replay, type ReplayOptions } from "./replay.js";
@@ -67,7 +68,9 @@ function start(functions: Functions, task: TestTask, records: StepRecord[], opti
   if (!definition) throw new Error(`this code does not serve ${contract}`);
   const path = parentOf(task.step_id);
   const invocation = { executionId, run, path, input, seed, maxPayloadBytes: MAX_PAYLOAD_BYTES };
-  return new Replay(definition, invocation, records, options);
+  // The code does not change during a test.
+  const [required] = splitJournal(records);
+  return new Replay(definition, invocation, required, options);
 }
 
 async function respond(replay: Replay): Promise<object> {

@@ -67,7 +67,7 @@ export class FunctionUpdates {
 
   drainInto(batch: Batch): void {
     for (const { request } of this.#due) {
-      let bytes = request.token.length + (request.journalAfter?.length ?? 0);
+      let bytes = request.token.length + (request.journalAfter?.length ?? 0) + (request.buildId?.length ?? 0);
       for (const entry of request.entries) bytes += entryBytes(entry);
       for (const key of request.only ?? []) bytes += key.length + 4;
       batch.functionUpdate(bytes, encodeRequest(request));
@@ -76,7 +76,7 @@ export class FunctionUpdates {
   }
 
   #onResponse(message: pb.UpdateFunctionResponse): UpdateResponse | undefined {
-    const { applied, ended, hasReadySteps, journalAfter, errorCode } = message;
+    const { applied, ended, hasReadySteps, journalAfter, isSampled, errorCode } = message;
     const update = this.#pending.get(Number(message.requestId));
     if (!update) return undefined;
     if (errorCode && RETRYABLE_ACKS.has(errorCode)) {
@@ -95,7 +95,7 @@ export class FunctionUpdates {
     });
     const error = errorCode && `the node refused an update: ${errorCode}: ${message.errorMessage}`;
     const [steps, cursor] = [message.steps.map(decodeStep), Number(message.cursor)];
-    return { id, applied, ended, steps, cursor, tasks, hasReadySteps, journalAfter, error };
+    return { id, applied, ended, steps, cursor, tasks, hasReadySteps, journalAfter, isSampled, error };
   }
 
   #markDue(update: PendingUpdate): void {
@@ -117,6 +117,7 @@ function encodeRequest(request: UpdateRequest): pb.UpdateFunctionRequest {
     only: request.only ?? [],
     waitMs: BigInt(request.waitMs),
     journalAfter: request.journalAfter,
+    buildId: request.buildId ?? "",
   };
 }
 

@@ -18,7 +18,8 @@ impl TestRun {
     }
 
     fn journal(&self) -> Vec<String> {
-        let steps = self.run.state().journal("main", self.run.state().newest_cursor("main"), "");
+        let state = self.run.state();
+        let steps = state.journal("main", state.newest_cursor("main"), "", state.is_newest_build("main", "a"));
         steps.map(|step| format!("{}{}", step.key, if step.result.is_some() { "" } else { " (open)" })).collect()
     }
 }
@@ -129,6 +130,21 @@ fn rerun_from_the_loser_of_a_race_names_the_race() {
 }
 
 #[test]
+fn rerun_records_the_lasting_effect_of_a_loser_and_undoes_nothing_twice() {
+    let mut origin = activated();
+    origin.add("main.r@1", r#"{"kind":"race"}"#).add("main.r@1.slow@1", r#"{"kind":"scope"}"#);
+    origin.call("main.r@1.slow@1.pay@1", PAY).call("main.r@1.slow@1.mail@1", TASK).call("main.r@1.fast@1", TASK);
+    let before = origin.succeed("compensate:main.r@1.slow@1.pay@1", "1").journal();
+    let mut again = origin.call("main.z@1", TASK).returns("main", "1").rerun(MAIN, "z").unwrap();
+    assert_eq!(again.journal(), before);
+    again.dispatch("main.@2");
+    again.update(FunctionEntry::Fail("main".into(), failure()));
+    assert!(again.run.state().is_over());
+    assert!(again.rerun(MAIN, "pay").err().unwrap().ends_with("rerun from `main.r@1`"));
+    assert!(again.rerun(MAIN, "fast").err().unwrap().contains("mail@1` may have taken effect"));
+}
+
+#[test]
 fn failed_child_may_have_taken_effect() {
     let body = edited(MAIN, "signals: [go]}}}", "workflows: [c]}}}\nworkflows: {c: {version: 1.0.0}}");
     let (mut run, unit) = (TestRun::start(&body), "main.c@1");
@@ -159,7 +175,7 @@ fn rerun_with_an_input_passes_it_to_the_function_that_it_resumes() {
 }
 
 #[test]
-fn journal_samples_the_newest_scope_for_each_path_of_names() {
+fn journal_is_sampled_only_for_the_build_of_the_newest_step() {
     let mut run = activated();
     run.add("main.l@1", r#"{"kind":"repeat"}"#);
     for number in 1..=9 {
@@ -170,6 +186,15 @@ fn journal_samples_the_newest_scope_for_each_path_of_names() {
         run.call(&format!("main.l@1#{number}.poll@1"), TASK);
         run.returns(&format!("main.l@1#{number}"), r#"{"done":false}"#);
     }
+    let all = run.journal();
+    assert_eq!(all.len(), 1 + 9 * 2 + 4 * 2 * 2);
+    for (index, after) in all.iter().map(|key| key.trim_end_matches(" (open)")).enumerate() {
+        assert_eq!(run.run.state().journal("main", u64::MAX, after, false).count(), all.len() - index - 1);
+    }
+    run.add("main.z@1", r#"{"kind":"value","build_id":"a"}"#);
     let expected = [" (open)", "#3", "#4", "#4.poll@1", "#4.s@1", "#4.s@2", "#4.s@2.pay@1", "#8", "#9", "#9.poll@1"];
-    assert_eq!(run.journal(), expected.map(|suffix| format!("main.l@1{suffix}")));
+    assert_eq!(run.journal().split_last().unwrap().1, expected.map(|suffix| format!("main.l@1{suffix}")));
+    assert!(run.add("main.z@2", r#"{"kind":"value","build_id":"b"}"#).journal().starts_with(&all));
+    run.add("main.z@3", r#"{"kind":"value","build_id":"a"}"#).add("main.z@4", r#"{"kind":"value"}"#);
+    assert!(run.journal().starts_with(&all));
 }

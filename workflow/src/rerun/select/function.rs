@@ -5,13 +5,31 @@
 
 use super::{Extent, Node, Selection};
 use crate::event::Seq;
-use crate::rerun::function::added_seq;
+use crate::function::is_added;
+use crate::rerun::function::{abandoned_earlier, added_seq, is_in_effect};
 use crate::state::Status;
 
 impl<'a> Selection<'a> {
     pub(super) fn visit_function(&mut self, function: &Node<'a>) -> Result<(), String> {
         let last_added = self.last_added(function);
         self.visit_scope(function, self.horizon(function, last_added), last_added)
+    }
+
+    /// An added step is kept only for an effect that remains, so that a worker notices if new code has moved it.
+    pub(super) fn keep_abandoned(&mut self, node: &Node<'a>) -> Result<(), String> {
+        let first = self.kept.len();
+        self.keep(node, Extent::Abandoned)?;
+        if is_added(&node.key) {
+            let mut pending = self.children(node);
+            while let Some(inner) = pending.pop() {
+                self.keep(&inner, Extent::Abandoned)?;
+                pending.extend(self.children(&inner));
+            }
+            if !self.kept[first..].iter().any(|kept| is_in_effect(self.origin, &kept.source)) {
+                self.kept.truncate(first);
+            }
+        }
+        Ok(())
     }
 
     fn last_added(&self, scope: &Node<'a>) -> Seq {
@@ -35,7 +53,10 @@ impl<'a> Selection<'a> {
 
     fn visit_scope(&mut self, scope: &Node<'a>, horizon: Seq, last_added: Seq) -> Result<(), String> {
         for child in self.children(scope) {
-            if added_seq(self.origin, &child.key) > horizon || self.chosen == Some(&*child.key) {
+            if added_seq(self.origin, &child.key) > horizon
+                || self.chosen == Some(&*child.key)
+                || abandoned_earlier(self.origin, &child.key).is_some()
+            {
                 continue;
             }
             if self.has_lasting_result(&child, horizon.min(last_added)) {

@@ -10,7 +10,7 @@ use rand::rngs::SmallRng;
 use serde_json::Value;
 use tokio::time::Instant;
 
-use super::replay::{Code, Journal, entry, is_sampled, parse};
+use super::replay::{BUILD_ID, Code, Journal, entry, is_in_finished_block, parse};
 use crate::bank::execution::text;
 use crate::bank::features::Feature;
 use crate::bank::{FUNCTION_FAILPOINT, pick};
@@ -130,6 +130,7 @@ impl Activation {
             free_slots: if purpose == Purpose::Journal || self.is_leaving { 0 } else { pick(rng, &[1, 8]) },
             wait_ms: if purpose == Purpose::Wait || self.is_held { WAIT_MS } else { 0 },
             journal_after: self.journal_after.clone(),
+            build_id: BUILD_ID.to_owned(),
             ..UpdateFunctionRequest::default()
         };
         Some((purpose, update))
@@ -172,7 +173,7 @@ impl Activation {
 
     fn unmatched_step(&self) -> Option<String> {
         let matched = self.code.run(&self.journal).matched;
-        self.journal.keys().find(|key| !matched.contains(*key) && !is_sampled(&self.journal, key)).cloned()
+        self.journal.keys().find(|key| !matched.contains(*key) && !is_in_finished_block(&self.journal, key)).cloned()
     }
 
     pub(super) fn receive(&mut self, purpose: Purpose, response: UpdateFunctionResponse) -> Result<(), Failure> {

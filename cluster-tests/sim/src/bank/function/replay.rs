@@ -50,8 +50,11 @@ pub(super) fn parse(json: &[u8]) -> Value {
     serde_json::from_slice(json).unwrap_or_default()
 }
 
-/// True for a step that is only in the sample of the finished blocks, so that a replay does not request it.
-pub(super) fn is_sampled(journal: &Journal, key: &str) -> bool {
+/// The journal is sampled, except after a rerun.
+pub(super) const BUILD_ID: &str = "bank";
+
+/// True for a step that belongs to a finished block, so that a replay does not request it.
+pub(super) fn is_in_finished_block(journal: &Journal, key: &str) -> bool {
     let is_finished = |key: &str| journal.get(key).is_some_and(|step| step.seq > 0);
     key.match_indices(['.', '#']).any(|(end, _)| is_finished(&key[..end]))
         || key.strip_suffix("#1").is_some_and(|repeat| is_finished(&format!("{repeat}#2")))
@@ -181,6 +184,7 @@ impl Replay<'_> {
 
     /// Adds a step unless it is recorded. Returns true if it has no result.
     fn request(&mut self, key: &str, mut spec: Value, input: &Value) -> bool {
+        spec["build_id"] = json!(BUILD_ID);
         spec["digest"] = json!(format!("{:x}", xxh3_64(input.to_string().as_bytes())));
         if let Some(recorded) = self.journal.get(key) {
             self.pass.matched.extend((parse(recorded.spec())["digest"] == spec["digest"]).then(|| key.to_owned()));

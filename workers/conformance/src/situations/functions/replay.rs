@@ -120,7 +120,7 @@ pub(super) async fn moved_step(kit: &mut Fixture) -> Verdict {
     kit.revoke().await?;
     kit.echo(&["f.b@1"]);
 
-    kit.function(|function| (function.mode, function.journal.has_sample) = (Mode::Diverged, true));
+    kit.function(|function| (function.mode, function.journal.has_finished_blocks) = (Mode::Diverged, true));
     expect_divergence(kit, "a step that has left a scope", &code(&[], &original)).await?;
     expect_divergence(kit, "a step that has left a repeat", &code(&original, &[])).await?;
 

@@ -71,7 +71,7 @@ class Activation:
         if task.step_id.endswith(".@1") and task.attempt == 1 and not task.redelivery:
             self._begin()
         else:
-            self._send(journal_after="")
+            self._send(journal_after="", build_id=self._runner.build_id)
 
     def on_response(
         self, request: pb.UpdateFunctionRequest, response: pb.UpdateFunctionResponse, jobs: list[Job]
@@ -90,7 +90,7 @@ class Activation:
         elif response.ended:
             self.end()
         elif request.HasField("journal_after"):
-            self._read_journal(response)
+            self._read_journal(request, response)
         elif not self._is_leaving:
             self._has_ready_steps = response.has_ready_steps
             # A step that is ready, but not dispatched into a free slot, waits for a limit or a pause.
@@ -169,24 +169,26 @@ class Activation:
                 )
             self._session.finish(self.job, _messages.result(task.token, failure))
 
-    def _read_journal(self, page: pb.UpdateFunctionResponse) -> None:
+    def _read_journal(self, request: pb.UpdateFunctionRequest, page: pb.UpdateFunctionResponse) -> None:
         self._journal += page.steps
         self._cursor = page.cursor
         if page.HasField("journal_after"):
-            self._send(journal_after=page.journal_after)
+            self._send(journal_after=page.journal_after, build_id=request.build_id)
         else:
-            self._begin()
+            self._begin(is_sampled=page.is_sampled)
 
-    def _begin(self) -> None:
+    def _begin(self, *, is_sampled: bool = False) -> None:
         task, steps, self._journal = self.job.task, self._journal, []
         if steps:
             self._runner.emit(FunctionReplayed(self._function.name, len(steps)))
-        if len(steps) > LONG_REPLAY_STEPS:
+        self.replay = context.begin(self._function, task, steps, is_sampled=is_sampled)
+        self.replay.build_id = self._runner.build_id
+        if (count := len(self.replay.journal.unrequested)) > LONG_REPLAY_STEPS:
             message = "%s of execution %s replays %d steps; use ctx.repeat for long loops"
-            log.warning(message, task.task_name, task.execution_id, len(steps))
-        self.replay = context.begin(self._function, task, steps)
+            log.warning(message, task.task_name, task.execution_id, count)
         self._advance()
-        self._session.free_slot(self.job)
+        if self.replay:
+            self._session.free_slot(self.job)
 
     def _acknowledge(self, request: pb.UpdateFunctionRequest, applied: int) -> None:
         assert self.replay
@@ -209,6 +211,10 @@ class Activation:
         self._runner.run_code(self, self.replay.advance)
         if self.replay.failure:
             self.end(self.replay.failure)
+        elif self.replay.needs_full_journal:
+            self.replay.close()
+            self.replay = None
+            self._send(journal_after="")
         self.flush()
 
     def _run_body(self, job: Job) -> None:

@@ -1,4 +1,4 @@
-"""A trial replay that enters the sampled finished blocks, to find an effect that has left its block.
+"""A trial replay that enters the finished blocks, to find an effect that has left its block.
 
 It sends nothing. An error stops only the code that raised it.
 """
@@ -16,7 +16,7 @@ from .definition import Function
 from .journal import BLOCKS, EFFECTS, SKIPPED, blocks_around, name_of
 from .loop import Scope
 from .replay import Replay
-from .sample import Call, SampledEffect, UnverifiedEffects, call_of, name_path
+from .finished_blocks import Call, RecordedEffect, UnverifiedEffects, call_of
 from .step import Request
 from .trials import BASE_ROUNDS, ROUNDS_PER_STEP
 
@@ -27,39 +27,33 @@ class BlockTrial(Replay):
         function: Function[Any, Any],
         task: pb.Task,
         steps: Sequence[pb.FunctionStep],
-        sample: Sequence[pb.FunctionStep],
+        inner: Sequence[pb.FunctionStep],
         *,
-        has_all_blocks: bool,
+        is_sampled: bool,
     ) -> None:
-        super().__init__(function, task, [*steps, *sample], None)
+        super().__init__(function, task, [*steps, *inner], None)
         self.is_trial = self.loop.is_silent = True
-        self._keys = {step.step for step in (*steps, *sample)}
+        self._keys = {step.step for step in (*steps, *inner)}
         self._blocks = {block for key in self._keys for block in blocks_around(key)}
-        specs = {step.step: _json.parse(step.spec) for step in (*steps, *sample)}
-        finished = {step.step for step in (*steps, *sample) if step.seq and specs[step.step]["kind"] in BLOCKS}
-        if has_all_blocks:
+        specs = {step.step: _json.parse(step.spec) for step in (*steps, *inner)}
+        finished = {step.step for step in (*steps, *inner) if step.seq and specs[step.step]["kind"] in BLOCKS}
+        if not is_sampled:
             self._blocks |= finished
-        unsampled = set(map(name_path, finished - self._blocks))
+        self._is_sampled = is_sampled
         self._missing = {
-            key: SampledEffect(
-                key,
-                specs[key],
-                is_in_retired_block=key not in self.journal.unrequested,
-                has_unsampled_siblings=not unsampled.isdisjoint(blocks_around(name_path(key))),
-            )
-            for key in (step.step for step in sample)
+            key: RecordedEffect(key, specs[key], is_in_retired_block=key not in self.journal.unrequested)
+            for key in (step.step for step in inner)
             if specs[key]["kind"] in EFFECTS and name_of(key) not in function._retired
         }
-        self._changed: list[SampledEffect] = []
+        self._changed: list[RecordedEffect] = []
         self._iterations: dict[str, list[int]] = {}
         parts = (key.rpartition("#") for key in self._keys | self._blocks)
         for repeat, number in sorted((repeat, int(number)) for repeat, _, number in parts if number.isdigit()):
             self._iterations.setdefault(repeat, []).append(number)
         self._last_results = {
-            block: step.seq for step in sorted(sample, key=lambda it: it.seq) for block in blocks_around(step.step)
+            block: step.seq for step in sorted(inner, key=lambda it: it.seq) for block in blocks_around(step.step)
         }
-        # The entered blocks. True once the code has ended, or has come as far as the recorded run.
-        self._is_complete: dict[str, bool] = {self.root.key: False}
+        self._entered = {self.root.key}
         # The calls without a record, by `SCOPE.NAME`. They may be recorded steps with another key.
         self._unrecorded: dict[str, Counter[Call]] = {}
 
@@ -72,7 +66,10 @@ class BlockTrial(Replay):
             if not self._missing or not self._results:
                 break
             self._deliver(heapq.heappop(self._results)[2])
-        if omitted := next(filter(self._is_omitted, self._missing.values()), None):
+        if self._is_sampled:
+            # The cause may be an outer variable of a block that the sample lacks.
+            replay.needs_full_journal = bool(self._missing or self._changed)
+        elif omitted := next(filter(self._is_omitted, self._missing.values()), None):
             replay.fail(omitted.describe_omission(), "FUNCTION_DIVERGED")
         elif effects := [*self._missing.values(), *self._changed]:
             self._match_changed_keys()
@@ -91,13 +88,13 @@ class BlockTrial(Replay):
         if recorded is None:
             self._unrecorded.setdefault(key.rpartition("@")[0], Counter())[call] += 1
         if request.enter and key in self._blocks:
-            self._is_complete[key] = request.kind == "race"
+            self._entered.add(key)
             self._begin(request, request.spec)
         if recorded and result:
             request.is_skipped = recorded.get("digest") == SKIPPED
             self.receive(result)
         elif recorded and end < math.inf:
-            self._is_complete[scope.key] = True
+            return  # Its block ended without it.
         elif request.late or (end < math.inf and request.kind != "iteration"):
             request.is_skipped = True
             heapq.heappush(self._results, (self._null_position(scope.key, end), key, pb.FunctionStep(step=key)))
@@ -109,17 +106,13 @@ class BlockTrial(Replay):
 
     def end(self, scope: Scope, entry: pb.FunctionEntry) -> None:
         if not scope.is_closed:
-            # A failure that the run did not have may be due to a None.
-            result = self._result_around(scope.key)
-            is_recorded = entry.cause or (result and result.error_code == entry.error_code)
-            self._is_complete[scope.key] = entry.action == "return" or bool(is_recorded)
             self._close_scope(scope)
 
     def fail(self, message: str, code: str = "") -> None:
         """Only the real replay judges the code."""
 
     def _on_bug(self, error: BaseException) -> None:
-        self._is_complete[self.current_scope().key] = False
+        """The effects that the code has not reached remain missing."""
 
     def _match_changed_keys(self) -> None:
         """An effect is still in its block if that makes the same call with the same name."""
@@ -128,20 +121,18 @@ class BlockTrial(Replay):
                 calls[effect.call] -= 1
                 effect.change = "key"
 
-    def _result_around(self, key: str) -> pb.FunctionStep | None:
-        """The result of this block, or of the innermost finished one around it."""
-        return next(filter(None, map(self.journal.results.get, [key, *reversed(blocks_around(key))])), None)
-
     def _end_of(self, block: str) -> float:
-        return result.seq if (result := self._result_around(block)) else math.inf
+        """The position of the result of this block, or of the innermost finished one around it."""
+        results = map(self.journal.results.get, [block, *reversed(blocks_around(block))])
+        return next((result.seq for result in results if result), math.inf)
 
     def _null_position(self, block: str, end: float) -> float:
         """A None follows the results in its block, so that it wins no race, and precedes what stopped the block."""
         return end if end == math.inf else self._last_results.get(block, 0) + 0.5
 
-    def _is_omitted(self, effect: SampledEffect) -> bool:
+    def _is_omitted(self, effect: RecordedEffect) -> bool:
         step = effect.key
-        while (block := blocks_around(step)[-1]) not in self._is_complete:
+        while (block := blocks_around(step)[-1]) not in self._entered:
             step = block
         is_excused = effect.is_in_retired_block or step.rpartition("@")[0] in self._unrecorded
-        return self._is_complete[block] and self._end_of(block) < math.inf and not is_excused
+        return self._end_of(block) < math.inf and not is_excused

@@ -14,7 +14,7 @@ from . import context
 from .definition import Function
 from .history import History
 from .journal import EFFECTS, SKIPPED, name_of
-from .sample import split_sample
+from .finished_blocks import split_journal
 
 Status = Literal["passed", "failed", "unchecked"]
 
@@ -30,10 +30,10 @@ async def check(client: Client, functions: Sequence[Function[Any, Any]]) -> Asyn
     names = {name for name, _ in served}
     for workflow in await _workflows(client, names):
         async for execution in client.list_executions(workflow=workflow, status=["RUNNING", "PAUSED"]):
-            for task, journal, all_steps in (await _history(client, execution)).open_functions():
+            for task, journal in (await _history(client, execution)).open_functions():
                 task.execution_id, task.run, task.workflow = execution.id, execution.run, workflow
                 if function := served.get((task.task_name, task.contract_version)):
-                    yield Verdict(execution.id, *_judge(function, task, journal, all_steps))
+                    yield Verdict(execution.id, *_judge(function, task, journal))
                 elif task.task_name in names:
                     reason = f"this code does not serve version {task.contract_version} of {task.task_name}"
                     yield Verdict(execution.id, "unchecked", reason)
@@ -62,29 +62,8 @@ async def _history(client: Client, execution: ExecutionSummary) -> History:
     return history
 
 
-def _judge(
-    function: Function[Any, Any], task: pb.Task, journal: list[pb.FunctionStep], all_steps: list[pb.FunctionStep]
-) -> tuple[Status, str]:
-    """Predicts the worker's verdict, and then enters the finished blocks that a worker does not see."""
-    predicted = _replay(function, task, journal, has_all_blocks=False)
-    _, inner_steps = split_sample(all_steps)
-    if predicted[0] == "failed" or not inner_steps:
-        return predicted
-    status, reason = _replay(function, task, all_steps, has_all_blocks=True)
-    if status == "failed":
-        return status, f"a worker would not notice this: {reason}"
-    if status == "unchecked":
-        return status, reason
-    for step in inner_steps if predicted[0] == "passed" else ():
-        if name_of(step.step) in function._retired and _json.parse(step.spec)["kind"] in EFFECTS:
-            return "unchecked", f"the retired step {step.step} may have moved to code that the run has not reached"
-    return predicted
-
-
-def _replay(
-    function: Function[Any, Any], task: pb.Task, journal: list[pb.FunctionStep], *, has_all_blocks: bool
-) -> tuple[Status, str]:
-    replay = context.begin(function, task, journal, has_all_blocks=has_all_blocks)
+def _judge(function: Function[Any, Any], task: pb.Task, journal: list[pb.FunctionStep]) -> tuple[Status, str]:
+    replay = context.begin(function, task, journal)
     sequence = itertools.count(max((step.seq for step in journal), default=0) + 1)
     try:
         replay.advance()
@@ -99,6 +78,9 @@ def _replay(
             return "unchecked", f"the rest of the replay needs the result of the late {late}"
         if replay.unverified.effects:
             return "unchecked", replay.unverified.effects[0].describe_doubt()
+        for step in split_journal(journal)[1]:
+            if name_of(step.step) in function._retired and _json.parse(step.spec)["kind"] in EFFECTS:
+                return "unchecked", f"the retired step {step.step} may have moved to code that the run has not reached"
         return "passed", ""
     finally:
         replay.close()

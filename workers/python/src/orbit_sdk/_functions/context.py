@@ -36,7 +36,7 @@ from .options import (
 )
 from .received import ReceivedSignal
 from .replay import Replay
-from .sample import split_sample
+from .finished_blocks import split_journal
 from .step import Abort, Done, RaceResult, Request, Step, source_line
 from .targets import In, Out, R, Signal, Target
 from .trials import Trials
@@ -263,18 +263,18 @@ class _ReplayLogger(logging.LoggerAdapter[logging.Logger]):
 
 
 def begin(
-    function: Function[Any, Any], task: pb.Task, steps: Sequence[pb.FunctionStep], *, has_all_blocks: bool = False
+    function: Function[Any, Any], task: pb.Task, steps: Sequence[pb.FunctionStep], *, is_sampled: bool = False
 ) -> Replay:
     """Returns a replay of these recorded steps. Its first `advance` starts the code."""
-    steps, sample = split_sample(steps)
+    steps, inner = split_journal(steps)
     replay = Replay(function, task, steps, Trials(partial(begin, function, task, steps), len(steps)))
 
-    def verify_sample() -> None:
-        with closing(BlockTrial(function, task, steps, sample, has_all_blocks=has_all_blocks)) as trial:
+    def verify_blocks() -> None:
+        with closing(BlockTrial(function, task, steps, inner, is_sampled=is_sampled)) as trial:
             _spawn_code(trial)
             trial.verify(replay)
 
-    replay.verify_sample = verify_sample if sample else None
+    replay.verify_blocks = verify_blocks if inner else None
     _spawn_code(replay)
     return replay
 

@@ -7,7 +7,6 @@ from typing import Any
 from .. import _json
 from .._gen import worker_pb2 as pb
 from .journal import blocks_around
-from .sample import name_path
 
 ATTEMPT_ENDS = {
     "StepSucceeded",
@@ -25,7 +24,6 @@ class History:
         self._open: set[str] = set()
         self._specs: defaultdict[str, dict[str, Any]] = defaultdict(dict)
         self._results: dict[str, pb.FunctionStep] = {}
-        self._newest_by_path: dict[str, str] = {}
         self._unknown: set[str] = set()
         self._in_flight: set[str] = set()
 
@@ -35,7 +33,6 @@ class History:
         self._track_outcome(kind, key, event)
         if kind == "StepAdded":
             self._specs[scope][key] = event["spec"]
-            self._newest_by_path[name_path(key)] = key
         elif kind == "StepScheduled" and segment.startswith("@"):
             self._activate(scope, event)
         elif kind == "StepClosing":
@@ -46,16 +43,13 @@ class History:
             for step in event["steps"]:
                 self._results.pop(step, None)
 
-    def open_functions(self) -> Iterator[tuple[pb.Task, list[pb.FunctionStep], list[pb.FunctionStep]]]:
-        """Yields each activation with the journal that a worker gets, and with one that has all blocks."""
+    def open_functions(self) -> Iterator[tuple[pb.Task, list[pb.FunctionStep]]]:
+        """Yields each activation with its full journal."""
         unknown = self._unknown.union(*map(blocks_around, self._unknown))
         for key, result in self._results.items():
             result.unknown = result.HasField("error_code") and key in unknown
-        # Follows the engine: the sample has the blocks around the newest step of each name path.
-        sample = {block for key in self._newest_by_path.values() for block in blocks_around(key)}
-        everything = {*self._specs, *self._results}
         for path in sorted(self._open):
-            yield self._tasks[path], self._journal_with(path, sample), self._journal_with(path, everything)
+            yield self._tasks[path], list(self._journal(path))
 
     def _track_outcome(self, kind: str, key: str, event: dict[str, Any]) -> None:
         """Follows the engine: an attempt in doubt, or a stop in flight, makes a step unknown until it succeeds."""
@@ -95,25 +89,12 @@ class History:
     def _journal(self, scope: str) -> Iterator[pb.FunctionStep]:
         for key, spec in self._specs.get(scope, {}).items():
             yield self._step(key, spec)
-            if key in self._results:
-                continue
-            finished = 0
-            while f"{key}#{finished + 1}" in self._results:
-                finished += 1
-            if finished:
-                yield self._step(f"{key}#{finished}", spec)
-            yield from self._journal(f"{key}#{finished + 1}" if spec["kind"] == "repeat" else key)
-
-    def _journal_with(self, path: str, blocks: set[str]) -> list[pb.FunctionStep]:
-        return list({step.step: step for step in (*self._journal(path), *self._steps_in(path, blocks))}.values())
-
-    def _steps_in(self, path: str, blocks: set[str]) -> Iterator[pb.FunctionStep]:
-        for block in sorted(block for block in blocks if block.startswith(f"{path}.")):
-            yield from (self._step(key, spec) for key, spec in self._specs.get(block, {}).items())
-            repeat, _, number = block.rpartition("#")
-            for key in (f"{repeat}#{int(number) - 1}", block) if number.isdigit() else ():
-                if key in self._results:
-                    yield self._step(key, self._specs[repeat.rpartition(".")[0]][repeat])
+            number = 1
+            while (iteration := f"{key}#{number}") in self._results:
+                yield self._step(iteration, spec)
+                yield from self._journal(iteration)
+                number += 1
+            yield from self._journal(iteration if spec["kind"] == "repeat" else key)
 
     def _step(self, key: str, spec: Any) -> pb.FunctionStep:
         step = pb.FunctionStep(step=key, spec=_json.encode(spec))

@@ -20,7 +20,7 @@ from .._gen import worker_pb2 as pb
 from .definition import Function
 from .journal import SKIPPED, Journal, blocks_around, difference
 from .loop import SCOPE, Loop, Scope
-from .sample import UnverifiedEffects
+from .finished_blocks import UnverifiedEffects
 from .step import UNKNOWN_LINE, Abort, Request, StepFailed, source_line
 from .trials import Trials
 
@@ -37,8 +37,11 @@ class Replay:
         # None after the replay, because it holds the whole journal.
         self._trials = trials
         # Runs the trial of the finished blocks, before the code starts.
-        self.verify_sample: Callable[[], None] | None = None
+        self.verify_blocks: Callable[[], None] | None = None
         self.unverified = UnverifiedEffects()
+        # True if the sample has left a doubt. The code then does not start.
+        self.needs_full_journal = False
+        self.build_id = ""
         self.is_trial = False
         self.root = Scope(task.step_id.rpartition(".")[0])
         self.journal = Journal(self.root.key, steps, function._retired)
@@ -95,9 +98,11 @@ class Replay:
 
     def advance(self) -> None:
         """Delivers results until the code needs one that has not arrived."""
-        if verify := self.verify_sample:
-            self.verify_sample = None
+        if verify := self.verify_blocks:
+            self.verify_blocks = None
             verify()
+        if self.needs_full_journal:
+            return
         while True:
             self.loop.run_until_blocked()
             if self.failure or (self.is_trial and not self.is_replaying):
@@ -248,6 +253,8 @@ class Replay:
         if message:
             self.fail(message, "FUNCTION_DIVERGED")
         elif request.kind != "iteration":
+            if self.build_id and not self.unverified.effects:
+                request.spec["build_id"] = self.build_id
             entry = pb.FunctionEntry(action="add", step=request.key, spec=_json.encode(request.spec))
             is_local = request.kind == "repeat" or (request.kind == "inline" and not self.is_mocked)
             if request.input != b"null" and (not is_local or "compensate" in request.spec):

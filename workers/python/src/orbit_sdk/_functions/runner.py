@@ -17,6 +17,7 @@ from .._session import Job, Session
 from ..events import FunctionReplayed
 from . import replay
 from .activation import Activation
+from .build_id import build_id
 from .definition import Function
 from .slots import Slots
 from .step import source_line
@@ -44,6 +45,7 @@ class Runner:
         has_tasks: bool,
     ) -> None:
         self._functions, self.session, self._start_jobs, self.emit = functions, session, start_jobs, emit
+        self.build_id = build_id(it.code for it in functions.values()) if functions else ""
         self.slots = Slots(session, start_jobs, has_tasks=has_tasks)
         self._calls: queue.SimpleQueue[Callable[[], None] | None] = queue.SimpleQueue()
         self._activations: set[Activation] = set()

@@ -10,6 +10,7 @@ from .. import _failures, _messages
 from .._gen import worker_pb2 as pb
 from . import context, document
 from .definition import Function
+from .finished_blocks import split_journal
 from .replay import Replay
 
 TASK_FIELDS = {"version": "contract_version", "workflow_name": "workflow"}
@@ -42,6 +43,7 @@ def serve(functions: Sequence[Function[Any, Any]], requests: Iterable[bytes], re
             replays.pop(id).close()
         if kind == "start":
             task = pb.Task(**_fields({TASK_FIELDS.get(k, k): v for k, v in message["task"].items()}, pb.Task))
+            steps, _ = split_journal(steps)  # The code does not change during a test.
             replays[id] = context.begin(served[task.task_name, task.contract_version], task, steps)
             replays[id].is_mocked = True
             send(_advance(replays[id], []))

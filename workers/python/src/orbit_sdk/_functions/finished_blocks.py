@@ -1,6 +1,7 @@
-"""The journal's sample of finished blocks, and the effects in it that the code may no longer have."""
+"""The finished blocks of a journal, and the effects in them that the code may no longer have."""
 
 import re
+from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import Any, Literal
@@ -24,15 +25,15 @@ def name_path(key: str) -> str:
     return INSTANCE.sub(r"\1", key)
 
 
-def split_sample(steps: Sequence[pb.FunctionStep]) -> tuple[list[pb.FunctionStep], list[pb.FunctionStep]]:
-    """Returns the steps that a replay must request, and the sample."""
+def split_journal(steps: Sequence[pb.FunctionStep]) -> tuple[list[pb.FunctionStep], list[pb.FunctionStep]]:
+    """Returns the steps that a replay must request, and those of the finished blocks."""
     finished = {step.step for step in steps if step.seq}
     parts = (key.rpartition("#") for key in finished)
     iterations = sorted((repeat, int(number)) for repeat, _, number in parts if number.isdigit())
     last = dict(iterations)
     earlier = {f"{repeat}#{number}" for repeat, number in iterations if number < last[repeat]}
-    sampled = earlier | {step.step for step in steps if not finished.isdisjoint(blocks_around(step.step))}
-    return [it for it in steps if it.step not in sampled], [it for it in steps if it.step in sampled]
+    inner = earlier | {step.step for step in steps if not finished.isdisjoint(blocks_around(step.step))}
+    return [it for it in steps if it.step not in inner], [it for it in steps if it.step in inner]
 
 
 def call_of(name: str, spec: dict[str, Any]) -> Call:
@@ -41,12 +42,10 @@ def call_of(name: str, spec: dict[str, Any]) -> Call:
 
 
 @dataclass
-class SampledEffect:
+class RecordedEffect:
     key: str
     spec: dict[str, Any]
     is_in_retired_block: bool
-    # True if the sample lacks another instance of a block around it, which may have had any input.
-    has_unsampled_siblings: bool
     # Set if its block still requests it, with this difference.
     change: Literal["input or target", "key"] | None = None
 
@@ -84,33 +83,26 @@ class SampledEffect:
 class UnverifiedEffects:
     """Effects of which the trial could not tell whether they are still in their blocks."""
 
-    def __init__(self, effects: Sequence[SampledEffect] = (), recorded_keys: Iterable[str] = ()) -> None:
+    def __init__(self, effects: Sequence[RecordedEffect] = (), recorded_keys: Iterable[str] = ()) -> None:
         self.effects = effects
         self._recorded_paths = set(map(name_path, recorded_keys))
-        self._unreached = [effect for effect in effects if not effect.change]
-        self._changed: dict[Call, list[SampledEffect]] = {}
+        self._unreached = next((it for it in effects if not it.change and not it.is_in_retired_block), None)
+        # For a call or a name, one effect per name path. A new step with that path is just another instance.
+        self._index: defaultdict[Call | str, dict[str, RecordedEffect]] = defaultdict(dict)
         for effect in effects:
-            if effect.change:
-                self._changed.setdefault(effect.call, []).append(effect)
+            path = "" if effect.change == "input or target" else name_path(effect.key)
+            self._index[effect.call].setdefault(path, effect)
+            if not effect.change:
+                self._index[name_of(effect.key)].setdefault(path, effect)
 
     def describe_conflict(self, new: Request, *, is_late: bool = False) -> str | None:
         """A late step shows that the code has changed, so it needs no resemblance to an unreached effect."""
         if not self.effects or new.kind not in EFFECTS:
             return None
-        for name in filter(None, (new.name, new.was)):
-            for effect in self._changed.get(call_of(name, new.spec), ()):
-                if effect.change != "key" or name_path(new.key) != name_path(effect.key):
-                    return effect.describe_repetition(new)
-        for effect in self._unreached:
-            if (is_late and not effect.is_in_retired_block) or self._resembles(new, effect):
-                return effect.describe_repetition(new)
-        return None
-
-    def _resembles(self, new: Request, effect: SampledEffect) -> bool:
-        if (path := name_path(new.key)) == name_path(effect.key):
-            return False
-        fields = ("target",) if effect.is_in_retired_block and effect.has_unsampled_siblings else ("target", "digest")
-        is_same_call = all(new.spec.get(it) == effect.spec.get(it) for it in fields)
-        if name_of(effect.key) in (new.name, new.was):
-            return is_same_call or path not in self._recorded_paths
-        return is_same_call and new.kind != "inline"
+        path, names = name_path(new.key), list(filter(None, (new.name, new.was)))
+        traits: list[Call | str] = [call_of(name, new.spec) for name in names]
+        if path not in self._recorded_paths:
+            traits += names
+        similar = (it for trait in traits for own_path, it in self._index.get(trait, {}).items() if own_path != path)
+        effect = next(similar, self._unreached if is_late else None)
+        return effect.describe_repetition(new) if effect else None

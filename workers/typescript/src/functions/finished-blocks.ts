@@ -1,17 +1,15 @@
-// The journal's sample of finished blocks, and the effects in it that the code may no longer have.
-import { differingField, nameOf } from "./journal.js";
+// The finished blocks of a journal, and the effects in them that the code may no longer have.
+import { nameOf } from "./journal.js";
 import { iterationOf, parentOf, type StepRecord } from "./protocol.js";
 import type { Spec } from "./spec.js";
 import type { Step } from "./step.js";
 
 export const EFFECTS = ["inline", "task", "workflow", "signal"];
 
-export interface SampledEffect {
+export interface RecordedEffect {
   key: string;
   spec: Spec;
   isInRetiredBlock: boolean;
-  /** The sample lacks another instance of a block around it, which may have had any input. */
-  hasUnsampledSiblings: boolean;
   /** Set if its block still requests it, with this difference. */
   change?: "input or target" | "key";
 }
@@ -33,8 +31,8 @@ export function blocksAround(key: string): string[] {
   return blocks;
 }
 
-/** Separates the steps that a replay must request from the sample. */
-export function splitSample(records: readonly StepRecord[]): [required: StepRecord[], sample: StepRecord[]] {
+/** Separates the steps that a replay must request from those of the finished blocks. */
+export function splitJournal(records: readonly StepRecord[]): [required: StepRecord[], inner: StepRecord[]] {
   const finished = new Set(records.filter(({ seq }) => seq).map(({ step }) => step));
   const last = new Map<string, number>();
   for (const key of finished) last.set(parentOf(key), Math.max(last.get(parentOf(key)) ?? 0, iterationOf(key)));
@@ -48,38 +46,31 @@ export function splitSample(records: readonly StepRecord[]): [required: StepReco
 
 /** Effects of which the trial could not tell whether they are still in their blocks. */
 export class UnverifiedEffects {
-  readonly #unreached: SampledEffect[] = [];
-  readonly #changed = new Map<string, SampledEffect[]>();
+  readonly #unreached?: RecordedEffect;
+  /** For a call or a name, one effect per name path. A new step with that path is just another instance. */
+  readonly #index = new Map<string, Map<string, RecordedEffect>>();
 
   constructor(
-    readonly effects: readonly SampledEffect[],
+    readonly effects: readonly RecordedEffect[],
     /** The name paths of all steps of the journal. */
     private readonly recordedPaths: ReadonlySet<string>,
   ) {
+    this.#unreached = effects.find((effect) => !effect.change && !effect.isInRetiredBlock);
     for (const effect of effects) {
-      const call = callOf(nameOf(effect.key), effect.spec);
-      if (!effect.change) this.#unreached.push(effect);
-      else if (this.#changed.has(call)) this.#changed.get(call)!.push(effect);
-      else this.#changed.set(call, [effect]);
+      const [name, path] = [nameOf(effect.key), effect.change === "input or target" ? "" : namePath(effect.key)];
+      for (const trait of [callOf(name, effect.spec), ...(effect.change ? [] : [name])]) {
+        this.#index.set(trait, (this.#index.get(trait) ?? new Map<string, RecordedEffect>()).set(path, effect));
+      }
     }
   }
 
   /** An effect that a new step could repeat. */
-  conflictWith(step: Step, { isLate }: { isLate: boolean }): SampledEffect | undefined {
-    if (!EFFECTS.includes(step.spec.kind)) return undefined;
-    const changed = [nameOf(step.key), ...(step.was ? [step.was] : [])]
-      .flatMap((name) => this.#changed.get(callOf(name, step.spec)) ?? [])
-      .find(({ key, change }) => change !== "key" || namePath(key) !== namePath(step.key));
-    if (changed) return changed;
+  conflictWith({ key, spec, was }: Step, { isLate }: { isLate: boolean }): RecordedEffect | undefined {
+    if (!EFFECTS.includes(spec.kind)) return undefined;
+    const [path, names] = [namePath(key), [nameOf(key), ...(was ? [was] : [])]];
+    const traits = [...names.map((name) => callOf(name, spec)), ...(this.recordedPaths.has(path) ? [] : names)];
+    const similar = traits.flatMap((trait) => [...(this.#index.get(trait) ?? [])]).find(([own]) => own !== path);
     // A late step shows that the code has changed, so it needs no resemblance.
-    return this.#unreached.find((effect) => (isLate && !effect.isInRetiredBlock) || this.#resembles(step, effect));
-  }
-
-  #resembles({ key, spec, was }: Step, effect: SampledEffect): boolean {
-    const [path, field] = [namePath(key), differingField(spec, effect.spec)];
-    const isSameCall = !field || (field === "digest" && effect.isInRetiredBlock && effect.hasUnsampledSiblings);
-    if (path === namePath(effect.key)) return false;
-    if ([nameOf(key), was].includes(nameOf(effect.key))) return isSameCall || !this.recordedPaths.has(path);
-    return isSameCall && spec.kind !== "inline";
+    return similar?.[1] ?? (isLate ? this.#unreached : undefined);
   }
 }
