@@ -106,21 +106,42 @@ impl Erasure<'_> {
 
     fn collect(&self, oldest: &[PathBuf]) -> Result<()> {
         for attempt in 1..=BLOB_ATTEMPTS {
-            for range in self.ranges()? {
-                let left = oldest.iter().filter(|file| file.exists()).count();
-                if left == 0 {
-                    return Ok(());
-                }
-                let cutoff = (left as f64 + 0.5) / self.property("rocksdb.num-blob-files")?.max(1) as f64;
-                self.disk.set_options(&[
-                    ("enable_blob_garbage_collection", "true"),
-                    ("blob_garbage_collection_age_cutoff", &cutoff.min(1.0).to_string()),
-                ])?;
-                self.compact(&range, BottommostLevelCompaction::ForceOptimized)?;
+            self.collect_once(oldest)?;
+            if self.poll(Duration::from_secs(attempt), || Ok(are_gone(oldest)))? {
+                break;
             }
-            self.poll(Duration::from_secs(attempt), || Ok(are_gone(oldest)))?;
         }
         self.await_readers(|| Ok(are_gone(oldest)))
+    }
+
+    /// Rewrites every table, so that none refers to the `oldest` blob files.
+    fn collect_once(&self, oldest: &[PathBuf]) -> Result<()> {
+        let db = self.disk.db();
+        let before = db.live_files()?;
+        for range in self.ranges()? {
+            self.collect_range(oldest, &range, BottommostLevelCompaction::ForceOptimized)?;
+        }
+        // That mode skips the tables that it has just written, but stops at the first batch that has no other.
+        for table in before {
+            if db.live_files()?.iter().any(|live| live.name == table.name) {
+                let range = KeyRange { from: bound(table.start_key), to: KeyRange::prefix(&bound(table.end_key)).to };
+                self.collect_range(oldest, &range, BottommostLevelCompaction::Force)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn collect_range(&self, oldest: &[PathBuf], range: &KeyRange, last_level: BottommostLevelCompaction) -> Result<()> {
+        let left = oldest.iter().filter(|file| file.exists()).count();
+        if left == 0 {
+            return Ok(());
+        }
+        let cutoff = (left as f64 + 0.5) / self.property("rocksdb.num-blob-files")?.max(1) as f64;
+        self.disk.set_options(&[
+            ("enable_blob_garbage_collection", "true"),
+            ("blob_garbage_collection_age_cutoff", &cutoff.min(1.0).to_string()),
+        ])?;
+        self.compact(range, last_level)
     }
 
     /// Makes RocksDB start a new manifest, and returns the old one, which holds the first and last keys of former
@@ -154,7 +175,7 @@ impl Erasure<'_> {
         let (mut bounds, mut bytes) = (BTreeSet::from([vec![0], vec![0xff; BOUND_BYTES]]), 0);
         for table in tables {
             if bytes >= STEP_BYTES {
-                bounds.extend(table.start_key.map(|key| key.into_iter().take(BOUND_BYTES).collect()));
+                bounds.insert(bound(table.start_key));
                 bytes = 0;
             }
             bytes += table.size as u64;
@@ -202,6 +223,10 @@ impl Erasure<'_> {
     }
 }
 
+fn bound(key: Option<Vec<u8>>) -> Vec<u8> {
+    key.into_iter().flatten().take(BOUND_BYTES).collect()
+}
+
 /// The files with an extension, ordered by their numbers.
 fn files(dir: &Path, extension: &str) -> Result<Vec<PathBuf>> {
     let mut files = fs::read_dir(dir)?.map(|entry| Ok(entry?.path())).collect::<Result<Vec<_>>>()?;
@@ -224,6 +249,23 @@ mod tests {
     fn holds(dir: &Path, text: &str) -> bool {
         let mut contents = fs::read_dir(dir).unwrap().filter_map(|entry| fs::read(entry.unwrap().path()).ok());
         contents.any(|bytes| String::from_utf8_lossy(&bytes).contains(text))
+    }
+
+    #[test]
+    fn collection_reaches_an_idle_table_behind_a_busy_one() {
+        let dir = tempfile::tempdir().unwrap();
+        let disk = RocksDisk::create(dir.path(), RocksRole::Log).unwrap();
+        for key in ["busy", "idle"] {
+            disk.db().put(key, [7; 200]).unwrap();
+            disk.db().compact_range(Some(key), Some(key));
+        }
+        let (handle, (_running, stop)) = (disk.clone(), mpsc::channel());
+        let (erasure, old) = (Erasure { disk: &handle, stop: &stop }, files(dir.path(), "blob").unwrap());
+        erasure.limit_compactions(1).unwrap();
+        disk.db().put("busy", [8]).unwrap();
+        erasure.collect_once(&old).unwrap();
+        assert!(old.len() == 2 && erasure.poll(Duration::from_mins(1), || Ok(are_gone(&old))).unwrap());
+        assert_eq!(disk.get(b"idle").unwrap().unwrap(), vec![7; 200]);
     }
 
     #[test]
