@@ -1,7 +1,7 @@
 """Measures an erasure on three nodes under load. Run it with ci/long/erasure.
 
 Half of the store is in table files and half in blob files. A tenth of the executions is deleted. The throughput during
-the erasure is compared with the mean of the periods before and after it.
+the erasure is compared with the better of two periods before it.
 """
 
 import argparse
@@ -22,7 +22,7 @@ STORE_BYTES = 2 << 30
 PART_BYTES = 12 << 10
 PARTS = 20
 CLIENTS = 16
-PERIOD_S = 60
+PERIOD_S = 45
 RATIO_MIN = 0.7
 WORKFLOW = "{name: one, version: 1.0.0, steps: [{id: a, compute: '1'}]}"
 COPIES = [{"id": f"s{part}", "compute": f"input.parts[{part}]"} for part in range(PARTS)]
@@ -62,12 +62,15 @@ def throughput(nodes: list[Node], during: Callable[[], None]) -> float:
         return round(sum(counts) / since(began), 1)
 
 
-def erase(node: Node) -> None:
+def erase(node: Node, stores: int) -> None:
+    """Starts an erasure, and waits until that many nodes are done."""
     requested = node.call("admin/erasure", {})["requested_at_ms"]
-    while node.call("admin/erasure")["running"]:
+    while True:
+        state = node.call("admin/erasure")
+        if sum(it.get("erased_before_ms") == requested for it in state["nodes"]) >= stores:
+            return
+        require(state["running"], f"the erasure failed: {state}")
         time.sleep(1)
-    state = node.call("admin/erasure")
-    require(state.get("erased_before_ms") == requested, f"the erasure failed: {state}")
 
 
 def leader_changes(node: Node) -> float:
@@ -78,31 +81,33 @@ def leader_changes(node: Node) -> float:
     return sum(counts)
 
 
-def measure(run: Run) -> Figures:
+def measure(run: Run, stores: int) -> Figures:
     nodes = three_nodes(run, 12)
     nodes[0].call("workflows", WORKFLOW)
     nodes[0].call("workflows", json.dumps({"name": "fill", "version": "1.0.0", "steps": COPIES, "result": 1}))
     fill(nodes[0], run.scaled(STORE_BYTES // (2 * PARTS * PART_BYTES)))
     nodes[0].command("delete", "--yes", "--filter=id_prefix=gone")
     stored = sum(workflow["stored_bytes"] for workflow in nodes[0].call("usage")["workflows"])
-    before = throughput(nodes, lambda: time.sleep(run.scaled(PERIOD_S)))
+    before = max(throughput(nodes, lambda: time.sleep(run.scaled(PERIOD_S))) for _ in range(2))
     changes, began = sum(map(leader_changes, nodes)), time.monotonic()
-    during = throughput(nodes, lambda: erase(nodes[0]))
+    during = throughput(nodes, lambda: erase(nodes[0], stores))
     seconds, changes = since(began), sum(map(leader_changes, nodes)) - changes
-    after = throughput(nodes, lambda: time.sleep(run.scaled(PERIOD_S)))
     return {
         "live_mib": stored >> 20,
+        "stores": stores,
         "erasure_s": round(seconds, 1),
-        "per_second": {"before": before, "during": during, "after": after},
-        "ratio": round(2 * during / (before + after), 2),
+        "per_second": {"before": before, "during": during},
+        "ratio": round(during / before, 2),
         "leader_changes": changes,
     }
 
 
 def main() -> None:
-    options = set_up(argparse.ArgumentParser(description=__doc__), [])
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--stores", type=int, choices=[1, 2, 3], required=True, help="the nodes to wait for")
+    options = set_up(parser, [])
     with sandbox(options.orbit, options.scale) as run:
-        figures = measure(run)
+        figures = measure(run, options.stores)
     print(json.dumps(figures), flush=True)
     record(options, figures)
     require(figures["ratio"] > RATIO_MIN, f"throughput fell to {RATIO_MIN:.0%} or less")
