@@ -201,9 +201,9 @@ export class Worker {
       },
       send,
     });
-    const code = { functions: this.#functions, buildId: buildId(this.#codeDigests), guards };
- const onReplay = this.#onReplay.bind(this);
-    const host = new FunctionHost({ ...limits, ...shared, ...code, onReplay, runner, post: send });
+    const code = { functions: this.#functions, buildId: buildId(this.#codeDigests) };
+    const onReplay = this.#onReplay.bind(this);
+    const host = new FunctionHost({ ...limits, ...shared, ...code, guards, onReplay, runner, post: send });
     const stop = (): void => {
       send({ type: "stop", graceMs });
       runner.announceShutdown();

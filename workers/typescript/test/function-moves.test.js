@@ -39,7 +39,12 @@ let functions = 0;
  * Charges 1 in a block, or runs `original`, and continues with changed code. A suspended run is redriven with `repair`.
  * Returns the verdict of `check`, and the ledger's calls.
  */
-async function change(t, kind, changes, { original = { inside: (pay) => pay("charge", 1) }, repair, asTask, build } = {}) {
+async function change(
+  t,
+  kind,
+  changes,
+  { original = { inside: (pay) => pay("charge", 1) }, repair, asTask, build } = {},
+) {
   const [name, bank] = [`moves${functions++}`, new Bank()];
   const release = (worker, { block = BLOCKS[kind], inside = nothing, before, after, retired }) => {
     const task = worker.task(`${name}_charge`, { version }, bank.charge);
@@ -149,7 +154,12 @@ for (const [title, blocks] of Object.entries({ iterations, keyedScopes })) {
   const original = { block: blocks(chargeEach) };
   test(`${title}: a new build finds a move out of an older block`, async (t) => {
     const block = blocks((pay, n) => n > 1 && pay("charge", n));
-    const { calls, status, error } = await change(t, title, { block, ...MOVES["to the end"] }, { original, build: "2" });
+    const { calls, status, error } = await change(
+      t,
+      title,
+      { block, ...MOVES["to the end"] },
+      { original, build: "2" },
+    );
     assert.deepEqual([calls, status, error?.code], [[1, 2, 3], "incompatible", "FUNCTION_DIVERGED"]);
   });
 
@@ -194,7 +204,12 @@ test("the build id follows the sources of the package, but not its location or d
   const digest = (changes) => {
     const root = mkdtempSync(join(tmpdir(), "orbit-build-"));
     t.after(() => rmSync(root, { recursive: true }));
-    for (const [path, text] of Object.entries({ "package.json": "{}", "app/main.js": "", "lib/pay.ts": "", ...changes })) {
+    for (const [path, text] of Object.entries({
+      "package.json": "{}",
+      "app/main.js": "",
+      "lib/pay.ts": "",
+      ...changes,
+    })) {
       mkdirSync(dirname(join(root, path)), { recursive: true });
       writeFileSync(join(root, path), text);
     }

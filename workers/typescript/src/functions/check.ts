@@ -58,7 +58,11 @@ async function openFunctions(client: Client, { id, run }: ExecutionSummary): Pro
   return history.openFunctions();
 }
 
-async function judge(definition: FunctionDefinition, { id, run }: ExecutionSummary, recorded: RecordedFunction): Promise<Verdict> {
+async function judge(
+  definition: FunctionDefinition,
+  { id, run }: ExecutionSummary,
+  recorded: RecordedFunction,
+): Promise<Verdict> {
   const invocation = { ...recorded, executionId: id, run, maxPayloadBytes: Infinity };
   const { records } = recorded;
   const replay = new Replay(definition, invocation, records, OPTIONS);
@@ -78,7 +82,9 @@ async function judge(definition: FunctionDefinition, { id, run }: ExecutionSumma
     return { status: "unchecked", reason: `it matches up to the late step ${String(late)}, whose result it needs` };
   }
   const [, inner] = splitJournal(records);
-  const retired = inner.find((it) => definition.retired?.includes(nameOf(it.step)) && EFFECTS.includes(specOf(it).kind));
+  const retired = inner.find(
+    (it) => definition.retired?.includes(nameOf(it.step)) && EFFECTS.includes(specOf(it).kind),
+  );
   if (!retired) return { status: "compatible" };
   const reason = `the retired step ${retired.step} may have moved to code that the run has not reached`;
   return { status: "unchecked", reason };

@@ -1617,6 +1617,7 @@ type UpdateFunctionRequest struct {
 	Only          []string               `protobuf:"bytes,6,rep,name=only,proto3" json:"only,omitempty"`
 	WaitMs        uint64                 `protobuf:"varint,7,opt,name=wait_ms,json=waitMs,proto3" json:"wait_ms,omitempty"`
 	JournalAfter  *string                `protobuf:"bytes,8,opt,name=journal_after,json=journalAfter,proto3,oneof" json:"journal_after,omitempty"`
+	BuildId       string                 `protobuf:"bytes,9,opt,name=build_id,json=buildId,proto3" json:"build_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1703,6 +1704,13 @@ func (x *UpdateFunctionRequest) GetWaitMs() uint64 {
 func (x *UpdateFunctionRequest) GetJournalAfter() string {
 	if x != nil && x.JournalAfter != nil {
 		return *x.JournalAfter
+	}
+	return ""
+}
+
+func (x *UpdateFunctionRequest) GetBuildId() string {
+	if x != nil {
+		return x.BuildId
 	}
 	return ""
 }
@@ -1819,6 +1827,7 @@ type UpdateFunctionResponse struct {
 	JournalAfter  *string                `protobuf:"bytes,8,opt,name=journal_after,json=journalAfter,proto3,oneof" json:"journal_after,omitempty"`
 	ErrorCode     *string                `protobuf:"bytes,9,opt,name=error_code,json=errorCode,proto3,oneof" json:"error_code,omitempty"`
 	ErrorMessage  *string                `protobuf:"bytes,10,opt,name=error_message,json=errorMessage,proto3,oneof" json:"error_message,omitempty"`
+	IsSampled     bool                   `protobuf:"varint,11,opt,name=is_sampled,json=isSampled,proto3" json:"is_sampled,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1921,6 +1930,13 @@ func (x *UpdateFunctionResponse) GetErrorMessage() string {
 		return *x.ErrorMessage
 	}
 	return ""
+}
+
+func (x *UpdateFunctionResponse) GetIsSampled() bool {
+	if x != nil {
+		return x.IsSampled
+	}
+	return false
 }
 
 type FunctionStep struct {
@@ -2184,7 +2200,7 @@ const file_orbit_worker_v1_worker_proto_rawDesc = "" +
 	"\x1dCreateCompletionTokenResponse\x12)\n" +
 	"\x10completion_token\x18\x01 \x01(\tR\x0fcompletionToken\"$\n" +
 	"\fDeferRequest\x12\x14\n" +
-	"\x05token\x18\x01 \x01(\tR\x05token\"\xa6\x02\n" +
+	"\x05token\x18\x01 \x01(\tR\x05token\"\xc1\x02\n" +
 	"\x15UpdateFunctionRequest\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\tR\x05token\x12\x1d\n" +
 	"\n" +
@@ -2195,7 +2211,8 @@ const file_orbit_worker_v1_worker_proto_rawDesc = "" +
 	"free_slots\x18\x05 \x01(\rR\tfreeSlots\x12\x12\n" +
 	"\x04only\x18\x06 \x03(\tR\x04only\x12\x17\n" +
 	"\await_ms\x18\a \x01(\x04R\x06waitMs\x12(\n" +
-	"\rjournal_after\x18\b \x01(\tH\x00R\fjournalAfter\x88\x01\x01B\x10\n" +
+	"\rjournal_after\x18\b \x01(\tH\x00R\fjournalAfter\x88\x01\x01\x12\x19\n" +
+	"\bbuild_id\x18\t \x01(\tR\abuildIdB\x10\n" +
 	"\x0e_journal_after\"\xf8\x01\n" +
 	"\rFunctionEntry\x12\x16\n" +
 	"\x06action\x18\x01 \x01(\tR\x06action\x12\x12\n" +
@@ -2209,7 +2226,7 @@ const file_orbit_worker_v1_worker_proto_rawDesc = "" +
 	"\x05cause\x18\b \x01(\tR\x05causeB\a\n" +
 	"\x05_specB\n" +
 	"\n" +
-	"\b_payload\"\xb4\x03\n" +
+	"\b_payload\"\xd3\x03\n" +
 	"\x16UpdateFunctionResponse\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\x04R\trequestId\x12\x18\n" +
@@ -2223,7 +2240,9 @@ const file_orbit_worker_v1_worker_proto_rawDesc = "" +
 	"\n" +
 	"error_code\x18\t \x01(\tH\x01R\terrorCode\x88\x01\x01\x12(\n" +
 	"\rerror_message\x18\n" +
-	" \x01(\tH\x02R\ferrorMessage\x88\x01\x01B\x10\n" +
+	" \x01(\tH\x02R\ferrorMessage\x88\x01\x01\x12\x1d\n" +
+	"\n" +
+	"is_sampled\x18\v \x01(\bR\tisSampledB\x10\n" +
 	"\x0e_journal_afterB\r\n" +
 	"\v_error_codeB\x10\n" +
 	"\x0e_error_message\"\x99\x02\n" +

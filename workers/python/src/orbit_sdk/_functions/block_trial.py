@@ -13,10 +13,10 @@ from typing import Any
 from .. import _json
 from .._gen import worker_pb2 as pb
 from .definition import Function
+from .finished_blocks import Call, RecordedEffect, UnverifiedEffects, call_of
 from .journal import BLOCKS, EFFECTS, SKIPPED, blocks_around, name_of
 from .loop import Scope
 from .replay import Replay
-from .finished_blocks import Call, RecordedEffect, UnverifiedEffects, call_of
 from .step import Request
 from .trials import BASE_ROUNDS, ROUNDS_PER_STEP
 

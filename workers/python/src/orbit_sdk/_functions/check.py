@@ -12,9 +12,9 @@ from .._gen import worker_pb2 as pb
 from .._listing import ExecutionSummary
 from . import context
 from .definition import Function
+from .finished_blocks import split_journal
 from .history import History
 from .journal import EFFECTS, SKIPPED, name_of
-from .finished_blocks import split_journal
 
 Status = Literal["passed", "failed", "unchecked"]
 

@@ -20,6 +20,7 @@ from .._handler import Handler, _accepts
 from . import blocks, hints, journal
 from .block_trial import BlockTrial
 from .definition import Function
+from .finished_blocks import split_journal
 from .loop import SCOPE
 from .options import (
     BlockOptions,
@@ -36,7 +37,6 @@ from .options import (
 )
 from .received import ReceivedSignal
 from .replay import Replay
-from .finished_blocks import split_journal
 from .step import Abort, Done, RaceResult, Request, Step, source_line
 from .targets import In, Out, R, Signal, Target
 from .trials import Trials

@@ -18,9 +18,9 @@ from .._context import current_context
 from .._errors import Failure
 from .._gen import worker_pb2 as pb
 from .definition import Function
+from .finished_blocks import UnverifiedEffects
 from .journal import SKIPPED, Journal, blocks_around, difference
 from .loop import SCOPE, Loop, Scope
-from .finished_blocks import UnverifiedEffects
 from .step import UNKNOWN_LINE, Abort, Request, StepFailed, source_line
 from .trials import Trials
 

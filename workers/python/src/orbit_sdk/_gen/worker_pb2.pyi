@@ -278,7 +278,7 @@ class DeferRequest(_message.Message):
     def __init__(self, token: _Optional[str] = ...) -> None: ...
 
 class UpdateFunctionRequest(_message.Message):
-    __slots__ = ("token", "request_id", "entries", "cursor", "free_slots", "only", "wait_ms", "journal_after")
+    __slots__ = ("token", "request_id", "entries", "cursor", "free_slots", "only", "wait_ms", "journal_after", "build_id")
     TOKEN_FIELD_NUMBER: _ClassVar[int]
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
     ENTRIES_FIELD_NUMBER: _ClassVar[int]
@@ -287,6 +287,7 @@ class UpdateFunctionRequest(_message.Message):
     ONLY_FIELD_NUMBER: _ClassVar[int]
     WAIT_MS_FIELD_NUMBER: _ClassVar[int]
     JOURNAL_AFTER_FIELD_NUMBER: _ClassVar[int]
+    BUILD_ID_FIELD_NUMBER: _ClassVar[int]
     token: str
     request_id: int
     entries: _containers.RepeatedCompositeFieldContainer[FunctionEntry]
@@ -295,7 +296,8 @@ class UpdateFunctionRequest(_message.Message):
     only: _containers.RepeatedScalarFieldContainer[str]
     wait_ms: int
     journal_after: str
-    def __init__(self, token: _Optional[str] = ..., request_id: _Optional[int] = ..., entries: _Optional[_Iterable[_Union[FunctionEntry, _Mapping]]] = ..., cursor: _Optional[int] = ..., free_slots: _Optional[int] = ..., only: _Optional[_Iterable[str]] = ..., wait_ms: _Optional[int] = ..., journal_after: _Optional[str] = ...) -> None: ...
+    build_id: str
+    def __init__(self, token: _Optional[str] = ..., request_id: _Optional[int] = ..., entries: _Optional[_Iterable[_Union[FunctionEntry, _Mapping]]] = ..., cursor: _Optional[int] = ..., free_slots: _Optional[int] = ..., only: _Optional[_Iterable[str]] = ..., wait_ms: _Optional[int] = ..., journal_after: _Optional[str] = ..., build_id: _Optional[str] = ...) -> None: ...
 
 class FunctionEntry(_message.Message):
     __slots__ = ("action", "step", "spec", "payload", "token", "error_code", "error_message", "cause")
@@ -318,7 +320,7 @@ class FunctionEntry(_message.Message):
     def __init__(self, action: _Optional[str] = ..., step: _Optional[str] = ..., spec: _Optional[bytes] = ..., payload: _Optional[bytes] = ..., token: _Optional[str] = ..., error_code: _Optional[str] = ..., error_message: _Optional[str] = ..., cause: _Optional[str] = ...) -> None: ...
 
 class UpdateFunctionResponse(_message.Message):
-    __slots__ = ("request_id", "applied", "ended", "steps", "cursor", "tasks", "has_ready_steps", "journal_after", "error_code", "error_message")
+    __slots__ = ("request_id", "applied", "ended", "steps", "cursor", "tasks", "has_ready_steps", "journal_after", "error_code", "error_message", "is_sampled")
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
     APPLIED_FIELD_NUMBER: _ClassVar[int]
     ENDED_FIELD_NUMBER: _ClassVar[int]
@@ -329,6 +331,7 @@ class UpdateFunctionResponse(_message.Message):
     JOURNAL_AFTER_FIELD_NUMBER: _ClassVar[int]
     ERROR_CODE_FIELD_NUMBER: _ClassVar[int]
     ERROR_MESSAGE_FIELD_NUMBER: _ClassVar[int]
+    IS_SAMPLED_FIELD_NUMBER: _ClassVar[int]
     request_id: int
     applied: int
     ended: bool
@@ -339,7 +342,8 @@ class UpdateFunctionResponse(_message.Message):
     journal_after: str
     error_code: str
     error_message: str
-    def __init__(self, request_id: _Optional[int] = ..., applied: _Optional[int] = ..., ended: bool = ..., steps: _Optional[_Iterable[_Union[FunctionStep, _Mapping]]] = ..., cursor: _Optional[int] = ..., tasks: _Optional[_Iterable[_Union[Task, _Mapping]]] = ..., has_ready_steps: bool = ..., journal_after: _Optional[str] = ..., error_code: _Optional[str] = ..., error_message: _Optional[str] = ...) -> None: ...
+    is_sampled: bool
+    def __init__(self, request_id: _Optional[int] = ..., applied: _Optional[int] = ..., ended: bool = ..., steps: _Optional[_Iterable[_Union[FunctionStep, _Mapping]]] = ..., cursor: _Optional[int] = ..., tasks: _Optional[_Iterable[_Union[Task, _Mapping]]] = ..., has_ready_steps: bool = ..., journal_after: _Optional[str] = ..., error_code: _Optional[str] = ..., error_message: _Optional[str] = ..., is_sampled: bool = ...) -> None: ...
 
 class FunctionStep(_message.Message):
     __slots__ = ("step", "spec", "seq", "finished_at_ms", "payload", "error_code", "error_message", "unknown")
