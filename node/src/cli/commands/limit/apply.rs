@@ -71,7 +71,7 @@ impl RemoteCommand for Apply {
 
     async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
         let limits = self.files.load::<LimitDocument>()?;
-        validate(client, &limits).await?;
+        validate(client, &limits, output).await?;
         let call = |LimitDocument { name, settings }: &LimitDocument| {
             SetRequest { settings, revision: None, dry_run: self.dry_run }.call(name)
         };
@@ -84,7 +84,7 @@ impl RemoteCommand for Apply {
 }
 
 /// Reports every limit that the node would refuse.
-async fn validate(client: &Client, limits: &[(String, LimitDocument)]) -> Result<(), Error> {
+async fn validate(client: &Client, limits: &[(String, LimitDocument)], output: &mut Output) -> Result<(), Error> {
     // Check the total number of limits here, because each dry run on the node sees only one of the new limits.
     let existing: Limits = client.send(&Call::get(["v1", "limits"])).await?.read()?;
     let mut locks: BTreeMap<_, _> =
@@ -92,7 +92,10 @@ async fn validate(client: &Client, limits: &[(String, LimitDocument)]) -> Result
     let mut errors = Vec::new();
     for (location, LimitDocument { name, settings }) in limits {
         let invalid = |why| LimitDocument::invalid(format!("{location} ({name})"), why);
-        locks.insert(name, settings.get("locked") == Some(&Value::Bool(true)));
+        let was_locked = locks.insert(name, settings.get("locked") == Some(&Value::Bool(true)));
+        if was_locked == Some(true) && !settings.contains_key("locked") {
+            output.note(format_args!("{location} unlocks the limit {name}; add `locked: true` to keep it locked"));
+        }
         if let Err(error) = check_limit_count(locks.len(), locks.values().filter(|locked| !**locked).count()) {
             errors.push(invalid(error.message));
             break;
