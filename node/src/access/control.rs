@@ -50,6 +50,11 @@ pub(crate) struct Access {
     caller_left: CancellationToken,
 }
 
+fn execution_in(path: &str) -> Option<String> {
+    let id = path.strip_prefix("/v1/executions/")?.split('/').next()?;
+    Some(percent_encoding::percent_decode_str(id).decode_utf8_lossy().into_owned())
+}
+
 impl fmt::Debug for Access {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.name())
@@ -102,7 +107,8 @@ impl AccessControl {
         if spec.audit.is_none() {
             if let Err(error) = allowed {
                 let path = Some(request.uri().path().to_owned());
-                access.record_read(&Change { path, ..Change::of_read(spec) }, Some(error.code));
+                let execution_id = execution_in(request.uri().path());
+                access.record_read(&Change { path, execution_id, ..Change::of_read(spec) }, Some(error.code));
                 return refuse(request, error);
             }
             return tokio::select! {

@@ -30,5 +30,6 @@ mod task_failure;
 mod validate;
 mod worker_stream;
 
+pub(crate) use redaction::HIDDEN;
 pub(crate) use registry::Registry;
 pub(crate) use service::Service;

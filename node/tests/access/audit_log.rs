@@ -64,7 +64,7 @@ fn forbidden_reads_and_reads_of_a_reused_id_are_recorded() {
     }
     let expected = json!([
         ["client:team", "FORBIDDEN", "x", null],
-        ["client:support", "FORBIDDEN", null, "/v1/executions/x/input"],
+        ["client:support", "FORBIDDEN", "x", "/v1/executions/x/input"],
         ["admin", "DONE", "x", null],
         ["admin", "DONE", "x", null],
     ]);

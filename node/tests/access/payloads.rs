@@ -194,6 +194,22 @@ async fn no_operation_shows_a_payload_to_a_client_without_payloads() {
 }
 
 #[test]
+fn support_cannot_overwrite_or_misdirect_payloads() {
+    let node = planted("");
+    let cli = |command| node.cli(&format!("{command} --token token-for-tests-support"));
+    let schedule = json!({"schedule_id": "x", "workflow": "x", "interval": "1h", "replace": true});
+    assert_eq!(call(&node, "support", "POST /v1/schedules", schedule).status, 403);
+    assert!(get(&node, "admin", "/v1/schedules/x").text().contains(MARKER));
+    let batch = json!({"action": "redrive", "execution_ids": ["suspend"], "redrive_action": "resolve", "output": 1});
+    assert_eq!(call(&node, "support", "POST /v1/executions:batch", batch).status, 403);
+    let resolve = |body| call(&node, "support", "POST /v1/executions/suspend/redrive", body).status;
+    assert_eq!(resolve(json!({"action": "resolve", "steps": ["x"], "output": 1})), 403);
+    assert!(!cli("show suspend --explain").unwrap().contains("orbit signal"));
+    assert!(!cli("redrive --filter status=FAILED --dry-run").unwrap_err().contains("would refuse"));
+    assert!(resolve(json!({"action": "resolve", "steps": ["x"]})) < 300);
+}
+
+#[test]
 fn support_sees_why_an_execution_is_stuck_and_redrives_it() {
     let node = planted("");
     for mut batch in [json!({"action": "rerun", "from_step": "x"}), json!({"action": "redrive", "predict": true})] {

@@ -10,7 +10,7 @@ use super::sentences;
 use crate::schema;
 
 /// The replacement of a hidden text.
-pub(super) const HIDDEN: &str = "(hidden)";
+pub(crate) const HIDDEN: &str = "(hidden)";
 
 /// Fields whose texts, numbers and flags are shown, alone or in a list.
 const VALUES: &str = "\

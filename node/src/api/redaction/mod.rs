@@ -16,6 +16,7 @@ use prost::Name;
 use prost_reflect::{DynamicMessage, ReflectMessage, Value as Field};
 use serde_json::Value;
 
+pub(crate) use self::fields::HIDDEN;
 use crate::access::Access;
 use crate::access::audit::Change;
 use crate::error::{Code, Error, Result};
@@ -143,7 +144,7 @@ fn copy_message(message: &mut DynamicMessage, shown: &Value) {
 
 fn copy_field(field: &mut Field, shown: &Value) {
     match field {
-        Field::String(text) => shown.as_str().unwrap_or(fields::HIDDEN).clone_into(text),
+        Field::String(text) => shown.as_str().unwrap_or(HIDDEN).clone_into(text),
         Field::Bytes(json) => *json = shown.to_string().into(),
         Field::Message(message) => copy_message(message, shown),
         Field::List(items) => {

@@ -225,6 +225,9 @@ pub(super) fn check_correction(service: &Service, input: &Payload) -> Result<()>
 
 pub(super) fn check_redrive(service: &Service, steps: Option<&[String]>, output: Option<&Payload>) -> Result<()> {
     steps.map_or(Ok(()), validate::steps)?;
+    if output.is_some_and(|output| !output.is_null()) && !service.access().sees_payloads() {
+        return Err(service.access().forbidden("resolve a step with a value, which can send payloads elsewhere"));
+    }
     output.map_or(Ok(()), |output| service.check_payload("output", output))
 }
 

@@ -144,6 +144,9 @@ async fn create(service: Service, request: pb::CreateScheduleRequest) -> Result<
     let created = async {
         check_names(Some(&request.workflow), request.version(), request.fairness_key())?;
         check_input(&service, request.input.clone()).await?;
+        if request.replace && !service.access().sees_payloads() {
+            return Err(service.access().forbidden("replace a schedule, which needs payloads"));
+        }
         if let Err(refusal) = service.check_new_name(&request.schedule_id) {
             // An existing schedule of the caller may be replaced, whatever its id.
             service.engine().schedule(&request.schedule_id, &|name| service.sees(name)).await.map_err(|_| refusal)?;

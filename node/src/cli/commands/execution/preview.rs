@@ -91,6 +91,12 @@ pub(super) async fn matching(
                 }
                 preview => (&mut report.effects, preview.findings()),
             },
+            // That refuses the preview, and says nothing about the command.
+            Err(Error::Client(error))
+                if error.code() == Some("FORBIDDEN") && error.to_string().contains("payloads") =>
+            {
+                return Err(error.into());
+            }
             Err(error) if concerns_one_execution(&error) => {
                 // Take the execution id out of the message, so that executions with the same reason form one group.
                 let message = error.to_string().replacen(&format!(" {id} "), " ID ", 1);
