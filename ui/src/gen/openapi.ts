@@ -1403,6 +1403,7 @@ export interface components {
             accepted: boolean;
         };
         UpdateFunctionRequest: {
+            build_id?: string | null;
             cursor?: number | null;
             entries?: components["schemas"]["FunctionEntryInput"][] | null;
             free_slots?: number | null;
@@ -1419,6 +1420,7 @@ export interface components {
             error_code?: string;
             error_message?: string;
             has_ready_steps: boolean;
+            is_sampled: boolean;
             journal_after?: string;
             request_id: number;
             steps: components["schemas"]["FunctionStep"][];
