@@ -153,11 +153,11 @@ async def test_step_that_leaves_an_early_iteration_of_an_open_loop_is_not_repeat
 async def extended(ctx):
     ctx.log.warning("a trial is silent")
     await charge(7, "fee")(ctx)
-    await charge(8, was="charge")(ctx)
+    await charge(1)(ctx)
 
 
 @pytest.mark.parametrize("block", BLOCKS)
-@pytest.mark.parametrize("inside", [charge(1), charge(9, "bill", was="charge"), extended])
+@pytest.mark.parametrize("inside", [charge(1), charge(1, "bill", was="charge"), extended])
 async def test_harmless_change_in_a_finished_block_continues(app, block, inside, caplog):
     await start(app, block)
     code = release(block, inside, before=charge(2, "tip", late="run"), after=charge(1))
@@ -213,8 +213,25 @@ async def test_scopes_that_change_outer_variables_continue(app):
 @pytest.mark.parametrize("inside", [charge(2), lambda ctx: ctx.call("charge", REFUND, 1)])
 async def test_call_that_a_block_has_swapped_is_not_repeated(app, inside):
     await start(app, scope)
-    assert 'was="charge"' in await suspension(app, release(scope, inside, after=charge(1, "bill")))
-    assert await redrive(app, release(scope, charge(2, was="charge"), after=charge(1, "bill"))) == [1, 1]
+    assert 'retire "charge"' in await suspension(app, release(scope, inside, after=charge(1, "bill")))
+    repaired = release(scope, charge(2, "fee", late="skip"), after=charge(1, "bill"))
+    assert await redrive(app, repaired, retired=["charge"]) == [1, 1]
+
+
+@pytest.mark.parametrize("block", [scope, lambda _, body: body()])
+async def test_call_that_was_has_replaced_is_not_repeated(app, block):
+    await start(app, block)
+    renamed = charge(2, "fee", was="charge")
+    assert (await verdict(app, release(block, renamed))).status == "unchecked"
+    assert "could repeat" in await suspension(app, release(block, renamed, after=charge(1, "bill")))
+    assert await redrive(app, release(block, renamed, after=charge(3, "bill"))) == [1, 3]
+
+
+async def test_retired_block_without_a_wait_allows_a_new_wait(app):
+    await start(app, scope)
+    await app.execution.signal("stop")
+    code = release(nothing, after=lambda ctx: ctx.wait_for_signal("stop", STOP))
+    assert await finish(app, code, retired=["block"]) == [1]
 
 
 async def test_changed_input_alone_continues(app):

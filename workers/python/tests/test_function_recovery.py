@@ -184,7 +184,7 @@ async def test_late_step_with_a_new_name_and_input_suspends(app, check):
         await event(execution := await app.start(), "StepAdded", "main.go@1")
     status, output = await check(release("bonus", 2))
     assert status == 1 and "does not request step main.tip@1" in output
-    assert await check(release("bonus", 2, was="tip")) == (0, "1 passed, 0 failed, 0 unchecked\n")
+    assert await check(release("bonus", 1, was="tip")) == (0, "1 passed, 0 failed, 0 unchecked\n")
     await execution.signal("go")
     async with app.serve(release("bonus", 2), GO):
         assert (await event(execution, "StepSuspended"))["error"]["code"] == "FUNCTION_DIVERGED"

@@ -91,8 +91,8 @@ const MOVES = {
 };
 const HARMLESS = {
   "unchanged code": (pay) => pay("charge", 1),
-  "a declared rename": (pay) => pay("bill", 9, { was: "charge" }),
-  "a new step and input": (pay) => pay("fee", 7).then(() => pay("charge", 8, { was: "charge" })),
+  "a declared rename": (pay) => pay("bill", 1, { was: "charge" }),
+  "a new step": (pay) => pay("fee", 7).then(() => pay("charge", 1)),
 };
 
 for (const kind of Object.keys(BLOCKS)) {
@@ -135,6 +135,25 @@ for (const asTask of [false, true]) {
     assert.deepEqual([alone.error, alone.calls], [undefined, [1, 3, 2]]);
   });
 }
+
+for (const [title, block] of Object.entries({ scope: BLOCKS.scope, function: (_, body) => body() })) {
+  test(`${title}: a call that "was" has replaced is not repeated`, async (t) => {
+    const original = { block, inside: (pay) => pay("charge", 1) };
+    const renamed = { block, inside: (pay) => pay("fee", 2, { was: "charge" }) };
+    const [moved, repair] = [1, 3].map((cents) => ({ ...renamed, after: (pay) => pay("fee", cents) }));
+    const { calls, status, error } = await change(t, title, moved, { original, repair });
+    assert.deepEqual([calls, status, error?.code], [[1, 3], "unchecked", "FUNCTION_DIVERGED"]);
+  });
+}
+
+test("a retired block without a wait allows a new wait", async (t) => {
+  const after = (pay, ctx) =>
+    ctx
+      .waitForSignal("stop", stop, { timeout: 1 })
+      .catch(nothing)
+      .then(() => pay("tip", 2));
+  assert.deepEqual((await change(t, "scope", { block: nothing, retired: ["block"], after })).calls, [1, 2]);
+});
 
 /** Runs the body for 1 to 3. `seen` is an outer variable with the numbers so far. */
 const iterations = (body) => (ctx, _, pay) => {

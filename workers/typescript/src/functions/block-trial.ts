@@ -85,8 +85,8 @@ export class BlockTrial {
     const call = callOf(name, spec);
     if (effect && EFFECTS.includes(spec.kind)) {
       this.#missing.delete(key);
-      const isChanged = step.was !== name && call !== callOf(name, effect.spec);
-      if (isChanged) this.#changed.push({ ...effect, change: "input or target" });
+      const isChanged = call !== callOf(name, effect.spec);
+      if (isChanged) this.#changed.push({ ...effect, change: "input or target", newName: step.name });
     }
     if (!isRecorded) {
       const calls = this.#unrecorded.get(withoutInstance(key)) ?? new Map<string, number>();

@@ -52,7 +52,8 @@ export function omittedEffect(effect: RecordedEffect): string {
 }
 
 export function unverifiedEffect(effect: RecordedEffect): string {
-  if (effect.change) return `${describeEffect(effect)}, now has another ${effect.change}`;
+  if (effect.change)
+    return `${effect.key}, which was recorded at ${effect.spec.source}, now has another ${effect.change}`;
   return effect.isInRetiredBlock
     ? `${describeEffect(effect)}, is not retired with its block`
     : `a trial replay where new steps return null does not reach ${describeEffect(effect)}`;
@@ -61,7 +62,7 @@ export function unverifiedEffect(effect: RecordedEffect): string {
 export function repeatedEffect(added: Step, effect: RecordedEffect): string {
   let advice = effect.isInRetiredBlock ? 'If it is removed, add its name to "retired".' : IF_UNCHANGED;
   if (effect.change === "input or target") {
-    advice = `If both are meant to run, give the step in the block its own name as "was". ${advice}`;
+    advice = `If both are meant to run, retire the recorded name, and rename that step with late: "skip". ${advice}`;
   }
   return `the new step ${added.toString()} could repeat an effect: ${unverifiedEffect(effect)}. ${IF_MOVED} ${advice}`;
 }

@@ -1,5 +1,5 @@
 // The finished blocks of a journal, and the effects in them that the code may no longer have.
-import { nameOf } from "./journal.js";
+import { nameOf, specOf } from "./journal.js";
 import { iterationOf, parentOf, type StepRecord } from "./protocol.js";
 import type { Spec } from "./spec.js";
 import type { Step } from "./step.js";
@@ -12,6 +12,8 @@ export interface RecordedEffect {
   isInRetiredBlock: boolean;
   /** Set if its block still requests it, with this difference. */
   change?: "input or target" | "key";
+  /** The name under which the code requests it now. */
+  newName?: string;
 }
 
 /** The target and input of an effect. An inline step has no target, so its name stands for one. */
@@ -44,23 +46,35 @@ export function splitJournal(records: readonly StepRecord[]): [required: StepRec
   return parts;
 }
 
-/** Effects of which the trial could not tell whether they are still in their blocks. */
+/** The name paths of finished blocks that have steps, but no wait for a signal. A sample has every name path. */
+export function blocksWithoutWaits(inner: readonly StepRecord[]): Set<string> {
+  const pathsAround = ({ step }: StepRecord): string[] => blocksAround(step).map(namePath);
+  const withWaits = new Set(inner.filter((record) => specOf(record).kind === "await").flatMap(pathsAround));
+  return new Set(inner.flatMap(pathsAround).filter((path) => !withWaits.has(path)));
+}
+
+/** Effects that the code does not request as recorded, so that they may have moved. */
 export class UnverifiedEffects {
+  readonly effects: RecordedEffect[] = [];
   readonly #unreached?: RecordedEffect;
   /** For a call or a name, one effect per name path. A new step with that path is just another instance. */
   readonly #index = new Map<string, Map<string, RecordedEffect>>();
 
   constructor(
-    readonly effects: readonly RecordedEffect[],
+    effects: readonly RecordedEffect[],
     /** The name paths of all steps of the journal. */
     private readonly recordedPaths: ReadonlySet<string>,
   ) {
     this.#unreached = effects.find((effect) => !effect.change && !effect.isInRetiredBlock);
-    for (const effect of effects) {
-      const [name, path] = [nameOf(effect.key), effect.change === "input or target" ? "" : namePath(effect.key)];
-      for (const trait of [callOf(name, effect.spec), ...(effect.change ? [] : [name])]) {
-        this.#index.set(trait, (this.#index.get(trait) ?? new Map<string, RecordedEffect>()).set(path, effect));
-      }
+    for (const effect of effects) this.add(effect);
+  }
+
+  add(effect: RecordedEffect): void {
+    this.effects.push(effect);
+    const [name, path] = [nameOf(effect.key), effect.change === "input or target" ? "" : namePath(effect.key)];
+    const calls = [name, effect.newName ?? name].map((it) => callOf(it, effect.spec));
+    for (const trait of effect.change ? calls : [...calls, name]) {
+      this.#index.set(trait, (this.#index.get(trait) ?? new Map<string, RecordedEffect>()).set(path, effect));
     }
   }
 
@@ -68,7 +82,8 @@ export class UnverifiedEffects {
   conflictWith({ key, spec, was }: Step, { isLate }: { isLate: boolean }): RecordedEffect | undefined {
     if (!EFFECTS.includes(spec.kind)) return undefined;
     const [path, names] = [namePath(key), [nameOf(key), ...(was ? [was] : [])]];
-    const traits = [...names.map((name) => callOf(name, spec)), ...(this.recordedPaths.has(path) ? [] : names)];
+    const traits = names.map((name) => callOf(name, spec));
+    if (!this.recordedPaths.has(path)) traits.push(...names, callOf(nameOf(key), { ...spec, kind: "inline" }));
     const similar = traits.flatMap((trait) => [...(this.#index.get(trait) ?? [])]).find(([own]) => own !== path);
     // A late step shows that the code has changed, so it needs no resemblance.
     return similar?.[1] ?? (isLate ? this.#unreached : undefined);

@@ -21,7 +21,7 @@ import { OpenSteps } from "./open-steps.js";
 import { Operations } from "./operations.js";
 import type { Entry, Invocation, StepRecord } from "./protocol.js";
 import { ResultQueue } from "./result-queue.js";
-import { splitJournal, type UnverifiedEffects } from "./finished-blocks.js";
+import { blocksWithoutWaits, EFFECTS, namePath, splitJournal, UnverifiedEffects } from "./finished-blocks.js";
 import { cachedSourceLine, sourceLine } from "./source-line.js";
 import { hash, keyText, type Spec } from "./spec.js";
 import { Step } from "./step.js";
@@ -67,6 +67,8 @@ export class Replay {
   /** The current turn has run before. */
   isRepeatedTurn = false;
   unverified?: UnverifiedEffects;
+  /** The sample has left a doubt, perhaps because of an outer variable. The code does not start. */
+  needsFullJournal = false;
   readonly #results = new ResultQueue();
   #withheld: { entry: Entry; step: Step }[];
   /** Set only during the replay, because it holds the whole journal. */
@@ -89,6 +91,9 @@ export class Replay {
     this.journal = new Journal(invocation.path, required, definition.retired);
     this.#withheld = this.journal.orphans.map((step) => ({ entry: { action: "cancel", step }, step: this.root }));
     if (records.length === 0 || options.isTrial) return;
+    const { retiredWaits } = this.journal;
+    const harmless = blocksWithoutWaits(retiredWaits.size > 0 ? inner : []);
+    for (const key of retiredWaits.keys()) if (harmless.has(namePath(key))) retiredWaits.delete(key);
     const createTrial = (all: readonly StepRecord[], blockTrial?: BlockTrial): Replay =>
       new Replay(definition, invocation, all, { ...options, isTrial: true, blockTrial });
     this.#trials = new Trials(required, createTrial);
@@ -102,11 +107,6 @@ export class Replay {
 
   get isInTurn(): boolean {
     return this.#inTurn;
-  }
-
-  /** The cause of the doubt may be an outer variable of a block that the sample lacks. The code does not start. */
-  get needsFullJournal(): boolean {
-    return !!this.options.isSampled && !!this.unverified;
   }
 
   get hasTurn(): boolean {
@@ -180,6 +180,7 @@ export class Replay {
     const { key, isFormer } = this.#identify(parent, name, options);
     const step = new Step(key, spec, parent);
     step.was = options.was;
+    step.name = name;
     const record = this.journal.take(key);
     const recorded = record && specOf(record);
     if (recorded) {
@@ -188,6 +189,11 @@ export class Replay {
       const difference =
         !step.isSkipped && mismatch(key, isFormer ? { ...spec, digest: recorded.digest } : spec, recorded);
       if (difference) this.#stop("FUNCTION_DIVERGED", difference);
+      else if (isFormer && EFFECTS.includes(recorded.kind) && spec.digest !== recorded.digest) {
+        // The recorded call may now be elsewhere.
+        this.unverified ??= new UnverifiedEffects([], new Set());
+        this.unverified.add({ key, spec: recorded, isInRetiredBlock: false, change: "input or target", newName: name });
+      }
     } else {
       spec.source = this.journal.isReplayed ? cachedSourceLine(this.definition, name) : sourceLine();
       if (!this.unverified) spec.build_id = this.options.buildId;
@@ -331,6 +337,7 @@ export class Replay {
     if (trial.hasTurn) return;
     this.#pendingTrial = undefined;
     this.unverified = trial.unverified();
+    this.needsFullJournal = !!this.options.isSampled && !!this.unverified;
     const omitted = !this.needsFullJournal && trial.omitted();
     if (omitted) this.#stop("FUNCTION_DIVERGED", omittedEffect(omitted));
   }

@@ -22,6 +22,8 @@ export class Step {
   retiredConsumer?: string;
   /** The former name that the code declares. */
   was?: string;
+  /** Differs from the name in the key if `was` has matched. */
+  name?: string;
   isSkipped = false;
   isCancelled = false;
   isLongSleep = false;

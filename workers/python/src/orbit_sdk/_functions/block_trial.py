@@ -13,7 +13,7 @@ from typing import Any
 from .. import _json
 from .._gen import worker_pb2 as pb
 from .definition import Function
-from .finished_blocks import Call, RecordedEffect, UnverifiedEffects, call_of
+from .finished_blocks import Call, RecordedEffect, UnverifiedEffects, call_of, has_changed
 from .journal import BLOCKS, EFFECTS, SKIPPED, blocks_around, name_of
 from .loop import Scope
 from .replay import Replay
@@ -82,8 +82,8 @@ class BlockTrial(Replay):
         end = self._end_of(scope.key)
         call = call_of(request.name, request.spec)
         effect = self._missing.pop(key, None) if request.kind in EFFECTS else None
-        if effect and effect.call != call and not request.accepts_recorded:
-            effect.change = "input or target"
+        if effect and has_changed(request, effect.spec):
+            effect.change, effect.new_name = "input or target", request.name
             self._changed.append(effect)
         if recorded is None:
             self._unrecorded.setdefault(key.rpartition("@")[0], Counter())[call] += 1

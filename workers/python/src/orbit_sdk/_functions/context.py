@@ -20,7 +20,7 @@ from .._handler import Handler, _accepts
 from . import blocks, hints, journal
 from .block_trial import BlockTrial
 from .definition import Function
-from .finished_blocks import split_journal
+from .finished_blocks import blocks_without_waits, name_path, split_journal
 from .loop import SCOPE
 from .options import (
     BlockOptions,
@@ -268,6 +268,9 @@ def begin(
     """Returns a replay of these recorded steps. Its first `advance` starts the code."""
     steps, inner = split_journal(steps)
     replay = Replay(function, task, steps, Trials(partial(begin, function, task, steps), len(steps)))
+    if function._retired:
+        harmless = blocks_without_waits(inner)
+        replay.journal.retired_waits.discard(lambda key: name_path(key) in harmless)
 
     def verify_blocks() -> None:
         with closing(BlockTrial(function, task, steps, inner, is_sampled=is_sampled)) as trial:

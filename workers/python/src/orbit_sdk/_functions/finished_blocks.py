@@ -6,6 +6,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import Any, Literal
 
+from .. import _json
 from .._gen import worker_pb2 as pb
 from .journal import EFFECTS, INPUT_FIELDS, blocks_around, name_of
 from .step import Request
@@ -36,9 +37,22 @@ def split_journal(steps: Sequence[pb.FunctionStep]) -> tuple[list[pb.FunctionSte
     return [it for it in steps if it.step not in inner], [it for it in steps if it.step in inner]
 
 
+def blocks_without_waits(inner: Sequence[pb.FunctionStep]) -> set[str]:
+    """The name paths of finished blocks that have steps, but no wait for a signal. A sample has every name path."""
+    waits = [step for step in inner if _json.parse(step.spec)["kind"] == "await"]
+    with_steps, with_waits = (
+        {path for it in steps for path in blocks_around(name_path(it.step))} for steps in (inner, waits)
+    )
+    return with_steps - with_waits
+
+
 def call_of(name: str, spec: dict[str, Any]) -> Call:
     """The target and input of an effect. An inline step has no target, so its name stands for one."""
     return spec["kind"], name if spec["kind"] == "inline" else spec.get("target"), *map(spec.get, INPUT_FIELDS)
+
+
+def has_changed(request: Request, recorded: dict[str, Any]) -> bool:
+    return recorded["kind"] in EFFECTS and call_of("", request.spec) != call_of("", recorded)
 
 
 @dataclass
@@ -48,6 +62,8 @@ class RecordedEffect:
     is_in_retired_block: bool
     # Set if its block still requests it, with this difference.
     change: Literal["input or target", "key"] | None = None
+    # The name under which the code requests it now.
+    new_name: str | None = None
 
     @property
     def call(self) -> Call:
@@ -66,7 +82,7 @@ class RecordedEffect:
 
     def describe_doubt(self) -> str:
         if self.change:
-            return f"{self}, now has another {self.change}"
+            return f"step {self.key}, which {self.spec.get('source')} recorded, now has another {self.change}"
         if self.is_in_retired_block:
             return f"{self}, is not retired with its block"
         return f"a trial replay where new steps return None does not reach {self}"
@@ -76,24 +92,28 @@ class RecordedEffect:
         if self.is_in_retired_block:
             advice = f'if it is removed, add "{name_of(self.key)}" to retired'
         elif self.change == "input or target":
-            advice = f'if both are meant to run, give the step in the block was="{name_of(self.key)}"; {advice}'
+            advice = f'if both are meant to run, retire "{name_of(self.key)}", and rename it with late="skip"; {advice}'
         return f"the new {new} could repeat an effect: {self.describe_doubt()}; {IF_MOVED}; {advice}"
 
 
 class UnverifiedEffects:
-    """Effects of which the trial could not tell whether they are still in their blocks."""
+    """Effects that the code does not request as recorded, so that they may have moved."""
 
     def __init__(self, effects: Sequence[RecordedEffect] = (), recorded_keys: Iterable[str] = ()) -> None:
-        self.effects = effects
+        self.effects: list[RecordedEffect] = []
         self._recorded_paths = set(map(name_path, recorded_keys))
         self._unreached = next((it for it in effects if not it.change and not it.is_in_retired_block), None)
         # For a call or a name, one effect per name path. A new step with that path is just another instance.
         self._index: defaultdict[Call | str, dict[str, RecordedEffect]] = defaultdict(dict)
         for effect in effects:
-            path = "" if effect.change == "input or target" else name_path(effect.key)
-            self._index[effect.call].setdefault(path, effect)
-            if not effect.change:
-                self._index[name_of(effect.key)].setdefault(path, effect)
+            self.add(effect)
+
+    def add(self, effect: RecordedEffect) -> None:
+        self.effects.append(effect)
+        name, path = name_of(effect.key), "" if effect.change == "input or target" else name_path(effect.key)
+        traits: list[Call | str] = [effect.call, call_of(effect.new_name or name, effect.spec)]
+        for trait in traits if effect.change else [*traits, name]:
+            self._index[trait].setdefault(path, effect)
 
     def describe_conflict(self, new: Request, *, is_late: bool = False) -> str | None:
         """A late step shows that the code has changed, so it needs no resemblance to an unreached effect."""
@@ -102,7 +122,7 @@ class UnverifiedEffects:
         path, names = name_path(new.key), list(filter(None, (new.name, new.was)))
         traits: list[Call | str] = [call_of(name, new.spec) for name in names]
         if path not in self._recorded_paths:
-            traits += names
+            traits += [*names, call_of(new.name, new.spec | {"kind": "inline"})]
         similar = (it for trait in traits for own_path, it in self._index.get(trait, {}).items() if own_path != path)
         effect = next(similar, self._unreached if is_late else None)
         return effect.describe_repetition(new) if effect else None

@@ -18,7 +18,7 @@ from .._context import current_context
 from .._errors import Failure
 from .._gen import worker_pb2 as pb
 from .definition import Function
-from .finished_blocks import UnverifiedEffects
+from .finished_blocks import RecordedEffect, UnverifiedEffects, has_changed
 from .journal import SKIPPED, Journal, blocks_around, difference
 from .loop import SCOPE, Loop, Scope
 from .step import UNKNOWN_LINE, Abort, Request, StepFailed, source_line
@@ -241,12 +241,22 @@ class Replay:
 
     def _resume(self, request: Request, recorded: dict[str, Any]) -> None:
         request.is_skipped = recorded.get("digest") == SKIPPED
+        if request.accepts_recorded and has_changed(request, recorded):
+            self._guard(request, recorded)
         if not request.is_skipped and request.kind != "iteration" and (message := difference(request, recorded)):
             self.fail(message, "FUNCTION_DIVERGED")
         elif result := self.journal.results.pop(request.key, None):
             self.receive(result)
         else:
             self._begin(request, recorded)
+
+    def _guard(self, request: Request, recorded: dict[str, Any]) -> None:
+        """`was` has accepted another input, so the recorded call may now be elsewhere."""
+        self.unverified.add(
+            RecordedEffect(
+                request.key, recorded, is_in_retired_block=False, change="input or target", new_name=request.name
+            )
+        )
 
     def _add(self, request: Request) -> None:
         message = self.journal.retired_waits.describe_conflict(request) or self.unverified.describe_conflict(request)
@@ -296,6 +306,9 @@ class Replay:
             self._release_held()
 
     def _release_held(self) -> None:
+        for entry, _ in self._held if self.unverified.effects else ():
+            if entry.spec and (new := self.open.get(entry.step)) and (doubt := self.unverified.describe_conflict(new)):
+                self.fail(doubt, "FUNCTION_DIVERGED")
         self.outbox.extend(entry for entry, _ in self._held)
         self._held.clear()
 

@@ -3,6 +3,7 @@
 The journal does not say which code added a step. A later result therefore does not prove that the signal was handled.
 """
 
+from collections.abc import Callable
 from typing import Any
 
 from .._gen import worker_pb2 as pb
@@ -22,6 +23,9 @@ class RetiredWaits:
     def update(self, result: pb.FunctionStep) -> None:
         if result.HasField("error_code"):
             self._specs.pop(result.step, None)
+
+    def discard(self, matches: Callable[[str], bool]) -> None:
+        self._specs = {key: spec for key, spec in self._specs.items() if not matches(key)}
 
     def describe_conflict(self, new: Request) -> str | None:
         if new.kind != "await" or new.was:
