@@ -91,10 +91,8 @@ pub(super) async fn matching(
                 }
                 preview => (&mut report.effects, preview.findings()),
             },
-            // That refuses the preview, and says nothing about the command.
-            Err(Error::Client(error))
-                if error.code() == Some("FORBIDDEN") && error.to_string().contains("payloads") =>
-            {
+            // A caller without payloads may not preview, but may still be allowed to run the command.
+            Err(Error::Client(error)) if error.code() == Some("FORBIDDEN") && client.has_hidden_payloads().await => {
                 return Err(error.into());
             }
             Err(error) if concerns_one_execution(&error) => {
