@@ -121,7 +121,7 @@ impl Erasure<'_> {
         for range in self.ranges()? {
             self.collect_range(oldest, &range, BottommostLevelCompaction::ForceOptimized)?;
         }
-        // That mode skips the tables that it has just written, but stops at the first batch that has no other.
+        // `ForceOptimized` stops at the first batch that holds only newly written tables, so old ones may remain.
         for table in before {
             if db.live_files()?.iter().any(|live| live.name == table.name) {
                 let range = KeyRange { from: bound(table.start_key), to: KeyRange::prefix(&bound(table.end_key)).to };

@@ -60,7 +60,7 @@ impl AddedKind {
     }
 }
 
-/// What an abandoned step has left behind.
+/// Whether the effect of an abandoned step may still exist.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Abandoned {
