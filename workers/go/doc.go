@@ -10,4 +10,4 @@ package orbit
 //go:generate internal/tools/generate
 
 // Version is the version of this SDK.
-const Version = "0.8.0"
+const Version = "0.9.0"

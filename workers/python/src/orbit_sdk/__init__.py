@@ -24,7 +24,7 @@ from ._sync_client import SyncClient, SyncExecution, SyncSchedule
 from ._transport import Tls
 from ._worker import Worker
 
-__version__ = "0.8.0"
+__version__ = "0.9.0"
 __all__ = [
     "HTTP",
     "BlobRef",
