@@ -66,13 +66,13 @@ fn run(name: &str, failure: Failure) {
                 Failure::Freeze => target.go_on().unwrap(),
             }
             scene.load.shared.goes_on(&target.addresses().http);
-            scene.admin_check(target).await;
             if interrupted == INTERRUPTED_ROUNDS {
                 break;
             }
         }
         assert!(interrupted > 0, "no transfer was interrupted; does the leader still log {TRANSFER_LOGGED:?}?");
         scene.end().await;
+        scene.admin_check(target).await;
     });
 }
 
