@@ -17,6 +17,13 @@ from .operator_workloads import backup_until, check
 IDLE_ROWS_PER_SHARD = 4096 + 20
 # A delivery and its repeat are kept for days, whatever the retention is.
 ROWS_PER_WEBHOOK_OPERATION = 6
+# A shard keeps each workflow's activity in four rings of rows. These are their minutes per row, and their lengths.
+ACTIVITY_RINGS = ((1, 60), (15, 96), (120, 84), (480, 90))
+
+
+def activity_rows(minutes: int) -> int:
+    """The most rows that one workflow fills in one shard. A run can begin and end within an interval."""
+    return sum(min(length, minutes // interval + 2) for interval, length in ACTIVITY_RINGS)
 
 
 async def await_count(api: Api, query: str, expected: int) -> None:
@@ -64,12 +71,14 @@ async def expire(api: Api, journal: Journal, ledgers: Mapping[str, int]) -> Figu
         await api.send("POST", f"/v1/executions/{name}/signals/add?dedup_id=end", 0)
     await asyncio.sleep(RETENTION_S)
     await await_count(api, "since=0", 0)
+    workflows = {workflow["name"] for workflow in (await api.get("workflows"))["workflows"]}
+    rows_per_shard = IDLE_ROWS_PER_SHARD + len(workflows) * activity_rows(journal.timeline.minutes)
 
     async def rows_within_limit() -> Figures | None:
         await asyncio.sleep(10)
         shards = await check(api)
         rows = sum(shard["rows"] for shard in shards)
-        limit = IDLE_ROWS_PER_SHARD * len(shards) + ROWS_PER_WEBHOOK_OPERATION * journal.totals("done")["webhooks"]
+        limit = rows_per_shard * len(shards) + ROWS_PER_WEBHOOK_OPERATION * journal.totals("done")["webhooks"]
         journal.say(f"{rows} rows are left, and {limit} may stay")
         return {"rows_left": rows, "rows_left_limit": limit} if rows <= limit else None
 
