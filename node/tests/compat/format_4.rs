@@ -66,9 +66,7 @@ pub async fn finish(node: &Node, record: &Record) {
     finish_migrations(node).await;
     finish_schedules(node).await;
     for id in PLANS.into_iter().chain(["f4-deferred", "f4-waiter", "f4-queued", "f4-late", "f4-delayed"]) {
-        let mut replay = orbit();
-        replay.env("ORBIT_ADDRESS", node.http().to_string()).args(["replay", id]);
-        tokio::task::spawn_blocking(move || run(&mut replay)).await.unwrap().unwrap();
+        replay(node, id).await;
     }
     assert_eq!(post(node, "/v1/admin/check", &json!({})).await["findings_total"], 0);
 }
@@ -82,7 +80,7 @@ async fn write_limits(node: &Node) -> String {
         assert_eq!(answer.status, 200, "{}", answer.text());
     }
     start(node, "job", "f4-deferred", json!({})).await;
-    let task = json!({"token": next_task(node).await["token"]});
+    let task = json!({"token": next_task(node, "vendor.call").await["token"]});
     let token = post(node, "/v1/tasks/completion-token", &task).await;
     assert_eq!(post(node, "/v1/tasks/defer", &task).await["accepted"], true);
     start(node, "job", "f4-waiter", json!({})).await;
@@ -99,7 +97,8 @@ async fn finish_limits(node: &Node, completion_token: &str) {
     let answer = post(node, &format!("/v1/callbacks/{completion_token}/complete"), &json!("by callback")).await;
     assert_eq!(answer["accepted"], true, "{answer}");
     assert_eq!(output(node, "f4-deferred").await, "by callback");
-    post(node, "/v1/tasks/complete", &json!({"token": next_task(node).await["token"], "output": "by worker"})).await;
+    let task = next_task(node, "vendor.call").await;
+    post(node, "/v1/tasks/complete", &json!({"token": task["token"], "output": "by worker"})).await;
     assert_eq!(output(node, "f4-waiter").await, "by worker");
     for id in ["f4-running", "f4-queued"] {
         approve(node, id).await;
@@ -186,8 +185,14 @@ async fn finish_schedules(node: &Node) {
     assert_eq!(get(node, "/v1/executions/f4-distant").await["start_at_ms"], FAR_FUTURE_MS);
 }
 
-async fn next_task(node: &Node) -> Value {
-    let worker = Worker::register_for(node, &["vendor.call"]).await;
+pub async fn replay(node: &Node, id: &str) {
+    let mut replay = orbit();
+    replay.env("ORBIT_ADDRESS", node.http().to_string()).args(["replay", id]);
+    tokio::task::spawn_blocking(move || run(&mut replay)).await.unwrap().unwrap();
+}
+
+pub async fn next_task(node: &Node, task_name: &str) -> Value {
+    let worker = Worker::register_for(node, &[task_name]).await;
     let poll = async {
         loop {
             if let Some(task) = worker.poll(node, 300).await {
@@ -195,29 +200,29 @@ async fn next_task(node: &Node) -> Value {
             }
         }
     };
-    tokio::time::timeout(PATIENCE, poll).await.expect("the task gets its permit")
+    tokio::time::timeout(PATIENCE, poll).await.expect("the task is dispatched")
 }
 
-async fn approve(node: &Node, id: &str) {
+pub async fn approve(node: &Node, id: &str) {
     post(node, &format!("/v1/executions/{id}/signals/go"), &json!({})).await;
 }
 
 /// Waits until an execution completes, and returns its output.
-async fn output(node: &Node, id: &str) -> Value {
+pub async fn output(node: &Node, id: &str) -> Value {
     let ended = get(node, &format!("/v1/executions/{id}/wait?timeout_ms=60000")).await;
     assert_eq!(ended["status"], "COMPLETED", "{ended}");
     get(node, &format!("/v1/executions/{id}")).await["output"].take()
 }
 
 /// Repeats a GET request until the response satisfies `holds`.
-async fn until(node: &Node, path: &str, holds: impl Fn(&Value) -> bool) {
+pub async fn until(node: &Node, path: &str, holds: impl Fn(&Value) -> bool) {
     if tokio::time::timeout(PATIENCE, async { while !holds(&get(node, path).await) {} }).await.is_err() {
         panic!("{path} stays at {}", get(node, path).await);
     }
 }
 
 /// True if `new` equals `old`, except for object fields that a later version has added.
-fn contains(new: &Value, old: &Value) -> bool {
+pub fn contains(new: &Value, old: &Value) -> bool {
     match (new, old) {
         (Value::Object(_), Value::Object(old)) => old.iter().all(|(name, old)| contains(&new[name], old)),
         (Value::Array(new), Value::Array(old)) => {

@@ -5,6 +5,7 @@
 //! compat/<version>/commit            the commit that wrote the directory
 //!                  descriptor.binpb  the .proto files, which orbit-proto compares with the current ones
 //!                  format-4.json     from 0.8.0 on, responses about the data of cluster format 4
+//!                  format-5.json     from 0.9.0 on, the same for cluster format 5
 //!                  histories/        <execution>.<run>.jsonl and their documents, which orbit-workflow replays
 //!                  openapi.json.gz   from 0.8.0 on, the OpenAPI document, which later ones may only extend
 //!                  states/           the responses to `show` for finished executions
@@ -15,6 +16,7 @@
 //! afterwards.
 
 mod format_4;
+mod format_5;
 mod stories;
 
 use std::fs;
@@ -107,6 +109,9 @@ async fn released_stores_open_and_finish_their_executions() {
         finish_executions(&node, is_since_0_2).await;
         if version.join(format_4::FILE).exists() {
             finish_format_4(&node, &version).await;
+        }
+        if version.join(format_5::FILE).exists() {
+            finish_format_5(&node, &version).await;
         }
         assert_eq!(node.server.index_faults().unwrap(), Vec::<String>::new(), "{}", version.display());
         node.server.stop().await.unwrap();
@@ -251,6 +256,11 @@ async fn finish_format_4(node: &Node, version: &Path) {
     format_4::finish(node, &serde_json::from_slice(&record).unwrap()).await;
 }
 
+async fn finish_format_5(node: &Node, version: &Path) {
+    let record = fs::read(version.join(format_5::FILE)).unwrap();
+    format_5::finish(node, &serde_json::from_slice(&record).unwrap()).await;
+}
+
 async fn finish_executions(node: &Node, is_since_0_2: bool) {
     let worker = Worker::register(node).await;
     // Repeating a stored start creates nothing. The stored definition can also start new executions.
@@ -304,7 +314,10 @@ async fn current_version_writes_usable_release_data() {
     let target = std::env::var_os("ORBIT_COMPAT").map_or_else(|| kept.path().to_owned(), PathBuf::from);
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir).await;
-    // This comes first, because the tasks that `play` leaves in flight are requeued after the session timeout.
+    // This comes first, because its erasure purges the logs.
+    let record = format_5::write(&node).await;
+    fs::write(target.join(format_5::FILE), serde_json::to_string_pretty(&record).unwrap() + "\n").unwrap();
+    // This precedes `play`, because the tasks that it leaves in flight are requeued after the session timeout.
     let record = format_4::write(&node).await;
     fs::write(target.join(format_4::FILE), serde_json::to_string_pretty(&record).unwrap() + "\n").unwrap();
     play(&node).await;
@@ -314,7 +327,8 @@ async fn current_version_writes_usable_release_data() {
     for (name, document) in stories::DOCUMENTS {
         fs::write(target.join("histories").join(format!("{name}.yaml")), document).unwrap();
     }
-    for id in ids(&node).await.into_iter().filter(|id| !id.starts_with(format_4::PREFIX)) {
+    let is_story = |id: &String| !id.starts_with(format_4::PREFIX) && !id.starts_with(format_5::PREFIX);
+    for id in ids(&node).await.into_iter().filter(is_story) {
         let runs = get(&node, &format!("/v1/executions/{id}/runs")).await;
         for run in runs["runs"].as_array().unwrap() {
             let run = run["run"].as_u64().unwrap();
@@ -343,5 +357,6 @@ async fn current_version_writes_usable_release_data() {
     check_features_of_0_6(&node).await;
     finish_executions(&node, true).await;
     finish_format_4(&node, &target).await;
+    finish_format_5(&node, &target).await;
     node.server.stop().await.unwrap();
 }
