@@ -2,6 +2,7 @@
 //!
 //! ```text
 //! NAME/files/           an encrypted backup with its log archive
+//! NAME/function.json    from 0.9.0 on, the history of a parked durable function
 //! NAME/histories.json   the events of each execution at the last restore point
 //! ```
 //!
@@ -58,12 +59,21 @@ version: 1.0.0
 tasks: {do.later: {version: 1.0.0}}
 steps:
   - {id: work, task: do.later}
+---
+name: agent
+version: 1.0.0
+signals: {go: {}}
+functions: {agent: {version: 1.0.0, uses: {signals: [go]}}}
+steps:
+  - {id: main, function: agent}
+result: "${steps.main.output}"
 "#;
 
 /// The writer has no worker for the second task, so that task stays queued.
 const TASKS: [(&str, &str); 2] = [("do.step", "1.0.0"), ("do.later", "1.0.0")];
 /// The executions that are open at the last restore point.
 const OPEN: [&str; 4] = ["asleep", "queued", "waiting", "waiting.inbox"];
+const FUNCTION_FILE: &str = "function.json";
 
 #[test]
 fn golden_backups_restore_and_finish_their_executions() {
@@ -113,6 +123,50 @@ fn open(histories: &Histories) -> Vec<&str> {
     histories.iter().filter(|(_, history)| history.end().is_none()).map(|(id, _)| id.as_str()).collect()
 }
 
+async fn post(scene: &Scene<'_>, path: &str, body: Value) -> Value {
+    call(scene, &Request::post("function", "agent", path, body)).await
+}
+
+/// Reads the execution `agent`, or a resource below it.
+async fn read_agent(scene: &Scene<'_>, suffix: &str) -> Value {
+    call(scene, &Request::get("function", "agent", &format!("/v1/executions/agent{suffix}"))).await
+}
+
+/// Takes the function's next activation, and ends it with these entries.
+async fn activate(scene: &Scene<'_>, entries: Value) {
+    let contracts = json!([{"task_name": "agent()", "contract_version": "1.0.0"}]);
+    let worker = json!({"worker_id": "functions", "runtime": "rust", "contracts": contracts});
+    let session = post(scene, "/v1/workers/register", worker).await["worker_session_id"].take();
+    let poll = async {
+        loop {
+            let task = post(scene, "/v1/workers/poll", json!({"worker_session_id": session, "wait_ms": 300})).await;
+            if let Some(token) = task["token"].as_str() {
+                return token.to_owned();
+            }
+        }
+    };
+    let token = timeout(PATIENCE, poll).await.expect("the activation is dispatched");
+    let path = "/v1/tasks/update-function";
+    let journal = post(scene, path, json!({"token": token, "journal_after": ""})).await;
+    let update = post(scene, path, json!({"token": token, "cursor": journal["cursor"], "entries": entries})).await;
+    assert_eq!(update["ended"], true, "{update}");
+}
+
+/// Adds a wait for the signal `go` to the function, and parks it.
+async fn park_function(scene: &Scene<'_>, step: &str) {
+    let wait = json!({"action": "add", "step": step, "spec": {"kind": "await", "target": "go"}});
+    activate(scene, json!([wait, {"action": "park"}])).await;
+}
+
+async fn finish_function(scene: &Scene<'_>, file: &Path) {
+    let recorded: Value = serde_json::from_slice(&fs::read(file).unwrap()).unwrap();
+    let now = read_agent(scene, "/history").await["events"].take();
+    assert!(contains(&now, &recorded), "the function's history was {recorded}, and is restored as {now}");
+    post(scene, "/v1/executions/agent/signals/go?dedup_id=2", json!({})).await;
+    activate(scene, json!([{"action": "return", "step": "main", "payload": "done"}])).await;
+    until("the function has completed", async || read_agent(scene, "").await["output"] == "done").await;
+}
+
 async fn write(world: &World, folder: &Path) {
     // Keep finished runs for a century, so that they do not expire when a later version resumes the cluster.
     let config = config(world).with("cluster.shards", i64::try_from(SHARDS).unwrap()).with("retention", "36500d");
@@ -127,6 +181,8 @@ async fn write(world: &World, folder: &Path) {
         signal(&scene, id, signals).await;
     }
     follow(&scene, "finished").await;
+    post(&scene, "/v1/executions", json!({"workflow": "agent", "execution_id": "agent", "fairness_key": "a"})).await;
+    park_function(&scene, "main.wait@1").await;
     caller::start(shared, &mut client, "asleep", "nap", &input).await;
     let id = create_backup(&scene).await;
     until("the backup is complete", async || get_backup(&scene, &id).await["status"] == "COMPLETE").await;
@@ -134,6 +190,9 @@ async fn write(world: &World, folder: &Path) {
     // These writes are only in the log archive.
     signal(&scene, "waiting", &[2]).await;
     caller::start(shared, &mut client, "queued", "job", &input).await;
+    post(&scene, "/v1/executions/agent/signals/go?dedup_id=1", json!({})).await;
+    park_function(&scene, "main.wait@2").await;
+    let function = read_agent(&scene, "/history").await["events"].take();
     let histories = scene.load.histories().await;
     next_restore_point(&scene, &id).await;
     assert_eq!(scene.load.histories().await, histories, "an execution advanced during the last restore point");
@@ -145,6 +204,7 @@ async fn write(world: &World, folder: &Path) {
     let events = histories.iter().map(|(id, history)| (id, history.events.iter().map(|event| &event.0).collect()));
     let events: BTreeMap<_, Vec<_>> = events.collect();
     fs::write(folder.join("histories.json"), format!("{:#}\n", json!(events))).unwrap();
+    fs::write(folder.join(FUNCTION_FILE), format!("{function:#}\n")).unwrap();
 }
 
 async fn check(world: &World, folder: &Path) {
@@ -175,6 +235,9 @@ async fn check(world: &World, folder: &Path) {
     }
     let output = |id: &str| &finished[id].end().unwrap().0["output"];
     assert_eq!(output("waiting"), output("finished"), "both orders received the same three signals");
+    if folder.join(FUNCTION_FILE).exists() {
+        finish_function(&scene, &folder.join(FUNCTION_FILE)).await;
+    }
     scene.admin_check(&scene.nodes[0]).await;
 }
 
