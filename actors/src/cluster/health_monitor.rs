@@ -36,6 +36,7 @@ pub(super) async fn run(cluster: Arc<Cluster>, disk: DiskProbe, clocks: PeerCloc
         cluster.router.leaders.expire();
         update_dead_nodes(&cluster, &heard);
         check_reachability(&cluster, &heard);
+        update_connectivity(&cluster, &topology, &heard);
         learn_leaders(&cluster, &heard).await;
         update_availability(&cluster, &topology, &heard);
         update_cut_off(&cluster, heard.iter().any(|standing| standing.you_are_removed));
@@ -150,6 +151,27 @@ fn check_reachability(cluster: &Cluster, heard: &[StandingAnswer]) {
     let nodes = cluster.meta().members().len();
     let enough = 2 * heard.len() > nodes;
     cluster.peers.health.record_reachability(if enough { heard.len() } else { 0 }, by);
+}
+
+/// Finds the broken links between running nodes, and logs changes of this node's.
+fn update_connectivity(cluster: &Cluster, topology: &Topology, heard: &[StandingAnswer]) {
+    let (me, members) = (cluster.peers.me, cluster.involved_nodes(topology));
+    cluster.connectivity.send_modify(|connectivity| {
+        let before = connectivity.broken_links(me);
+        connectivity.report(me, cluster.reachable_peers());
+        for standing in heard {
+            connectivity.report(NodeId(standing.node_id), standing.reaches.clone());
+        }
+        connectivity.end_round(&members, |node| cluster.health_of(node).is_some());
+        match connectivity.broken_links(me) {
+            nodes if nodes == before => {}
+            nodes if nodes.is_empty() => tracing::info!("this node no longer sees a partial partition"),
+            nodes => tracing::warn!(
+                nodes = ?nodes.iter().map(|node| node.0).collect::<Vec<_>>(),
+                "this node cannot reach nodes that its peers reach; check the network between them"
+            ),
+        }
+    });
 }
 
 /// Learns the current leaders from status responses. Without this, a deposed leader would never step down if the new

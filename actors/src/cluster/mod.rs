@@ -7,6 +7,7 @@
 //! - `planner`: computes the next move of a group; `rebalancer` performs it; `plan` shows it to operators
 //! - `transfer`: manual leadership transfers
 //! - `health_monitor`: disks, clocks and reachability; `availability`: the groups that have a quorum
+//! - `connectivity`: broken links between running nodes
 //! - `readiness`: the groups that a starting node waits for; `move_backoff`: delays moves to a disk that has filled
 //! - `upgrade`: upgrades the cluster format
 
@@ -29,6 +30,7 @@ use availability::Availability;
 mod announce;
 pub(crate) mod availability;
 pub(crate) mod bootstrap;
+mod connectivity;
 pub(crate) mod health_monitor;
 pub(crate) mod join;
 mod leave;
@@ -57,6 +59,7 @@ pub(crate) struct Cluster {
     identity: Identity,
     started_at: Instant,
     move_backoff: watch::Sender<move_backoff::MoveBackoff>,
+    connectivity: watch::Sender<connectivity::Connectivity>,
     topology: Mutex<Arc<topology::Topology>>,
     /// Nodes that a majority of the metadata voters has not reached for `replace_after`.
     dead_nodes: watch::Sender<BTreeSet<NodeId>>,
@@ -87,6 +90,7 @@ impl Cluster {
             identity,
             started_at: Instant::now(),
             move_backoff: watch::Sender::default(),
+            connectivity: watch::Sender::default(),
             topology,
             dead_nodes,
             holds,

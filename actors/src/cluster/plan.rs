@@ -167,6 +167,7 @@ impl Cluster {
         let mut sets = NodeSets { present: topology.present.clone(), ..NodeSets::default() };
         for (node, health) in nodes.filter_map(|node| Some((node, self.health_of(node)?))) {
             sets.live.insert(node);
+            sets.broken_links.insert(node, self.connectivity.borrow().broken_links(node));
             sets.unhealthy.extend((!health.is_healthy()).then_some(node));
             sets.full.extend((health.disk >= DiskLevel::Full).then_some(node));
         }

@@ -8,12 +8,14 @@
 //!
 //! A move that would leave no live majority waits, and reports the reason.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 use orbit_raft::NodeId;
 use orbit_raft::failpoint::named;
 use orbit_raft::internal::GroupHandle;
 
+use super::availability::has_quorum;
 use super::members::{self, preferred_leader};
 
 /// A member that lags by at most this many entries has caught up.
@@ -64,6 +66,14 @@ pub(crate) struct NodeSets {
     pub(crate) unhealthy: BTreeSet<NodeId>,
     /// The unhealthy nodes whose disk is full.
     pub(crate) full: BTreeSet<NodeId>,
+    /// For each live node, the running nodes that it cannot reach.
+    pub(crate) broken_links: BTreeMap<NodeId, BTreeSet<NodeId>>,
+}
+
+impl NodeSets {
+    fn broken_link_count(&self, node: NodeId) -> usize {
+        self.broken_links.get(&node).map_or(0, BTreeSet::len)
+    }
 }
 
 /// One change to a Raft group's membership or leader.
@@ -231,8 +241,12 @@ pub(crate) fn next_voters(
 
 /// All moves of a group in order, assuming that each succeeds and nothing else changes.
 pub(crate) fn plan(mut view: GroupView, node_sets: &NodeSets) -> Vec<Step> {
-    let mut steps = Vec::new();
-    while let Some(step) = next(&view, node_sets).filter(|_| steps.len() < MOVES_MAX) {
+    let (mut steps, mut node_sets) = (Vec::new(), Cow::Borrowed(node_sets));
+    while let Some(step) = next(&view, &node_sets).filter(|_| steps.len() < MOVES_MAX) {
+        // A blocked transfer happens only after the network is repaired, so no later step undoes it.
+        if matches!(step.action, Move::Lead(_)) && step.waits_for.is_some() {
+            node_sets.to_mut().broken_links.clear();
+        }
         view.apply(&step.action);
         steps.push(step);
     }
@@ -252,7 +266,9 @@ fn candidates(view: &GroupView, node_sets: &NodeSets) -> Vec<Step> {
     let wanted = view.wanted(node_sets);
     let stored_on = if view.is_placed() { &wanted } else { &node_sets.present };
     let add = |node: &NodeId| Step { action: Move::AddLearner(*node), waits_for: full_reason(view, node_sets, *node) };
-    let mut steps: Vec<_> = stored_on.iter().filter(|node| !view.is_member(**node)).map(add).collect();
+    // This transfer comes first, because a leader that cannot reach the metadata leader cannot change members.
+    let mut steps = Vec::from_iter(better_connected(view, node_sets, &wanted).map(Move::Lead).map(unblocked));
+    steps.extend(stored_on.iter().filter(|node| !view.is_member(**node)).map(add));
     steps.extend(change_of_voters(view, node_sets, &wanted));
     let surplus = view.learners.difference(stored_on).filter(|node| !view.kept.contains(node));
     steps.extend(surplus.map(|node| unblocked(Move::Remove(*node))));
@@ -368,6 +384,17 @@ fn successor(view: &GroupView, node_sets: &NodeSets, of: &BTreeSet<NodeId>) -> O
     view.best_leader(&able, &node_sets.unhealthy)
 }
 
+/// A successor with the fewest broken links, if the leader has more. Like bad health, this overrides an operator's pin.
+fn better_connected(view: &GroupView, node_sets: &NodeSets, wanted: &BTreeSet<NodeId>) -> Option<NodeId> {
+    (0..node_sets.broken_link_count(view.leader?)).find_map(|count| {
+        let voters = view.voters();
+        let fits =
+            |broken: &BTreeSet<NodeId>| broken.len() == count && has_quorum(&voters, &(&node_sets.live - broken));
+        let nodes = voters.intersection(wanted).filter(|node| node_sets.broken_links.get(node).is_some_and(fits));
+        successor(view, node_sets, &nodes.copied().collect())
+    })
+}
+
 /// A leadership move, if the group is not led by its target leader.
 fn leadership(view: &GroupView, node_sets: &NodeSets) -> Option<Step> {
     let (voters, placed) = (view.voters(), view.target.as_ref().and_then(|target| target.leader));
@@ -378,7 +405,11 @@ fn leadership(view: &GroupView, node_sets: &NodeSets) -> Option<Step> {
         return None;
     }
     let lags = || (!view.has_caught_up(to)).then(|| format!("node {to} is {} log entries behind", view.missing(to)));
-    let waits_for = view.leader.and_then(|_| unreachable_reason(node_sets, to).or_else(lags));
+    let waits_for = view.leader.and_then(|leader| {
+        let reaches_fewer = node_sets.broken_link_count(to) > node_sets.broken_link_count(leader);
+        let partitioned = || reaches_fewer.then(|| format!("node {to} cannot reach all other nodes"));
+        unreachable_reason(node_sets, to).or_else(partitioned).or_else(lags)
+    });
     Some(Step { action: Move::Lead(to), waits_for })
 }
 

@@ -176,6 +176,22 @@ fn leadership_moves_to_the_preferred_node_unless_an_operator_pinned_it() {
 }
 
 #[test]
+fn leadership_leaves_the_ends_of_a_broken_link_even_if_pinned() {
+    let (mut sets, pinned) = (node_sets(&[1, 2, 3], &[1, 2, 3]), view(1, &[1, 2, 3], &[]));
+    sets.broken_links = (1..).map(NodeId).zip([set([2]), set([1]), set([])]).collect();
+    assert_eq!(describe(&plan(pinned.clone(), &sets)), "lead 3, lead 2 ! node 2 cannot reach all other nodes");
+    sets.unhealthy = set([3]);
+    assert_eq!(plan(pinned, &sets), []);
+}
+
+#[test]
+fn better_connected_voter_needs_a_quorum() {
+    let (mut sets, pinned) = (node_sets(&[1, 2, 3], &[1, 2, 3]), view(1, &[1, 2, 3], &[]));
+    sets.broken_links = (1..).map(NodeId).zip([set([4, 5, 6]), set([1, 3]), set([4, 5, 6])]).collect();
+    assert_eq!(plan(pinned, &sets), []);
+}
+
+#[test]
 fn node_may_leave_while_a_majority_of_the_others_responds() {
     let views = [view(0, &[1, 2, 3], &[]), view(1, &[1, 2, 3], &[])];
     let keeps = |live: &[u64], node| leave_blocker(&views, &node_sets(&[1, 2, 3], live), NodeId(node));
@@ -288,6 +304,16 @@ proptest! {
         let hindered = lags || !node_sets.unhealthy.is_empty() || !node_sets.present.is_subset(&node_sets.live);
         let waits = steps.iter().any(|step| step.waits_for.is_some());
         prop_assert!(hindered || !waits, "nothing stands in the way: {}", describe(&steps));
+    }
+
+    #[test]
+    fn every_plan_ends_despite_broken_links(
+        (start, node_sets) in any_group(),
+        broken in proptest::collection::vec(some(7), 7),
+    ) {
+        let broken_links = (1..).map(NodeId).zip(broken).filter(|(node, _)| node_sets.live.contains(node)).collect();
+        let steps = plan(start, &NodeSets { broken_links, ..node_sets });
+        prop_assert!(steps.len() < MOVES_MAX, "{}", describe(&steps));
     }
 
     #[test]

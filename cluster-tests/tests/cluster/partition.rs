@@ -4,11 +4,13 @@
 use std::process::Command;
 use std::time::Duration;
 
-use orbit_harness::{Addresses, Cut, Node, Request};
+use orbit_harness::{Addresses, Client, Cut, Node, Request};
+use serde_json::json;
 use tokio::task::JoinSet;
 
 use super::probe::{DOCUMENT, Probe, Reads};
-use super::scene::{SHARDS, Scene, until, world};
+use super::scene::{SHARDS, Scene, id_on, until, world};
+use crate::support::PATIENCE;
 
 /// Minimum duration of a partition: several times as long as an election.
 const CUT_TIME: Duration = Duration::from_secs(4);
@@ -104,6 +106,37 @@ fn bridge_partition_does_not_stop_progress() {
             let cut = || links.partition(&[&[node.name(), bridge], &[bridge, other]], Cut::Silent).unwrap();
             probe_during_fault(scene, "bridge", node, CUT_TIME, cut, || links.heal().unwrap()).await;
         }
+    });
+}
+
+/// Regression: both ends of the link kept their groups, so definitions and messages did not reach every leader.
+#[test]
+fn new_workflow_with_children_runs_on_every_shard_despite_a_broken_link() {
+    const FAMILY: &str = "
+{name: child, version: 1.0.0, steps: [{id: nap, sleep: 1ms}]}
+---
+name: parent
+version: 1.0.0
+workflows: {child: {version: 1.0.0}}
+steps: [{id: children, for: {each: range(12), as: n}, workflow: {name: child}}]
+";
+    world("broken-link").run(async |world| {
+        let scene = Scene::quiet(world).await;
+        let [one, other, bridge] = [0, 1, 2].map(|index| &scene.nodes[index]);
+        let sides: [&[&str]; 2] = [&[one.name(), bridge.name()], &[bridge.name(), other.name()]];
+        world.links().partition(&sides, Cut::Rejected).unwrap();
+        scene.load.deploy(FAMILY).await;
+        for shard in 0..SHARDS {
+            let id = id_on(shard, "parent");
+            let mut client = Client::new(&scene.load.shared.recorder).unwrap();
+            let start = Request::start("parent", &id, &json!({}));
+            let (_, started) = client.settle(&[bridge.addresses()], &start, PATIENCE).await.unwrap();
+            assert_eq!(started["execution_id"], id, "{started}");
+            let wait = Request::wait(&id, Duration::from_secs(1));
+            until("the parent completes", async || scene.ask(bridge, &wait, 200).await["status"] == "COMPLETED").await;
+        }
+        world.links().heal().unwrap();
+        scene.balanced().await;
     });
 }
 
