@@ -23,9 +23,10 @@ struct Link {
 impl Link {
     fn record(&mut self, has_failed: bool) {
         self.streak = if has_failed == self.is_broken { 0 } else { self.streak + 1 };
-        if self.streak >= if has_failed { BREAK_ROUNDS } else { REPAIR_ROUNDS } {
-            *self = Self { is_broken: has_failed, streak: 0 };
-        }
+    }
+
+    fn is_due(&self) -> bool {
+        self.streak >= if self.is_broken { REPAIR_ROUNDS } else { BREAK_ROUNDS }
     }
 }
 
@@ -59,8 +60,18 @@ impl Connectivity {
             for peer in &failed {
                 links.entry(*peer).or_default();
             }
-            links.retain(|peer, link| {
+            for (peer, link) in links {
                 link.record(failed.contains(peer));
+            }
+        }
+        // Nodes report one event in different rounds. Their links change together, so that none looks better meanwhile.
+        let links = self.0.values().flat_map(|node| node.links.values());
+        let ending_states: BTreeSet<_> = links.filter(|link| link.is_due()).map(|link| link.is_broken).collect();
+        for node in self.0.values_mut() {
+            node.links.retain(|_, link| {
+                if link.streak > 0 && ending_states.contains(&link.is_broken) {
+                    *link = Link { is_broken: !link.is_broken, streak: 0 };
+                }
                 link.is_broken || link.streak > 0
             });
         }
@@ -104,6 +115,17 @@ mod tests {
             assert_eq!(report(connectivity, 1, BROKEN), [3]);
         }
         assert!(report(connectivity, REPAIR_ROUNDS, INTACT).is_empty());
+    }
+
+    #[test]
+    fn link_that_is_reported_late_changes_with_the_first() {
+        let connectivity = &mut Connectivity::default();
+        connectivity.report(NodeId(3), vec![2]);
+        report(connectivity, 1, INTACT);
+        assert_eq!(report(connectivity, BREAK_ROUNDS - 1, BROKEN), [3]);
+        connectivity.report(NodeId(3), vec![1, 2]);
+        report(connectivity, 1, BROKEN);
+        assert!(report(connectivity, REPAIR_ROUNDS - 1, INTACT).is_empty());
     }
 
     #[test]

@@ -74,6 +74,10 @@ impl NodeSets {
     fn broken_link_count(&self, node: NodeId) -> usize {
         self.broken_links.get(&node).map_or(0, BTreeSet::len)
     }
+
+    fn is_link_broken(&self, from: NodeId, to: NodeId) -> bool {
+        self.broken_links.get(&from).is_some_and(|peers| peers.contains(&to))
+    }
 }
 
 /// One change to a Raft group's membership or leader.
@@ -386,12 +390,14 @@ fn successor(view: &GroupView, node_sets: &NodeSets, of: &BTreeSet<NodeId>) -> O
 
 /// A successor with the fewest broken links, if the leader has more. Like bad health, this overrides an operator's pin.
 fn better_connected(view: &GroupView, node_sets: &NodeSets, wanted: &BTreeSet<NodeId>) -> Option<NodeId> {
-    (0..node_sets.broken_link_count(view.leader?)).find_map(|count| {
+    let leader = view.leader?;
+    (0..node_sets.broken_link_count(leader)).find_map(|count| {
         let voters = view.voters();
         let fits =
             |broken: &BTreeSet<NodeId>| broken.len() == count && has_quorum(&voters, &(&node_sets.live - broken));
         let nodes = voters.intersection(wanted).filter(|node| node_sets.broken_links.get(node).is_some_and(fits));
-        successor(view, node_sets, &nodes.copied().collect())
+        // Just after a repair, the far side responds, but its broken links are unknown here.
+        successor(view, node_sets, &nodes.copied().filter(|node| !node_sets.is_link_broken(leader, *node)).collect())
     })
 }
 
@@ -407,7 +413,11 @@ fn leadership(view: &GroupView, node_sets: &NodeSets) -> Option<Step> {
     let lags = || (!view.has_caught_up(to)).then(|| format!("node {to} is {} log entries behind", view.missing(to)));
     let waits_for = view.leader.and_then(|leader| {
         let reaches_fewer = node_sets.broken_link_count(to) > node_sets.broken_link_count(leader);
-        let partitioned = || reaches_fewer.then(|| format!("node {to} cannot reach all other nodes"));
+        let partitioned = || {
+            let missed = node_sets.broken_links.get(&to).and_then(BTreeSet::first).filter(|_| reaches_fewer);
+            let peer = missed.copied().or(node_sets.is_link_broken(leader, to).then_some(leader))?;
+            Some(format!("the link between nodes {to} and {peer} is broken"))
+        };
         unreachable_reason(node_sets, to).or_else(partitioned).or_else(lags)
     });
     Some(Step { action: Move::Lead(to), waits_for })

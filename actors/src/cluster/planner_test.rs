@@ -179,9 +179,17 @@ fn leadership_moves_to_the_preferred_node_unless_an_operator_pinned_it() {
 fn leadership_leaves_the_ends_of_a_broken_link_even_if_pinned() {
     let (mut sets, pinned) = (node_sets(&[1, 2, 3], &[1, 2, 3]), view(1, &[1, 2, 3], &[]));
     sets.broken_links = (1..).map(NodeId).zip([set([2]), set([1]), set([])]).collect();
-    assert_eq!(describe(&plan(pinned.clone(), &sets)), "lead 3, lead 2 ! node 2 cannot reach all other nodes");
+    assert_eq!(describe(&plan(pinned.clone(), &sets)), "lead 3, lead 2 ! the link between nodes 2 and 1 is broken");
     sets.unhealthy = set([3]);
     assert_eq!(plan(pinned, &sets), []);
+}
+
+#[test]
+fn leadership_does_not_cross_a_link_until_it_counts_as_repaired() {
+    let mut sets = node_sets(&[1, 2, 3], &[1, 2, 3]);
+    sets.broken_links = (1..).map(NodeId).zip([set([2]), set([]), set([2])]).collect();
+    let steps = plan(GroupView { held: false, ..view(1, &[1, 2, 3], &[]) }, &sets);
+    assert_eq!(describe(&steps), "lead 2 ! the link between nodes 2 and 1 is broken");
 }
 
 #[test]
