@@ -36,6 +36,8 @@ pub struct Outage {
     pub metadata: bool,
     /// The voters of those groups that do not respond.
     pub nodes: BTreeSet<u64>,
+    /// Those of `nodes` that run behind a broken link.
+    running: BTreeSet<u64>,
 }
 
 impl fmt::Display for Outage {
@@ -47,7 +49,11 @@ impl fmt::Display for Outage {
             (true, false) => format!("the metadata group and {shards}"),
             (false, _) => shards,
         };
-        write!(f, "no quorum for {groups}: bring back nodes {:?}", self.nodes)
+        write!(f, "no quorum for {groups}: bring back nodes {:?}", self.nodes)?;
+        if !self.running.is_empty() {
+            write!(f, "; nodes {:?} are running, so repair this node's links to them", self.running)?;
+        }
+        Ok(())
     }
 }
 
@@ -98,6 +104,19 @@ impl Availability {
         self.lost_since = lost_since;
         self.outage = Some(outage).filter(|outage| *outage != Outage::default());
     }
+
+    /// Corrects the outage in a partial partition, where the nodes in `running` are behind broken links. `is_served`
+    /// says whether this node reaches a group's leader, and that leader a quorum.
+    pub(super) fn allow_for_broken_links(&mut self, running: &BTreeSet<NodeId>, is_served: impl Fn(u16) -> bool) {
+        let Some(outage) = self.outage.as_mut().filter(|_| !running.is_empty()) else { return };
+        outage.running = running.iter().map(|node| node.0).filter(|node| outage.nodes.contains(node)).collect();
+        // A node that reaches no quorum itself stays cut off, so that its workers move to better nodes.
+        if !self.is_total_outage {
+            outage.metadata &= !is_served(0);
+            outage.shards.retain(|shard| !is_served(shard + 1));
+            self.outage.take_if(|outage| !outage.metadata && outage.shards.is_empty());
+        }
+    }
 }
 
 pub(super) fn has_quorum(voters: &BTreeSet<NodeId>, live: &BTreeSet<NodeId>) -> bool {
@@ -134,6 +153,16 @@ mod tests {
             partial("the metadata group and shard 1: bring back nodes {3, 4, 5}")
         );
         assert!(outage_of(&groups(), &[1]).1);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn broken_links_are_named_and_cause_no_outage_if_the_leader_is_reachable() {
+        let mut availability = Availability::default();
+        availability.update(&groups(), &set(&[1, 2, 3]), &set(&[4, 5]), Instant::now());
+        availability.allow_for_broken_links(&set(&[4, 5]), |_| false);
+        assert!(availability.outage.as_ref().unwrap().to_string().contains("nodes {4, 5} are running"));
+        availability.allow_for_broken_links(&set(&[4, 5]), |group| group == 2);
+        assert_eq!(availability.outage, None);
     }
 
     #[tokio::test(start_paused = true)]

@@ -12,8 +12,8 @@ use orbit_wire::node::{self, LedGroup, StandingAnswer, answer, question};
 use tokio::time::Instant;
 
 use super::Cluster;
-use super::availability::Availability;
-use super::topology::{Topology, encode_majorities};
+use super::availability::{Availability, has_quorum};
+use super::topology::{Topology, decode_majorities, encode_majorities};
 use crate::disk::{DiskLevel, DiskProbe};
 use crate::health::{ClusterHealth, NodeHealth};
 
@@ -142,6 +142,15 @@ fn reaches(standing: &StandingAnswer, node: NodeId) -> bool {
     standing.reaches.binary_search(&node.0).is_ok()
 }
 
+/// True if the peer that sent `standing` leads the group and reaches a quorum of it.
+fn serves(standing: &StandingAnswer, group: u16) -> bool {
+    standing.leads.iter().filter(|led| led.group == u32::from(group)).any(|led| {
+        let reached = standing.reaches.iter().copied().chain([standing.node_id]).map(NodeId).collect();
+        let majorities = decode_majorities(&led.majorities);
+        !majorities.is_empty() && majorities.iter().all(|voters| has_quorum(voters, &reached))
+    })
+}
+
 /// Detects one-way connectivity. Behind a firewall that blocks inbound calls, a leader keeps its followers, but
 /// requests forwarded to it never arrive.
 fn check_reachability(cluster: &Cluster, heard: &[StandingAnswer]) {
@@ -202,11 +211,14 @@ fn update_availability(cluster: &Cluster, topology: &Topology, heard: &[Standing
     let disk = |node| cluster.health_of(node).map(|health| health.disk);
     cluster.move_backoff.send_modify(|backoff| backoff.update(&topology.rows, &groups, disk, now));
     let silent = topology.nodes.keys().copied().filter(|node| !live.contains(node));
-    let reached_by_peers = silent.filter(|node| heard.iter().any(|standing| reaches(standing, *node))).collect();
+    let reached_by_peers: BTreeSet<_> =
+        silent.filter(|node| heard.iter().any(|standing| reaches(standing, *node))).collect();
+    let running = &cluster.connectivity.borrow().broken_links(cluster.peers.me) & &reached_by_peers;
     cluster.availability.send_modify(|availability| {
         let partial = |known: &Availability| known.outage.clone().filter(|_| !known.is_total_outage);
         let before = partial(availability);
         availability.update(&groups, &live, &reached_by_peers, now);
+        availability.allow_for_broken_links(&running, |group| heard.iter().any(|peer| serves(peer, group)));
         match partial(availability) {
             outage if outage == before => {}
             Some(outage) => tracing::error!(reason = %outage, "part of the cluster is unavailable"),

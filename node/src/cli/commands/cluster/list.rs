@@ -90,6 +90,9 @@ pub(super) fn print(output: &mut Output, nodes: ClusterState) {
             "the cluster was restored and is paused; `orbit cluster resume` shows the waiting work and resumes it",
         );
     }
+    if !unreachable.is_empty() && unreachable.len() + 1 < all {
+        output.note("this is one node's view; ask the others before you treat a node as lost");
+    }
     if 2 * unreachable.len() >= all {
         output.note(format!(
             "{} of {all} nodes are unreachable from this node: without a majority the cluster cannot make progress or \
