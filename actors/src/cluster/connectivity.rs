@@ -36,6 +36,8 @@ struct Node {
     reaches: Vec<u64>,
     /// The links that are broken, or failed in the last round.
     links: BTreeMap<NodeId, Link>,
+    /// The links that a peer itself considers broken.
+    declared: BTreeSet<NodeId>,
 }
 
 /// The links of this node and its live peers.
@@ -48,13 +50,19 @@ impl Connectivity {
         self.0.entry(node).or_default().reaches = reaches;
     }
 
+    /// Records a peer's own verdict on its links. Nodes count rounds separately, so they can disagree about an
+    /// intermittent link. Without this, they would pass a leadership back and forth.
+    pub(super) fn declare(&mut self, peer: NodeId, broken_links: &[u64]) {
+        self.0.entry(peer).or_default().declared = broken_links.iter().copied().map(NodeId).collect();
+    }
+
     /// Ends a round of health polls. A live node that has missed it keeps its last report.
     pub(super) fn end_round(&mut self, members: &BTreeSet<NodeId>, is_live: impl Fn(NodeId) -> bool) {
         self.0.retain(|id, _| is_live(*id));
         let has = |reaches: &[u64], peer: NodeId| reaches.binary_search(&peer.0).is_ok();
         let is_running = |peer: &NodeId| self.0.values().any(|node| has(&node.reaches, *peer));
         let running: Vec<_> = members.iter().copied().filter(is_running).collect();
-        for (id, Node { reaches, links }) in &mut self.0 {
+        for (id, Node { reaches, links, .. }) in &mut self.0 {
             let failed: BTreeSet<_> =
                 running.iter().copied().filter(|peer| peer != id && !has(reaches, *peer)).collect();
             for peer in &failed {
@@ -79,8 +87,8 @@ impl Connectivity {
 
     /// The running peers that a node cannot reach.
     pub(super) fn broken_links(&self, node: NodeId) -> BTreeSet<NodeId> {
-        let links = self.0.get(&node).into_iter().flat_map(|node| &node.links);
-        links.filter(|(_, link)| link.is_broken).map(|(peer, _)| *peer).collect()
+        let Some(Node { links, declared, .. }) = self.0.get(&node) else { return BTreeSet::new() };
+        links.iter().filter(|(_, link)| link.is_broken).map(|(peer, _)| peer).chain(declared).copied().collect()
     }
 }
 
@@ -126,6 +134,15 @@ mod tests {
         connectivity.report(NodeId(3), vec![1, 2]);
         report(connectivity, 1, BROKEN);
         assert!(report(connectivity, REPAIR_ROUNDS - 1, INTACT).is_empty());
+    }
+
+    #[test]
+    fn link_stays_broken_while_its_node_says_so() {
+        let connectivity = &mut Connectivity::default();
+        connectivity.declare(NodeId(1), &[3]);
+        assert_eq!(report(connectivity, REPAIR_ROUNDS, INTACT), [3]);
+        connectivity.declare(NodeId(1), &[]);
+        assert!(report(connectivity, 1, INTACT).is_empty());
     }
 
     #[test]

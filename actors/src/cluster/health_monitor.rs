@@ -170,6 +170,7 @@ fn update_connectivity(cluster: &Cluster, topology: &Topology, heard: &[Standing
         connectivity.report(me, cluster.reachable_peers());
         for standing in heard {
             connectivity.report(NodeId(standing.node_id), standing.reaches.clone());
+            connectivity.declare(NodeId(standing.node_id), &standing.broken_links);
         }
         connectivity.end_round(&members, |node| cluster.health_of(node).is_some());
         match connectivity.broken_links(me) {

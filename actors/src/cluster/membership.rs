@@ -44,6 +44,7 @@ impl Cluster {
             reaches: self.reachable_peers(),
             leads: self.leader_terms(),
             long_silent: self.long_silent_peers(),
+            broken_links: self.connectivity.borrow().broken_links(identity.node).iter().map(|node| node.0).collect(),
             ..version_status(self.settings.knows.clone())
         };
         health_monitor::encode_health(&self.peers.health.own(), standing)
