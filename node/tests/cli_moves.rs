@@ -71,6 +71,16 @@ fn cluster_command_advises_removing_an_unreachable_node_only_if_a_quorum_remains
 }
 
 #[test]
+fn cluster_command_advises_no_recovery_for_a_node_behind_a_broken_link() {
+    let server = Fake::new(|seen| match seen.path.as_str() {
+        "/v1/health" => Some((503, r#"{"status":"cut_off","broken_links":[2]}"#.to_owned())),
+        _ => ok(&cluster(r#","answers":false"#)),
+    });
+    let advice = server.orbit(&["cluster"]).1;
+    assert_eq!(advice, "node 2 (n2) is running, but this node cannot reach it; repair the network\n");
+}
+
+#[test]
 fn transfer_prints_the_new_leader_and_the_hold_time() {
     let server = Fake::new(|seen| match seen.body.as_str() {
         r#"{"hold_ms":3600000,"shard":3,"to":2}"# => ok(r#"{"shard":3,"from":1,"to":2,"hold_ms":3600000}"#),

@@ -40,6 +40,13 @@ pub struct Outage {
     running: BTreeSet<u64>,
 }
 
+impl Outage {
+    /// True if all missing voters run, so that the groups may well work through other nodes.
+    pub(super) fn is_partial_partition(&self) -> bool {
+        !self.running.is_empty() && self.running == self.nodes
+    }
+}
+
 impl fmt::Display for Outage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let ids: Vec<_> = self.shards.iter().map(ToString::to_string).collect();
@@ -49,6 +56,9 @@ impl fmt::Display for Outage {
             (true, false) => format!("the metadata group and {shards}"),
             (false, _) => shards,
         };
+        if self.is_partial_partition() {
+            return write!(f, "this node is cut off from {groups}: repair its links to nodes {:?}", self.running);
+        }
         write!(f, "no quorum for {groups}: bring back nodes {:?}", self.nodes)?;
         if !self.running.is_empty() {
             write!(f, "; nodes {:?} are running, so repair this node's links to them", self.running)?;
@@ -62,6 +72,8 @@ impl fmt::Display for Outage {
 pub(crate) struct Availability {
     /// The groups without a quorum, or `None` while every group has one.
     pub(crate) outage: Option<Outage>,
+    /// The nodes that run behind a broken link.
+    pub(crate) broken_links: BTreeSet<u64>,
     /// True if no shard has a quorum.
     pub(super) is_total_outage: bool,
     /// The groups that a starting node does not wait for.
@@ -108,8 +120,9 @@ impl Availability {
     /// Corrects the outage in a partial partition, where the nodes in `running` are behind broken links. `is_served`
     /// says whether this node reaches a group's leader, and that leader a quorum.
     pub(super) fn allow_for_broken_links(&mut self, running: &BTreeSet<NodeId>, is_served: impl Fn(u16) -> bool) {
+        self.broken_links = running.iter().map(|node| node.0).collect();
         let Some(outage) = self.outage.as_mut().filter(|_| !running.is_empty()) else { return };
-        outage.running = running.iter().map(|node| node.0).filter(|node| outage.nodes.contains(node)).collect();
+        outage.running = &self.broken_links & &outage.nodes;
         // A node that reaches no quorum itself stays cut off, so that its workers move to better nodes.
         if !self.is_total_outage {
             outage.metadata &= !is_served(0);
@@ -159,8 +172,12 @@ mod tests {
     async fn broken_links_are_named_and_cause_no_outage_if_the_leader_is_reachable() {
         let mut availability = Availability::default();
         availability.update(&groups(), &set(&[1, 2, 3]), &set(&[4, 5]), Instant::now());
-        availability.allow_for_broken_links(&set(&[4, 5]), |_| false);
-        assert!(availability.outage.as_ref().unwrap().to_string().contains("nodes {4, 5} are running"));
+        let mut report = |running: &[u64]| {
+            availability.allow_for_broken_links(&set(running), |_| false);
+            availability.outage.as_ref().unwrap().to_string()
+        };
+        assert!(report(&[4]).contains("bring back nodes {4, 5}; nodes {4} are running"));
+        assert_eq!(report(&[4, 5]), "this node is cut off from shard 1: repair its links to nodes {4, 5}");
         availability.allow_for_broken_links(&set(&[4, 5]), |group| group == 2);
         assert_eq!(availability.outage, None);
     }

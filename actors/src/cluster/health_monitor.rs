@@ -238,6 +238,7 @@ fn update_cut_off(cluster: &Cluster, removed: bool) {
             "this node was removed from the cluster; stop it, and delete its data before it is started again"
                 .to_owned(),
         ),
+        (false, Some(outage)) if outage.is_partial_partition() => Some(outage.to_string()),
         (false, Some(outage)) => Some(format!("no quorum: bring back nodes {:?}", outage.nodes)),
         (false, None) if unreached => Some(
             "this node reaches the others, but they cannot reach it: check that its peer port is open and that \

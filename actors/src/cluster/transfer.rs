@@ -177,6 +177,10 @@ impl Cluster {
         if to == me {
             return self.hold_leadership(group, question).map(|()| me);
         }
+        let [own, broken] = [me, to].map(|node| self.connectivity.borrow().broken_links(node));
+        if let Some(peer) = broken.first().filter(|_| broken.len() > own.len()) {
+            return refused(format!("node {to} would not keep the leadership: its link to node {peer} is broken"));
+        }
         let asked = self.peers.call(to, question::What::Transfer(question));
         match tokio::time::timeout(MOVE_WAIT, asked).await {
             Ok(Ok(answer::What::Done(_))) => {}

@@ -1,6 +1,6 @@
 //! Health and counters of this node and its replicas.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -36,6 +36,12 @@ impl EngineCore {
     /// The groups in which this node cannot reach a quorum, if any.
     pub fn outage(&self) -> Option<Outage> {
         self.running().ok()?.cluster.availability.borrow().outage.clone()
+    }
+
+    /// The nodes that this node cannot reach, although its peers can. Internal.
+    #[doc(hidden)]
+    pub fn broken_links(&self) -> BTreeSet<u64> {
+        self.running().map(|running| running.cluster.availability.borrow().broken_links.clone()).unwrap_or_default()
     }
 
     /// Like [`Self::catch_up`], but skips the groups that have long been without a quorum.

@@ -10,6 +10,7 @@ use tokio::task::JoinSet;
 
 use super::probe::{DOCUMENT, Probe, Reads};
 use super::scene::{SHARDS, Scene, id_on, until, world};
+use super::transfer::node_id;
 use crate::support::PATIENCE;
 
 /// Minimum duration of a partition: several times as long as an election.
@@ -124,6 +125,7 @@ steps: [{id: children, for: {each: range(12), as: n}, workflow: {name: child}}]
         let scene = Scene::quiet(world).await;
         let [one, other, bridge] = [0, 1, 2].map(|index| &scene.nodes[index]);
         let sides: [&[&str]; 2] = [&[one.name(), bridge.name()], &[bridge.name(), other.name()]];
+        let other_id = node_id(&scene, other).await;
         world.links().partition(&sides, Cut::Rejected).unwrap();
         scene.load.deploy(FAMILY).await;
         for shard in 0..SHARDS {
@@ -135,6 +137,13 @@ steps: [{id: children, for: {each: range(12), as: n}, workflow: {name: child}}]
             let wait = Request::wait(&id, Duration::from_secs(1));
             until("the parent completes", async || scene.ask(bridge, &wait, 200).await["status"] == "COMPLETED").await;
         }
+        until("the node names the link", async || scene.health(one).await["broken_links"] == json!([other_id])).await;
+        let transfer = Request::post("transfer", "", "/v1/cluster/transfer", json!({"shard": 0, "to": other_id}));
+        until("a transfer to an end of the link is refused", async || {
+            let outcome = Client::new(&scene.load.shared.recorder).unwrap().call(&bridge.addresses(), &transfer).await;
+            format!("{outcome:?}").contains("would not keep the leadership")
+        })
+        .await;
         world.links().heal().unwrap();
         scene.balanced().await;
     });

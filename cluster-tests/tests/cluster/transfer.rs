@@ -76,7 +76,7 @@ fn run(name: &str, failure: Failure) {
     });
 }
 
-async fn node_id(scene: &Scene<'_>, node: &Node) -> u64 {
+pub async fn node_id(scene: &Scene<'_>, node: &Node) -> u64 {
     let cluster = scene.ask(node, &Request::get("cluster", node.name(), "/v1/cluster"), 200).await;
     let member = cluster["nodes"].as_array().unwrap().iter().find(|member| member["name"] == node.name());
     member.unwrap()["id"].as_u64().unwrap()

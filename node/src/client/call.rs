@@ -28,6 +28,8 @@ pub(crate) struct Call {
     pub(super) body: Option<(&'static str, Bytes)>,
     pub(super) idempotency: Idempotency,
     pub(super) timeout: Duration,
+    /// An error status that still has a regular response body.
+    pub(super) accepted_status: Option<u16>,
     is_read: bool,
 }
 
@@ -35,6 +37,7 @@ impl Call {
     fn new<'a>(method: Method, path: impl IntoIterator<Item = &'a str>, idempotency: Idempotency) -> Self {
         let path = path.into_iter().map(str::to_owned).collect();
         Self {
+            accepted_status: None,
             is_read: method == Method::GET,
             method,
             path,
@@ -101,6 +104,11 @@ impl Call {
     /// Sets the response timeout.
     pub(crate) fn within(mut self, timeout: Duration) -> Self {
         self.timeout = timeout;
+        self
+    }
+
+    pub(crate) fn accepting(mut self, status: u16) -> Self {
+        self.accepted_status = Some(status);
         self
     }
 

@@ -216,7 +216,7 @@ impl Client {
         }
         let text = String::from_utf8_lossy(&body).into_owned();
         let header = |name: &str| headers.get(name).and_then(|value| value.to_str().ok());
-        if status.is_success() {
+        if status.is_success() || call.accepted_status == Some(status.as_u16()) {
             let grpc_port = header(GRPC_PORT_HEADER).and_then(|port| port.parse().ok());
             let warning = header(WARNING_HEADER).map(str::to_owned);
             return Ok(Response { status: status.as_u16(), text, grpc_port, warning });

@@ -546,6 +546,7 @@ export interface components {
         Health: {
             active_executions: components["schemas"]["Count"];
             api_version: "orbit-api/1";
+            broken_links?: components["schemas"]["Count"][];
             condition: components["schemas"]["NodeCondition"];
             degraded?: string;
             ir_versions: components["schemas"]["Texts"];

@@ -107,6 +107,8 @@ async fn health_http(service: Service, call: Call) -> Result<Response> {
         unavailable_shards: Vec<u16>,
         #[serde(skip_serializing_if = "Vec::is_empty")]
         remote_shards: Vec<u16>,
+        #[serde(skip_serializing_if = "Vec::is_empty")]
+        broken_links: Vec<u64>,
         #[serde(skip_serializing_if = "Option::is_none")]
         time_warning: Option<TimeWarning>,
     }
@@ -123,7 +125,8 @@ async fn health_http(service: Service, call: Call) -> Result<Response> {
     let degraded = outage.as_ref().filter(|_| health.is_ok()).map(ToString::to_string);
     let unavailable_shards = outage.map(|outage| outage.shards).unwrap_or_default();
     let time_warning = service.engine().time_warning();
-    response::json(status, &Body { health, degraded, unavailable_shards, remote_shards, time_warning })
+    let broken_links = service.engine().broken_links().into_iter().collect();
+    response::json(status, &Body { health, degraded, unavailable_shards, remote_shards, broken_links, time_warning })
 }
 
 async fn metrics_http(service: Service, call: Call) -> Result<Response> {

@@ -18,6 +18,9 @@ pub(super) struct ClusterState {
     /// The groups that lack a quorum, from the node's health.
     #[serde(skip)]
     outage: Option<String>,
+    /// The nodes that only other nodes can reach, from the node's health.
+    #[serde(skip)]
+    broken_links: Vec<u64>,
 }
 
 #[derive(Debug, Deserialize)]
@@ -90,6 +93,19 @@ pub(super) fn print(output: &mut Output, nodes: ClusterState) {
             "the cluster was restored and is paused; `orbit cluster resume` shows the waiting work and resumes it",
         );
     }
+    if unreachable.iter().any(|(id, _)| nodes.broken_links.contains(id)) {
+        // This node's view is no basis for a removal or a recovery.
+        for (id, name) in unreachable {
+            output.note(match nodes.broken_links.contains(&id) {
+                true => format!("node {id} ({name}) is running, but this node cannot reach it; repair the network"),
+                false => format!("node {id} ({name}) is unreachable; ask the others before you treat it as lost"),
+            });
+        }
+        if let Some(outage) = nodes.outage {
+            output.note(outage);
+        }
+        return;
+    }
     if !unreachable.is_empty() && unreachable.len() + 1 < all {
         output.note("this is one node's view; ask the others before you treat a node as lost");
     }
@@ -114,7 +130,7 @@ pub(super) fn print(output: &mut Output, nodes: ClusterState) {
 }
 
 async fn health(client: &Client) -> Option<serde_json::Value> {
-    client.once(&Call::get(["v1", "health"])).await.ok()?.read().ok()
+    client.once(&Call::get(["v1", "health"]).accepting(503)).await.ok()?.read().ok()
 }
 
 /// Lists the nodes once.
@@ -133,10 +149,12 @@ impl RemoteCommand for ListNodes<'_> {
             response.read::<ClusterState>().is_ok_and(|state| state.nodes.iter().any(|node| !node.answers));
         let health = health(client).await.unwrap_or_default();
         let outage = health["degraded"].as_str().filter(|_| has_unreachable).map(str::to_owned);
+        let broken_links = Vec::<u64>::deserialize(&health["broken_links"]).unwrap_or_default();
         if let Some(warning) = health["time_warning"]["message"].as_str() {
             output.note(warning);
         }
-        self.remote()
-            .show(&response, output, |output, state: ClusterState| print(output, ClusterState { outage, ..state }))
+        self.remote().show(&response, output, |output, state: ClusterState| {
+            print(output, ClusterState { outage, broken_links, ..state })
+        })
     }
 }
