@@ -150,8 +150,9 @@ impl<'a> Startup<'a> {
         listeners.webhooks_switch.set(hooks::listener_router(&service, self.security.access.clone()));
         let (http, grpc) = service.routers(Names::new(config.http_names.clone()), self.security.access);
         let http = hooks::mount(ui::mount(http, config, self.security.token_relay.clone()), &service);
-        listeners.http_switch.set(addresses::advertise_grpc_port(http, listeners.addresses.grpc.port()));
+        // gRPC comes first, because clients use it as soon as `/v1/health` names its port.
         listeners.grpc_switch.set(grpc);
+        listeners.http_switch.set(addresses::advertise_grpc_port(http, listeners.addresses.grpc.port()));
         let publish = publish_readiness(engine.ready(), service.node().grpc_health.clone());
         let readiness = tokio::spawn(join(listeners.caught_up.clone().watch(engine), publish).map(drop));
         // This cannot fail, because nothing else sets the cell.
