@@ -167,6 +167,9 @@ fn run_plan_file(file: &Path) -> Result<bool, Failure> {
     if std::env::var_os(process::SEED).is_none() {
         return Ok(process::command(plan.seed, file, None)?.status()?.success());
     }
+    if std::fs::read_dir("/proc/self/task")?.count() > 1 {
+        return Err("the process has a second thread, so the run would not be reproducible".into());
+    }
     let log = tracing_subscriber::fmt().with_env_filter(EnvFilter::from_default_env()).with_writer(std::io::stderr);
     log.without_time().with_ansi(false).init();
     let dir = file.parent().unwrap_or(Path::new("."));

@@ -18,5 +18,7 @@ pub fn command(seed: u64, plan: &Path, plant: Option<&str>) -> io::Result<Comman
     command.arg("-R").arg(std::env::current_exe()?).arg("plan").arg(plan);
     command.env("LD_PRELOAD", env!("ORBIT_CHANCE_LIBRARY")).env(SEED, seed.to_string());
     command.env("ORBIT_PLANT", plant.unwrap_or_default());
+    // jemalloc's background thread wakes by real time and changes later addresses, so a slow run would differ.
+    command.env("MALLOC_CONF", "background_thread:false");
     Ok(command)
 }
