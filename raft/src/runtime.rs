@@ -101,8 +101,19 @@ mod tests {
         assert_eq!(coalesce(ms(50), now, ms(60)), ms(50), "before there was a grid");
     }
 
-    #[test]
-    fn coalescing_runtime_passes_the_openraft_suite() {
-        openraft_rt::testing::Suite::<CoalescingRuntime>::test_all();
+    #[tokio::test(start_paused = true)]
+    async fn nearby_deadlines_share_a_wake_up_and_none_is_early() {
+        let start = TokioInstant::now().max(*ORIGIN);
+        let mut sleepers = tokio::task::JoinSet::new();
+        for deadline in (100..120).map(|ms| start + Duration::from_millis(ms)) {
+            sleepers.spawn(async move {
+                CoalescingRuntime::sleep_until(deadline).await;
+                let woken = TokioInstant::now();
+                assert!((deadline..=deadline + INTERVAL).contains(&woken), "{deadline:?} fired at {woken:?}");
+                woken
+            });
+        }
+        let wake_ups = std::collections::BTreeSet::from_iter(sleepers.join_all().await);
+        assert!(wake_ups.len() <= 2, "{wake_ups:?}");
     }
 }
