@@ -10,23 +10,27 @@ from long_measure import record, set_up, version
 from orbit_nodes.measured import Failed, Figures
 
 from .rows import HEADING
-from .steps import STEPS, Comparison
+from .steps import STEPS, WITH_OWN_BASELINE, Comparison
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--baseline", type=Path, required=True)
-    parser.add_argument("--baseline-name", required=True)
+    parser.add_argument("--baseline", type=Path)
+    parser.add_argument("--baseline-name")
     parser.add_argument("--no-targets", action="store_true")
     options = set_up(parser, STEPS)
     both = Comparison(options.baseline, options.orbit, options.scale, options.rounds)
-    figures: Figures = {"baseline": options.baseline_name, "baseline_version": version(options.baseline)}
+    figures: Figures = {}
+    if options.baseline:
+        figures = {"baseline": options.baseline_name, "baseline_version": version(options.baseline)}
     failed = []
     print(HEADING, flush=True)
     for name in options.steps:
+        has_baseline = options.baseline is not None or STEPS[name] in WITH_OWN_BASELINE
         try:
             for measured in STEPS[name](both):
-                row = replace(measured, target=None) if options.no_targets else measured
+                target = None if options.no_targets else measured.target
+                row = replace(measured, target=target, has_baseline=has_baseline)
                 print(row, flush=True)
                 figures.setdefault(name, {})[row.name] = row.figures()
         except (Failed, OSError, subprocess.TimeoutExpired) as error:

@@ -16,17 +16,21 @@ class Row:
     # The baseline's figure and then the current one, for each round.
     samples: Sequence[float]
     target: Target | None = None
+    # Without a baseline, all samples are current ones.
+    has_baseline: bool = True
 
     def figures(self) -> dict[str, Any]:
         """Medians of the rounds. Ratios are taken within a round, so that changes in machine speed cancel out."""
-        baseline, current = self.samples[::2], self.samples[1::2]
-        ratios = [new / old for old, new in zip(baseline, current, strict=True) if old > 0]
-        exact = {"baseline": median(baseline), "current": median(current)}
+        exact, ratios = {"current": median(self.samples)}, []
+        if self.has_baseline:
+            baseline, current = self.samples[::2], self.samples[1::2]
+            ratios = [new / old for old, new in zip(baseline, current, strict=True) if old > 0]
+            exact = {"baseline": median(baseline), "current": median(current)}
         if ratios:
             exact["ratio"] = median(ratios)
         figures: dict[str, Any] = {name: round(value, 2) for name, value in exact.items()}
         figures["ratios"] = [round(ratio, 2) for ratio in ratios]
-        if self.target:
+        if self.target and (self.has_baseline or self.target[0] == "current"):
             name, relation, bound = self.target
             figures["target"] = f"{name} {relation} {bound}"
             figures["met"] = name in exact and (exact[name] <= bound if relation == "<=" else exact[name] >= bound)
@@ -34,5 +38,5 @@ class Row:
 
     def __str__(self) -> str:
         figures = self.figures()
-        verdict = f"{figures['target']}: {'met' if figures['met'] else 'MISSED'}" if self.target else ""
-        return LAYOUT.format(self.name, figures["baseline"], figures["current"], figures.get("ratio", "-"), verdict)
+        verdict = f"{figures['target']}: {'met' if figures['met'] else 'MISSED'}" if "target" in figures else ""
+        return LAYOUT.format(self.name, *(figures.get(name, "-") for name in ("baseline", "current", "ratio")), verdict)

@@ -20,9 +20,9 @@ T = TypeVar("T")
 
 @dataclass(frozen=True)
 class Comparison:
-    """Runs workloads on the baseline and then on the current binary, and returns the results in that order."""
+    """Runs workloads on any baseline and then on the current binary, and returns the results in that order."""
 
-    baseline: Path
+    baseline: Path | None
     orbit: Path
     scale: float
     rounds: int
@@ -31,7 +31,9 @@ class Comparison:
         return max(1, round(size * self.scale))
 
     def bench(self, *arguments: str) -> list[Figures]:
-        return list(bench(self.orbit, f"--baseline={self.baseline}", *arguments))
+        baseline = [f"--baseline={self.baseline}"] if self.baseline else []
+        reports = bench(self.orbit, *baseline, *arguments)
+        return reports if isinstance(reports, list) else [reports]
 
     def load(self, nodes: int, callers: int, seconds: int) -> list[Figures]:
         sizes = f"--nodes={nodes}", f"--callers={callers}", f"--rounds={self.rounds}"
@@ -43,7 +45,7 @@ class Comparison:
 
     def each(self, workload: Callable[[Run], T]) -> list[T]:
         results = []
-        for binary in (self.baseline, self.orbit):
+        for binary in filter(None, (self.baseline, self.orbit)):
             with sandbox(binary, self.scale) as run:
                 results.append(workload(run))
         return results
@@ -162,4 +164,5 @@ def retention(both: Comparison) -> Iterator[Row]:
 
 
 LOADS = throughput, cluster, latency, small, large, signals, repeat, storm, schedules
-STEPS = {step.__name__: step for step in (*LOADS, task, idle, overview, million, retention)}
+WITH_OWN_BASELINE = million, retention
+STEPS = {step.__name__: step for step in (*LOADS, task, idle, overview, *WITH_OWN_BASELINE)}
