@@ -9,13 +9,14 @@ const worker = new Worker(address);
 const Order = z.object({ items: z.array(z.object({ sku: z.string(), cents: z.int() })) });
 const reviewed = signalRef("reviewed", { payload: z.object({ approved: z.boolean() }) });
 const book = taskRef<{ sku: string }, string>("shipping.book", { version });
+const recall = taskRef<CompensationInput<{ sku: string }, string>, null>("shipping.recall", { version });
 const hasArrived = taskRef<string[], boolean>("shipping.has_arrived", { version });
 const charge = worker.task("cards.charge", { version, input: z.int() }, (_, task) => task.idempotencyKey);
 const refund = worker.task("cards.refund", { version }, (charged: CompensationInput<number, string>) => {
   console.log(`refunding ${charged.input} cents of ${charged.idempotency_key}`);
 });
 
-const uses = [charge, refund, book, hasArrived, reviewed];
+const uses = [charge, refund, book, recall, hasArrived, reviewed];
 const order = worker.function("order", { version, input: Order, uses }, async ({ items }, ctx) => {
   const cents = await ctx.step("price", (all) => all.reduce((sum, item) => sum + item.cents, 0), items);
   await ctx.call("pay", charge, cents, { compensate: refund });
@@ -26,7 +27,9 @@ const order = worker.function("order", { version, input: Order, uses }, async ({
     });
     if (review.winner === "expiry" || !review.value.approved) throw new Failure("NOT_APPROVED");
   }
-  const parcels = await Promise.all(items.map(({ sku }) => ctx.call("ship", book, { sku })));
+  // If a parcel cannot be recalled, the refund waits for an operator.
+  const compensate = { target: recall, onFailure: "suspend" } as const;
+  const parcels = await Promise.all(items.map(({ sku }) => ctx.call("ship", book, { sku }, { compensate })));
   await ctx.publish("parcels", parcels);
   const hours = await ctx.repeat("track", 0, async (waited) => {
     await ctx.sleep("pause", "1h");

@@ -31,6 +31,19 @@ test("a failed step compensates the one before it", async () => {
   });
 });
 
+test("the example does not refund an order whose parcel cannot be recalled", async () => {
+  await runCase(new URL("../dist/examples/order-function.js", import.meta.url), {
+    workflow: "order",
+    input: { items: [{ sku: "lamp", cents: 5 }] },
+    mocks: {
+      "order.price": { output: 5 },
+      "shipping.book": { error: { code: "NO_ANSWER", unknown: true } },
+      "shipping.recall": { error: { code: "ON_ITS_WAY", retryable: false } },
+    },
+    expect: { status: "running", calls: { "shipping.recall": 1, "cards.refund": 0 } },
+  });
+});
+
 test("a wrong expectation rejects with the report, also for a path that needs quotes", async () => {
   const path = join(tempDir(), `it's a "trial".js`);
   symlinkSync(trial, path);
