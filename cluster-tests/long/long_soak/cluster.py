@@ -18,8 +18,9 @@ from typing import Any, TypeVar
 
 from orbit_nodes.measured import Failed, Node, Run, require
 from orbit_nodes.process import spawn
-from orbit_sdk import Client, OrbitError, Tls
+from orbit_sdk import Client, OrbitError, Tls, Worker
 
+from . import functions
 from .services import OTLP_SIGNALS, Services
 
 T = TypeVar("T")
@@ -160,6 +161,8 @@ class Cluster:
         await self.settle()
         async with self.client("admin") as client:
             await client.deploy(Path(__file__).with_name("workflows.yaml").read_text())
+            for function in functions.register(Worker(self.nodes[0].grpc)):
+                await client.deploy(function)
         self.workers = [self.start_worker() for _ in range(2)]
         access = [f"--ca={self.home}/tls/ca.pem", f"--token-file={self.home}/worker.token"]
         addresses = "--address=" + ",".join(f"https://{node.http}" for node in reversed(self.nodes))

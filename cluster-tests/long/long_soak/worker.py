@@ -1,4 +1,4 @@
-"""A worker process for the tasks of workflows.yaml. Arguments: the run's directory and the nodes' addresses."""
+"""A worker process for the tasks and functions of the load. Arguments: the run's directory and the nodes' addresses."""
 
 import asyncio
 import os
@@ -7,6 +7,8 @@ from pathlib import Path
 from typing import Any
 
 from orbit_sdk import Context, Failure, Tls, Worker
+
+from . import functions
 
 
 def main(home: Path, addresses: list[str]) -> None:
@@ -44,6 +46,7 @@ def main(home: Path, addresses: list[str]) -> None:
         draft.replace(home / "tokens" / context.execution_id)
         return context.defer()
 
+    functions.register(worker)
     worker.run(grace=5)
 
 

@@ -9,7 +9,7 @@ import time
 
 from orbit_nodes.measured import require
 
-from .cluster import Cluster, eventually
+from .cluster import OPERATION_TIMEOUT_S, Cluster, eventually
 from .operation import Operation, Workloads, expect, expect_error, history
 
 WORKLOADS = Workloads()
@@ -105,6 +105,26 @@ async def compensation(op: Operation) -> None:
 @every(5)
 async def repeat(op: Operation) -> None:
     await op.run("repeat", op.n + 4)
+
+
+@every(10)
+async def function_replies(op: Operation) -> None:
+    tally = await op.start("tally")
+    # The second signal repeats the first, and must get its reply without being added.
+    for number, payload, total in ((1, 5, 5), (1, 5, 5), (2, 7, 12), (3, 0, 12)):
+        reply = await tally.signal_and_wait("add", payload, dedup_id=str(number), timeout=OPERATION_TIMEOUT_S)
+        expect(reply, op.n + total + 1)
+    expect(await tally.result(), op.n + 12)
+
+
+@every(10)
+async def function_compensation(op: Operation) -> None:
+    refused = await op.start("refused")
+    await expect_error(refused.result(), "REFUSED")
+    expect((await refused.state())["compensation"], "completed")
+    expect(await refused.query("doubled"), 2 * (op.n + 1))
+    steps = [event["step"] for event in await history(refused) if event["type"] == "StepSucceeded"]
+    expect([step for step in steps if step.startswith("compensate:")], ["compensate:main.b@1", "compensate:main.a@1"])
 
 
 @every(2)
