@@ -20,9 +20,9 @@ recall = Task("parcels.recall", "1.0.0", input=object, output=object)
 approved = Signal("approved", bool)
 
 
-@worker.function("order", uses=[charge, refund, ship, recall, approved])
-async def order(o: Order, ctx: FunctionContext) -> str:
-    await ctx.call("charge", charge, o, compensate=refund)
+@worker.function("checkout", uses=[charge, refund, ship, recall, approved])
+async def checkout(o: Order, ctx: FunctionContext) -> str:
+    await ctx.call("charge", charge, o, compensate=Compensation(refund, on_failure="suspend"))
     if o.cents > 100_000 and not await ctx.wait_for_signal("review", approved, timeout="3d"):
         raise Failure("REJECTED")
     return await ctx.call("ship", ship, o, compensate=Compensation(recall, on_failure="suspend"))
@@ -30,5 +30,5 @@ async def order(o: Order, ctx: FunctionContext) -> str:
 
 if __name__ == "__main__":
     with SyncClient("127.0.0.1:7401") as orbit:
-        orbit.deploy(order)
+        orbit.deploy(checkout)
     worker.run()

@@ -63,3 +63,11 @@
     status: cancelled
     includes: [WorkflowCancelled compensation=failed]
     calls: {payments.refund: 0, stock.release: 0}
+
+- name: a refund that fails during an outage can be redriven
+  input: *order
+  mocks:
+    parcels.ship: {error: {code: NO_TRUCK}}
+    payments.refund: [{times: 3, error: {code: BANK_DOWN}}, {output: refunded}]
+  redrive: [{at: 1h, steps: ["compensate:charge"]}]
+  expect: {status: failed, includes: ["StepSucceeded compensate:charge"], calls: {payments.refund: 4}}

@@ -15,7 +15,7 @@ steps:
   - id: charge
     task: payments.charge
     input: {order: "${input.order_id}"}
-    compensate: {task: payments.refund, input: {key: "${idempotency_key}"}}
+    compensate: {task: payments.refund, input: {key: "${idempotency_key}"}, on_failure: suspend}
   - id: reserve                                   # independent of charge, so they run in parallel
     for: {each: input.items, as: sku, concurrency: 10}
     task: stock.reserve

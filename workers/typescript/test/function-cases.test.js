@@ -44,6 +44,19 @@ test("the example does not refund an order whose parcel cannot be recalled", asy
   });
 });
 
+test("the example keeps a failed refund for an operator", async () => {
+  await runCase(new URL("../dist/examples/order-function.js", import.meta.url), {
+    workflow: "order",
+    input: { items: [{ sku: "lamp", cents: 5 }] },
+    mocks: {
+      "order.price": { output: 5 },
+      "shipping.book": { error: { code: "NO_TRUCK" } },
+      "cards.refund": { error: { code: "BANK_DOWN" } },
+    },
+    expect: { status: "running", includes: ["StepSuspended compensate:main.pay@1 BANK_DOWN"] },
+  });
+});
+
 test("a wrong expectation rejects with the report, also for a path that needs quotes", async () => {
   const path = join(tempDir(), `it's a "trial".js`);
   symlinkSync(trial, path);
