@@ -2,6 +2,7 @@
 
 import asyncio
 import os
+import time
 from contextlib import suppress
 from pathlib import Path
 
@@ -49,6 +50,13 @@ def metric_series(node: Node) -> int:
     return count
 
 
+def reference_ms() -> float:
+    """CPU time of a fixed computation. If it rises with the latencies, the machine has slowed down."""
+    began = time.thread_time()
+    sum(n * n for n in range(50_000))
+    return (time.thread_time() - began) * 1000
+
+
 def measure(cluster: Cluster) -> dict[str, float]:
     values = process_usage("worker", cluster.workers[0].pid)
     for node in cluster.permanent:
@@ -60,7 +68,7 @@ def measure(cluster: Cluster) -> dict[str, float]:
         sizes = {f"node_{store}_mib:{folder.name}": size_mib(folder / store) for folder in folders}
         values |= sizes | {f"{store}_mib": max(sizes.values())}
     values["other_mib"] = max(size_mib(folder, "log", "state") for folder in folders)
-    return values | {"backup_mib": size_mib(cluster.home / "backups")}
+    return values | {"backup_mib": size_mib(cluster.home / "backups"), "reference_ms": reference_ms()}
 
 
 async def sample(cluster: Cluster, journal: Journal) -> None:
