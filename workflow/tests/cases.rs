@@ -59,7 +59,7 @@ fn first_workflow_cases_pass() {
 
 #[test]
 fn readme_cases_pass() {
-    assert_eq!(run_all("readme"), (8, 1), "cases and documents: none is lost");
+    assert_eq!(run_all("readme"), (9, 1), "cases and documents: none is lost");
 }
 
 #[test]
