@@ -33,10 +33,10 @@ test("a failed step compensates the one before it", async () => {
 
 test("the example does not refund an order whose parcel cannot be recalled", async () => {
   await runCase(new URL("../dist/examples/order-function.js", import.meta.url), {
-    workflow: "order",
+    workflow: "purchase",
     input: { items: [{ sku: "lamp", cents: 5 }] },
     mocks: {
-      "order.price": { output: 5 },
+      "purchase.price": { output: 5 },
       "shipping.book": { error: { code: "NO_ANSWER", unknown: true } },
       "shipping.recall": { error: { code: "ON_ITS_WAY", retryable: false } },
     },
@@ -46,10 +46,10 @@ test("the example does not refund an order whose parcel cannot be recalled", asy
 
 test("the example keeps a failed refund for an operator", async () => {
   await runCase(new URL("../dist/examples/order-function.js", import.meta.url), {
-    workflow: "order",
+    workflow: "purchase",
     input: { items: [{ sku: "lamp", cents: 5 }] },
     mocks: {
-      "order.price": { output: 5 },
+      "purchase.price": { output: 5 },
       "shipping.book": { error: { code: "NO_TRUCK" } },
       "cards.refund": { error: { code: "BANK_DOWN" } },
     },
