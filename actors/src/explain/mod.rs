@@ -98,7 +98,7 @@ impl<'a> Inspector<'a> {
 
     /// The explanation of the run, without its root cause and trace.
     pub(crate) fn explain(&self) -> Result<pb::Explanation> {
-        let (head, closing) = (self.run.head(), self.run.root_closing()?);
+        let (head, closing) = (self.run.head(), self.run.closing(ROOT)?);
         let (mut steps, mut causes) = (steps::StepTotals::default(), causes::Candidates::new(self, closing.as_ref()));
         let mut uncertain = UncertainEffects::default();
         let visit = |key: Key, unit| {

@@ -75,7 +75,7 @@ impl Inspector<'_> {
         if unit.status == Status::Open && awaits(&self.definition, key, unit) {
             "WAITING"
         } else {
-            unit_status_name(unit)
+            unit_status_name(unit, self.run.is_closing(key, unit))
         }
     }
 

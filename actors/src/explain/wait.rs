@@ -65,7 +65,7 @@ pub(super) fn iteration_timer(key: &str, unit: &Unit) -> Option<String> {
 impl Inspector<'_> {
     /// The kind of wait, as far as the unit's own rows show it.
     pub(super) fn reason(&self, key: &str, unit: &Unit) -> Option<Reason> {
-        if self.is_over() || unit.is_resolved() {
+        if self.is_over() || unit.is_resolved() || self.run.is_closing(key, unit) {
             return None;
         }
         Some(match (unit.status, &unit.work) {

@@ -16,7 +16,7 @@ use workflow::state::{Closing, Dispatch, Head, Lookup, RowError, StoredRow, Tabl
 use workflow::value::Payload;
 
 use super::payloads::PayloadCache;
-use super::read::state::RunView;
+use super::read::state::{RunView, may_be_closing};
 use super::rows::RowSubset;
 use super::{completions, correlation, read, table};
 use crate::api::Summary;
@@ -102,8 +102,13 @@ impl<'a> RunSnapshot<'a> {
         Ok(self.get(RowKind::Timer, &self.view.state.timers, name)?.and_then(|timer| timer.fire_at_ms))
     }
 
-    pub(crate) fn root_closing(&self) -> Result<Option<Closing>> {
-        self.get(RowKind::Closing, &self.view.state.closings, key::ROOT)
+    pub(crate) fn closing(&self, key: &str) -> Result<Option<Closing>> {
+        self.get(RowKind::Closing, &self.view.state.closings, key)
+    }
+
+    /// True if the unit waits for its own compensation instead of another attempt.
+    pub(crate) fn is_closing(&self, key: &str, unit: &Unit) -> bool {
+        may_be_closing(unit) && matches!(self.closing(key), Ok(Some(_)))
     }
 
     pub(crate) fn heartbeat_details(&self, key: &str) -> Result<Option<Payload>> {

@@ -1,6 +1,7 @@
 //! Redrives, reruns and restores, judged by the tasks and idempotency keys that a worker receives.
 
 mod children;
+mod compensations;
 mod corrections;
 mod dispatch_order;
 mod queued;

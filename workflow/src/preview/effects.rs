@@ -1,12 +1,12 @@
 //! Summarises events as one sentence per step and kind of consequence.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::command::idempotency::DispatchedUnits;
 use crate::command::redrive_options::is_ended_attempt;
 use crate::decide::{Action, Role};
 use crate::function::{is_activation, step_name};
-use crate::key::{self, COMPENSATE};
+use crate::key::{self, COMPENSATE, Key};
 use crate::state::Status;
 use crate::working::{Event, Facts, Recorded, StepScheduled};
 
@@ -28,6 +28,8 @@ pub(super) struct Effects {
     list: Vec<Effect>,
     positions: BTreeMap<String, usize>,
     dispatched: DispatchedUnits,
+    /// The units whose compensation is already in `list`.
+    compensated: BTreeSet<Key>,
 }
 
 impl Effects {
@@ -46,12 +48,21 @@ impl Effects {
             Event::CompensationStarted(event) => {
                 return event.steps.iter().for_each(|key| self.add_compensation(facts, key));
             }
+            // A redrive of a compensation releases the rest of a list that was recorded before the preview.
+            Event::StepScheduled(StepScheduled { step, attempt: 1, redelivery: false, .. })
+                if let Some(key) = step.strip_prefix(COMPENSATE) =>
+            {
+                return self.add_compensation(facts, key);
+            }
             event => return self.add_step(facts, event, is_later),
         };
         self.push("end", None, end);
     }
 
     fn add_compensation(&mut self, facts: &Facts<'_>, key: &str) {
+        if !self.compensated.insert(Key::from(key)) {
+            return;
+        }
         let id = step_name(key);
         let with = receiver(facts.compensation(key).map(Action::of_undo));
         let is_sure = facts.unit(key).is_none_or(|unit| !unit.unknown);

@@ -101,6 +101,11 @@ fn add_urgent_units(run: &RunSnapshot<'_>, state: &mut RunState) -> Result<()> {
                         .timers
                         .insert(name.as_str().into(), Timer { fire_at_ms: run.timer(&name)?, fired: None });
                 }
+                if may_be_closing(&unit)
+                    && let Some(closing) = run.closing(&key)?
+                {
+                    state.base.closings.insert(key.clone(), closing);
+                }
                 state.base.units.insert(key, Unit { input: unit.input.filter(|_| unit.opened), ..unit });
             }
         }
@@ -165,8 +170,11 @@ fn read_view(
         for seq in state.units.iter().filter_map(|(_, unit)| unit.token.filter(|_| unit.status == Status::Dispatched)) {
             rows.load_one(reader, id, run, RowKind::HandOver, &seq.to_be_bytes()).map_err(of_storage)?;
         }
+        for (key, _) in state.units.iter().filter(|(_, unit)| may_be_closing(unit)) {
+            rows.load_one(reader, id, run, RowKind::Closing, key.as_bytes()).map_err(of_storage)?;
+        }
         // Load the lazy tables now, so that an unreadable row causes an error instead of looking like a missing row.
-        let _ = (state.timers.len(), state.hand_overs.len());
+        let _ = (state.timers.len(), state.hand_overs.len(), state.closings.len());
     }
     rows.failure().map_or(Ok(RunView { run, record, state, definition: None, more }), |error| Err(of_storage(error)))
 }
@@ -295,10 +303,11 @@ fn unit_states(seen: &RunView<impl Borrow<RunState>>) -> BTreeMap<String, UnitSt
 fn unit_state(seen: &RunView<impl Borrow<RunState>>, key: &str, unit: &Unit) -> UnitState {
     let state = seen.state.borrow();
     let awaits = unit.status == Status::Open && seen.definition.as_ref().is_some_and(|of| awaits(of, key, unit));
+    let is_closing = may_be_closing(unit) && state.closings.contains(key);
     let dispatched = unit.status == Status::Dispatched;
     let dispatch = unit.token.and_then(|seq| state.hand_overs.get(&seq)).filter(|_| dispatched);
     UnitState {
-        status: if awaits { "WAITING" } else { unit_status_name(unit) },
+        status: if awaits { "WAITING" } else { unit_status_name(unit, is_closing) },
         attempt: unit.attempt,
         output: unit.output.clone(),
         // Hide the obsolete error that a unit still stores after an operator has resolved it.
@@ -322,8 +331,18 @@ fn deadline(state: &RunState, key: &str, unit: &Unit) -> Option<u64> {
     of_attempt.into_iter().chain(timer.and_then(|timer| timer.fire_at_ms)).min()
 }
 
-pub(crate) fn unit_status_name(unit: &Unit) -> StatusWord {
+/// True if the unit seems to wait for another attempt, but may instead be closing and wait for its own compensation.
+/// A closing leaves the unit's status as it was, so only the closing's row tells them apart.
+pub(crate) fn may_be_closing(unit: &Unit) -> bool {
+    let waits =
+        matches!(unit.status, Status::AttemptFailed | Status::RetryWait | Status::Scheduled | Status::Uncertain);
+    waits && unit.unknown && !unit.is_in_flight()
+}
+
+/// `is_closing` is true if the unit [may be closing](may_be_closing), and is.
+pub(crate) fn unit_status_name(unit: &Unit, is_closing: bool) -> StatusWord {
     match unit.status {
+        _ if is_closing => "RUNNING",
         Status::Pending | Status::Redriven | Status::Resolving | Status::Failing => "PENDING",
         Status::Waiting => "WAITING",
         Status::Open => "RUNNING",

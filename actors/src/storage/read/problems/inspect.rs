@@ -209,10 +209,11 @@ impl<'a> Inspector<'a> {
             // A task that waits for a limit needs no worker yet.
             let is_limited = || matches!(waiting_claim(reader, run.id, run.number, key), Ok(Some(_)));
             let lacks_worker = unit.status == Status::Scheduled && is_unserved && !is_inline(unit) && !is_limited();
+            let is_active = !head.paused && !run.is_closing(reader, key, unit);
             let kinds = [
                 (unit.status == Status::Suspended).then_some(ProblemKind::Suspended),
-                (!head.paused && lacks_worker).then_some(ProblemKind::NoWorker),
-                (!head.paused && is_retrying(unit)).then_some(ProblemKind::Retrying),
+                (is_active && lacks_worker).then_some(ProblemKind::NoWorker),
+                (is_active && is_retrying(unit)).then_some(ProblemKind::Retrying),
             ];
             *found.steps.entry(step_of(key)).or_default() |= kinds.iter().any(Option::is_some);
             kinds.into_iter().flatten().for_each(|kind| found.add_unit(query, kind, key, unit));

@@ -35,7 +35,7 @@ impl RecoveryState {
         let (head, mut keys) = (&run.state.head, Vec::new());
         if !run.state.is_over() {
             run.visit_units(reader, "", &mut budget, |key, unit| {
-                if unit.status == Status::RetryWait && keys.len() < UNITS_MAX {
+                if unit.status == Status::RetryWait && keys.len() < UNITS_MAX && !run.is_closing(reader, key, unit) {
                     keys.push(key.to_owned());
                 }
             })?;

@@ -12,6 +12,7 @@ use workflow::state::{RowError, StoredRow, Unit};
 
 use crate::error::Result;
 use crate::failure::of_storage;
+use crate::storage::read::state::may_be_closing;
 use crate::storage::table;
 
 /// Rows and bytes that may still be read.
@@ -111,6 +112,12 @@ impl<'a> RunHead<'a> {
     ) -> Result<Option<Self>> {
         let head = budget.get(reader, &table::run_state(id, number, RowKind::Head, &[]))?;
         head.map(|head| Ok(Self { id, number, state: decode(&head, Vec::new())?, head })).transpose()
+    }
+
+    /// True if the unit waits for its own compensation instead of another attempt.
+    pub(super) fn is_closing(&self, reader: &Reader<'_>, key: &str, unit: &Unit) -> bool {
+        let row = || reader.get(&table::run_state(self.id, self.number, RowKind::Closing, key.as_bytes()));
+        may_be_closing(unit) && matches!(row(), Ok(Some(_)))
     }
 
     /// Visits the units whose keys start with `prefix`. Returns false if there are too many to visit them all.

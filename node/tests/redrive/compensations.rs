@@ -1,0 +1,47 @@
+//! What an operator is told about a suspended compensation.
+
+use serde_json::{Value, json};
+
+use super::{Shop, document};
+
+const ORDER: &str = "steps:
+  - {id: charge, task: t, compensate: {task: t}}
+  - {id: ship, task: t, after: [charge], on_failure: ON_FAILURE, compensate: {task: t, on_failure: suspend}}";
+
+/// An order whose shipment has an unknown outcome, and cannot be recalled.
+fn with_suspended_recall(on_failure: &str) -> Shop {
+    let shop = Shop::new(&[&document("order", &ORDER.replace("ON_FAILURE", on_failure))]);
+    shop.start("order", "o");
+    shop.succeed("charge");
+    let token = shop.take("ship")["token"].take();
+    shop.post("tasks/fail", json!({"token": token, "error_code": "LOST", "retryable": false, "unknown": true}));
+    shop.fail("compensate:ship");
+    shop
+}
+
+#[test]
+fn preview_names_the_refund_that_a_redrive_releases() {
+    let shop = with_suspended_recall("fail");
+    for (action, first) in [("retry", "retries"), ("resolve", "completes")] {
+        let preview = shop.node.cli(&format!("redrive o --step compensate:ship --action {action} --dry-run")).unwrap();
+        let effects: Vec<_> = preview.lines().map(str::trim).filter(|line| line.contains("compensat")).collect();
+        assert_eq!(
+            effects,
+            [format!("{first} the compensation of `ship`").as_str(), "compensates `charge` with task `t`"]
+        );
+    }
+    shop.run("redrive o --step compensate:ship --action resolve");
+    shop.succeed("compensate:charge");
+    shop.ends("o", "FAILED");
+}
+
+#[test]
+fn step_that_waits_for_its_compensation_is_not_retrying() {
+    let shop = with_suspended_recall("continue");
+    let state = shop.get("executions/o");
+    assert_eq!(state["units"]["ship"]["status"], "RUNNING");
+    assert_eq!(state["waiting_for"], json!(["compensate:ship SUSPENDED"]));
+    assert_eq!(shop.get("executions/o/unit?key=ship")["summary"]["status"], "RUNNING");
+    let count = |problem: &str| -> Value { shop.get(&format!("executions:count?problem={problem}"))["count"].take() };
+    assert_eq!([count("suspended"), count("retrying")], [1, 0]);
+}
