@@ -148,3 +148,11 @@ def test_a_restore_says_how_much_older_its_point_is_than_the_requested_time(sand
     for node, arguments in ((empty_node(sandbox, backup_target=target), []), (None, offline)):
         result = invoke(node, "backup", "restore", *arguments, at=tomorrow)
         assert result.returncode == 0 and "is 24h 1m older than the requested time" in result.stderr, result
+
+
+def test_a_restore_by_id_warns_that_it_leaves_out_later_restore_points(sandbox, copy_of):
+    target, backup, _ = copy_of("plain")
+    for name, arguments, warns in (("by-id", [backup["id"]], True), ("latest", [], False)):
+        offline = [f"--from={target}", f"--into=new,127.0.0.1:1,{sandbox.directory / name}"]
+        result = invoke(None, "backup", "restore", *arguments, *offline)
+        assert result.returncode == 0 and ("later restore points" in result.stderr) == warns, result

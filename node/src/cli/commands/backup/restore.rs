@@ -76,6 +76,9 @@ impl Restore {
         if !gap.is_zero() {
             output.note(format_args!("warning: this restore point is {gap:#} older than the requested time"));
         }
+        if self.id.is_some() && self.at.is_none() {
+            output.note("warning: with a backup id and no --at, any later restore points are left out");
+        }
     }
 
     async fn restore_on_node(&self, client: &Client, output: &mut Output) -> Result<Response, Error> {
