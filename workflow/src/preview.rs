@@ -1,12 +1,15 @@
 //! Runs a command on a copy of a run, and says what would follow.
 //!
 //! Compensations run one after another, so most of them are not among the events that follow at once. To find them,
-//! the preview goes on as if each compensation succeeded and no stopped task reported a result.
+//! the preview goes on as if a paused run were resumed, each compensation succeeded and no stopped task reported a
+//! result.
 
-use crate::command::{Command, CommandContext, Refusal};
+use std::collections::{BTreeSet, VecDeque};
+
+use crate::command::{Command, CommandContext, Refusal, Resume};
 use crate::event::{TaskError, UncertainReason};
-use crate::key::{self, Key};
-use crate::state::{Head, Work};
+use crate::key::{self, COMPENSATE, Key, ROOT};
+use crate::state::{Head, Unit, Work};
 use crate::stop::is_stopped;
 use crate::value::Payload;
 use crate::working::{
@@ -46,18 +49,25 @@ pub struct Preview {
 pub fn preview<C: RunCommand>(mut run: Run, now_ms: u64, command: C) -> Result<(C::Answer, Preview), CommandError> {
     let before = run.state().head.clone();
     let (answer, batch) = run.handle(now_ms, command)?;
-    let (effects, pending) = Default::default();
+    let (effects, pending, closings) = Default::default();
     let preview = Preview { head: before.clone(), ..Preview::default() };
-    let mut trial = Trial { run, before, effects, pending, preview, shown_bytes: 0 };
-    trial.follow(batch, false);
-    while !trial.preview.truncated
-        && let Some(key) = trial.pending.pop_front()
-    {
-        if let Ok(((), batch)) = trial.run.handle(now_ms, AssumedEnd(key)) {
-            trial.follow(batch, true);
-        }
-    }
-    Ok((answer, Preview { effects: trial.effects.finish(), ..trial.preview }))
+    let mut trial = Trial { run, before, effects, pending, closings, preview, shown_bytes: 0 };
+    trial.follow(batch, Stage::Immediate);
+    trial.resume(now_ms);
+    trial.end_pending(now_ms);
+    let effects = trial.effects.finish(trial.run.state());
+    Ok((answer, Preview { effects, ..trial.preview }))
+}
+
+/// What an event depends on, besides the command.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Stage {
+    /// Nothing.
+    Immediate,
+    /// The end of a pause.
+    Resumed,
+    /// A result that the preview has assumed.
+    Assumed,
 }
 
 struct Trial {
@@ -65,23 +75,51 @@ struct Trial {
     before: Head,
     effects: effects::Effects,
     /// Compensations and stopped units that a closing waits for.
-    pending: std::collections::VecDeque<Key>,
+    pending: VecDeque<Key>,
+    /// The closings that were searched for such units.
+    closings: BTreeSet<Key>,
     preview: Preview,
     shown_bytes: u64,
 }
 
 impl Trial {
-    fn follow(&mut self, mut batch: Batch, is_later: bool) {
+    fn resume(&mut self, now_ms: u64) {
+        let state = self.run.state();
+        if state.head.paused
+            && !state.is_over()
+            && !self.preview.truncated
+            && let Ok(((), batch)) = self.run.handle(now_ms, Resume)
+        {
+            // The first event is the resume itself.
+            if batch.events.len() > 1 {
+                self.effects.add_pause();
+            }
+            self.follow(batch, Stage::Resumed);
+        }
+    }
+
+    fn end_pending(&mut self, now_ms: u64) {
+        while !self.preview.truncated
+            && let Some(key) = self.pending.pop_front()
+        {
+            self.effects.add_wait(self.run.state(), &key);
+            if let Ok(((), batch)) = self.run.handle(now_ms, AssumedEnd(key)) {
+                self.follow(batch, Stage::Assumed);
+            }
+        }
+    }
+
+    fn follow(&mut self, mut batch: Batch, stage: Stage) {
         loop {
             if is_stopped() {
                 // Discard the batch, because the stop may have failed its expressions.
                 self.preview.truncated = true;
                 return;
             }
-            if !is_later {
+            if stage == Stage::Immediate {
                 self.preview.head = self.run.state().head.clone();
             }
-            batch.events.into_iter().for_each(|recorded| self.note(recorded, is_later));
+            batch.events.into_iter().for_each(|recorded| self.note(recorded, stage));
             let (head, before) = (&self.run.state().head, &self.before);
             self.preview.truncated =
                 head.seq - before.seq > EVENTS_MAX || head.history_bytes - before.history_bytes > BYTES_MAX;
@@ -92,23 +130,49 @@ impl Trial {
         }
     }
 
-    fn note(&mut self, recorded: Recorded, is_later: bool) {
-        match &recorded.event {
-            Event::StepScheduled(event) if key::is_undo(&event.step) => self.pending.push_back(event.step.clone()),
-            Event::StepClosing(event) => {
-                let units = self.run.state().units.unresolved_under(&event.step);
-                self.pending.extend(units.filter(|(_, unit)| unit.is_in_flight()).map(|(key, _)| key.clone()));
+    fn note(&mut self, recorded: Recorded, stage: Stage) {
+        match (&recorded.event, recorded.event.step()) {
+            (Event::StepClosing(_) | Event::CompensationFailed(_), Some(key)) => self.search_closing(key),
+            (Event::WorkflowResumed(_), _) if stage == Stage::Immediate => {
+                self.effects.add_resume();
+                self.search_closing(ROOT);
+            }
+            (event, Some(key)) if let Some(undone) = key.strip_prefix(COMPENSATE) => {
+                self.search_closing(undone);
+                if matches!(event, Event::StepScheduled(_) | Event::StepSuspended(_)) {
+                    self.pending.push_back(key.clone());
+                }
             }
             _ => {}
         }
-        self.effects.add(&self.run.facts(recorded.timestamp_ms), &recorded, is_later);
-        if !is_later {
+        self.effects.add(&self.run.facts(recorded.timestamp_ms), &recorded, stage == Stage::Assumed);
+        if stage == Stage::Immediate {
             self.preview.event_count += 1;
             self.shown_bytes += recorded.event.weight() as u64;
             if self.preview.events.len() < SHOWN_EVENTS_MAX && self.shown_bytes <= SHOWN_BYTES_MAX {
                 self.preview.events.push(recorded);
             }
         }
+    }
+
+    /// Queues what the outermost closing around `key` waits for. Some of it may have begun before the command.
+    fn search_closing(&mut self, key: &str) {
+        let state = self.run.state();
+        let Some(top) = state.outermost_closing(key).filter(|top| self.closings.insert(Key::from(*top))) else {
+            return;
+        };
+        let is_awaited = |(key, unit): &(&Key, &Unit)| match key.strip_prefix(COMPENSATE) {
+            Some(undone) => !unit.is_resolved() && (top == ROOT || key::is_under(undone, top)),
+            None => unit.is_in_flight() && state.outermost_closing(key).is_some(),
+        };
+        let units: Vec<_> = match top {
+            // The end of the run also waits for handlers, which are not under the root.
+            ROOT => state.units.unresolved().collect(),
+            _ => {
+                state.units.unresolved_under(top).chain(state.units.with_prefix(format!("{COMPENSATE}{top}"))).collect()
+            }
+        };
+        self.pending.extend(units.into_iter().filter(is_awaited).map(|(key, _)| key.clone()));
     }
 }
 
@@ -120,8 +184,8 @@ impl Command for AssumedEnd {
 
     fn decide(self, context: &mut CommandContext<'_>) -> Result<(), Refusal> {
         let (step, state) = (self.0, context.state());
-        let unit = state.unit(&step).filter(|unit| !state.is_over() && (key::is_undo(&step) || unit.is_in_flight()));
-        let unit = unit.ok_or(Refusal::NotInFlight)?;
+        let is_open = |unit: &&Unit| if key::is_undo(&step) { !unit.is_resolved() } else { unit.is_in_flight() };
+        let unit = state.unit(&step).filter(is_open).filter(|_| !state.is_over()).ok_or(Refusal::NotInFlight)?;
         let attempt = unit.attempt;
         if key::is_undo(&step) {
             context.emit(StepSucceeded { step, attempt, output: Some(Payload::null()), reply_to: None });

@@ -2,6 +2,7 @@
 
 mod deadlines;
 mod driver;
+mod preview_properties;
 mod previews;
 mod properties;
 mod rules;

@@ -147,9 +147,14 @@ fn operator_retries_resolves_or_fails_a_broken_function() {
         run.add("main.pay@1", PAY).succeed("main.pay@1", "1").update(FunctionEntry::Restart).fail("main.@1", "BUG");
         run
     };
-    let retry = Redrive { steps: None, action: RedriveAction::Retry, output: None };
-    let (_, preview) = crate::working::preview(broken().run, 0, retry).unwrap();
-    assert_eq!(preview.effects[0].message, "retries the code of `main`");
+    let redrive = |action| Redrive { steps: None, action, output: None };
+    let effects = |action| {
+        let (_, preview) = crate::working::preview(broken().run, 0, redrive(action)).unwrap();
+        preview.effects.into_iter().map(|effect| effect.message).collect::<Vec<_>>()
+    };
+    let rest = "waits for the code of `main`, which may run or compensate more steps";
+    assert_eq!(effects(RedriveAction::Retry), ["retries the code of `main`", rest]);
+    assert!(!effects(RedriveAction::Fail).contains(&rest.to_owned()));
     assert_eq!(broken().redrive(RedriveAction::Retry).scheduled(), ["main.@1"]);
     assert_eq!(broken().redrive(RedriveAction::Resolve).output(), "9");
     assert_eq!(broken().redrive(RedriveAction::Fail).scheduled(), ["compensate:main.pay@1"]);

@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::command::idempotency::DispatchedUnits;
 use crate::command::redrive_options::is_ended_attempt;
 use crate::decide::{Action, Role};
-use crate::function::{is_activation, step_name};
+use crate::function::{function_of, is_activation, step_name};
 use crate::key::{self, COMPENSATE, Key};
-use crate::state::Status;
+use crate::state::{Execution, Status, Work};
 use crate::working::{Event, Facts, Recorded, StepScheduled};
 
 /// One consequence of a command, for all units of a step.
@@ -30,12 +30,14 @@ pub(super) struct Effects {
     dispatched: DispatchedUnits,
     /// The units whose compensation is already in `list`.
     compensated: BTreeSet<Key>,
+    /// The functions that the events concern.
+    functions: BTreeSet<Key>,
 }
 
 impl Effects {
-    /// Adds the effect of an event. `facts` is the state after the event's batch. `is_later` is true if the event
+    /// Adds the effect of an event. `facts` is the state after the event's batch. `is_assumed` is true if the event
     /// depends on results that the preview has assumed.
-    pub(super) fn add(&mut self, facts: &Facts<'_>, recorded: &Recorded, is_later: bool) {
+    pub(super) fn add(&mut self, facts: &Facts<'_>, recorded: &Recorded, is_assumed: bool) {
         let end = match &recorded.event {
             Event::WorkflowCompleted(_) => "completes the execution".to_owned(),
             Event::WorkflowFailed(event) => format!("fails the execution with {}", event.error.code),
@@ -54,9 +56,31 @@ impl Effects {
             {
                 return self.add_compensation(facts, key);
             }
-            event => return self.add_step(facts, event, is_later),
+            event => return self.add_step(facts, event, is_assumed),
         };
         self.push("end", None, end);
+    }
+
+    pub(super) fn add_pause(&mut self) {
+        self.push("wait", None, "waits for a resume, because the execution is paused".to_owned());
+    }
+
+    pub(super) fn add_resume(&mut self) {
+        self.push("run", None, "resumes the execution".to_owned());
+    }
+
+    /// Reports that a closing waits for unit `key`, if its end needs an operator or has effects of its own.
+    pub(super) fn add_wait(&mut self, state: &Execution, key: &str) {
+        let Some(unit) = state.unit(key).filter(|_| !state.is_over()) else { return };
+        let id = step_name(key.strip_prefix(COMPENSATE).unwrap_or(key));
+        let message = match key::is_undo(key) {
+            true if unit.status == Status::Suspended => format!("waits for a redrive of the compensation of `{id}`"),
+            false if unit.is_in_flight() && matches!(unit.work, Some(Work::Child(_))) => {
+                format!("waits for the child of `{id}`, which may run compensations of its own")
+            }
+            _ => return,
+        };
+        self.push("wait", Some(id), message);
     }
 
     fn add_compensation(&mut self, facts: &Facts<'_>, key: &str) {
@@ -70,12 +94,13 @@ impl Effects {
         self.push("compensate", Some(id), format!("compensates `{id}`{with}{doubt}"));
     }
 
-    fn add_step(&mut self, facts: &Facts<'_>, event: &Event, is_later: bool) {
+    fn add_step(&mut self, facts: &Facts<'_>, event: &Event, is_assumed: bool) {
         let Some(key) = event.step() else { return };
         let path = key.strip_prefix(COMPENSATE).unwrap_or(key);
+        self.functions.extend(function_of(path).map(Key::from));
         let Some(step) = facts.step(path) else { return };
         let is_compensation = key::is_undo(key) || matches!(event, Event::CompensationFailed(_));
-        if is_compensation && is_later {
+        if is_compensation && is_assumed && matches!(event, Event::StepSucceeded(_)) {
             return;
         }
         let id = step_name(path);
@@ -122,7 +147,17 @@ impl Effects {
         }
     }
 
-    pub(super) fn finish(self) -> Vec<Effect> {
+    /// Returns the effects. The last ones name the functions that go on, because a preview cannot run their code.
+    pub(super) fn finish(mut self, state: &Execution) -> Vec<Effect> {
+        let goes_on = |path: &&Key| !state.is_over() && state.outermost_closing(path).is_none();
+        for path in std::mem::take(&mut self.functions).iter().filter(goes_on) {
+            let id = step_name(path);
+            self.push(
+                "wait",
+                Some(id),
+                format!("waits for the code of `{id}`, which may run or compensate more steps"),
+            );
+        }
         self.list
     }
 }

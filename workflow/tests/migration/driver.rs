@@ -69,6 +69,12 @@ impl Driver {
         Run::stored(definition, "x", state, self.run.results().clone(), false).with_revised_steps(revised)
     }
 
+    /// A driver that continues independently of this one.
+    pub fn fork(&self) -> Self {
+        let (history, migrations) = (self.history.clone(), self.migrations.clone());
+        Self { first: Arc::clone(&self.first), run: self.copy(), history, migrations, now_ms: self.now_ms }
+    }
+
     pub fn unit(&self, key: &str) -> &Unit {
         self.run.state().unit(key).unwrap()
     }

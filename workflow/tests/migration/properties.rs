@@ -20,7 +20,7 @@ use super::driver::{Driver, payload, redrive, signal};
 
 const MOVES: usize = 60;
 
-fn for_random_documents(test: impl Fn(Json, &mut Tape)) {
+pub fn for_random_documents(test: impl Fn(Json, &mut Tape)) {
     let mut config = Config { failure_persistence: None, ..Config::default() };
     if config.rng_seed == RngSeed::Random {
         config.rng_seed = RngSeed::Fixed(1);
@@ -33,7 +33,7 @@ fn for_random_documents(test: impl Fn(Json, &mut Tape)) {
     assert!(result.is_ok(), "see the panic above");
 }
 
-fn compile(document: &Json) -> Option<Arc<Definition>> {
+pub fn compile(document: &Json) -> Option<Arc<Definition>> {
     Some(Arc::new(document::compile(&document.to_string(), Format::Json).ok()?.remove(0).definition))
 }
 
@@ -71,7 +71,7 @@ fn advance(driver: &mut Driver, tape: &mut Tape) -> bool {
     true
 }
 
-fn make_move(driver: &mut Driver, tape: &mut Tape) {
+pub fn make_move(driver: &mut Driver, tape: &mut Tape) {
     if driver.run.state().is_over() {
         drop(driver.apply(redrive(RedriveAction::Retry, &[])));
     } else if driver.run.state().head.paused {
@@ -85,7 +85,7 @@ fn make_move(driver: &mut Driver, tape: &mut Tape) {
     }
 }
 
-fn describe(driver: &Driver) -> String {
+pub fn describe(driver: &Driver) -> String {
     let events = driver.history.iter().map(|recorded| recorded.to_json());
     let migrations = driver.migrations.iter().map(|to| format!("after {}: {}", to.seq, to.definition.normal_form));
     migrations.chain(events).collect::<Vec<_>>().join("\n")
