@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::{Shop, document};
+use super::{Shop, assert_says, document};
 
 const ORDER: &str = "steps:
   - {id: charge, task: t, compensate: {task: t}}
@@ -44,4 +44,24 @@ fn step_that_waits_for_its_compensation_is_not_retrying() {
     assert_eq!(shop.get("executions/o/unit?key=ship")["summary"]["status"], "RUNNING");
     let count = |problem: &str| -> Value { shop.get(&format!("executions:count?problem={problem}"))["count"].take() };
     assert_eq!([count("suspended"), count("retrying")], [1, 0]);
+}
+
+#[test]
+fn preview_of_a_cancel_names_the_refund_behind_a_suspended_compensation() {
+    let shop = with_suspended_recall("continue");
+    let preview = shop.node.cli("cancel o --dry-run").unwrap();
+    assert_says(&preview, "waits for a redrive of the compensation of `ship`");
+    assert_says(&preview, "compensates `charge` with task `t`\n  ends the execution as cancelled");
+    shop.run("cancel o");
+    shop.run("redrive o --step compensate:ship --action resolve");
+    shop.succeed("compensate:charge");
+    shop.ends("o", "CANCELLED");
+}
+
+#[test]
+fn resume_points_to_redrive() {
+    let shop = with_suspended_recall("fail");
+    assert_says(shop.run("resume o"), "retry them with `orbit redrive o`");
+    shop.run("redrive o");
+    assert_eq!(shop.run("resume o"), "");
 }

@@ -27,8 +27,11 @@ impl RemoteCommand for Resume {
         let action = BulkAction { action: "resume", ..BulkAction::default() };
         let one = async |id: &str, output: &mut Output| {
             let response = send(client, id, "resume").await?;
-            self.remote.show(&response, output, |output, State { execution_id, status, .. }: State| {
+            self.remote.show(&response, output, |output, State { execution_id, status, attention, .. }: State| {
                 output.line(wording::resumed(execution_id, status));
+                if attention > 0 {
+                    output.note(format_args!("suspended steps still wait; retry them with `orbit redrive {id}`"));
+                }
             })
         };
         self.targets.act(&self.remote, client, output, &action, one).await
