@@ -24,6 +24,7 @@ async fn new_key_passes_a_backlog_on_any_shard_and_after_a_failover() {
     }
     cluster.stop(1).await;
     queued(&node, 10_600 - 8 * 19 + 6, 0).await;
+    cluster.recovered().await;
     let order = run_tasks(&node, &worker, 20).await;
     ids.iter().for_each(|id| assert_includes(&order, id));
     drop(node);

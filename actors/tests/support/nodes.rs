@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use orbit_actors::api::ListExecutions;
 use orbit_actors::disk::{DiskProbe, DiskSpace};
 use orbit_actors::engine::Settings;
 use orbit_actors::engine::membership::{self, JoinResponse};
@@ -232,6 +233,19 @@ impl Cluster {
                 .then_some(())
         };
         eventually("leaders that are spread", spread).await;
+    }
+
+    /// Waits until every shard with a running execution has a leader that has recovered its tasks. Reads do not show
+    /// this, because a new leader serves them earlier. The count of active executions does: it is recovered last.
+    /// No execution may be paused.
+    pub async fn recovered(&self) {
+        let counted = async || {
+            let running = ListExecutions { status: Some("RUNNING"), ..Default::default() };
+            let (stored, _) = self.nodes.values().next()?.engine.count(running).await.ok()?;
+            let active: u64 = self.nodes.values().map(|member| member.engine.active_executions()).sum();
+            (active == stored).then_some(())
+        };
+        eventually("leaders that have recovered their shards", counted).await;
     }
 
     pub fn node(&self, number: u64) -> &Node {
