@@ -165,6 +165,24 @@ async fn signal_resume_and_cancel_end_a_waiting_update() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn resume_after_the_timeout_dispatches_no_inline_step() {
+    let cluster = Cluster::start(1, settings(1)).await;
+    let node = cluster.node(1);
+    // The sleeps are a backlog, which makes the timeout late.
+    let naps = "function: f}, {id: naps, for: {each: range(300)}, sleep: 1s}]\ntimeout: 3s";
+    deploy(node, &WORKFLOW.replace("function: f}]", naps)).await;
+    begin(node, start("w", "e", "{}")).await;
+    let mut code = Activation::take(node).await;
+    node.pause("e").await.unwrap();
+    sleep(Duration::from_secs(4)).await;
+    let (news, _) = tokio::join!(code.wait(vec![add("main.ship@1", INLINE)]), later(node.resume("e")));
+    assert!(news.tasks.is_empty(), "{news:?}");
+    assert_eq!(end(node, "e").await, "TIMED_OUT");
+    drop(code);
+    cluster.end().await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn limit_holds_inline_steps_but_no_activation() {
     let cluster = Cluster::start(1, settings(2)).await;
     let node = cluster.node(1);

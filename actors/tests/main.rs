@@ -28,6 +28,7 @@ mod lists;
 mod migration;
 mod node_health;
 mod nodes;
+mod overdue;
 mod payloads;
 mod placement;
 mod progress;

@@ -279,6 +279,10 @@ impl ExecutionActorState {
                 && place.is_some_and(|(queue, order, _)| queue == ready.queue && order == ready.order)
         };
         if self.load().is_ok_and(|loaded| loaded.is_some_and(waits)) {
+            if self.is_past_deadline(&ready.unit.unit) {
+                self.fire_first_timer(commit, &ready.unit);
+                return self.context.dispatcher.enqueue(self.context.shard, ready);
+            }
             // No retry is recorded for this dispatch: if the commit fails, the dispatcher rereads the queue's rows.
             let may_run = self.update_task_claim(commit, &ready.unit.unit);
             if !may_run && !self.is_unserved(commit, &ready.unit.unit) {
@@ -307,7 +311,8 @@ impl ExecutionActorState {
         if commit.claims.is_full() || !self.update_task_claim(commit, unit) {
             return;
         }
-        let may_dispatch = self.context.is_dispatching.load(std::sync::atomic::Ordering::Acquire);
+        let may_dispatch =
+            self.context.is_dispatching.load(std::sync::atomic::Ordering::Acquire) && !self.is_past_deadline(unit);
         let slot = may_dispatch.then(|| self.context.dispatcher.try_take(&queue, &order, attempt)).flatten();
         if let Some(slot) = slot.filter(|slot| self.fits(slot, unit)) {
             self.dispatch(commit, unit, slot);
@@ -392,7 +397,7 @@ impl ExecutionActorState {
 
     // ---- time
 
-    fn fire_timer(&mut self, commit: &mut CommitBatch, timer: &Timer) {
+    pub(super) fn fire_timer(&mut self, commit: &mut CommitBatch, timer: &Timer) {
         if self.load().is_ok_and(|loaded| loaded.is_none_or(|loaded| loaded.number != timer.unit.run)) {
             return;
         }

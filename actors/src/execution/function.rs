@@ -124,7 +124,7 @@ impl ExecutionActorState {
             .is_some_and(|(run, function)| run.state().tables.ready_inline_steps(function).next().is_some());
     }
 
-    /// The inline steps that the worker has asked for, and that no limit holds back.
+    /// The inline steps that the worker has asked for, and that no limit or passed deadline holds back.
     fn permitted_steps(&self, commit: &mut CommitBatch, update: &FunctionUpdate) -> Vec<Key> {
         let may_dispatch = self.context.is_dispatching.load(std::sync::atomic::Ordering::Acquire);
         let Some((run, function)) = self.function_held_by(&update.token).filter(|_| may_dispatch) else {
@@ -137,6 +137,7 @@ impl ExecutionActorState {
                 && run.state().is_ready_inline(step)
                 && !commit.claims.is_full()
                 && self.update_task_claim(commit, step)
+                && !self.is_past_deadline(step)
         });
         ready.take(TASKS_MAX.min(*free_slots) as usize).cloned().collect()
     }

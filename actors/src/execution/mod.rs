@@ -53,6 +53,7 @@ mod next_run;
 mod observe;
 mod outage;
 pub(crate) mod outbox;
+mod overdue;
 mod pending_rows;
 mod queue;
 mod remove;

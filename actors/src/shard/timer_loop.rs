@@ -7,12 +7,11 @@ use std::time::Duration;
 use ractor::ActorRef;
 use workflow::internal::RowDetail;
 use workflow::internal::working::RunState;
-use workflow::key::Key;
 
 use crate::context::Context;
 use crate::execution::{Input, Permit, ShardMsg};
 use crate::storage::rows::RunRows;
-use crate::storage::table::{Timer, TimerKind};
+use crate::storage::table::Timer;
 use crate::storage::{UnitRef, index};
 
 /// Maximum number of timers that are fired together. They acquire the background budget at once, and so tend to share a
@@ -90,14 +89,6 @@ fn timers_of_run(context: &Context, unit: &UnitRef) -> Option<BTreeSet<Timer>> {
     if state.head.seq > OVERTAKING_EVENTS_MAX || state.head.history_bytes > OVERTAKING_BYTES_MAX {
         return None;
     }
-    let timer = |key: &Key, (due_ms, kind)| Timer { due_ms, kind, unit: UnitRef { unit: key.clone(), ..unit.clone() } };
-    let mut timers = BTreeSet::new();
-    for (name, _) in state.timers.iter() {
-        timers.extend(index::timer(&state, name).map(|due_ms| timer(name, (due_ms, TimerKind::Timer))));
-    }
-    for (key, _) in state.units.unresolved() {
-        timers.extend(index::unit_entries(&state, key).timer.map(|timeout| timer(key, timeout)));
-    }
-    timers.extend(index::run_timeout(&state).map(|due_ms| timer(&Key::root(), (due_ms, TimerKind::Run))));
+    let timers = index::timers_of_run(&state, unit);
     rows.failure().is_none().then_some(timers)
 }

@@ -275,6 +275,20 @@ pub(crate) fn run_timeout(state: &RunState) -> Option<u64> {
     state.head.timeout_at_ms.filter(|_| !is_inactive(state) && !waits_to_start(state) && state.closing(ROOT).is_none())
 }
 
+/// The active timers of the run of `unit`. It reads all the run's timers and unresolved units.
+pub(crate) fn timers_of_run(state: &RunState, unit: &UnitRef) -> BTreeSet<Timer> {
+    let at = |key: &Key, (due_ms, kind)| Timer { due_ms, kind, unit: UnitRef { unit: key.clone(), ..unit.clone() } };
+    let mut timers = BTreeSet::new();
+    for (name, _) in state.timers.iter() {
+        timers.extend(timer(state, name).map(|due_ms| at(name, (due_ms, TimerKind::Timer))));
+    }
+    for (key, _) in state.units.unresolved() {
+        timers.extend(unit_entries(state, key).timer.map(|timeout| at(key, timeout)));
+    }
+    timers.extend(run_timeout(state).map(|due_ms| at(&Key::root(), (due_ms, TimerKind::Run))));
+    timers
+}
+
 fn compare(was: &UnitEntries, now: &UnitEntries, unit: &UnitRef, out: &mut Vec<Change>) {
     if was.ready != now.ready {
         if let Some((queue, order, _)) = was.ready.clone() {

@@ -1,0 +1,95 @@
+//! No task starts after its run's timeout or its step's deadline, even if the timer is late.
+
+use std::time::Duration;
+
+use orbit_actors::api::Registered;
+
+use crate::support::nodes::Cluster;
+use crate::support::{Node, begin, complete, deploy, end, poll, register, settings, start};
+
+/// The sleeps of `naps` are a backlog, which makes the later timers late.
+const WORKFLOWS: &str = "
+name: timeout
+version: 1.0.0
+tasks: {t: {version: 1.0.0}}
+timeout: 3s
+steps:
+  - {id: charge, task: t, compensate: {task: t}}
+  - {id: ship, after: [charge], task: t}
+  - {id: naps, for: {each: range(300)}, sleep: 1s}
+---
+name: deadline
+version: 1.0.0
+tasks: {t: {version: 1.0.0}}
+steps:
+  - {id: charge, task: t, compensate: {task: t}}
+  - {id: delivery, after: [charge], deadline: 3s, steps: [{id: ship, task: t}]}
+  - {id: naps, for: {each: range(300)}, sleep: 1s}
+---
+name: race
+version: 1.0.0
+tasks: {t: {version: 1.0.0}}
+timeout: 3s
+done_when: steps.rest.status == 'succeeded'
+steps:
+  - {id: rest, sleep: 2s}
+  - {id: ship, task: t}
+  - {id: naps, for: {each: range(300)}, sleep: 1s}
+";
+
+async fn cluster() -> Cluster {
+    let cluster = Cluster::start(1, settings(1)).await;
+    deploy(cluster.node(1), WORKFLOWS).await;
+    cluster
+}
+
+/// Waits past every timeout, then resumes `order` while the worker polls. Returns the step of the worker's task.
+async fn resume_late(node: &Node, worker: &Registered) -> Option<String> {
+    tokio::time::sleep(Duration::from_secs(4)).await;
+    let polled = node.poll(&worker.worker_session_id, 1, Duration::from_secs(1));
+    let (tasks, resumed) = tokio::join!(biased; polled, node.resume("order"));
+    resumed.unwrap();
+    let task = tasks.unwrap().pop()?;
+    if task.step_id.starts_with("compensate:") {
+        complete(node, &task, "{}").await;
+    }
+    Some(task.step_id)
+}
+
+#[tokio::test(start_paused = true)]
+async fn resume_after_the_timeout_schedules_no_task_for_a_waiting_worker() {
+    let cluster = cluster().await;
+    let (node, worker) = (cluster.node(1), register(cluster.node(1), "w", &["t"]).await);
+    begin(node, start("timeout", "order", "{}")).await;
+    let charge = poll(node, &worker).await;
+    node.pause("order").await.unwrap();
+    complete(node, &charge, "{}").await;
+    assert_eq!(resume_late(node, &worker).await.unwrap(), "compensate:charge");
+    assert_eq!(end(node, "order").await, "TIMED_OUT");
+    cluster.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn resume_after_a_timeout_or_deadline_dispatches_no_queued_task() {
+    for (workflow, status) in [("timeout", "TIMED_OUT"), ("deadline", "FAILED")] {
+        let cluster = cluster().await;
+        let (node, worker) = (cluster.node(1), register(cluster.node(1), "w", &["t"]).await);
+        begin(node, start(workflow, "order", "{}")).await;
+        complete(node, &poll(node, &worker).await, "{}").await;
+        node.pause("order").await.unwrap();
+        assert_eq!(resume_late(node, &worker).await.unwrap(), "compensate:charge", "{workflow}");
+        assert_eq!(end(node, "order").await, status);
+        cluster.end().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn timer_that_was_due_before_the_timeout_still_fires_first() {
+    let cluster = cluster().await;
+    let (node, worker) = (cluster.node(1), register(cluster.node(1), "w", &["t"]).await);
+    begin(node, start("race", "order", "{}")).await;
+    node.pause("order").await.unwrap();
+    assert_eq!(resume_late(node, &worker).await, None);
+    assert_eq!(end(node, "order").await, "COMPLETED");
+    cluster.end().await;
+}
