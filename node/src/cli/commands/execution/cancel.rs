@@ -4,6 +4,7 @@ use serde::Serialize;
 
 use super::bulk::BulkAction;
 use super::preview;
+use super::redrive::note_suspended;
 use super::targets::Targets;
 use crate::cli::Error;
 use crate::cli::args::help;
@@ -72,6 +73,7 @@ impl Cancel {
                 output.line(format_args!("{execution_id} {status}"));
             } else {
                 output.line(wording::cancelling(execution_id, status));
+                note_suspended(output, &state);
             }
         })
     }

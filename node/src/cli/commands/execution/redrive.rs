@@ -184,4 +184,14 @@ fn print(output: &mut Output, state: State) {
         0 => wording::redriven(execution_id, status),
         count => wording::redriven_with_suspended(execution_id, status, counted(*count as usize, "unit")),
     });
+    if status == "PAUSED" {
+        output.note(format_args!("it is paused, so nothing runs yet; see `orbit show {execution_id}`"));
+    }
+}
+
+/// Points out that a resume or a cancel does not move suspended steps and compensations.
+pub(super) fn note_suspended(output: &mut Output, State { execution_id, attention, .. }: &State) {
+    if *attention > 0 {
+        output.note(format_args!("suspended steps still wait; retry them with `orbit redrive {execution_id}`"));
+    }
 }

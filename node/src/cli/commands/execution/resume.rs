@@ -2,6 +2,7 @@
 
 use super::bulk::BulkAction;
 use super::pause::send;
+use super::redrive::note_suspended;
 use super::targets::Targets;
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
@@ -27,11 +28,9 @@ impl RemoteCommand for Resume {
         let action = BulkAction { action: "resume", ..BulkAction::default() };
         let one = async |id: &str, output: &mut Output| {
             let response = send(client, id, "resume").await?;
-            self.remote.show(&response, output, |output, State { execution_id, status, attention, .. }: State| {
-                output.line(wording::resumed(execution_id, status));
-                if attention > 0 {
-                    output.note(format_args!("suspended steps still wait; retry them with `orbit redrive {id}`"));
-                }
+            self.remote.show(&response, output, |output, state: State| {
+                output.line(wording::resumed(&state.execution_id, &state.status));
+                note_suspended(output, &state);
             })
         };
         self.targets.act(&self.remote, client, output, &action, one).await
