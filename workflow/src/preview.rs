@@ -1,13 +1,14 @@
 //! Runs a command on a copy of a run, and says what would follow.
 //!
 //! Compensations run one after another, so most of them are not among the events that follow at once. To find them,
-//! the preview goes on as if a paused run were resumed, each compensation succeeded and no stopped task reported a
+//! the preview goes on as if a paused run were resumed now, each compensation succeeded and no stopped task reported a
 //! result.
 
 use std::collections::{BTreeSet, VecDeque};
 
-use crate::command::{Command, CommandContext, Refusal, Resume};
-use crate::event::{TaskError, UncertainReason};
+use crate::command::{Cancel, Command, CommandContext, Refusal, Resume, TimeoutDue, TimerDue};
+use crate::delay::START_TIMER;
+use crate::event::{CloseReason, TaskError, UncertainReason};
 use crate::key::{self, COMPENSATE, Key, ROOT};
 use crate::state::{Head, Unit, Work};
 use crate::stop::is_stopped;
@@ -38,6 +39,10 @@ pub struct Preview {
     pub head: Head,
     /// The consequences by step, including later compensations.
     pub effects: Vec<Effect>,
+    /// The position in `effects` from which they wait for a resume.
+    pub resumed_from: Option<usize>,
+    /// The compensations and children that a forced cancel would abandon instead.
+    pub abandoned: Vec<Effect>,
     /// True if the preview stopped at its limit.
     pub truncated: bool,
 }
@@ -46,17 +51,38 @@ pub struct Preview {
 ///
 /// # Errors
 /// The command is refused.
-pub fn preview<C: RunCommand>(mut run: Run, now_ms: u64, command: C) -> Result<(C::Answer, Preview), CommandError> {
-    let before = run.state().head.clone();
-    let (answer, batch) = run.handle(now_ms, command)?;
-    let (effects, pending, closings) = Default::default();
-    let preview = Preview { head: before.clone(), ..Preview::default() };
-    let mut trial = Trial { run, before, effects, pending, closings, preview, shown_bytes: 0 };
-    trial.follow(batch, Stage::Immediate);
-    trial.resume(now_ms);
-    trial.end_pending(now_ms);
-    let effects = trial.effects.finish(trial.run.state());
-    Ok((answer, Preview { effects, ..trial.preview }))
+pub fn preview<C: RunCommand>(run: Run, now_ms: u64, command: C) -> Result<(C::Answer, Preview), CommandError> {
+    preview_extended(run, now_ms, 0, command)
+}
+
+/// Like [`preview`], for a run whose timeouts a restore has extended by up to `extension_ms`.
+///
+/// # Errors
+/// The command is refused.
+pub fn preview_extended<C: RunCommand>(
+    run: Run,
+    now_ms: u64,
+    extension_ms: u64,
+    command: C,
+) -> Result<(C::Answer, Preview), CommandError> {
+    let mut trial = Trial::new(run, now_ms, extension_ms);
+    let answer = trial.apply(command)?;
+    Ok((answer, trial.finish()))
+}
+
+/// Previews a cancel without `force`. If the run is already closing, the preview says how that goes on.
+///
+/// # Errors
+/// The run has ended otherwise.
+pub fn preview_cancel(run: Run, now_ms: u64) -> Result<Preview, CommandError> {
+    let mut trial = Trial::new(run, now_ms, 0);
+    let state = trial.run.state();
+    if !state.is_over() && state.closing(ROOT).is_some_and(|closing| closing.reason != CloseReason::Continued) {
+        trial.effects.add_closing();
+        trial.search_closing(ROOT);
+    }
+    trial.apply(Cancel { reason: String::new(), force: false })?;
+    Ok(trial.finish())
 }
 
 /// What an event depends on, besides the command.
@@ -73,6 +99,9 @@ enum Stage {
 struct Trial {
     run: Run,
     before: Head,
+    now_ms: u64,
+    /// Timers up to this time fire on a resume.
+    overdue_ms: u64,
     effects: effects::Effects,
     /// Compensations and stopped units that a closing waits for.
     pending: VecDeque<Key>,
@@ -83,29 +112,55 @@ struct Trial {
 }
 
 impl Trial {
-    fn resume(&mut self, now_ms: u64) {
-        let state = self.run.state();
-        if state.head.paused
-            && !state.is_over()
-            && !self.preview.truncated
-            && let Ok(((), batch)) = self.run.handle(now_ms, Resume)
-        {
-            // The first event is the resume itself.
-            if batch.events.len() > 1 {
-                self.effects.add_pause();
-            }
-            self.follow(batch, Stage::Resumed);
-        }
+    fn new(run: Run, now_ms: u64, extension_ms: u64) -> Self {
+        let (before, overdue_ms) = (run.state().head.clone(), now_ms.saturating_sub(extension_ms));
+        let (effects, pending, closings) = Default::default();
+        let preview = Preview { head: before.clone(), ..Preview::default() };
+        Self { run, before, now_ms, overdue_ms, effects, pending, closings, preview, shown_bytes: 0 }
     }
 
-    fn end_pending(&mut self, now_ms: u64) {
+    fn apply<C: RunCommand>(&mut self, command: C) -> Result<C::Answer, CommandError> {
+        let (answer, batch) = self.run.handle(self.now_ms, command)?;
+        self.follow(batch, Stage::Immediate);
+        Ok(answer)
+    }
+
+    fn finish(mut self) -> Preview {
+        if self.run.state().head.paused && !self.run.state().is_over() {
+            self.resume();
+        }
         while !self.preview.truncated
             && let Some(key) = self.pending.pop_front()
         {
             self.effects.add_wait(self.run.state(), &key);
-            if let Ok(((), batch)) = self.run.handle(now_ms, AssumedEnd(key)) {
-                self.follow(batch, Stage::Assumed);
+            self.assume(AssumedEnd(key), Stage::Assumed);
+        }
+        self.effects.finish(self.run.state(), self.preview)
+    }
+
+    /// Ends the pause, and fires the timers that became due during it.
+    fn resume(&mut self) {
+        let state = self.run.state();
+        let timers = state.timers.iter().filter_map(|(name, timer)| Some((timer.fire_at_ms?, name.clone())));
+        let timers = timers.chain(state.head.timeout_at_ms.map(|due_ms| (due_ms, Key::root())));
+        let due: BTreeSet<_> =
+            timers.filter(|(due_ms, name)| *due_ms <= self.overdue_ms && &**name != START_TIMER).collect();
+        self.effects.begin_resume();
+        self.assume(Resume, Stage::Resumed);
+        for (_, timer) in due {
+            match &*timer {
+                ROOT => self.assume(TimeoutDue, Stage::Resumed),
+                timer => self.assume(TimerDue { timer }, Stage::Resumed),
             }
+        }
+    }
+
+    /// Applies a command that is expected to follow, unless it has become obsolete.
+    fn assume(&mut self, command: impl Command<Answer = ()>, stage: Stage) {
+        if !self.preview.truncated
+            && let Ok(((), batch)) = self.run.handle(self.now_ms, command)
+        {
+            self.follow(batch, stage);
         }
     }
 
@@ -145,7 +200,7 @@ impl Trial {
             }
             _ => {}
         }
-        self.effects.add(&self.run.facts(recorded.timestamp_ms), &recorded, stage == Stage::Assumed);
+        self.effects.add(&self.run.facts(self.overdue_ms), &recorded, stage == Stage::Assumed);
         if stage == Stage::Immediate {
             self.preview.event_count += 1;
             self.shown_bytes += recorded.event.weight() as u64;

@@ -8,7 +8,9 @@ use orbit_wire::api as pb;
 use orbit_wire::engine::RunRecord;
 use serde::{Deserialize, Serialize};
 use workflow::command::{Cancel, SendSignal};
-use workflow::internal::working::{LoadedDefinition, RedriveOptions, Run, RunCommand, preview};
+use workflow::internal::working::{
+    CommandError, LoadedDefinition, RedriveOptions, Run, RunCommand, preview_cancel, preview_extended,
+};
 use workflow::internal::{Effect, MigrationFinding, Preview, StopFlag};
 use workflow::state::Execution;
 use workflow::value::Payload;
@@ -138,7 +140,7 @@ impl CheckMigration {
                 return Ok((response, Preview::default()));
             }
             let command = request.command()?;
-            let previewed = stop.scope(|| preview(run, now_ms, command));
+            let previewed = stop.scope(|| preview(&context, run, now_ms, command));
             if stop.is_set() {
                 let message = "checking the migration takes too long; simplify the expressions of the target version";
                 return Err(Error::new(Code::InvalidRequest, message));
@@ -152,10 +154,12 @@ impl CheckMigration {
             });
             // Report harmful effects as warnings too. The report on many executions shows only warnings, and must not
             // hide that an execution would fail.
-            let harmful = preview.effects.iter().filter(|effect| ["fail", "suspend", "end"].contains(&effect.kind));
-            check.warnings.extend(harmful.map(|effect| MigrationFinding {
-                step: effect.step.clone(),
-                message: format!("the migration {}", effect.message),
+            let effects = preview.effects.iter().enumerate();
+            let harmful = effects.filter(|(_, effect)| ["fail", "suspend", "end"].contains(&effect.kind));
+            check.warnings.extend(harmful.map(|(position, effect)| {
+                let is_later = preview.resumed_from.is_some_and(|resumed| resumed < position);
+                let cause = if is_later { "a resume then" } else { "the migration" };
+                MigrationFinding { step: effect.step.clone(), message: format!("{cause} {}", effect.message) }
             }));
             add_findings(&mut response, &check);
             response.effects = preview.effects.iter().map(public_effect).collect();
@@ -213,7 +217,7 @@ impl ShardRead for PreviewCommand {
     async fn run(&self, replica: &LocalReplica) -> Result<Self::Output> {
         let id = &self.id;
         let preview = match self.action.clone() {
-            PreviewAction::Cancel { force } => try_command(replica, id, Cancel { reason: String::new(), force }).await,
+            PreviewAction::Cancel { force } => try_cancel(replica, id, force).await,
             PreviewAction::Signal { name, payload } => {
                 try_command(replica, id, SendSignal { name, payload, dedup_id: None }).await
             }
@@ -224,11 +228,34 @@ impl ShardRead for PreviewCommand {
 }
 
 async fn try_command(replica: &LocalReplica, id: &str, command: impl RunCommand + Send + 'static) -> Result<Preview> {
-    let trial = |run, _: &RunRecord, now_ms, stop: &StopFlag| match stop.scope(|| preview(run, now_ms, command)) {
-        Ok((_, preview)) => Ok(preview),
-        Err(refusal) => Err(of_command(refusal)),
+    let context = Arc::clone(&replica.local.context);
+    let trial = move |run, _: &RunRecord, now_ms, stop: &StopFlag| {
+        Ok(stop.scope(|| preview(&context, run, now_ms, command)).map_err(of_command)?.1)
     };
     run_trial(replica, id, trial).await
+}
+
+/// The preview of a forced cancel begins with what an ordinary one would have compensated.
+async fn try_cancel(replica: &LocalReplica, id: &str, force: bool) -> Result<Preview> {
+    let trial =
+        |run, _: &RunRecord, now_ms, stop: &StopFlag| stop.scope(|| preview_cancel(run, now_ms)).map_err(of_command);
+    let ordinary = run_trial(replica, id, trial).await?;
+    if !force {
+        return Ok(ordinary);
+    }
+    let forced = try_command(replica, id, Cancel { reason: String::new(), force }).await?;
+    let effects = [ordinary.abandoned, forced.effects].concat();
+    Ok(Preview { effects, truncated: ordinary.truncated || forced.truncated, ..forced })
+}
+
+fn preview<C: RunCommand>(
+    context: &Context,
+    run: Run,
+    now_ms: u64,
+    command: C,
+) -> Result<(C::Answer, Preview), CommandError> {
+    let extension_ms = context.pause.extension_ms(run.state().head.created_at_ms);
+    preview_extended(run, now_ms, extension_ms, command)
 }
 
 /// A definition that the calling node has resolved. It may have been deployed too recently for this node to have it.

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::{Shop, assert_says, document};
+use super::{Shop, assert_says, calls, document};
 
 const ORDER: &str = "steps:
   - {id: charge, task: t, compensate: {task: t}}
@@ -52,10 +52,43 @@ fn preview_of_a_cancel_names_the_refund_behind_a_suspended_compensation() {
     let preview = shop.node.cli("cancel o --dry-run").unwrap();
     assert_says(&preview, "waits for a redrive of the compensation of `ship`");
     assert_says(&preview, "compensates `charge` with task `t`\n  ends the execution as cancelled");
-    shop.run("cancel o");
+    assert_says(shop.run("cancel o"), "retry them with `orbit redrive o`");
     shop.run("redrive o --step compensate:ship --action resolve");
     shop.succeed("compensate:charge");
     shop.ends("o", "CANCELLED");
+}
+
+#[test]
+fn preview_of_a_cancel_says_how_a_failing_execution_ends() {
+    let preview = with_suspended_recall("fail").node.cli("cancel o --dry-run").unwrap();
+    assert_says(&preview, "already closing\n  waits for a redrive of the compensation of `ship`");
+    assert_says(&preview, "compensates `charge` with task `t`\n  fails the execution with LOST");
+}
+
+#[test]
+fn preview_of_a_forced_cancel_names_what_it_abandons() {
+    let shop = with_suspended_recall("fail");
+    let preview = shop.node.cli("cancel o --force --dry-run").unwrap();
+    let expected = [
+        "If you cancel o, Orbit:",
+        "abandons the compensation of `ship`, which has begun",
+        "skips the compensation of `charge` with task `t`",
+        "ends the execution as cancelled",
+        "Nothing was changed.",
+    ];
+    assert_eq!(preview.lines().map(str::trim).collect::<Vec<_>>(), expected);
+    shop.run("cancel o --force");
+    assert!(!shop.node.cli("show o").unwrap().contains("redrive"));
+}
+
+#[test]
+fn preview_of_a_childs_cancel_mentions_the_parent() {
+    let parent = document("parent", &format!("steps: [{{id: order, {}}}]", calls("order")));
+    let shop = Shop::new(&[&document("order", &ORDER.replace("ON_FAILURE", "fail")), &parent]);
+    shop.start("parent", "p");
+    shop.succeed("charge");
+    assert_says(shop.node.cli("cancel p.order --dry-run").unwrap(), "reports the end to the parent");
+    assert_says(shop.node.cli("cancel p --force --dry-run").unwrap(), "child of `order` without its compensations");
 }
 
 #[test]

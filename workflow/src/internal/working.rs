@@ -30,7 +30,7 @@ pub use crate::function::rows::{AddedStep, FunctionRow, ResultLink};
 pub use crate::function::update::{FunctionEntry, UpdateFunction};
 pub use crate::function::{ACTIVATION_SUFFIX, awaited_signal, awaits, function_of, is_activation, is_inline};
 pub use crate::migration::{Migration, check_next_run, check_next_version};
-pub use crate::preview::preview;
+pub use crate::preview::{preview, preview_cancel, preview_extended};
 pub use crate::replay::replayer::{EventDifference, ReplayError, replay_migrated};
 pub use crate::reply::{ReplySearch, SearchEnd, Unanswered};
 pub use crate::rerun::correction::plan_corrected_rerun;

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::Preview;
 use crate::command::idempotency::DispatchedUnits;
 use crate::command::redrive_options::is_ended_attempt;
 use crate::decide::{Action, Role};
@@ -23,20 +24,43 @@ pub struct Effect {
     pub message: String,
 }
 
+/// Effects in the order of their first occurrence. Equal ones are counted.
+#[derive(Default)]
+struct EffectList {
+    effects: Vec<Effect>,
+    positions: BTreeMap<String, usize>,
+}
+
+impl EffectList {
+    /// Returns the position of the effect.
+    fn push(&mut self, kind: &'static str, step: Option<&str>, message: String) -> usize {
+        let position = *self.positions.entry(message.clone()).or_insert(self.effects.len());
+        match self.effects.get_mut(position) {
+            Some(effect) => effect.count += 1,
+            None => self.effects.push(Effect { kind, step: step.map(str::to_owned), count: 1, message }),
+        }
+        position
+    }
+}
+
 #[derive(Default)]
 pub(super) struct Effects {
-    list: Vec<Effect>,
-    positions: BTreeMap<String, usize>,
+    list: EffectList,
+    abandoned: EffectList,
     dispatched: DispatchedUnits,
-    /// The units whose compensation is already in `list`.
-    compensated: BTreeSet<Key>,
+    /// The units whose compensation is already in `list`, with the position of the effect that starts it, if any.
+    compensated: BTreeMap<Key, Option<usize>>,
     /// The functions that the events concern.
     functions: BTreeSet<Key>,
+    /// True between an assumed resume and its first effect.
+    is_resuming: bool,
+    /// The position of the effect that reports the pause.
+    pause: Option<usize>,
 }
 
 impl Effects {
-    /// Adds the effect of an event. `facts` is the state after the event's batch. `is_assumed` is true if the event
-    /// depends on results that the preview has assumed.
+    /// Adds the effect of an event. `facts` is the state after the event's batch, at the time up to which timers
+    /// are overdue. `is_assumed` is true if the event depends on results that the preview has assumed.
     pub(super) fn add(&mut self, facts: &Facts<'_>, recorded: &Recorded, is_assumed: bool) {
         let end = match &recorded.event {
             Event::WorkflowCompleted(_) => "completes the execution".to_owned(),
@@ -45,7 +69,8 @@ impl Effects {
             Event::WorkflowTimedOut(_) => "ends the execution as timed out".to_owned(),
             Event::WorkflowContinuedAsNew(_) => "continues in a new run".to_owned(),
             Event::SignalReceived(event) if facts.state.signals.contains(&recorded.seq) => {
-                return self.push("buffer", None, format!("buffers the signal `{}`", event.signal));
+                self.push("buffer", None, format!("buffers the signal `{}`", event.signal));
+                return;
             }
             Event::CompensationStarted(event) => {
                 return event.steps.iter().for_each(|key| self.add_compensation(facts, key));
@@ -59,39 +84,60 @@ impl Effects {
             event => return self.add_step(facts, event, is_assumed),
         };
         self.push("end", None, end);
+        if facts.state.head.parent.is_some() && !matches!(recorded.event, Event::WorkflowContinuedAsNew(_)) {
+            self.push("run", None, "reports the end to the parent, which may run or compensate steps".to_owned());
+        }
     }
 
-    pub(super) fn add_pause(&mut self) {
-        self.push("wait", None, "waits for a resume, because the execution is paused".to_owned());
+    /// Notes that any further effect waits for a resume.
+    pub(super) fn begin_resume(&mut self) {
+        self.is_resuming = true;
+    }
+
+    pub(super) fn add_closing(&mut self) {
+        self.push("wait", None, "keeps the outcome of the execution, which is already closing".to_owned());
     }
 
     pub(super) fn add_resume(&mut self) {
         self.push("run", None, "resumes the execution".to_owned());
     }
 
-    /// Reports that a closing waits for unit `key`, if its end needs an operator or has effects of its own.
+    /// Reports that a closing waits for unit `key`, if that is a child or a compensation that began before the command.
     pub(super) fn add_wait(&mut self, state: &Execution, key: &str) {
-        let Some(unit) = state.unit(key).filter(|_| !state.is_over()) else { return };
-        let id = step_name(key.strip_prefix(COMPENSATE).unwrap_or(key));
-        let message = match key::is_undo(key) {
-            true if unit.status == Status::Suspended => format!("waits for a redrive of the compensation of `{id}`"),
-            false if unit.is_in_flight() && matches!(unit.work, Some(Work::Child(_))) => {
+        let Some(unit) = state.unit(key).filter(|unit| !unit.is_resolved() && !state.is_over()) else { return };
+        let undone = key.strip_prefix(COMPENSATE);
+        let id = step_name(undone.unwrap_or(key));
+        let is_new = undone.is_some_and(|undone| !self.compensated.contains_key(undone));
+        let message = match undone {
+            Some(_) if unit.status == Status::Suspended => format!("waits for a redrive of the compensation of `{id}`"),
+            Some(_) if is_new => format!("waits for the compensation of `{id}`, which has begun"),
+            None if unit.is_in_flight() && matches!(unit.work, Some(Work::Child(_))) => {
+                self.abandoned.push(
+                    "cancel",
+                    Some(id),
+                    format!("cancels the child of `{id}` without its compensations"),
+                );
                 format!("waits for the child of `{id}`, which may run compensations of its own")
             }
             _ => return,
         };
+        if is_new {
+            self.abandoned.push("skip", Some(id), format!("abandons the compensation of `{id}`, which has begun"));
+        }
         self.push("wait", Some(id), message);
     }
 
     fn add_compensation(&mut self, facts: &Facts<'_>, key: &str) {
-        if !self.compensated.insert(Key::from(key)) {
+        if self.compensated.contains_key(key) {
             return;
         }
         let id = step_name(key);
         let with = receiver(facts.compensation(key).map(Action::of_undo));
         let is_sure = facts.unit(key).is_none_or(|unit| !unit.unknown);
         let doubt = if is_sure { "" } else { ", because it may have taken effect" };
-        self.push("compensate", Some(id), format!("compensates `{id}`{with}{doubt}"));
+        let position = self.push("compensate", Some(id), format!("compensates `{id}`{with}{doubt}"));
+        self.compensated.insert(Key::from(key), Some(position));
+        self.abandoned.push("skip", Some(id), format!("skips the compensation of `{id}`{with}"));
     }
 
     fn add_step(&mut self, facts: &Facts<'_>, event: &Event, is_assumed: bool) {
@@ -102,6 +148,15 @@ impl Effects {
         let is_compensation = key::is_undo(key) || matches!(event, Event::CompensationFailed(_));
         if is_compensation && is_assumed && matches!(event, Event::StepSucceeded(_)) {
             return;
+        }
+        if is_compensation {
+            let started = self.compensated.entry(Key::from(path)).or_default();
+            // A listed compensation only fails in a preview if it cannot start, so its task is not sent.
+            if matches!(event, Event::CompensationFailed(_) | Event::StepSuspended(_))
+                && let Some(position) = started.take()
+            {
+                self.list.effects[position].count -= 1;
+            }
         }
         let id = step_name(path);
         let name = match key {
@@ -114,6 +169,10 @@ impl Effects {
         let waits = facts.unit(key).is_some_and(|unit| matches!(unit.status, Status::Waiting | Status::Open));
         let (kind, message) = match event {
             ended if is_ended_attempt(ended) => ("cancel", format!("ends the attempt of {name} as an unknown outcome")),
+            // The timer fires before the task is dispatched.
+            Event::StepScheduled(StepScheduled { queue: Some(_), .. }) if facts.due_deadlines(key).next().is_some() => {
+                return;
+            }
             Event::StepScheduled(StepScheduled { step, attempt: 2.., input: Some(_), .. }) => {
                 match self.dispatched.unused_key(step, facts.state) {
                     Some(_) => ("revise", format!("runs {name} with a new input")),
@@ -139,16 +198,16 @@ impl Effects {
         self.push(kind, Some(id), message);
     }
 
-    fn push(&mut self, kind: &'static str, step: Option<&str>, message: String) {
-        let position = *self.positions.entry(message.clone()).or_insert(self.list.len());
-        match self.list.get_mut(position) {
-            Some(effect) => effect.count += 1,
-            None => self.list.push(Effect { kind, step: step.map(str::to_owned), count: 1, message }),
+    fn push(&mut self, kind: &'static str, step: Option<&str>, message: String) -> usize {
+        if std::mem::take(&mut self.is_resuming) {
+            let pause = "waits for a resume, because the execution is paused".to_owned();
+            self.pause = Some(self.list.push("wait", None, pause));
         }
+        self.list.push(kind, step, message)
     }
 
-    /// Returns the effects. The last ones name the functions that go on, because a preview cannot run their code.
-    pub(super) fn finish(mut self, state: &Execution) -> Vec<Effect> {
+    /// Adds the effects to `preview`. The last ones name the functions that go on, because their code is not run.
+    pub(super) fn finish(mut self, state: &Execution, preview: Preview) -> Preview {
         let goes_on = |path: &&Key| !state.is_over() && state.outermost_closing(path).is_none();
         for path in std::mem::take(&mut self.functions).iter().filter(goes_on) {
             let id = step_name(path);
@@ -158,7 +217,10 @@ impl Effects {
                 format!("waits for the code of `{id}`, which may run or compensate more steps"),
             );
         }
-        self.list
+        let mut effects = self.list.effects;
+        let resumed_from = self.pause.map(|pause| effects[..pause].iter().filter(|effect| effect.count > 0).count());
+        effects.retain(|effect| effect.count > 0);
+        Preview { effects, resumed_from, abandoned: self.abandoned.effects, ..preview }
     }
 }
 

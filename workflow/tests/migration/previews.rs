@@ -8,7 +8,7 @@ use super::driver::{Driver, compile, redrive, signal};
 use super::rules::{ORDER, charging, fix_and_retry};
 
 fn effects(driver: &Driver, command: impl Command) -> Vec<String> {
-    let effects = preview(driver.copy(), 0, command).unwrap().1.effects;
+    let effects = preview(driver.copy(), driver.now_ms, command).unwrap().1.effects;
     effects.iter().map(|effect| format!("{} {}", effect.count, effect.message)).collect()
 }
 
@@ -50,6 +50,7 @@ steps:
   - {id: charge, task: t, compensate: {task: t}}
   - {id: ship, after: [charge], task: t, on_failure: continue, compensate: {task: t, on_failure: suspend}}";
 const REFUND: &str = "1 compensates `charge` with task `t`";
+const RECALL: &str = "1 waits for the compensation of `ship`, which has begun";
 
 fn cancel() -> Cancel {
     Cancel { reason: String::new(), force: false }
@@ -66,13 +67,12 @@ fn shipment_lost(document: &str) -> Driver {
 #[test]
 fn cancel_lists_compensations_that_wait_for_an_open_one() {
     let mut driver = shipment_lost(SAGA);
-    let expected = ["1 cancels `ship`", REFUND, "1 ends the execution as cancelled"];
-    assert_eq!(effects(&driver, cancel()), expected);
+    let expected = |wait| ["1 cancels `ship`", wait, REFUND, "1 ends the execution as cancelled"];
+    assert_eq!(effects(&driver, cancel()), expected(RECALL));
     driver.dispatch("compensate:ship");
-    assert_eq!(effects(&driver, cancel()), expected);
+    assert_eq!(effects(&driver, cancel()), expected(RECALL));
     driver.fail("compensate:ship", false, false);
-    let [first, refund, end] = expected;
-    assert_eq!(effects(&driver, cancel()), [first, "1 waits for a redrive of the compensation of `ship`", refund, end]);
+    assert_eq!(effects(&driver, cancel()), expected("1 waits for a redrive of the compensation of `ship`"));
 }
 
 #[test]
@@ -90,7 +90,7 @@ fn redrive_lists_compensations_that_wait_for_another_element() {
     driver.fail("compensate:ship[1]", false, false);
     assert_eq!(
         effects(&driver, redrive(RedriveAction::Resolve, &[])),
-        ["1 completes the compensation of `ship`", REFUND, "1 ends the execution as cancelled"]
+        ["1 completes the compensation of `ship`", RECALL, REFUND, "1 ends the execution as cancelled"]
     );
 }
 
@@ -100,6 +100,7 @@ fn later_compensation_that_cannot_start_is_listed() {
     let driver = shipment_lost(&SAGA.replace("compensate: {task: t}}\n  - {id: ship", broken));
     let listed = effects(&driver, cancel());
     assert!(listed.contains(&"1 suspends the compensation of `charge` with EXPRESSION_ERROR".into()), "{listed:?}");
+    assert!(!listed.iter().any(|effect| effect.contains("compensates")), "{listed:?}");
 }
 
 #[test]
@@ -124,10 +125,28 @@ fn redrive_of_a_paused_run_lists_what_follows_the_resume() {
 }
 
 #[test]
+fn timeout_that_passed_during_a_pause_fires_before_the_next_task() {
+    let steps = "  - {id: wait, after: [charge], await: {signal: go}}\n  - {id: ship, after: [wait],";
+    let document = SAGA.replace("  - {id: ship, after: [charge],", steps) + "\ntimeout: 3s\nsignals: {go: {}}";
+    let mut driver = Driver::start(compile(&document));
+    driver.complete("charge");
+    driver.apply(Pause).unwrap();
+    let first =
+        ["1 buffers the signal `go`", "1 waits for a resume, because the execution is paused", "1 completes `wait`"];
+    assert_eq!(effects(&driver, signal("go")), [&first[..], &["1 runs `ship` with task `t`"]].concat());
+    driver.now_ms = 3_000;
+    let rest = ["1 cancels `ship`", REFUND, "1 ends the execution as timed out"];
+    assert_eq!(effects(&driver, signal("go")), [first, rest].concat());
+}
+
+#[test]
 fn cancel_lists_the_compensations_of_a_failing_run_that_it_resumes() {
     let mut driver = shipment_lost(&SAGA.replace("continue", "fail"));
     driver.apply(Pause).unwrap();
-    assert_eq!(effects(&driver, cancel()), ["1 resumes the execution", REFUND, "1 fails the execution with DECLINED"]);
+    assert_eq!(
+        effects(&driver, cancel()),
+        ["1 resumes the execution", RECALL, REFUND, "1 fails the execution with DECLINED"]
+    );
 }
 
 #[test]
