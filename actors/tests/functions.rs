@@ -169,7 +169,7 @@ async fn resume_after_the_timeout_dispatches_no_inline_step() {
     let cluster = Cluster::start(1, settings(1)).await;
     let node = cluster.node(1);
     // The sleeps are a backlog, which makes the timeout late.
-    let naps = "function: f}, {id: naps, for: {each: range(300)}, sleep: 1s}]\ntimeout: 3s";
+    let naps = "function: f}, {id: naps, for: {each: range(300)}, steps: [{id: nap, sleep: 1s}]}]\ntimeout: 3s";
     deploy(node, &WORKFLOW.replace("function: f}]", naps)).await;
     begin(node, start("w", "e", "{}")).await;
     let mut code = Activation::take(node).await;

@@ -16,7 +16,7 @@ timeout: 3s
 steps:
   - {id: charge, task: t, compensate: {task: t}}
   - {id: ship, after: [charge], task: t}
-  - {id: naps, for: {each: range(300)}, sleep: 1s}
+  - {id: naps, for: {each: range(300)}, steps: [{id: nap, sleep: 1s}]}
 ---
 name: deadline
 version: 1.0.0
@@ -24,7 +24,7 @@ tasks: {t: {version: 1.0.0}}
 steps:
   - {id: charge, task: t, compensate: {task: t}}
   - {id: delivery, after: [charge], deadline: 3s, steps: [{id: ship, task: t}]}
-  - {id: naps, for: {each: range(300)}, sleep: 1s}
+  - {id: naps, for: {each: range(300)}, steps: [{id: nap, sleep: 1s}]}
 ---
 name: race
 version: 1.0.0
@@ -34,7 +34,7 @@ done_when: steps.rest.status == 'succeeded'
 steps:
   - {id: rest, sleep: 2s}
   - {id: ship, task: t}
-  - {id: naps, for: {each: range(300)}, sleep: 1s}
+  - {id: naps, for: {each: range(300)}, steps: [{id: nap, sleep: 1s}]}
 ";
 
 async fn cluster() -> Cluster {
