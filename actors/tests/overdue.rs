@@ -7,7 +7,7 @@ use orbit_actors::api::Registered;
 use crate::support::nodes::Cluster;
 use crate::support::{Node, begin, complete, deploy, end, poll, register, settings, start};
 
-/// The sleeps of `naps` are a backlog, which makes the later timers late.
+/// The sleeps of `naps` are a backlog, which makes the later timers late. Some of the `parcels` share an outbox slot.
 const WORKFLOWS: &str = "
 name: timeout
 version: 1.0.0
@@ -24,6 +24,39 @@ tasks: {t: {version: 1.0.0}}
 steps:
   - {id: charge, task: t, compensate: {task: t}}
   - {id: delivery, after: [charge], deadline: 3s, steps: [{id: ship, task: t}]}
+  - {id: naps, for: {each: range(300)}, steps: [{id: nap, sleep: 1s}]}
+---
+name: shipment
+version: 1.0.0
+tasks: {t: {version: 1.0.0}}
+steps: [{id: ship, task: t}]
+---
+name: delivery
+version: 1.0.0
+steps: [{id: parcels, for: {each: range(200)}, workflow: {name: shipment, version: 1.0.0}}]
+---
+name: parent
+version: 1.0.0
+tasks: {t: {version: 1.0.0}}
+timeout: 3s
+steps:
+  - {id: charge, task: t, compensate: {task: t}}
+  - {id: delivery, after: [charge], workflow: {name: delivery, version: 1.0.0}}
+  - {id: naps, for: {each: range(300)}, steps: [{id: nap, sleep: 1s}]}
+---
+name: warehouse
+version: 1.0.0
+tasks: {t: {version: 1.0.0}}
+signals: {go: {}}
+steps: [{id: wait, await: {signal: go}}, {id: ship, after: [wait], task: t}]
+---
+name: sender
+version: 1.0.0
+tasks: {t: {version: 1.0.0}}
+timeout: 3s
+steps:
+  - {id: charge, task: t, compensate: {task: t}}
+  - {id: release, after: [charge], signal: {name: go, execution: warehouse}}
   - {id: naps, for: {each: range(300)}, steps: [{id: nap, sleep: 1s}]}
 ---
 name: race
@@ -46,7 +79,7 @@ async fn cluster() -> Cluster {
 /// Waits past every timeout, then resumes `order` while the worker polls. Returns the step of the worker's task.
 async fn resume_late(node: &Node, worker: &Registered) -> Option<String> {
     tokio::time::sleep(Duration::from_secs(4)).await;
-    let polled = node.poll(&worker.worker_session_id, 1, Duration::from_secs(1));
+    let polled = node.poll(&worker.worker_session_id, 1, Duration::from_secs(5));
     let (tasks, resumed) = tokio::join!(biased; polled, node.resume("order"));
     resumed.unwrap();
     let task = tasks.unwrap().pop()?;
@@ -57,16 +90,19 @@ async fn resume_late(node: &Node, worker: &Registered) -> Option<String> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn resume_after_the_timeout_schedules_no_task_for_a_waiting_worker() {
-    let cluster = cluster().await;
-    let (node, worker) = (cluster.node(1), register(cluster.node(1), "w", &["t"]).await);
-    begin(node, start("timeout", "order", "{}")).await;
-    let charge = poll(node, &worker).await;
-    node.pause("order").await.unwrap();
-    complete(node, &charge, "{}").await;
-    assert_eq!(resume_late(node, &worker).await.unwrap(), "compensate:charge");
-    assert_eq!(end(node, "order").await, "TIMED_OUT");
-    cluster.end().await;
+async fn resume_after_the_timeout_starts_no_task_in_the_run_a_child_or_a_signals_receiver() {
+    for workflow in ["timeout", "parent", "sender"] {
+        let cluster = cluster().await;
+        let (node, worker) = (cluster.node(1), register(cluster.node(1), "w", &["t"]).await);
+        begin(node, start("warehouse", "warehouse", "{}")).await;
+        begin(node, start(workflow, "order", "{}")).await;
+        let charge = poll(node, &worker).await;
+        node.pause("order").await.unwrap();
+        complete(node, &charge, "{}").await;
+        assert_eq!(resume_late(node, &worker).await.unwrap(), "compensate:charge", "{workflow}");
+        assert_eq!(end(node, "order").await, "TIMED_OUT");
+        cluster.end().await;
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -280,7 +280,7 @@ impl ExecutionActorState {
         };
         if self.load().is_ok_and(|loaded| loaded.is_some_and(waits)) {
             if self.is_past_deadline(&ready.unit.unit) {
-                self.fire_first_timer(commit, &ready.unit);
+                self.fire_due_timers(commit);
                 return self.context.dispatcher.enqueue(self.context.shard, ready);
             }
             // No retry is recorded for this dispatch: if the commit fails, the dispatcher rereads the queue's rows.
@@ -308,7 +308,7 @@ impl ExecutionActorState {
         {
             self.context.dispatcher.note_queue_timeout(&queue, std::time::Duration::from_millis(timeout_ms));
         }
-        if commit.claims.is_full() || !self.update_task_claim(commit, unit) {
+        if commit.claims.is_full() || !self.update_task_claim(commit, unit) || commit.stops_new_child {
             return;
         }
         let may_dispatch =

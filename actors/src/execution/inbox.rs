@@ -26,6 +26,7 @@ impl ExecutionActorState {
             return Err(reason.error());
         }
         let (key, last) = self.watermark(batch.source, commit)?;
+        commit.stops_new_child |= batch.stops_new_child();
         for (number, message) in batch.messages.into_iter().filter(|(number, _)| Some(*number) > last) {
             // A decision that was split over several commits must finish first. This code makes the sender resend the
             // remaining messages at once.

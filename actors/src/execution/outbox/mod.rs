@@ -54,6 +54,12 @@ impl MessageBatch {
         })
     }
 
+    /// True if the batch both starts a child and stops it.
+    pub(crate) fn stops_new_child(&self) -> bool {
+        let has_stop = self.messages.iter().any(|(_, message)| matches!(message.body, Some(Body::Stop(_))));
+        has_stop && self.child_starts().next().is_some()
+    }
+
     pub(crate) fn is_for_permit_owner(&self) -> bool {
         self.messages.first().is_some_and(|(_, message)| matches!(message.body, Some(Body::PermitRequest(_))))
     }

@@ -1,5 +1,7 @@
 //! Derives messages to other executions from the events of a run.
 
+use std::collections::BTreeMap;
+
 use orbit_wire::engine::message::Body;
 use orbit_wire::engine::{
     Answer, AnswerError, Message, OccurrenceOutcome, ParentOf, ScheduleReport, SendSignal, StartChild, StopChild,
@@ -40,7 +42,21 @@ pub(crate) fn outgoing(run: &Run, events: &[Recorded]) -> Vec<Message> {
         bodies.extend(children(run.state().units.unresolved()).map(|(key, child)| stop(key, child, true)));
         bodies.extend(end(run));
     }
-    bodies.into_iter().map(|body| message(run.execution_id(), body)).collect()
+    group_by_new_child(bodies.into_iter().map(|body| message(run.execution_id(), body)).collect())
+}
+
+/// Moves the later messages for a new child up to its start. Only consecutive messages are delivered in one batch, and
+/// a child that gets its stop with its start dispatches no task.
+fn group_by_new_child(messages: Vec<Message>) -> Vec<Message> {
+    let (mut starts, mut ordered) = (BTreeMap::new(), Vec::with_capacity(messages.len()));
+    for (position, message) in messages.into_iter().enumerate() {
+        if matches!(message.body, Some(Body::Start(_))) {
+            starts.insert(message.to.clone(), position);
+        }
+        ordered.push((starts.get(&message.to).copied().unwrap_or(position), message));
+    }
+    ordered.sort_by_key(|(position, _)| *position);
+    ordered.into_iter().map(|(_, message)| message).collect()
 }
 
 fn message(from: &str, (to, body): (String, Body)) -> Message {
