@@ -84,11 +84,13 @@ fn preview_of_a_forced_cancel_names_what_it_abandons() {
 #[test]
 fn preview_of_a_childs_cancel_mentions_the_parent() {
     let parent = document("parent", &format!("steps: [{{id: order, {}}}]", calls("order")));
-    let shop = Shop::new(&[&document("order", &ORDER.replace("ON_FAILURE", "fail")), &parent]);
-    shop.start("parent", "p");
-    shop.succeed("charge");
-    assert_says(shop.node.cli("cancel p.order --dry-run").unwrap(), "reports the end to the parent");
-    assert_says(shop.node.cli("cancel p --force --dry-run").unwrap(), "child of `order` without its compensations");
+    for handlers in ["", "\nhandlers: {exit: [{id: log, task: t}]}"] {
+        let shop = Shop::new(&[&document("order", &(ORDER.replace("ON_FAILURE", "fail") + handlers)), &parent]);
+        shop.start("parent", "p");
+        shop.succeed("charge");
+        assert_says(shop.node.cli("cancel p.order --dry-run").unwrap(), "reports the end to the parent");
+        assert_says(shop.node.cli("cancel p --force --dry-run").unwrap(), "child of `order` without its compensations");
+    }
 }
 
 #[test]

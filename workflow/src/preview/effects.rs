@@ -6,9 +6,10 @@ use super::Preview;
 use crate::command::idempotency::DispatchedUnits;
 use crate::command::redrive_options::is_ended_attempt;
 use crate::decide::{Action, Role};
+use crate::event::CloseReason;
 use crate::function::{function_of, is_activation, step_name};
-use crate::key::{self, COMPENSATE, Key};
-use crate::state::{Execution, Status, Work};
+use crate::key::{self, COMPENSATE, Key, ROOT};
+use crate::state::{Execution, RunStatus, Status, Work};
 use crate::working::{Event, Facts, Recorded, StepScheduled};
 
 /// One consequence of a command, for all units of a step.
@@ -72,6 +73,10 @@ impl Effects {
                 self.push("buffer", None, format!("buffers the signal `{}`", event.signal));
                 return;
             }
+            Event::WorkflowTimeoutReached(_) => {
+                self.push("cancel", None, "applies the timeout of the execution, which has passed".to_owned());
+                return;
+            }
             Event::CompensationStarted(event) => {
                 return event.steps.iter().for_each(|key| self.add_compensation(facts, key));
             }
@@ -84,9 +89,6 @@ impl Effects {
             event => return self.add_step(facts, event, is_assumed),
         };
         self.push("end", None, end);
-        if facts.state.head.parent.is_some() && !matches!(recorded.event, Event::WorkflowContinuedAsNew(_)) {
-            self.push("run", None, "reports the end to the parent, which may run or compensate steps".to_owned());
-        }
     }
 
     /// Notes that any further effect waits for a resume.
@@ -216,6 +218,14 @@ impl Effects {
                 Some(id),
                 format!("waits for the code of `{id}`, which may run or compensate more steps"),
             );
+        }
+        // The run may not have ended yet, because the preview stops at the tasks of its end handlers.
+        let ends = match state.head.status {
+            RunStatus::Running => state.closing(ROOT).is_some_and(|closing| closing.reason != CloseReason::Continued),
+            status => status != RunStatus::Continued,
+        };
+        if ends && state.head.parent.is_some() && !self.list.effects.is_empty() {
+            self.list.push("run", None, "reports the end to the parent, which may run or compensate steps".to_owned());
         }
         let mut effects = self.list.effects;
         let resumed_from = self.pause.map(|pause| effects[..pause].iter().filter(|effect| effect.count > 0).count());

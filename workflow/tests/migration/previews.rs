@@ -135,8 +135,9 @@ fn timeout_that_passed_during_a_pause_fires_before_the_next_task() {
         ["1 buffers the signal `go`", "1 waits for a resume, because the execution is paused", "1 completes `wait`"];
     assert_eq!(effects(&driver, signal("go")), [&first[..], &["1 runs `ship` with task `t`"]].concat());
     driver.now_ms = 3_000;
-    let rest = ["1 cancels `ship`", REFUND, "1 ends the execution as timed out"];
-    assert_eq!(effects(&driver, signal("go")), [first, rest].concat());
+    let timeout = "1 applies the timeout of the execution, which has passed";
+    let rest = [timeout, "1 cancels `ship`", REFUND, "1 ends the execution as timed out"];
+    assert_eq!(effects(&driver, signal("go")), [&first[..], &rest].concat());
 }
 
 #[test]
