@@ -184,9 +184,6 @@ fn print(output: &mut Output, state: State) {
         0 => wording::redriven(execution_id, status),
         count => wording::redriven_with_suspended(execution_id, status, counted(*count as usize, "unit")),
     });
-    if status == "PAUSED" {
-        output.note(format_args!("it is paused, so nothing runs yet; see `orbit show {execution_id}`"));
-    }
 }
 
 /// Points out that a resume or a cancel does not move suspended steps and compensations.
