@@ -78,7 +78,7 @@ fn preview_of_a_forced_cancel_names_what_it_abandons() {
     ];
     assert_eq!(preview.lines().map(str::trim).collect::<Vec<_>>(), expected);
     shop.run("cancel o --force");
-    assert!(!shop.node.cli("show o").unwrap().contains("redrive"));
+    assert_says(shop.node.cli("show o").unwrap(), "\nattention ");
 }
 
 #[test]

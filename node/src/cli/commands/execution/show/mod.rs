@@ -236,10 +236,6 @@ fn note_leftovers(output: &mut Output, notes: &RunNotes) {
 }
 
 fn print_attention(output: &mut Output, state: &State) {
-    if state.status == "CANCELLED" && state.internal_error.is_none() {
-        // A forced cancel leaves suspended units behind, but they cannot be redriven.
-        return;
-    }
     let execution_id = &state.execution_id;
     if let Some(ErrorSummary { message, .. }) = &state.internal_error {
         output.line(format_args!("attention {message}"));
