@@ -85,14 +85,14 @@ pub fn preview_cancel(run: Run, now_ms: u64) -> Result<Preview, CommandError> {
     Ok(trial.finish())
 }
 
-/// What an event depends on, besides the command.
+/// The stage of a preview in which an event occurs.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Stage {
-    /// Nothing.
+    /// Directly after the command.
     Immediate,
-    /// The end of a pause.
+    /// After an assumed resume.
     Resumed,
-    /// A result that the preview has assumed.
+    /// After an assumed result of a compensation or a stopped unit.
     Assumed,
 }
 
