@@ -26,31 +26,27 @@ use crate::memory_store;
 use crate::properties::constructs::Constructs;
 use crate::properties::outline::Outline;
 
-/// The default seeds, which take two minutes on two idle cores. `make long PART=differential` runs many more.
-const SEEDS: std::ops::Range<u32> = 0..4_000;
+/// A default run adds this many seeds at a time, until no construct is rare. `make long PART=differential` runs 20,000.
+const SEEDS_ADDED: u32 = 200;
 
-/// With the default seeds, each language construct must produce at least this many events.
+/// Within this many seeds, each language construct must produce at least `EVENTS_MIN` events.
+const SEEDS_MAX: u32 = 4_000;
 const EVENTS_MIN: u64 = 20;
 const WORKERS: u32 = 2;
 
 #[test]
 fn engine_and_model_write_the_same_events() {
-    let seeds = std::env::var("DIFFERENTIAL_SEEDS").map_or(SEEDS, |text| {
+    let chosen: Option<std::ops::Range<u32>> = std::env::var("DIFFERENTIAL_SEEDS").ok().map(|text| {
         let (first, end) = text.split_once("..").expect("DIFFERENTIAL_SEEDS=first..end");
         first.parse().unwrap()..end.parse().unwrap()
     });
-    let share = seeds.len() as u32 / WORKERS + 1;
-    let parts = (0..WORKERS).map(|n| {
-        let first = (seeds.start + n * share).min(seeds.end);
-        first..(first + share).min(seeds.end)
-    });
-    let mut table = Table::default();
-    std::thread::scope(|scope| {
-        let running: Vec<_> = parts.map(|part| scope.spawn(move || compare(part))).collect();
-        for part in running {
-            table.add(part.join().expect("a difference was found"));
-        }
-    });
+    let is_default = chosen.is_none();
+    let mut seeds = chosen.unwrap_or(0..SEEDS_ADDED);
+    let mut table = compare_side_by_side(&seeds);
+    while is_default && seeds.end < SEEDS_MAX && !table.rare_constructs().is_empty() {
+        table.add(compare_side_by_side(&(seeds.end..seeds.end + SEEDS_ADDED)));
+        seeds.end += SEEDS_ADDED;
+    }
     println!("{table}");
     if let Some(path) = std::env::var_os("ORBIT_FIGURES") {
         let figures = serde_json::json!({
@@ -63,10 +59,26 @@ fn engine_and_model_write_the_same_events() {
         std::fs::write(path, figures.to_string()).unwrap();
     }
     assert!(table.events > 40 * seeds.len() as u64, "too little happened to be a test: {table}");
-    if seeds.len() >= SEEDS.len() {
-        let rare: Vec<_> = table.constructs.events().filter(|(_, events)| *events < EVENTS_MIN).collect();
+    if is_default || seeds.len() >= SEEDS_MAX as usize {
+        let rare = table.rare_constructs();
         assert!(rare.is_empty(), "constructs that occur too rarely: {rare:?}");
     }
+}
+
+fn compare_side_by_side(seeds: &std::ops::Range<u32>) -> Table {
+    let share = (seeds.len() as u32).div_ceil(WORKERS);
+    let parts = (0..WORKERS).map(|n| {
+        let first = (seeds.start + n * share).min(seeds.end);
+        first..(first + share).min(seeds.end)
+    });
+    let mut table = Table::default();
+    std::thread::scope(|scope| {
+        let running: Vec<_> = parts.map(|part| scope.spawn(move || compare(part))).collect();
+        for part in running {
+            table.add(part.join().expect("a difference was found"));
+        }
+    });
+    table
 }
 
 /// Counts of events, runs and constructs.
@@ -86,6 +98,10 @@ impl Table {
             *self.occurred.entry(what).or_default() += count;
         }
         self.constructs.add(&other.constructs);
+    }
+
+    fn rare_constructs(&self) -> Vec<(&'static str, u64)> {
+        self.constructs.events().filter(|(_, events)| *events < EVENTS_MIN).collect()
     }
 
     fn count(&mut self, what: impl Into<String>) {

@@ -1,7 +1,10 @@
 //! Property tests with random documents and random command sequences. Invariants are checked after every command, and
 //! compensations at the end of every history.
 //!
-//! - `ORBIT_PROPERTY_RUNS=n` sets the number of cases. Below the default number, coverage is not checked.
+//! By default, a test runs a few hundred cases, and then more until its coverage table is filled.
+//!
+//! - `ORBIT_PROPERTY_RUNS=n` sets the number of cases. From the full number on, which `make long PART=properties` runs,
+//!   the table needs higher counts. Below it, coverage is not checked.
 //! - `ORBIT_PROPERTY_SEED=n` runs one case. A failing case prints the command that repeats it.
 
 #![allow(clippy::disallowed_methods, reason = "the test itself decides on how many threads its cases run")]
@@ -30,12 +33,29 @@ use world::{ID, Order, World, payload};
 
 use crate::history;
 
-/// Default number of cases. It is enough for every cell of the coverage table to reach its minimum count.
-const RUNS: u64 = 2_000;
+/// The least number of cases in a default run.
+const RUNS_MIN: u64 = 300;
 
-/// Default number of cases that each target one language construct. It is enough for every construct to reach its
-/// minimum count.
-const THEME_RUNS: u64 = 2_500;
+/// The number of cases that a default run adds at a time.
+const RUNS_ADDED: u64 = 100;
+
+/// The minimum count of each cell of a coverage table.
+struct Requirement {
+    /// In a default run.
+    count_min: u64,
+    /// In a full run.
+    full_count_min: u64,
+    /// The number of cases of a full run. It is enough for every cell to reach `full_count_min`.
+    full_runs: u64,
+    /// Lists the cells below a count.
+    missing: fn(&Coverage, u64) -> Vec<String>,
+}
+
+const CLOSINGS: Requirement =
+    Requirement { count_min: 5, full_count_min: 50, full_runs: 2_000, missing: Coverage::missing };
+
+const CONSTRUCTS: Requirement =
+    Requirement { count_min: 1, full_count_min: 10, full_runs: 2_500, missing: missing_constructs };
 
 const WORKERS: u64 = 2;
 
@@ -48,24 +68,46 @@ fn number(name: &str) -> Option<u64> {
 
 #[test]
 fn invariants_hold_for_random_documents_and_commands() {
-    let seeds = seeds(REGRESSION_SEEDS, RUNS);
-    let coverage = run_side_by_side(&seeds, "invariants_hold", case);
+    let (coverage, missing) = run_until_covered(REGRESSION_SEEDS, "invariants_hold", case, &CLOSINGS);
     println!("{coverage}");
-    if seeds.len() as u64 >= RUNS {
-        let missing = coverage.missing();
-        assert!(missing.is_empty(), "{} cells occur too rarely: {missing:#?}", missing.len());
-    }
+    assert!(missing.is_empty(), "{} cells occur too rarely: {missing:#?}", missing.len());
 }
 
 #[test]
 fn every_construct_survives_crashes() {
-    let seeds = seeds(&[], THEME_RUNS);
-    let coverage = run_side_by_side(&seeds, "every_construct", themed_case);
+    let (coverage, missing) = run_until_covered(&[], "every_construct", themed_case, &CONSTRUCTS);
     println!("{}", coverage.constructs);
     coverage.counts.iter().for_each(|(what, count)| println!("{count:>9} {what}"));
-    if seeds.len() as u64 >= THEME_RUNS {
-        let missing = coverage.constructs.missing();
-        assert!(missing.is_empty(), "{} constructs occur too rarely: {missing:#?}", missing.len());
+    assert!(missing.is_empty(), "{} constructs occur too rarely: {missing:#?}", missing.len());
+}
+
+fn missing_constructs(coverage: &Coverage, count_min: u64) -> Vec<String> {
+    coverage.constructs.missing(count_min)
+}
+
+/// Runs the cases of a test. Returns their coverage, and the cells that are required and too rare.
+fn run_until_covered(
+    failed_once: &[u64],
+    test: &'static str,
+    case: Case,
+    required: &Requirement,
+) -> (Coverage, Vec<String>) {
+    let first = seeds(failed_once, RUNS_MIN);
+    let mut coverage = run_side_by_side(&first, test, case);
+    if number("ORBIT_PROPERTY_SEED").is_some() || number("ORBIT_PROPERTY_RUNS").is_some() {
+        let is_full = first.len() as u64 >= required.full_runs;
+        let missing = if is_full { (required.missing)(&coverage, required.full_count_min) } else { Vec::new() };
+        return (coverage, missing);
+    }
+    let mut runs = RUNS_MIN;
+    loop {
+        let missing = (required.missing)(&coverage, required.count_min);
+        if missing.is_empty() || runs >= required.full_runs {
+            return (coverage, missing);
+        }
+        let more: Vec<u64> = (runs..runs + RUNS_ADDED).filter(|seed| !failed_once.contains(seed)).collect();
+        coverage.add(&run_side_by_side(&more, test, case));
+        runs += RUNS_ADDED;
     }
 }
 

@@ -71,6 +71,9 @@ enum Command {
         /// Also runs all scenarios. Together with the seeds, they must cover every required situation.
         #[arg(long)]
         with_scenarios: bool,
+        /// Adds further seeds while a required situation is missing, up to this many seeds in all.
+        #[arg(long, default_value_t = 0)]
+        seeds_max: usize,
         /// Writes the results to this file, as JSON.
         #[arg(long)]
         figures: Option<PathBuf>,
@@ -117,11 +120,11 @@ fn main() -> ExitCode {
         Command::Plan { file } => run_plan_file(&file),
         Command::Jepsen { file } => jepsen(&file).map(|()| true),
         Command::Show { name } => plan_named(&name).and_then(|plan| show(&plan)).map(|()| true),
-        Command::Many { from, seeds, minutes, jobs, with_scenarios, figures } => {
+        Command::Many { from, seeds, minutes, jobs, with_scenarios, seeds_max, figures } => {
             let time = Duration::from_secs(60 * minutes);
             let batch = Batch { time, jobs, ..Batch::of(from, seeds) };
             let verdicts = if with_scenarios { scenarios(None, None, None) } else { Ok(Vec::new()) };
-            verdicts.and_then(|verdicts| many(&batch, &verdicts, figures.as_deref()))
+            verdicts.and_then(|verdicts| many(&batch, &verdicts, seeds_max, figures.as_deref()))
         }
         Command::Scenarios { name, failpoint, seeds } => {
             scenarios(name.as_deref(), failpoint.as_deref(), seeds).map(|verdicts| all_valid(&verdicts))
@@ -245,10 +248,31 @@ impl Batch<'_> {
     }
 }
 
+/// Runs the batch, and then the following seeds until they cover every situation that the scenarios do not.
+fn run_until_covered(batch: &Batch<'_>, scenarios: &[Verdict], seeds_max: usize) -> Result<Vec<Verdict>, Failure> {
+    let mut verdicts = batch.run()?;
+    while verdicts.len() < seeds_max && verdicts.iter().all(|verdict| verdict.outcome != Outcome::Invalid) {
+        let total = scenarios.iter().chain(&verdicts).fold(Coverage::default(), |sum, verdict| sum + &verdict.coverage);
+        if total.missing().is_empty() {
+            break;
+        }
+        let Some(last_seed) = verdicts.last().map(|verdict| verdict.seed) else { break };
+        let count = (seeds_max - verdicts.len()).min(batch.jobs);
+        let more = Batch { jobs: batch.jobs, ..Batch::of(last_seed + 1, count as u64) };
+        verdicts.extend(more.run()?);
+    }
+    Ok(verdicts)
+}
+
 #[allow(clippy::disallowed_methods, reason = "how long the machine works, not what is simulated")]
-fn many(batch: &Batch<'_>, scenario_verdicts: &[Verdict], figures: Option<&Path>) -> Result<bool, Failure> {
+fn many(
+    batch: &Batch<'_>,
+    scenario_verdicts: &[Verdict],
+    seeds_max: usize,
+    figures: Option<&Path>,
+) -> Result<bool, Failure> {
     let began = std::time::Instant::now();
-    let verdicts = batch.run()?;
+    let verdicts = run_until_covered(batch, scenario_verdicts, seeds_max)?;
     let seconds = began.elapsed().as_secs().max(1);
     for Verdict { seed, faults, .. } in verdicts.iter().filter(|verdict| verdict.outcome == Outcome::Invalid) {
         println!("seed {seed} is invalid; run it again with: orbit-sim seed {seed}");

@@ -12,9 +12,6 @@ use workflow::state::{Execution, Status};
 
 use super::outline::{Outline, Role};
 
-/// Minimum count for each construct and moment.
-const COUNT_MIN: u64 = 10;
-
 /// The situation in which a construct is counted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Moment {
@@ -159,10 +156,10 @@ impl Constructs {
         open.into_iter().for_each(|construct| self.meet(construct, moment));
     }
 
-    /// The pairs of construct and moment that occurred fewer than [`COUNT_MIN`] times.
-    pub fn missing(&self) -> Vec<String> {
+    /// The pairs of construct and moment that occurred fewer than `count_min` times.
+    pub fn missing(&self, count_min: u64) -> Vec<String> {
         let cells = CONSTRUCTS.iter().flat_map(|(row, moments)| MOMENTS[..*moments].iter().map(move |at| (*row, *at)));
-        let rare = cells.filter(|(construct, moment)| self.times(construct, *moment) < COUNT_MIN);
+        let rare = cells.filter(|(construct, moment)| self.times(construct, *moment) < count_min);
         rare.map(|(construct, moment)| format!("{construct} {moment:?}: {}", self.times(construct, moment))).collect()
     }
 }

@@ -13,9 +13,6 @@ use workflow::state::{Execution, Status};
 use super::constructs::Constructs;
 use super::outline::{Outline, Role};
 
-/// Each cell of the coverage table must be hit at least this often.
-pub const COUNT_MIN: u64 = 50;
-
 /// Maximum depth in the table.
 const DEPTH_MAX: usize = 4;
 
@@ -140,11 +137,11 @@ impl Coverage {
         }
     }
 
-    /// The cells of the coverage table that are reachable but were hit fewer than [`COUNT_MIN`] times.
-    pub fn missing(&self) -> Vec<String> {
+    /// The cells of the coverage table that are reachable but were hit fewer than `count_min` times.
+    pub fn missing(&self, count_min: u64) -> Vec<String> {
         let rare = |(cell, count): (Cell, u64)| {
             let (reason, open, place, depth) = cell;
-            (count < COUNT_MIN).then(|| format!("{} {open:?} {place:?} depth {depth}: {count}", reason.as_str()))
+            (count < count_min).then(|| format!("{} {open:?} {place:?} depth {depth}: {count}", reason.as_str()))
         };
         self.possible().filter_map(rare).collect()
     }
