@@ -1,7 +1,7 @@
 # The targets call the scripts in scripts/ and ci/. On a fresh machine, `make demo` and `make test` need only rustup.
 SHELL := bash
 .DEFAULT_GOAL := help
-.PHONY: help demo traces test quick try smoke check advisories fix generate docs bench chaos long package dist version clean
+.PHONY: help demo traces test quick try smoke check run-parts advisories fix generate docs bench chaos long package dist version clean
 
 help: ## list the targets
 	@grep -hE '^[a-z]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z]+):.*## /\1\t/' | expand -t 10
@@ -12,10 +12,15 @@ demo: ## build orbit, process sample orders, and kill a worker and a node; NODES
 traces: ## run one order with a retry and compensations, and show its trace in Jaeger until Ctrl-C
 	@scripts/traces
 
-test: ## run everything that CI runs: checks, tests in all languages and short versions of the slow suites
-	@$(if $(CI),scripts/deps cargo && exec ci/mirror) ci/run-parts --target test
+test: run-parts ## run the tests in all languages, and short versions of the long suites
 
-quick: ## run `make check`, the check of the Rust API and the fast tests; do this before each commit
+check: run-parts ## check formatting, lints, dependencies, house rules and the released Rust API
+
+# `make check test` runs the parts of both targets in one schedule, with one summary.
+run-parts:
+	@$(if $(CI),scripts/deps cargo && exec ci/mirror) ci/run-parts --target $(filter check test,$(MAKECMDGOALS))
+
+quick: ## run the checks of `make check` and the fast tests; do this before each commit
 	@ci/run-parts --target quick
 
 try: ## build and run the tests of one crate, such as CRATE=actors TEST=limits; KIND=unit or integration
@@ -23,9 +28,6 @@ try: ## build and run the tests of one crate, such as CRATE=actors TEST=limits; 
 
 smoke: ## build orbit with plain Cargo and run one workflow; the only target meant for macOS too
 	@scripts/smoke
-
-check: ## check formatting, lints, dependencies and house rules
-	@ci/run-parts --target check
 
 advisories: ## check the Rust dependencies against the RustSec database, which it downloads
 	@scripts/deps cargo

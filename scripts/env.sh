@@ -39,6 +39,17 @@ CLIPPY_CHECKOUT=(--remap-path-prefix "$ORBIT_ROOT=.")
 say() { printf '%s\n' "$*"; }
 die() { printf '%s: %s\n' "${0##*/}" "$*" >&2; exit 1; }
 
+# timed_cargo ARGUMENT…: runs Cargo. If ORBIT_TIMINGS names a file, it appends Cargo's report of the time per unit.
+timed_cargo() {
+  [ -n "${ORBIT_TIMINGS:-}" ] || { cargo "$@"; return; }
+  local command=() reports="$CARGO_TARGET_DIR/cargo-timings" status=0
+  while [[ "${1:--}" != -* ]]; do command+=("$1") && shift; done
+  rm -rf "$reports"
+  cargo "${command[@]}" --timings "$@" || status=$?
+  [ ! -e "$reports/cargo-timing.html" ] || cat "$reports/cargo-timing.html" >>"$ORBIT_TIMINGS"
+  return "$status"
+}
+
 process_tests() { # process_tests MODULE[|MODULE…]: the nextest filter for these modules of cluster-tests/tests
   say "binary_id(orbit-cluster-tests::integration) and test(/^($1)::/)"
 }

@@ -1,5 +1,6 @@
 """`ci/run-parts` counts every part, also one that runs in the background."""
 
+import json
 import os
 import shutil
 import signal
@@ -9,6 +10,10 @@ from pathlib import Path
 import pytest
 
 ROOT = Path(__file__).parents[2]
+ENV = """say() { echo "$*"; }
+die() { say "$*"; exit 1; }
+export CARGO_TARGET_DIR="$PWD/target"
+"""
 DEPS = """#!/bin/sh
 echo "$1" >>installed
 case "$1" in
@@ -18,10 +23,11 @@ esac
 """
 
 
-def start(directory, arguments, table="", **parts):
+def lay_out(directory, table, parts):
     (directory / "ci/parts").mkdir(parents=True)
     (directory / "scripts").mkdir()
-    (directory / "scripts/env.sh").write_text('say() { echo "$*"; }\ndie() { say "$*"; exit 1; }\n')
+    (directory / "scripts/env.sh").write_text(ENV)
+    shutil.copytree(ROOT / "scripts/build_cost", directory / "scripts/build_cost")
     (directory / "scripts/deps").write_text(DEPS)
     (directory / "scripts/deps").chmod(0o755)
     (directory / "ci/parts.txt").write_text(table)
@@ -32,6 +38,11 @@ def start(directory, arguments, table="", **parts):
         part = directory / "ci/parts" / name
         part.write_text(f"#!/bin/sh\n{body}\n")
         part.chmod(0o755)
+
+
+def start(directory, arguments, table="", **parts):
+    if parts:
+        lay_out(directory, table, parts)
     return subprocess.Popen(["ci/run-parts", *arguments], cwd=directory, stdout=subprocess.PIPE, text=True)
 
 
@@ -76,6 +87,46 @@ def test_target_runs_its_lanes_in_order_and_installs_only_their_tools(tmp_path):
     assert ((tmp_path / "order").read_text(), (tmp_path / "installed").read_text()) == ("abcde", "x\n")
 
 
+@pytest.mark.parametrize(
+    ("goals", "order", "counts"),
+    [("check test", "abc", "1 passed, 2 failed"), ("test", "bc", "1 passed, 1 failed"), ("check", "a", "0 passed, 1")],
+)
+def test_make_runs_its_goals_in_one_schedule_despite_failures(tmp_path, goals, order, counts):
+    table = "a first check,quick\ndeps first test\nc alone test\nd first quick\n"
+    parts = {"a": "printf a >>order; false", "deps": "printf b >>order; false", "c": "printf c >>order", "d": "true"}
+    lay_out(tmp_path, table, parts)
+    make = ["make", "-f", ROOT / "Makefile", *goals.split()]
+    run = subprocess.run(
+        make, cwd=tmp_path, env={"PATH": os.environ["PATH"]}, capture_output=True, text=True, check=False
+    )
+    assert (run.returncode, (tmp_path / "order").read_text(), run.stdout.count("== summary")) == (2, order, 1)
+    assert run.stdout.splitlines()[-1].startswith(counts)
+
+
+def test_results_and_progress_appear_while_a_part_runs(tmp_path, monkeypatch):
+    monkeypatch.setenv("ORBIT_PROGRESS_SECONDS", "0.1")
+    (tmp_path / "target").mkdir()
+    (tmp_path / "target/parts.json").write_text('{"parts": {"b": {"seconds": 1e9, "cpu_seconds": 0}}}')
+    run = start(tmp_path, ["+a", "b"], a="false", b="cat pipe")
+    try:
+        assert "FAILED 0 passed 1 failed" in next(line for line in run.stdout if line.startswith("-- a "))
+        assert " min so far, about 1666" in next(line for line in run.stdout if "running b" in line)
+    finally:
+        (tmp_path / "pipe").write_text("")
+    assert run.stdout.read().endswith("\n1 passed, 1 failed, 0 skipped\n")
+    run.communicate(timeout=300)
+
+
+def test_times_are_recorded_and_survive_a_run_of_other_parts(tmp_path):
+    report = """echo 'const UNIT_DATA = [{"name": "x", "target": "", "duration": 2}];' >>"$ORBIT_TIMINGS\""""
+    start(tmp_path, ["+a"], "a compute check,quick\n", a=report, b="false").communicate(timeout=300)
+    start(tmp_path, ["b"]).communicate(timeout=300)
+    times = json.loads((tmp_path / "target/parts.json").read_text())
+    a, b = times["parts"].values()
+    assert (a["targets"], a["units"], a["verdict"], b["verdict"]) == (["check", "quick"], {"x": 2}, "ok", "failed")
+    assert (times["last_run"]["parts"], times["last_run"]["cpu_seconds"]) == (["b"], b["cpu_seconds"])
+
+
 def test_misspelled_lane_is_refused(tmp_path):
     run = start(tmp_path, ["--target", "test"], "a first test\nb fault test\n", a="true", b="true")
     assert "unknown lane 'fault'" in run.communicate(timeout=300)[0]
@@ -105,7 +156,7 @@ def test_twenty_slowest_tests_are_listed(tmp_path):
     assert f"== slowest tests\n{listed}\n" in output
 
 
-def test_make_test_has_every_part_that_no_other_one_repeats():
+def test_ci_has_every_part_that_no_other_one_repeats():
     rows = [line.split() for line in (ROOT / "ci/parts.txt").read_text().splitlines() if line[:1].isalpha()]
     assert sorted(row[0] for row in rows) == sorted(os.listdir(ROOT / "ci/parts"))
-    assert {row[0] for row in rows if "test" not in row[2].split(",")} == {"quick", "tidy"}
+    assert {row[0] for row in rows if not {"check", "test"} & set(row[2].split(","))} == {"quick"}
