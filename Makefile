@@ -1,13 +1,16 @@
 # The targets call the scripts in scripts/ and ci/. On a fresh machine, `make demo` and `make test` need only rustup.
 SHELL := bash
 .DEFAULT_GOAL := help
-.PHONY: help demo traces test quick try smoke check run-parts advisories fix generate docs bench chaos long package dist version clean
+.PHONY: help demo install traces test quick try smoke check run-parts advisories fix generate docs bench chaos long package dist version clean
 
 help: ## list the targets
 	@grep -hE '^[a-z]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z]+):.*## /\1\t/' | expand -t 10
 
 demo: ## build orbit, process sample orders, and kill a worker and a node; NODES=3 uses a cluster
 	@NODES=$(or $(NODES),1) scripts/demo
+
+install: ## build an optimised orbit without compiling RocksDB, and install it; PREFIX=~/.local, PROFILE=release
+	@scripts/install
 
 traces: ## run one order with a retry and compensations, and show its trace in Jaeger until Ctrl-C
 	@scripts/traces
