@@ -7,8 +7,8 @@ from kube import HERE, ORBIT, STATE, Release, documented, get, refused, run, she
 from workload import Workload
 
 ROOT = HERE.parents[1]
-# 0.7.0 and 0.8.0.
-RELEASED_COMMITS = ("37919bdc", "1bef81ee")
+# 0.7.0, 0.8.0 and 0.9.0.
+RELEASED_COMMITS = ("37919bdc", "1bef81ee", "f3745b77")
 SHOP_WORKFLOW = {
     "name": "shop",
     "version": "1.0.0",

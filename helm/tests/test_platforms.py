@@ -106,7 +106,7 @@ def test_resource_attributes_are_added_encoded_and_removed():
     assert "service.namespace" not in found and "k8s.namespace.name" in found
 
 
-@pytest.fixture(scope="module", params=["37919bdc", "1bef81ee"], ids=["0.7.0", "0.8.0"])
+@pytest.fixture(scope="module", params=["37919bdc", "1bef81ee", "f3745b77"], ids=["0.7.0", "0.8.0", "0.9.0"])
 def released(request, tmp_path_factory):
     root, directory, commit = HERE.parents[1], tmp_path_factory.mktemp("released"), request.param
     archive = subprocess.run(["git", "archive", f"{commit}:helm/orbit"], cwd=root, capture_output=True, check=True)
