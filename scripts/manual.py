@@ -1,7 +1,8 @@
-"""Adapts the manual to mdBook, and checks the built site. Run it with scripts/docs.
+"""Adapts the manual to mdBook, and checks all links. Run it with scripts/docs.
 
     manual.py preprocess    the mdBook preprocessor of docs/book.toml
-    manual.py check SITE    reports unlisted pages, and broken links and anchors
+    manual.py check         reports unlisted pages, and links to missing files in every page of the repository
+    manual.py check SITE    reports broken links and anchors in the built site
 
 Links are written for the repository. In the site, each README.md is an index page, and the listed pages from outside
 docs/ are under repository/. A link to any other file outside docs/ becomes its path.
@@ -10,6 +11,7 @@ docs/ are under repository/. A link to any other file outside docs/ becomes its 
 import json
 import posixpath
 import re
+import subprocess
 import sys
 from collections.abc import Iterator
 from html.parser import HTMLParser
@@ -18,6 +20,8 @@ from typing import Any
 from urllib.parse import unquote, urlsplit
 
 DOCS = Path(__file__).resolve().parents[1] / "docs"
+# Generated and vendored code.
+FOREIGN = re.compile(r"/_?gen/|^cluster-tests/turmoil/src/")
 # Code comes first, so that text inside it is never taken for a link.
 CODE_OR_LINK = re.compile(
     r"(?P<ticks>`+).+?(?<!`)(?P=ticks)(?!`)"
@@ -90,7 +94,25 @@ class Page(HTMLParser):
                 self.links.add(value)
 
 
+def missing_files(root: Path) -> Iterator[str]:
+    """A file that git ignores is missing, because a clone would lack it."""
+    command = ["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"]
+    files = {
+        name for name in subprocess.check_output(command, cwd=root, text=True).split("\0") if (root / name).is_file()
+    }
+    targets = files | {folder.as_posix() for name in files for folder in Path(name).parents}
+    for page in sorted(name for name in files if name.endswith(".md") and not FOREIGN.search(name)):
+        for number, line in enumerate((root / page).read_text(encoding="utf-8").splitlines(), 1):
+            for link in re.findall(r"\]\(([^)\s]+)\)", line):
+                path = link.partition("#")[0]
+                if path and not re.search("://|^mailto:", path) and resolve(page, path) not in targets:
+                    yield f"{page}:{number}: the link leads to {resolve(page, path)}, which is not there"
+
+
 def unlisted_pages(docs: Path) -> Iterator[str]:
+    """Every page must be reachable from the README, through the table of contents."""
+    if "](docs/SUMMARY.md)" not in (docs.parent / "README.md").read_text(encoding="utf-8"):
+        yield "README.md: add a link to docs/SUMMARY.md"
     summary = (docs / "SUMMARY.md").read_text(encoding="utf-8")
     for file in sorted(docs.rglob("*.md")):
         path = file.relative_to(docs).as_posix()
@@ -122,8 +144,10 @@ def main() -> None:
         case ["preprocess"]:
             _context, book = json.load(sys.stdin.buffer)
             json.dump(preprocess(book), sys.stdout)
+        case ["check"]:
+            sys.exit("\n".join([*unlisted_pages(DOCS), *missing_files(DOCS.parent)]) or None)
         case ["check", site]:
-            sys.exit("\n".join([*unlisted_pages(DOCS), *broken_links(Path(site))]) or None)
+            sys.exit("\n".join(broken_links(Path(site))) or None)
         case _:
             sys.exit(__doc__)
 

@@ -4,7 +4,6 @@ pub mod decisions;
 pub mod error_pages;
 mod layers;
 pub mod length;
-pub mod links;
 pub mod shown;
 mod stack;
 pub mod test_modules;
@@ -24,7 +23,6 @@ pub const ALL: &[Rule] = &[
     length::files,
     words::check,
     layers::check,
-    links::check,
     decisions::check,
     error_pages::check,
     shown::check,
