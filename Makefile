@@ -15,13 +15,17 @@ install: ## build an optimised orbit without compiling RocksDB, and install it; 
 traces: ## run one order with a retry and compensations, and show its trace in Jaeger until Ctrl-C
 	@scripts/traces
 
-test: run-parts ## run the tests in all languages, and short versions of the long suites
+test: run-parts ## run the tests in all languages, and short versions of the long suites; LANE=name selects one lane
+	@:
 
 check: run-parts ## check formatting, lints, dependencies, house rules and the released Rust API
+	@:
 
-# `make check test` runs the parts of both targets in one schedule, with one summary.
+# `make check test` runs the parts of both targets in one schedule, with one summary. Their empty recipes keep make
+# from printing a line after it.
 run-parts:
-	@$(if $(CI),scripts/deps cargo && exec ci/mirror) ci/run-parts --target $(filter check test,$(MAKECMDGOALS))
+	@$(if $(CI),scripts/deps cargo && exec ci/mirror) ci/run-parts $(if $(LANE),--lane $(LANE)) \
+	  --target $(filter check test,$(MAKECMDGOALS))
 
 quick: ## run the checks of `make check` and the fast tests; do this before each commit
 	@ci/run-parts --target quick

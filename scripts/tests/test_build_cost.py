@@ -77,6 +77,7 @@ def test_steps_keep_each_others_figures_and_their_named_cache(checkout, tmp_path
 
     status, output = shell(checkout, f"ORBIT_CACHE={tmp_path}/kept .ci/run")
     assert (status, "Compiling" in output) == (0, False)
+    assert output.endswith("\n2 passed, 0 failed, 0 skipped\n")
     status, output = shell(checkout, "make long PART=build STEPS=ci CI_CACHE=../kept")
     assert status != 0 and "is not empty" in output
     assert succeed(checkout, "true") == figures

@@ -127,6 +127,16 @@ def test_times_are_recorded_and_survive_a_run_of_other_parts(tmp_path):
     assert (times["last_run"]["parts"], times["last_run"]["cpu_seconds"]) == (["b"], b["cpu_seconds"])
 
 
+def test_one_lane_runs_after_the_build_alone(tmp_path):
+    table = "build first test\na first test\nb alone test\nc faults test\n"
+    parts = {name: f"echo {name} >>order" for name in ("build", "a", "b", "c")}
+    start(tmp_path, ["--lane", "faults", "--target", "test"], table, **parts).communicate(timeout=300)
+    assert (tmp_path / "order").read_text() == "build\nc\n"
+    assert (
+        "unknown lane 'fault'" in start(tmp_path, ["--lane", "fault", "--target", "test"]).communicate(timeout=300)[0]
+    )
+
+
 def test_misspelled_lane_is_refused(tmp_path):
     run = start(tmp_path, ["--target", "test"], "a first test\nb fault test\n", a="true", b="true")
     assert "unknown lane 'fault'" in run.communicate(timeout=300)[0]

@@ -1,5 +1,9 @@
 name: Set up
 description: Prepares the Debian container. The make targets install everything else.
+inputs:
+  cache:
+    description: The name under which the job's downloaded and compiled dependencies are cached. Empty for no cache.
+    default: ""
 runs:
   using: composite
   steps:
@@ -10,3 +14,14 @@ runs:
       with:
         micromamba-binary-path: /usr/local/bin/micromamba
         init-shell: none
+    # Test binaries contain their paths, so all jobs use the same ones.
+    - run: echo ORBIT_CACHE=/var/cache/orbit >>"$GITHUB_ENV"
+      shell: bash
+    - uses: actions/cache@v4
+      if: inputs.cache != ''
+      with:
+        path: |
+          /usr/local/cargo/registry
+          /var/cache/orbit/target/checked
+        key: ${{ inputs.cache }}-${{ hashFiles('Cargo.lock', 'Cargo.toml', 'rust-toolchain.toml') }}
+        restore-keys: ${{ inputs.cache }}-
