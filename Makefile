@@ -27,7 +27,7 @@ run-parts:
 	@$(if $(CI),scripts/deps cargo && exec ci/mirror) ci/run-parts $(if $(LANE),--lane $(LANE)) \
 	  --target $(filter check test,$(MAKECMDGOALS))
 
-quick: ## run the checks of `make check` and the fast tests; do this before each commit
+quick: ## run the Rust, Python and shell checks of `make check`, and the fast tests; do this before each commit
 	@ci/run-parts --target quick
 
 try: ## build and run the tests of one crate, such as CRATE=actors TEST=limits; KIND=unit or integration

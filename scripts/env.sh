@@ -40,15 +40,17 @@ say() { printf '%s\n' "$*"; }
 die() { printf '%s: %s\n' "${0##*/}" "$*" >&2; exit 1; }
 
 # timed_cargo ARGUMENT…: runs Cargo. If ORBIT_TIMINGS names a file, it appends Cargo's report of the time per unit.
-timed_cargo() {
-  [ -n "${ORBIT_TIMINGS:-}" ] || { cargo "$@"; return; }
+timed_cargo() (
+  [ -n "${ORBIT_TIMINGS:-}" ] || exec cargo "$@"
   local command=() reports="$CARGO_TARGET_DIR/cargo-timings" status=0
   while [[ "${1:--}" != -* ]]; do command+=("$1") && shift; done
+  # All runs of Cargo write the same file.
+  mkdir -p "$CARGO_TARGET_DIR" && exec 8>"$reports.lock" && flock 8
   rm -rf "$reports"
-  cargo "${command[@]}" --timings "$@" || status=$?
+  cargo "${command[@]}" --timings "$@" 8>&- || status=$?
   [ ! -e "$reports/cargo-timing.html" ] || cat "$reports/cargo-timing.html" >>"$ORBIT_TIMINGS"
-  return "$status"
-}
+  exit "$status"
+)
 
 process_tests() { # process_tests MODULE[|MODULE…]: the nextest filter for these modules of cluster-tests/tests
   say "binary_id(orbit-cluster-tests::integration) and test(/^($1)::/)"

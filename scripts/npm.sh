@@ -27,8 +27,11 @@ node_install() {
 # npm_install: installs the locked packages of the current directory, and Node.js if necessary.
 npm_install() {
   node_install
-  if ! cmp -s package-lock.json node_modules/.installed; then
-    npm ci --prefer-offline --no-audit --no-fund --ignore-scripts --no-update-notifier
-    cp package-lock.json node_modules/.installed
-  fi
+  # Parts in different lanes may need the same packages.
+  (
+    flock 9
+    ! cmp -s package-lock.json node_modules/.installed || exit 0
+    npm ci --prefer-offline --no-audit --no-fund --ignore-scripts --no-update-notifier 9<&- &&
+      cp package-lock.json node_modules/.installed
+  ) 9<package.json
 }
