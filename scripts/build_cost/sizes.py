@@ -83,7 +83,8 @@ def growth(recorded: Json, current: Json, figure: str) -> Iterator[str]:
     for name, sizes in current.items():
         before = recorded.get(name, {}).get(figure)
         if before is not None and sizes[figure] - before > max(before * GROWTH_MAX, GROWTH_IGNORED[figure]):
-            yield f"{name} has grown by more than a tenth, from {before:,} to {sizes[figure]:,} {figure.replace('_', ' ')}"
+            unit = figure.replace("_", " ")
+            yield f"{name} has grown by more than a tenth, from {before:,} to {sizes[figure]:,} {unit}"
 
 
 def outdated(recorded: Json, root: Path) -> list[str]:

@@ -43,9 +43,14 @@ def shell(checkout, script):
     environment = {name: value for name, value in os.environ.items() if name in ("PATH", "HOME", "RUSTUP_HOME")}
     environment |= {"ORBIT_CACHE": str(checkout.parent / "usual"), "ORBIT_ROCKSDB": "source"}
     run = subprocess.run(
-        ["bash", "-c", script], cwd=checkout, env=environment, capture_output=True, text=True, check=False
+        ["bash", "-c", f"exec 2>&1; {script}"],
+        cwd=checkout,
+        env=environment,
+        capture_output=True,
+        text=True,
+        check=False,
     )
-    return run.returncode, run.stdout + run.stderr
+    return run.returncode, run.stdout
 
 
 def succeed(checkout, script):

@@ -106,7 +106,8 @@ def test_make_runs_its_goals_in_one_schedule_despite_failures(tmp_path, goals, o
 def test_results_and_progress_appear_while_a_part_runs(tmp_path, monkeypatch):
     monkeypatch.setenv("ORBIT_PROGRESS_SECONDS", "0.1")
     (tmp_path / "target").mkdir()
-    (tmp_path / "target/parts.json").write_text('{"parts": {"b": {"seconds": 1e9, "cpu_seconds": 0}}}')
+    earlier = {"seconds": 1e9, "cpu_seconds": 0}
+    (tmp_path / "target/parts.json").write_text(json.dumps({"parts": {"a": earlier, "b": earlier}}))
     run = start(tmp_path, ["+a", "b"], a="false", b="cat pipe")
     try:
         assert "FAILED 0 passed 1 failed" in next(line for line in run.stdout if line.startswith("-- a "))
