@@ -70,13 +70,6 @@ impl Tree {
     pub fn text(&self, path: &str) -> Option<&str> {
         self.files.get(path).map(String::as_str)
     }
-
-    /// Returns true if the folder contains any file.
-    #[must_use]
-    pub fn has_folder(&self, folder: &str) -> bool {
-        let folder = format!("{}/", folder.trim_end_matches('/'));
-        self.files.keys().any(|path| path.starts_with(&folder))
-    }
 }
 
 fn listed(root: &Path) -> Result<Vec<String>, Error> {
