@@ -1,4 +1,4 @@
-- name: closed by hand
+- name: the close signal ends the auction
   signals:
     - {at: 1h, name: bid, payload: {by: ann, cents: 500}}
     - {at: 2h, name: bid, payload: {by: bob, cents: 700}}
@@ -6,9 +6,9 @@
     - {at: 4h, name: close}
   expect: {status: completed, output: {winner: bob, cents: 700}, ends_by: 5h}
 
-- name: after a week it is what it is
+- name: the timeout ends the auction after a week
   signals: [{at: 1h, name: bid, payload: {by: ann, cents: 500}}]
   expect: {status: completed, output: {winner: ann, cents: 500}, not_before: 7d}
 
-- name: nobody wants it
+- name: nobody bids
   expect: {status: completed, output: {winner: null, cents: null}}

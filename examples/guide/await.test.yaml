@@ -1,4 +1,4 @@
-- name: pays and comes
+- name: the guest pays and arrives
   input: {booking: b-1}
   signals:
     - {at: 1h, name: paid, payload: {booking: b-7, cents: 1}}
@@ -10,16 +10,16 @@
     output: {paid: 9900, came: true}
     includes: [StepOpened paid, SignalReceived paid, SignalReceived paid, SignalConsumed paid, StepSucceeded paid, StepOpened arrived]
 
-- name: a signal that comes before anybody waits is kept
+- name: an early signal is buffered
   input: {booking: b-1}
   signals: [{at: 1h, name: arrived}, {at: 2h, name: paid, payload: {booking: b-1, cents: 9900}}]
   expect: {status: completed, output: {paid: 9900, came: true}, ends_by: 3h}
 
-- name: does not pay
+- name: the guest does not pay
   input: {booking: b-1}
   expect: {status: failed, error: AWAIT_TIMEOUT, not_before: 1d}
 
-- name: pays and does not come
+- name: the guest pays but does not arrive
   input: {booking: b-1}
   signals: [{at: 2h, name: paid, payload: {booking: b-1, cents: 9900}}]
   expect: {status: completed, output: {paid: 9900, came: false}, calls: {rooms.open: 0, rooms.offer: 1}, not_before: 74h}

@@ -1,4 +1,4 @@
-- name: the second time it answers
+- name: the second attempt succeeds
   harmless: [devices.flash, devices.probe]
   input: {device: d-1}
   mocks: {devices.probe: [{times: 1, error: {code: NO_ANSWER}}, {output: {firmware: 7}}]}
@@ -10,7 +10,7 @@
       StepOpened update attempt=2, StepSucceeded update~2.probe, "StepSucceeded compensate:update~2.lock", StepSucceeded update]
     not_before: 9m
 
-- name: a wrong model stays one
+- name: a wrong model is not retried
   input: {device: d-1}
   mocks: {devices.flash: {error: {code: WRONG_MODEL}}}
   expect: {status: failed, error: WRONG_MODEL, calls: {devices.flash: 1, devices.unlock: 1}}

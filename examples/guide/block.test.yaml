@@ -1,10 +1,10 @@
-- name: with an address of its own
+- name: the shop gets its own domain
   harmless: [certificates.order]
   input: {shop: lamps}
   mocks: {certificates.order: {output: {until: "2027-01-01"}}, shops.create: {output: "${input.address}"}}
   expect: {status: completed, output: "https://lamps.example", calls: {domains.release: 0}}
 
-- name: no certificate, so the whole block is undone, and the rest goes on
+- name: the certificate fails and the block is compensated
   input: {shop: lamps}
   mocks: {certificates.order: {error: {code: CA_DOWN, retryable: false}}, shops.create: {output: "${input.address}"}}
   expect:

@@ -1,4 +1,4 @@
-- name: one comes home, one is not there
+- name: one boat replies and one does not exist
   starts:
     - {id: anna, workflow: boat, input: {warden: w-1}}
     - {id: w-1, workflow: weather-warning, input: {boats: [anna, berta]}, at: 1m}

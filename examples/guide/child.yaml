@@ -16,7 +16,7 @@ steps:
     on_failure:
       - {when: "error.code == 'CHILD_TIMED_OUT'", then: continue}
   - {id: sign, task: notary.sign, input: {house: "${input.house}", report: "${steps.inspect.output}"}}
-result: {report: "${steps.inspect.output}", why_none: "${steps.inspect.error.code}"}
+result: {report: "${steps.inspect.output}", inspection_error: "${steps.inspect.error.code}"}
 ---
 name: inspection
 version: 1.0.0

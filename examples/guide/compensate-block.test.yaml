@@ -1,4 +1,4 @@
-- name: the fair does not open; one task clears the whole stand, a workflow apologises
+- name: the fair does not open
   mocks: {stands.rent: {output: {stand: b12}}}
   expect:
     status: failed
@@ -6,10 +6,10 @@
     includes: [CompensationStarted (workflow) press stand, "StepSucceeded compensate:press", "StepSucceeded compensate:stand"]
     calls: {stands.clear: 1, mail.send: 1}
 
-- name: rented, not built; the stand ends badly with something in it, so it is cleared
+- name: building fails and the rented stand is cleared
   mocks: {stands.rent: {output: {stand: b12}}, stands.build: {error: {code: NO_WOOD}}}
   expect: {status: failed, error: NO_WOOD, calls: {stands.clear: 1, mail.send: 0}, includes: ["StepSucceeded compensate:stand"]}
 
-- name: not even rented; there is nothing to clear
+- name: renting fails and nothing is cleared
   mocks: {stands.rent: {error: {code: SOLD_OUT, retryable: false}}}
   expect: {status: failed, error: SOLD_OUT, calls: {stands.clear: 0}}

@@ -9,7 +9,7 @@ workflows:
   apology: {version: 1.0.0}
 steps:
   - id: stand
-    compensate: {task: stands.clear, input: {stand: "${output.stand}", perhaps: "${unknown}", fair: "${execution.id}"}}
+    compensate: {task: stands.clear, input: {stand: "${output.stand}", unknown: "${unknown}", fair: "${execution.id}"}}
     steps:
       - {id: rent, task: stands.rent, input: {fair: "${execution.id}"}, retry: {max_attempts: 1}}
       - {id: build, task: stands.build, input: {stand: "${steps.rent.output.stand}"}, retry: {max_attempts: 1}}

@@ -1,9 +1,9 @@
-- name: a good end undoes nothing
+- name: the rental succeeds
   input: {car: abc123, cents: 9900}
   mocks: {payments.hold: {output: {hold: h-1}}}
   expect: {status: completed, output: {hold: h-1}, calls: {cars.release: 0, payments.free: 0}}
 
-- name: no keys, so all is undone in reverse
+- name: the keys are lost
   input: {car: abc123, cents: 9900}
   mocks: {payments.hold: {output: {hold: h-1}}, keys.hand_out: {error: {code: KEYS_LOST, retryable: false}}}
   expect:
@@ -12,7 +12,7 @@
     includes: [CompensationStarted (workflow) hold reserve, "StepSucceeded compensate:hold", "StepSucceeded compensate:reserve",
       WorkflowFailed KEYS_LOST compensation=completed]
 
-- name: no answer is no proof that nothing happened
+- name: the deposit times out
   input: {car: abc123, cents: 9900}
   mocks: {payments.hold: {never: true}}
   expect:
@@ -20,12 +20,12 @@
     error: TIMEOUT
     includes: [StepAttemptFailed hold TIMEOUT unknown, CompensationStarted (workflow) hold reserve, "StepSucceeded compensate:hold"]
 
-- name: a clear no is one, so only the reservation is undone
+- name: a refused card needs no compensation
   input: {car: abc123, cents: 9900}
   mocks: {payments.hold: {error: {code: CARD_REFUSED, retryable: false}}}
   expect: {status: failed, error: CARD_REFUSED, calls: {payments.free: 0, cars.release: 1}}
 
-- name: an undo that fails for good waits for somebody
+- name: a failed compensation waits for an operator
   input: {car: abc123, cents: 9900}
   mocks:
     payments.hold: {output: {hold: h-1}}

@@ -24,7 +24,7 @@ steps:
     retry: {max_attempts: 1}
     compensate:
       task: payments.free
-      input: {hold: "${output.hold}", key: "${idempotency_key}", perhaps: "${unknown}"}
+      input: {hold: "${output.hold}", key: "${idempotency_key}", unknown: "${unknown}"}
       retry: {max_attempts: 20, initial_delay: 1s, max_delay: 10m}
       on_failure: suspend
   - id: keys

@@ -1,4 +1,4 @@
-- name: all in time
+- name: everything arrives in time
   harmless: [reviews.collect]
   input: {product: lamp}
   mocks: {texts.write: {output: Bright.}, reviews.collect: [{when: "input.what == 'stars'", output: 4}, {output: [Good!]}]}
@@ -14,7 +14,7 @@
     not_before: 2s
     ends_by: 3s
 
-- name: no text
+- name: the text misses its deadline
   input: {product: lamp}
   mocks: {texts.write: {error: {code: MUSE_AWAY}}}
   expect: {status: failed, error: DEADLINE_EXCEEDED, includes: [StepClosing text deadline_failed], ends_by: 31s}

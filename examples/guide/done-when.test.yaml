@@ -1,10 +1,10 @@
-- name: the cache knows, so nobody counts on
+- name: a cache hit stops the count
   harmless: [cache.get, warehouse.count]
   input: {sku: lamp}
   mocks: {cache.get: {output: {count: 4}}, warehouse.count: {after: 1h, output: {count: 5}}}
   expect: {status: completed, output: {count: 4}, includes: [StepClosing (workflow) done, StepCancelled counted], ends_by: 1s}
 
-- name: the cache does not know
+- name: a cache miss waits for the count
   input: {sku: lamp}
   mocks: {warehouse.count: {after: 1h, output: {count: 5}}}
   expect: {status: completed, output: {count: 5}, not_before: 1h}

@@ -1,4 +1,4 @@
-- name: all of it
+- name: an invoice with three lines
   input: {customer: {name: Ann, email: a@example.com}, lines: [{sku: rug, cents: 4500}, {sku: lamp, cents: 900}, {sku: rug, cents: 4500}]}
   expect:
     status: completed
@@ -11,7 +11,7 @@
         first: Ann
         halves: [3, 3.5, 2]
         skus: [lamp, rug]
-        dear: [rug, rug]
+        expensive: [rug, rug]
         pages: [[0, 1], [2, 3], [4]]
         merged: {currency: EUR, name: Ann, email: a@example.com}
         hour: 3600000

@@ -17,7 +17,7 @@ steps:
         'first': coalesce(input.customer.nick, input.customer.name),
         'halves': [7 / 2, 7.0 / 2, 4.0 / 2],
         'skus': input.lines.map(l, l.sku).distinct().sort(),
-        'dear': input.lines.filter(l, l.cents > 1000).map(l, l.sku),
+        'expensive': input.lines.filter(l, l.cents > 1000).map(l, l.sku),
         'pages': range(5).chunk(2),
         'merged': merge({'currency': 'EUR'}, input.customer),
         'hour': duration('1h'),

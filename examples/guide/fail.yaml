@@ -13,7 +13,7 @@ steps:
     when: "2026 - input.born < steps.rating.output.age"
     fail:
       code: TOO_YOUNG
-      message: "${input.film} is from ${steps.rating.output.age}"
+      message: "${input.film} needs an age of ${steps.rating.output.age}"
       details: {age: "${steps.rating.output.age}"}
   - {id: sell, after: [too_young], task: tickets.sell, input: {film: "${input.film}"}}
 result: "${steps.sell.output}"

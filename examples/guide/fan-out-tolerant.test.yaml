@@ -1,4 +1,4 @@
-- name: half may fail
+- name: two of four meters fail
   harmless: [meters.read]
   input: {meters: [a, b, c, d]}
   mocks: {meters.read: [{when: "input.meter in ['b', 'd']", error: {code: SILENT}}, {output: 7}]}
@@ -6,7 +6,7 @@
     status: completed
     output: {values: [7, null, 7, null], failed: [{meter: b, why: SILENT}, {meter: d, why: SILENT}], stopped: []}
 
-- name: more than half may not
+- name: a third failure fails the step
   input: {meters: [a, b, c, d]}
   mocks: {meters.read: [{when: "input.meter != 'a'", error: {code: SILENT}}, {output: 7}]}
   expect: {status: failed, error: SILENT}

@@ -1,16 +1,19 @@
-- name: three chapters, two at a time, in their order
+- name: three chapters, two at a time
   input: {chapters: [one, two, three]}
   mocks:
-    texts.translate: [{when: "input.number == 1", after: 3h, output: un}, {after: 1h, output: "${input.text}*"}]
+    texts.translate:
+      - {when: "input.number == 1", after: 3h, output: un}
+      - {when: "input.number == 2", after: 1h, output: deux}
+      - {after: 1h, output: trois}
     books.bind: {output: "${input.chapters.join(' ')}"}
   expect:
     status: completed
-    output: un two* three*
+    output: un deux trois
     includes: [StepFanOut translate 3 items, "StepScheduled translate[0]", "StepScheduled translate[1]", "StepSucceeded translate[1]",
       "StepScheduled translate[2]", "StepSucceeded translate[0]", StepSucceeded translate]
     ends_by: 181m
 
-- name: no chapter is no failure
+- name: an empty list succeeds
   input: {chapters: []}
   mocks: {books.bind: {output: "${input.chapters}"}}
   expect: {status: completed, output: []}

@@ -1,4 +1,4 @@
-- name: delivered, seen twice on the way
+- name: two position updates
   input: {parcel: p-1}
   mocks: {carrier.deliver: {after: 1d}}
   signals: [{at: 1h, name: position, payload: {city: Lund}}, {at: 9h, name: position, payload: {city: Oslo}}]
@@ -6,7 +6,7 @@
     status: completed
     inputs: {mail.send: [{text: p-1 is in Lund}, {text: p-1 is in Oslo}], metrics.count: [{end: good}]}
 
-- name: lost
+- name: the parcel is lost
   input: {parcel: p-1}
   mocks: {carrier.deliver: {error: {code: LOST}}}
   expect:
@@ -15,18 +15,18 @@
     includes: ["HandlerStarted on:failure", "StepSucceeded on:failure.sorry", "HandlerFinished on:failure", "HandlerStarted on:exit", "HandlerFinished on:exit", WorkflowFailed]
     inputs: {mail.send: [{text: "p-1 is lost: LOST"}], metrics.count: [{end: failed}]}
 
-- name: called back
+- name: the shipment is cancelled
   input: {parcel: p-1}
   mocks: {carrier.deliver: {never: true}}
   cancel: 1h
   expect: {status: cancelled, inputs: {mail.send: [{text: p-1 comes back}], metrics.count: [{end: cancelled}]}}
 
-- name: late
+- name: the shipment times out
   input: {parcel: p-1}
   mocks: {carrier.deliver: {never: true}}
   expect: {status: timed_out, inputs: {mail.send: [{text: p-1 is late}], metrics.count: [{end: timeout}]}, not_before: 3d}
 
-- name: a handler that fails changes nothing
+- name: a failed handler does not change the outcome
   input: {parcel: p-1}
   mocks: {carrier.deliver: {error: {code: LOST}}, mail.send: {error: {code: SMTP_DOWN, retryable: false}}}
   expect: {status: failed, error: LOST, includes: ["HandlerFinished on:failure SMTP_DOWN", "HandlerStarted on:exit"]}

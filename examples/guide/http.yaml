@@ -9,7 +9,7 @@ steps:
     task: orbit.http.request
     input:
       method: GET
-      url: "https://rates.example/v2/${urlEncode(input.currency)}"
+      url: "http://127.0.0.1:8099/v2/${urlEncode(input.currency)}"
       headers: {accept: application/json, authorization: {secret: rates-token}}
       accept: [404]
     timeout: 10s

@@ -1,4 +1,4 @@
-- name: two steps side by side, then the third
+- name: two steps run concurrently
   input: {name: Ann}
   mocks:
     accounts.create: {after: 1h, output: {address: ann@example.com}}

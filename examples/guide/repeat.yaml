@@ -7,8 +7,8 @@ input:
 tasks:
   warehouse.count: {version: 1.0.0}
 steps:
-  - id: look
+  - id: check
     task: warehouse.count
-    input: {sku: "${input.sku}", look: "${iteration}"}
+    input: {sku: "${input.sku}", check: "${iteration}"}
     repeat: {until: "output.count > 0", delay: 10s, multiplier: 2, max_delay: 1m, max: 5}
-result: {count: "${steps.look.output.count}", looks: "${steps.look.iteration}"}
+result: {count: "${steps.check.output.count}", checks: "${steps.check.iteration}"}

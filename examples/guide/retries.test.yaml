@@ -1,4 +1,4 @@
-- name: works at the fourth attempt
+- name: the fourth attempt succeeds
   mocks: {warehouse.export: [{times: 3, error: {code: BUSY}}, {output: done}]}
   expect:
     status: completed
@@ -7,11 +7,11 @@
     not_before: 100s                   # 10 s + 30 s + 60 s; max_delay caps the third delay
     ends_by: 101s
 
-- name: some failures are final
+- name: a listed code is not retried
   mocks: {warehouse.export: {error: {code: NO_SUCH_TABLE}}}
   expect: {status: failed, error: NO_SUCH_TABLE, calls: {warehouse.export: 1}}
 
-- name: the worker may say so too
+- name: a worker can forbid retries
   mocks: {warehouse.export: {error: {code: DISK_GONE, retryable: false}}}
   expect: {status: failed, error: DISK_GONE, calls: {warehouse.export: 1}}
 
@@ -19,7 +19,7 @@
   mocks: {warehouse.export: [{times: 1, silent: true}, {output: done}]}
   expect: {status: completed, includes: [StepAttemptFailed export HEARTBEAT_TIMEOUT unknown], ends_by: 71s}
 
-- name: nobody takes it
+- name: no worker takes the task
   mocks: {warehouse.export: {pickup: 1d}}
   expect: {status: failed, error: QUEUE_TIMEOUT, not_before: 75m}
 

@@ -6,7 +6,7 @@
   mocks: {kitchen.cook: {after: 10m}}
   expect: {of: t7, status: completed, output: {dishes: [soup, fish]}, ends_by: 11m}
 
-- name: a table that has gone
+- name: the table does not exist
   workflow: kitchen-order
   input: {table: t8, dish: soup}
   expect: {status: completed, output: {told: false, why_not: EXECUTION_NOT_FOUND}}

@@ -1,9 +1,9 @@
-- name: abroad
+- name: a parcel for abroad is declared
   input: {parcel: p-1, country: "NO"}
   mocks: {customs.declare: {output: {number: c-9}}, labels.print: {output: "${input}"}}
   expect: {status: completed, output: {label: {parcel: p-1, customs: c-9}, customs: succeeded}}
 
-- name: at home the declaration is skipped, and the label is printed all the same
+- name: a domestic parcel skips customs
   input: {parcel: p-1, country: SE}
   mocks: {labels.print: {output: "${input}"}}
   expect:

@@ -9,6 +9,6 @@ tasks:
   sms.send: {version: 1.0.0}
 steps:
   - {id: end, sleep_until: "${input.until}"}
-  - {id: over, after: [end], task: sms.send, input: {to: "${input.car}", text: Your time is over.}}
-  - {id: mercy, after: [over], sleep: 15m}
-  - {id: fined, after: [mercy], task: sms.send, input: {to: "${input.car}", text: You have been fined.}}
+  - {id: over, after: [end], task: sms.send, input: {to: "${input.car}", text: Your parking time is over.}}
+  - {id: grace_period, after: [over], sleep: 15m}
+  - {id: fined, after: [grace_period], task: sms.send, input: {to: "${input.car}", text: You have been fined.}}

@@ -1,4 +1,4 @@
-- name: cancelled; the builders are told, and finish within the grace
+- name: a cancel waits for the running task
   mocks: {ground.dig: {after: 10d}, walls.build: {after: 60d}}
   cancel: 67d
   expect:
@@ -7,7 +7,7 @@
       "StepSucceeded compensate:walls", "StepSucceeded compensate:dig", WorkflowCancelled compensation=completed]
     not_before: 70d
 
-- name: cancelled; the builders say nothing, so the walls may stand
+- name: a cancel stops waiting after the grace period
   mocks: {ground.dig: {after: 10d}, walls.build: {never: true}}
   cancel: 20d
   expect:
@@ -16,16 +16,16 @@
     calls: {walls.tear_down: 1, ground.fill: 1}
     not_before: 27d
 
-- name: by force nothing is undone
+- name: a forced cancel compensates nothing
   mocks: {ground.dig: {after: 10d}, walls.build: {never: true}}
   cancel: {at: 20d, force: true}
   expect: {status: cancelled, includes: [CancelRequested force, WorkflowCancelled], calls: {ground.fill: 0}, ends_by: 481h}
 
-- name: the time is over
+- name: the workflow times out
   mocks: {ground.dig: {after: 10d}, walls.build: {never: true}}
   expect: {status: timed_out, includes: [WorkflowTimeoutReached, StepClosing (workflow) timeout, "StepSucceeded compensate:dig", WorkflowTimedOut compensation=completed]}
 
-- name: paused; what is done meanwhile is taken, and nothing else begins
+- name: a pause accepts results but starts no step
   mocks: {ground.dig: {after: 10d}, walls.build: {after: 60d}}
   pause: 5d
   resume: 50d

@@ -15,4 +15,4 @@ steps:
   - id: walls
     after: [dig]
     task: walls.build
-    compensate: {task: walls.tear_down, input: {key: "${idempotency_key}", perhaps: "${unknown}"}}
+    compensate: {task: walls.tear_down, input: {key: "${idempotency_key}", unknown: "${unknown}"}}

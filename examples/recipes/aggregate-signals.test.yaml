@@ -1,4 +1,4 @@
-- name: three make an order at once
+- name: three requests make one order
   input: {supplier: acme}
   signals:
     - {at: 1m, name: add, payload: {sku: bolt, quantity: 10}}
@@ -10,13 +10,13 @@
     runs: 2
     inputs: {suppliers.order: [{supplier: acme, lines: [{sku: bolt, quantity: 40}, {sku: nut, quantity: 5}]}]}
 
-- name: an hour after the first, what is there is ordered
+- name: an incomplete batch is ordered after an hour
   input: {supplier: acme}
   signals: [{at: 1m, name: add, payload: {sku: bolt, quantity: 10}}]
   until: 2h
   expect: {status: running, runs: 2, inputs: {suppliers.order: [{supplier: acme, lines: [{sku: bolt, quantity: 10}]}]}}
 
-- name: what comes while an order is made is in the next one
+- name: a request during an order joins the next one
   input: {supplier: acme, most: 1}
   mocks: {suppliers.order: {after: 10m}}
   signals:

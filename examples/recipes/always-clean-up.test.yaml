@@ -1,4 +1,4 @@
-- name: all is well, and the clone is dropped before the release is approved
+- name: the copy is dropped before the approval
   input: {release: v7}
   mocks: {databases.clone: {output: {name: db-1}}, releases.verify: {output: {rows: 12}}}
   expect:
@@ -7,18 +7,18 @@
     includes: [StepClosing trial done, "StepSucceeded compensate:trial.clone", StepSucceeded trial, StepScheduled approve]
     calls: {databases.drop: 1}
 
-- name: the migration fails, and the clone is dropped all the same
+- name: the migration fails and the copy is dropped
   input: {release: v7}
   mocks: {databases.clone: {output: {name: db-1}}, releases.migrate: {error: {code: BAD_SQL, retryable: false}}}
   expect: {status: failed, error: BAD_SQL, calls: {databases.drop: 1, releases.approve: 0}}
 
-- name: cancelled while it runs
+- name: a cancel drops the copy
   input: {release: v7}
   mocks: {databases.clone: {output: {name: db-1}}, releases.migrate: {never: true}}
   cancel: 30m
   expect: {status: cancelled, calls: {databases.drop: 1}}
 
-- name: a clone that cannot be dropped changes nothing in the result
+- name: a failed drop does not change the result
   input: {release: v7}
   mocks:
     databases.clone: {output: {name: db-1}}

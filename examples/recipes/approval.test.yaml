@@ -11,7 +11,7 @@
     calls: {mail.send: 2, payroll.pay: 1}
     includes: [StepSucceeded decision.decided, StepClosing decision done, "StepCancelled decision.reminders#2.pause", StepSucceeded pay]
 
-- name: what somebody else says does not count
+- name: a decision by somebody else is ignored
   input: {report: r-1, boss: eve, cents: 9900}
   signals:
     - {at: 1h, name: decide, payload: {by: mallory, approved: true}}

@@ -32,7 +32,7 @@ steps:
           - id: remind
             after: [pause]
             task: mail.send
-            input: {to: "${input.boss}", text: "${input.report} waits"}
+            input: {to: "${input.boss}", text: "Reminder: please decide on ${input.report}"}
             on_failure: continue
     result: "${steps.decided.output}"
   - id: refused

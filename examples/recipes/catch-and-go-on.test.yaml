@@ -7,7 +7,7 @@
     output: {premium: 380, without_score: null}
     inputs: {quotes.price: [{car: van, score: 710, assumed: false}]}
 
-- name: the bureau is down, so an average is assumed
+- name: the bureau is down
   input: {customer: ann, car: van}
   mocks: {credit.score: {error: {code: BUREAU_DOWN}}, quotes.price: {output: {premium: 450}}}
   expect:
@@ -17,7 +17,7 @@
     includes: [StepFailed score BUREAU_DOWN handled=true, StepSucceeded price]
     inputs: {quotes.price: [{car: van, score: 500, assumed: true}]}
 
-- name: an answer that takes too long is none
+- name: the bureau times out
   input: {customer: ann, car: van}
   mocks: {credit.score: {never: true}, quotes.price: {output: {premium: 450}}}
   expect: {status: completed, output: {premium: 450, without_score: TIMEOUT}}

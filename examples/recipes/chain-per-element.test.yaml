@@ -10,7 +10,7 @@
     output: {shipped: [{parcel: large, tracking: t-large}, {parcel: small, tracking: t-small}], open: []}
     includes: ["StepSucceeded parcels[1]~1.book", "StepSucceeded parcels[1]", "StepSucceeded parcels[0]~1.pick", "StepSucceeded parcels[0]"]
 
-- name: a chain that breaks is undone and tried once more from its beginning
+- name: a failed chain is compensated and retried
   input: {parcels: [{id: p1, items: [lamp]}]}
   mocks:
     warehouse.pack: {output: {grams: 900}}
@@ -22,7 +22,7 @@
     includes: ["StepFailed parcels[0]~1.book NO_TRUCK", "StepSucceeded compensate:parcels[0]~1.pick",
       "RetryScheduled parcels[0] next=2", "StepOpened parcels[0] attempt=2", "StepSucceeded parcels[0]~2.book"]
 
-- name: what is sold out stays open, the others go
+- name: a sold-out parcel does not stop the others
   input: {parcels: [{id: p1, items: [lamp]}, {id: p2, items: [rug]}]}
   mocks:
     warehouse.pick: [{when: "input.parcel == 'p2'", error: {code: SOLD_OUT, retryable: false}}, {}]

@@ -1,4 +1,4 @@
-- name: the bike is first, the van's late promise is called off
+- name: the bike accepts first and the van is called off
   harmless: [labels.print, tie]
   input: {parcel: p-1}
   mocks:
@@ -12,19 +12,19 @@
     calls: {couriers.call_off: 1}
     ends_by: 10s
 
-- name: the van never answers and is called off after the grace
+- name: the van never answers and is called off after the grace period
   input: {parcel: p-1}
   mocks: {couriers.bike: {after: 2s, output: {courier: bob}}, couriers.van: {never: true}}
   expect: {status: completed, output: {courier: bob}, includes: ["TimerFired grace:found"], not_before: 22s, ends_by: 23s}
 
-- name: one says no, the other is waited for
+- name: the bike refuses and the van accepts
   input: {parcel: p-1}
   mocks:
     couriers.bike: {error: {code: TOO_HEAVY, retryable: false}}
     couriers.van: {after: 1m, output: {courier: vera}}
   expect: {status: completed, output: {courier: vera}, calls: {couriers.call_off: 0}}
 
-- name: nobody comes
+- name: both couriers refuse
   input: {parcel: p-1}
   mocks:
     couriers.bike: {error: {code: TOO_HEAVY, retryable: false}}

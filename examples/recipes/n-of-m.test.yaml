@@ -1,4 +1,4 @@
-- name: three of five are enough, the others are not waited for
+- name: three of five are enough
   harmless: [suppliers.ask]
   input: {part: bolt, suppliers: [a, b, c, d, e]}
   mocks:
@@ -14,7 +14,7 @@
     inputs: {purchasing.choose: [{offers: [{from: a, cents: 12}, {from: c, cents: 12}, {from: d, cents: 12}]}]}
     ends_by: 61m
 
-- name: it is over as soon as three cannot be reached any more
+- name: the step ends once three offers are impossible
   input: {part: bolt, suppliers: [a, b, c, d]}
   mocks:
     suppliers.ask:
@@ -22,7 +22,7 @@
       - {never: true}
   expect: {status: failed, error: TOO_FEW_OFFERS, calls: {purchasing.choose: 0}, ends_by: 1s}
 
-- name: two days are over
+- name: the deadline passes
   input: {part: bolt, suppliers: [a, b, c, d]}
   mocks:
     suppliers.ask: [{when: "input.supplier == 'a'", output: {from: a, cents: 9}}, {never: true}]

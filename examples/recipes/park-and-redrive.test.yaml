@@ -1,4 +1,4 @@
-- name: tried three times, parked, tried again by hand
+- name: an operator retries the suspended transfer
   input: {merchant: m-1, cents: 5000}
   mocks: {bank.transfer: [{times: 3, error: {code: BANK_DOWN}}, {output: {id: t-1}}]}
   redrive: [{at: 1d}]
@@ -8,24 +8,24 @@
     calls: {bank.transfer: 4, ledger.debit: 1, ledger.credit: 0}
     includes: [StepSuspended transfer BANK_DOWN, WorkflowRedriven retry transfer, StepScheduled transfer attempt=4, StepSucceeded transfer]
 
-- name: done by phone
+- name: an operator resolves the transfer
   input: {merchant: m-1, cents: 5000}
   mocks: {bank.transfer: {error: {code: BANK_DOWN}}}
   redrive: [{at: 1d, steps: [transfer], action: resolve, output: {id: by-phone}}]
   expect: {status: completed, output: {transfer: by-phone}, calls: {bank.transfer: 3}}
 
-- name: given up, so the debit is undone
+- name: an operator fails the transfer
   input: {merchant: m-1, cents: 5000}
   mocks: {bank.transfer: {error: {code: BANK_DOWN}}}
   redrive: [{at: 1d, action: fail}]
   expect: {status: failed, error: BANK_DOWN, calls: {ledger.credit: 1}}
 
-- name: a closed account is no case for waiting
+- name: a closed account fails without suspending
   input: {merchant: m-1, cents: 5000}
   mocks: {bank.transfer: {error: {code: ACCOUNT_CLOSED, retryable: false}}}
   expect: {status: failed, error: ACCOUNT_CLOSED, calls: {ledger.credit: 1}, excludes: [StepSuspended transfer]}
 
-- name: while it is parked it stays where it is
+- name: a suspended transfer compensates nothing
   input: {merchant: m-1, cents: 5000}
   mocks: {bank.transfer: {error: {code: BANK_DOWN}}}
   until: 30d
@@ -56,7 +56,7 @@
   mocks: {bank.transfer: [{times: 1, lost: 5s}, {error: {code: ACCOUNT_CLOSED, retryable: false}}]}
   expect: {status: failed, includes: ["StepSucceeded compensate:transfer", "StepScheduled compensate:debit"]}
 
-- name: a parked transfer that was paid out is not credited back by a cancel
+- name: a suspended transfer that was paid out is not credited back by a cancel
   input: {merchant: m-1, cents: 5000}
   mocks:
     bank.transfer: {error: {code: NO_ANSWER, unknown: true}}

@@ -21,7 +21,7 @@
     not_before: 5s
     ends_by: 6s
 
-- name: nobody has answered
+- name: no airline answers
   input: {from: ARN, to: LIS}
   mocks: {fares.search: {never: true}}
   expect: {status: failed, error: NO_FARES}

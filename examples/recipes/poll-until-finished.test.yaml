@@ -1,4 +1,4 @@
-- name: done at the third look
+- name: finished at the third poll
   harmless: [transcoder.status]
   input: {video: v-1}
   mocks:
@@ -6,7 +6,7 @@
     transcoder.status: [{times: 2, output: {state: RUNNING}}, {output: {state: DONE, files: [v-1.mp4]}}]
   expect:
     status: completed
-    output: {files: [v-1.mp4], looks: 3}
+    output: {files: [v-1.mp4], polls: 3}
     includes: ["StepSucceeded poll#1", "StepSucceeded poll#2", "StepSucceeded poll#3", StepSucceeded publish]
     not_before: 12s
     ends_by: 13s
@@ -18,14 +18,14 @@
     transcoder.status: {output: {state: FAILED, reason: broken stream}}
   expect: {status: failed, error: TRANSCODING_FAILED, calls: {transcoder.abort: 1, catalogue.publish: 0}}
 
-- name: one look fails and is tried again
+- name: a failed poll is retried
   input: {video: v-1}
   mocks:
     transcoder.submit: {output: {job: j-9}}
     transcoder.status: [{times: 1, error: {code: GATEWAY}}, {output: {state: DONE, files: []}}]
-  expect: {status: completed, output: {files: [], looks: 1}, includes: ["RetryScheduled poll#1 next=2"]}
+  expect: {status: completed, output: {files: [], polls: 1}, includes: ["RetryScheduled poll#1 next=2"]}
 
-- name: it never ends, so it is aborted
+- name: the deadline aborts the job
   input: {video: v-1}
   mocks: {transcoder.submit: {output: {job: j-9}}, transcoder.status: {output: {state: RUNNING}}}
   expect: {status: failed, error: DEADLINE_EXCEEDED, calls: {transcoder.abort: 1}, not_before: 6h, ends_by: 361m}

@@ -28,4 +28,4 @@ steps:
     task: catalogue.publish
     input: {video: "${input.video}", files: "${steps.poll.output.files}"}
     compensate: {task: catalogue.withdraw, input: {key: "${idempotency_key}"}, on_failure: suspend}
-result: {files: "${steps.poll.output.files}", looks: "${steps.poll.iteration}"}
+result: {files: "${steps.poll.output.files}", polls: "${steps.poll.iteration}"}

@@ -1,4 +1,4 @@
-- name: three months, a new plan in the second, the end in the third
+- name: a plan change and then an unsubscribe
   input: {customer: ann}
   signals:
     - {at: 40d, name: change_plan, payload: {plan: gold}}
@@ -15,13 +15,13 @@
         - {customer: ann, plan: basic, period: 2}
         - {customer: ann, plan: gold, period: 3}
 
-- name: it goes on and on
+- name: a year has thirteen runs
   input: {customer: ann}
   until: 365d
   queries: [{at: 364d, name: plan, value: basic}]
   expect: {status: running, runs: 13, calls: {billing.charge: 13}}
 
-- name: the card does not pay for days
+- name: a charge that keeps failing ends the subscription
   input: {customer: ann}
   mocks: {billing.charge: {error: {code: NO_MONEY}}}
   expect: {status: failed, error: NO_MONEY, calls: {billing.charge: 6}}

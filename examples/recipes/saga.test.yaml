@@ -1,9 +1,9 @@
-- name: all of it
+- name: every step succeeds
   input: {day: "2027-03-01", guests: 80}
   mocks: {venue.book: {output: {booking: b-1, room: blue}}}
   expect: {status: completed, output: {room: blue}, calls: {venue.cancel: 0, mail.send: 0}}
 
-- name: the last step fails, everything is undone in reverse
+- name: the announcement fails
   input: {day: "2027-03-01", guests: 80}
   mocks:
     venue.book: {output: {booking: b-1, room: blue}}
@@ -16,7 +16,7 @@
       "StepSucceeded compensate:catering", "StepSucceeded compensate:venue", CompensationCompleted (workflow),
       "StepSucceeded on:failure.apologise", WorkflowFailed NOT_FOUND compensation=completed]
 
-- name: the venue may have booked although it did not answer, so it is asked to cancel
+- name: a booking that timed out is cancelled
   input: {day: "2027-03-01", guests: 80}
   mocks: {venue.book: {never: true}}
   expect:
@@ -25,7 +25,7 @@
     calls: {venue.book: 3, venue.cancel: 1, catering.order: 0}
     includes: ["StepSucceeded compensate:venue", WorkflowFailed TIMEOUT compensation=completed]
 
-- name: an undo that cannot be done waits for somebody
+- name: a failed compensation waits for an operator
   input: {day: "2027-03-01", guests: 80}
   mocks:
     venue.book: {output: {booking: b-1, room: blue}}
@@ -37,7 +37,7 @@
     includes: ["StepSuspended compensate:venue ASK_BY_PHONE", "WorkflowRedriven resolve compensate:venue", WorkflowFailed NOT_FOUND compensation=completed]
     not_before: 1d
 
-- name: cancelled in the middle
+- name: a cancel compensates every booking
   input: {day: "2027-03-01", guests: 80}
   mocks: {venue.book: {output: {booking: b-1, room: blue}}, speakers.invite: {after: 1h}}
   cancel: 10m

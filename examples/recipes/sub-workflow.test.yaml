@@ -7,7 +7,7 @@
       effects['warehouse.release'].exists(e, e.input.warehouse == r.input.warehouse))
   expect: {status: completed, output: {tracking: [t-north, t-south]}, calls: {warehouse.reserve: 2}}
 
-- name: one cannot deliver, so the other is taken back and the money returned
+- name: one delivery fails
   input: {order: o-1, deliveries: [{warehouse: north, items: [lamp]}, {warehouse: south, items: [rug]}]}
   mocks:
     carrier.book:
@@ -19,7 +19,7 @@
     includes: ["StepSucceeded deliver[0]", "StepFailed deliver[1] NO_TRUCK", "StepSucceeded compensate:deliver[0]", "StepSucceeded compensate:charge"]
     calls: {warehouse.release: 2, carrier.recall: 1, payments.refund: 1}
 
-- name: what happens inside the child of the second warehouse
+- name: the failed child compensates its own steps
   starts: [{id: o-1, input: {order: o-1, deliveries: [{warehouse: north, items: [lamp]}, {warehouse: south, items: [rug]}]}}]
   mocks: {carrier.book: [{when: "input.warehouse == 'south'", error: {code: NO_TRUCK, retryable: false}}, {output: {tracking: t}}]}
   expect:
@@ -28,7 +28,7 @@
     error: NO_TRUCK
     includes: [StepSucceeded reserve, StepFailed book NO_TRUCK, "StepSucceeded compensate:reserve"]
 
-- name: a cancel goes down to the children and waits for them
+- name: a cancel reaches the children and waits for them
   input: {order: o-1, deliveries: [{warehouse: north, items: [lamp]}]}
   mocks: {carrier.book: {never: true}}
   cancel: 1m

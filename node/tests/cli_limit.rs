@@ -138,7 +138,7 @@ fn waiting_task_names_its_limit_key_and_holder_as_plain_text() {
 
 /// Runs the first `orbit limit set` command of a recipe page.
 fn set_limit_of(node: &NodeProcess, page: &str) {
-    let options = page.lines().find_map(|line| line.strip_prefix("orbit limit set ")).unwrap();
+    let options = page.lines().find_map(|line| line.strip_prefix("$ orbit limit set ")).unwrap();
     node.cli(&format!("limit set {}", options.replace('\'', ""))).unwrap();
 }
 
