@@ -1,0 +1,70 @@
+"""Every transcript in the guide and the recipes shows what its commands really print."""
+
+from contextlib import suppress
+
+import pytest
+from orbit_nodes.sandbox import ROOT, open_sandbox, until
+from terminal import Terminal, can_change
+from transcript import Command, commands
+
+DOCS = ROOT / "docs"
+PAGES = [
+    f"{folder}/{page.name}"
+    for folder in ("guide", "recipes")
+    for page in sorted((DOCS / folder).glob("*.md"))
+    if page.name != "README.md"
+]
+
+
+@pytest.fixture(scope="module")
+def node(tmp_path_factory):
+    """One node for all pages, so their workflow names and execution ids must differ."""
+    with open_sandbox(tmp_path_factory.mktemp("node")) as sandbox:
+        yield sandbox.dev()
+
+
+def check(page, command, terminal):
+    output = terminal.enter(command.text)
+    if can_change(command.text):
+        with suppress(AssertionError):
+            until("the output on the page", lambda: command.shows(output()))
+    printed = output()
+    if not command.shows(printed):
+        shown = "\n".join(command.shown)
+        pytest.fail(f"docs/{page}:{command.line}: $ {command.text}\n--- shown\n{shown}\n--- printed\n{printed}", False)
+
+
+@pytest.mark.parametrize("page", PAGES)
+def test_page_shows_real_output(page, node, tmp_path):
+    transcript = list(commands((DOCS / page).read_text(encoding="utf-8")))
+    assert transcript, "every page runs its example in a console block"
+    with open_sandbox(tmp_path) as sandbox:
+        terminal = Terminal(sandbox, ROOT / "examples" / page.split("/")[0], node)
+        for command in transcript:
+            check(page, command, terminal)
+
+
+def test_commands_span_lines_and_other_blocks_are_ignored():
+    page = "```sh\n$ no\n```\n```console\n$ a \\\n  b\nout\n$ cat > f <<'EOF'\n$ text\nEOF\n$ c\n…\n```\n"
+    assert list(commands(page)) == [
+        Command(5, "a \\\n  b", ["out"]),
+        Command(8, "cat > f <<'EOF'\n$ text\nEOF", []),
+        Command(11, "c", ["…"]),
+    ]
+
+
+@pytest.mark.parametrize(
+    ("text", "shown", "printed", "matches"),
+    [
+        ("orbit list", ["a", "…", "d"], "a\nb\nc\nd\n", True),
+        ("orbit list", ["a", "d"], "a\nb\nd\n", False),
+        ("orbit list", ["…", "b", "…", "a"], "a\nb\n", False),
+        ("orbit list", ["a"], "a\nerror\n", False),
+        ("orbit list", [], "error\n", False),
+        ("orbit list", ["a  2026-01-02 03:04:05Z  +1s20ms"], "a 2027-11-12 13:14:15Z +9ms\n", True),
+        ("orbit list", ["a 999"], "a 99900\n", False),
+        ("orbit test a.yaml", ["ok (10s)"], "ok (30s)\n", False),
+    ],
+)
+def test_only_gaps_and_the_times_of_a_node_may_differ(text, shown, printed, matches):
+    assert Command(1, text, shown).shows(printed) == matches
