@@ -1,63 +1,21 @@
-//! A node, and the command line around it.
+//! The command line, and the released names of the node that it starts.
 //!
-//! The modules are layers. Each imports only from those listed after it:
+//! The binary is made of these crates. Each depends only on those listed after it:
 //!
-//! - [`cli`]: the commands
-//! - `bench`: measures a node from outside; `client`: the HTTP client of the commands
-//! - [`server`]: start-up, listeners and shutdown
-//! - `api`: the operations, with one file per resource, and their registry
-//! - `http`, `grpc`: serve operations on each protocol
-//! - `access`: admits and audits requests
-//! - `operation`: the description of an operation
-//! - `auth`: credentials and rights
-//! - `connection`: accepted connections and their handshakes
-//! - `telemetry`: metrics, spans and OTLP export; `log`: the log
-//! - `backup`: folders and buckets that hold backups
-//! - [`config`] has the settings
-//! - [`builtin`] has the tasks that the node runs itself
-//! - `tls`: certificates; `reload`: watches their files; `net`: outgoing connections
-//! - `error`, `parse_error`, `schema`, `health`, `protocol`, `replicas`, `signals`, `encoding`, `escape`,
-//!   `private_files`, `util`: shared code
+//! - this crate has the commands, in [`cli`]
+//! - `orbit-bench`, in `bench/`, measures a node from outside
+//! - `orbit-client`, in `client/`, is the HTTP client of the commands
+//! - `orbit-server`, in `server/`, is the node. [`server`], [`config`] and [`builtin`] are its modules.
 //!
-//! `deprecated` keeps the names of earlier releases working, and `internal` serves the simulator. No other module uses
-//! these two.
+//! They are separate so that a build optimizes only the code that serves or generates load, and so that an edit of a
+//! command compiles nothing else. Generic and `async` functions are compiled in the crate that calls them, so a command
+//! enters the server and the benchmark only through functions that are neither.
 
 #![warn(unreachable_pub)]
 
-mod access;
-mod api;
-mod auth;
-mod backup;
-mod bench;
-pub mod builtin;
 pub mod cli;
-mod client;
-pub mod config;
-mod connection;
-mod deprecated;
-mod encoding;
-mod error;
-mod escape;
-mod grpc;
-mod health;
-mod http;
-#[doc(hidden)]
-pub mod internal;
-mod log;
-mod net;
-mod operation;
-mod parse_error;
-mod private_files;
-mod protocol;
-mod reload;
-mod replicas;
-mod schema;
-pub mod server;
-mod signals;
-mod telemetry;
-mod tls;
-mod util;
 
 #[allow(deprecated)]
 #[doc(hidden)]
-pub use deprecated::gateway;
+pub use orbit_server::gateway;
+pub use orbit_server::{builtin, config, server};

@@ -22,10 +22,12 @@ def main() -> int:
         crate = json.loads((options.directory / f"{options.write}.json").read_text())
         (SNAPSHOTS / f"{options.write}.txt").write_text(write(Crate(crate, None).items))
         return 0
+    documented = sorted(options.directory.glob("*.json"))
+    internal = [json.loads(path.read_text()) for path in documented if not (SNAPSHOTS / f"{path.stem}.txt").exists()]
     found = []
     for snapshot in sorted(SNAPSHOTS.glob("*.txt")):
         crate = json.loads((options.directory / f"{snapshot.stem}.json").read_text())
-        found += differences(snapshot.read_text(), crate, may_grow=snapshot.stem == SDK)
+        found += differences(snapshot.read_text(), crate, internal, may_grow=snapshot.stem == SDK)
     print("\n".join(found) or "rust-api: every released item is unchanged")
     return 1 if found else 0
 

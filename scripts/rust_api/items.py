@@ -4,7 +4,7 @@ A snapshot has one line per item: its path and its declaration. The line of an e
 literals, and of a trait names the members that a user must cover, so adding one changes that line.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from .signatures import Json, Renderer, variant
 
@@ -23,14 +23,34 @@ def is_hidden(item: Json) -> bool:
 
 
 class Crate:
-    """Walks the public paths of a crate. It skips hidden items unless their path is in `released`."""
+    """Walks the public paths of a crate. It skips hidden items unless their path is in `released`.
 
-    def __init__(self, crate: Json, released: set[str] | None) -> None:
+    A re-export from one of the `internal` crates counts as the item itself, because they have no snapshots.
+    """
+
+    def __init__(self, crate: Json, released: set[str] | None, internal: Sequence[Json] = ()) -> None:
         if crate["format_version"] != FORMAT_VERSION:
             raise ValueError(f"rustdoc wrote format {crate['format_version']}; update this script for it")
         self._index, self._render, self._released = crate["index"], Renderer(crate), released
-        root = self._index[str(crate["root"])]
-        self.items = set(self._walk(root, root["name"]))
+        self._root, self._paths = self._index[str(crate["root"])], crate["paths"]
+        self._internal = [Crate(one, released) for one in internal]
+
+    @property
+    def items(self) -> set[Item]:
+        """Each public path with its declarations."""
+        return set(self._walk(self._root, self._root["name"]))
+
+    def _resolve(self, use: Json) -> tuple["Crate", Json]:
+        """The target of a re-export, and the crate that defines it. The target is `None` in any other crate."""
+        if str(use["id"]) in self._index:
+            return self, self._index[str(use["id"])]
+        # Ids differ between crates, but the path of a definition does not.
+        summary = self._paths.get(str(use["id"]), {})
+        for crate in self._internal:
+            for key, one in crate._paths.items():
+                if key in crate._index and (one["path"], one["kind"]) == (summary.get("path"), summary.get("kind")):
+                    return crate, crate._index[key]
+        return self, None
 
     def _get(self, ids: Json) -> list[Json]:
         return [self._index[str(one)] for one in ids if str(one) in self._index]
@@ -57,13 +77,14 @@ class Crate:
             if use is None:
                 yield from self._walk(item, f"{path}::{item['name']}")
                 continue
-            named, target = f"{path}::{use['name']}", self._index.get(str(use["id"]))
+            named = f"{path}::{use['name']}"
+            crate, target = self._resolve(use)
             if target is None:
                 found = [(named, "re-export")]
             elif use["is_glob"]:
-                found = list(self._module(target["inner"]["module"], path))
+                found = list(crate._module(target["inner"]["module"], path))
             else:
-                found = list(self._walk(target, named))
+                found = list(crate._walk(target, named))
             yield from (one for one in found if not self._is_internal(item, one[0]))
 
     def _implementation(self, block: Json, owner: Json, path: str) -> Iterator[Item]:
@@ -147,11 +168,11 @@ def read(snapshot: str) -> set[Item]:
     return items
 
 
-def differences(snapshot: str, crate: Json, *, may_grow: bool) -> list[str]:
+def differences(snapshot: str, crate: Json, internal: Sequence[Json] = (), *, may_grow: bool) -> list[str]:
     """Released items that are gone or changed, and new ones that are not marked internal."""
     released = read(snapshot)
     paths = {path for path, _ in released}
-    current = Crate(crate, paths).items
+    current = Crate(crate, paths, internal).items
     found = [f"removed or changed: {path} {declaration}" for path, declaration in sorted(released - current)]
     added = [] if may_grow else sorted({path for path, _ in current} - paths)
     return found + [f"new: {path}; make it private, or hide it in `internal`" for path in added]

@@ -17,12 +17,12 @@ impl Opaque { pub fn get(&self, key: &str) -> Option<Literal> { None } }
 """
 
 
-def document(source, directory):
-    (directory / "lib.rs").write_text(source)
+def document(source, directory, *options, name="lib"):
+    (directory / f"{name}.rs").write_text(source)
     command = ["rustdoc", "--edition=2024", "-Zunstable-options", "--output-format=json", "--document-hidden-items"]
     environment = os.environ | {"RUSTC_BOOTSTRAP": "1"}
-    subprocess.run([*command, directory / "lib.rs", "--out-dir", directory], env=environment, check=True)
-    return json.loads((directory / "lib.json").read_text())
+    subprocess.run([*command, directory / f"{name}.rs", "--out-dir", directory, *options], env=environment, check=True)
+    return json.loads((directory / f"{name}.json").read_text())
 
 
 @pytest.fixture(scope="module")
@@ -62,3 +62,20 @@ def test_moves_and_hidden_additions_are_accepted(snapshot, tmp_path):
 def test_released_items_are_found_behind_a_hidden_glob(snapshot, tmp_path):
     source = f"mod moved {{ {RELEASED} pub struct New; }} #[doc(hidden)] pub use moved::*;"
     assert differences(snapshot, document(source, tmp_path), may_grow=False) == []
+
+
+def differences_after_a_split(snapshot, source, directory):
+    inner = document(f"mod private {{ {source} }} pub use private::*; pub struct Unexported;", directory, name="inner")
+    subprocess.run(["rustc", "--crate-type=lib", "--edition=2024", "inner.rs"], cwd=directory, check=True)
+    facade = "pub use inner::{Closed, Literal, Opaque, Shape, old};"
+    outer = document(facade, directory, f"--extern=inner={directory}/libinner.rlib")
+    return differences(snapshot, outer, [inner], may_grow=False)
+
+
+def test_items_may_move_to_an_internal_crate(snapshot, tmp_path):
+    assert differences_after_a_split(snapshot, RELEASED, tmp_path) == []
+
+
+def test_a_break_in_an_internal_crate_is_found(snapshot, tmp_path):
+    [finding] = differences_after_a_split(snapshot, RELEASED.replace("key: &str", "key: String"), tmp_path)
+    assert finding.startswith("removed or changed: lib::Opaque::get")

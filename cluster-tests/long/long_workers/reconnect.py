@@ -35,7 +35,7 @@ async def resume(worker: RawWorker, survivors: list[Node], killed_at: float) -> 
 
 
 async def reconnect(run: Run, options: Namespace) -> Figures:
-    # The file limit caps each listener (node/src/server/files.rs). Above that, sessions share their first connection.
+    # The file limit caps each listener (node/server/src/server/files.rs). Above that, sessions share their first connection.
     connections = min((resource.getrlimit(resource.RLIMIT_NOFILE)[0] - 2048) // 4, 10_000) - 10
     require(options.sessions < 1.8 * connections, "too few open files are allowed; raise ulimit -Hn or lower SESSIONS")
     victim, *survivors = cluster(run, 3, "--limits-session-timeout-ms=600000")

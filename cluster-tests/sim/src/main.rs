@@ -19,9 +19,8 @@ use tracing_subscriber::EnvFilter;
 
 mod bank_command;
 
-/// Uses jemalloc, because the system allocator would take a seventh of the run time.
-#[global_allocator]
-static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
+// The system allocator would take a seventh of the run time.
+use orbit_allocator as _;
 
 type Failure = Box<dyn std::error::Error + Send + Sync>;
 

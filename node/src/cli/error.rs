@@ -1,8 +1,9 @@
 //! Errors of commands, and their exit codes.
 
+use orbit_client as client;
+use orbit_server::internal::process::Failure;
+
 use super::args::source;
-use crate::client;
-use crate::server::process::Failure;
 
 /// Exit status. The highest one wins if there are several errors.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -86,7 +87,7 @@ pub(crate) enum Error {
     #[error("COMMAND_NOT_FOUND: {0} was not found or is not executable; check its path")]
     NoCommand(String),
     #[error(transparent)]
-    NotMeasured(#[from] crate::bench::Error),
+    NotMeasured(#[from] orbit_bench::Error),
     #[error("BENCH_FAILED: {0}")]
     Bench(String),
     #[error("SYSTEM_ERROR: {0}; check system resources and try again")]
@@ -104,9 +105,9 @@ pub(crate) enum Error {
     #[error("OUTPUT_FAILED: {file} could not be written: {error}; choose a writable location")]
     Output { file: String, error: String },
     #[error("INVALID_CONFIG: {0}")]
-    Config(#[from] crate::config::Error),
+    Config(#[from] orbit_server::config::Error),
     #[error(transparent)]
-    Server(#[from] crate::server::Error),
+    Server(#[from] orbit_server::server::Error),
     #[error("INVALID_REQUEST: {reason}; nothing was changed")]
     MayNotLeave { reason: String },
     #[error("NOT_SETTLED: {0}; the moves continue, and `orbit cluster plan` shows them")]
@@ -121,7 +122,7 @@ pub(crate) enum Error {
     NotRestored(String),
     /// The error of an operation that the command ran locally, without a node.
     #[error(transparent)]
-    Local(#[from] crate::error::Error),
+    Local(#[from] orbit_server::internal::error::Error),
     #[error("NOT_READY: the node reports: {0}")]
     NotReady(String),
     #[error("RUNTIME: cannot set up threads or signal handlers: {0}; check the process's resource limits")]
@@ -170,7 +171,7 @@ impl Error {
             Self::Client(client::Error::Address { .. } | client::Error::Credentials(_)) | Self::Config(_) => {
                 ExitStatus::WrongUsage
             }
-            Self::Client(error) | Self::NotMeasured(crate::bench::Error::Client(error)) if error.is_unknown() => {
+            Self::Client(error) | Self::NotMeasured(orbit_bench::Error::Client(error)) if error.is_unknown() => {
                 ExitStatus::Unknown
             }
             _ => ExitStatus::Failed,

@@ -4,12 +4,12 @@ use std::future::Future;
 use std::time::Duration;
 
 use futures::FutureExt;
+use orbit_client::{self as client, Client, Credentials, GLOBAL_OPTIONS, Response};
 
 use super::values::duration;
 use crate::cli::Error;
 use crate::cli::output::json::Json;
 use crate::cli::output::{Output, OutputFormat};
-use crate::client::{self, Client, Credentials, GLOBAL_OPTIONS, Response};
 
 /// The HTTP address of a node with the default configuration.
 pub(crate) const DEFAULT_ADDRESS: &str = "http://127.0.0.1:7400";

@@ -4,10 +4,9 @@ use std::borrow::Cow;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use orbit_server::internal::encoding;
 use workflow::document::{Fault, Faults, Format};
 use workflow::internal::{CompiledDocument, compile_documents};
-
-use crate::encoding;
 
 /// Suffix of test files.
 const CASES: &str = ".test.yaml";

@@ -3,6 +3,7 @@
 use std::io::Read;
 use std::time::Duration;
 
+use orbit_server::internal::unix_time;
 use workflow::document::{Format, yaml_payload};
 use workflow::expression::text::parse_duration_ms;
 use workflow::internal::{CORRELATION_KEY_BYTES_MAX, parse_rfc3339_ms};
@@ -10,7 +11,6 @@ use workflow::value::Payload;
 
 use super::source;
 use crate::cli::Error;
-use crate::util::unix_time;
 
 /// Parses a time argument. An age such as `1h` is converted to a Unix time, and anything else is passed to the node
 /// unchanged.

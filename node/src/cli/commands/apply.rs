@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
 
+use orbit_client::{self as client, Call, Client, Response};
+use orbit_server::internal::parse_error;
 use workflow::document::Format;
 use workflow::internal::yaml_payloads;
 use workflow::value::Payload;
@@ -12,8 +14,6 @@ use crate::cli::Error;
 use crate::cli::args::remote::Remote;
 use crate::cli::args::source;
 use crate::cli::output::{Output, OutputFormat, counted};
-use crate::client::{self, Call, Client, Response};
-use crate::parse_error;
 
 /// A schedule or limit in a file.
 pub(super) trait Document: Sized {

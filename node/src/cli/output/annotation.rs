@@ -1,8 +1,7 @@
 //! Formats the annotations of a run.
 
+use orbit_client::{self as client, migration::Annotation};
 use serde_json::value::RawValue;
-
-use crate::client::{self, migration::Annotation};
 
 pub(crate) fn read(annotations: &[Box<RawValue>]) -> Result<Vec<Annotation>, client::Error> {
     let parsed: serde_json::Result<_> = annotations.iter().map(|json| serde_json::from_str(json.get())).collect();

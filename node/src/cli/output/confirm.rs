@@ -2,8 +2,9 @@
 
 use std::io::{self, IsTerminal, Write};
 
+use orbit_server::internal::escape;
+
 use crate::cli::Error;
-use crate::escape::escape;
 
 /// Asks a yes-or-no question at the terminal. Fails unless the answer is yes.
 pub(crate) fn ask(question: String) -> Result<(), Error> {

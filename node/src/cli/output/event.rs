@@ -1,5 +1,6 @@
 //! Formats a history event as a line.
 
+use orbit_client as client;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use workflow::internal::working::Recorded;
@@ -7,7 +8,6 @@ use workflow::internal::working::Recorded;
 use super::event_details::details;
 use super::json::members;
 use crate::cli::Error;
-use crate::client;
 
 /// The printed parts of an event.
 #[derive(Debug)]

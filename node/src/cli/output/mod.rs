@@ -1,6 +1,6 @@
 //! Everything that is printed: results to stdout, errors to stderr.
 //!
-//! Text for people is always [escaped](crate::escape). Data for programs is escaped only on a terminal.
+//! Text for people is always escaped. Data for programs is escaped only on a terminal.
 //!
 //! If the reader closes the pipe (`| head -1`), the remaining output is dropped and the exit code is unaffected.
 
@@ -19,9 +19,8 @@ use std::fmt::Display;
 use std::io::{self, BufWriter, ErrorKind, IsTerminal, StdoutLock, Write};
 
 use clap::ValueEnum;
+use orbit_server::internal::{escape, escape_keeping_layout};
 use serde::Serialize;
-
-use crate::escape::{escape, escape_keeping_layout};
 
 /// Output format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use orbit_client::limits::{KeyUsage, LimitWait, Permit};
+
 use super::{Output, time};
-use crate::client::limits::{KeyUsage, LimitWait, Permit};
 
 /// Maximum keys that [`print_waits`] describes.
 const WAITS_MAX: usize = 5;

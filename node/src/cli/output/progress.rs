@@ -3,9 +3,8 @@
 use std::io::{self, IsTerminal, Write};
 use std::time::Duration;
 
+use orbit_server::internal::escape;
 use tokio::time::Instant;
-
-use crate::escape::escape;
 
 /// Interval between lines when stderr is not a terminal.
 const INTERVAL: Duration = Duration::from_secs(5);

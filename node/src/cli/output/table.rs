@@ -1,9 +1,9 @@
 //! Tables without borders, with columns as narrow as their contents.
 
 use comfy_table::{ContentArrangement, Table, presets};
+use orbit_server::internal::escape;
 
 use super::Output;
-use crate::escape::escape;
 
 /// Longest text in a cell.
 const CELL_MAX: usize = 60;

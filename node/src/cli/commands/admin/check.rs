@@ -1,6 +1,7 @@
 //! `orbit admin check`: checks the consistency of the stored data.
 
 use orbit_actors::api::ReplicaCheck;
+use orbit_client::{Call, Client, Idempotency};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
@@ -8,7 +9,6 @@ use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::values::duration;
 use crate::cli::output::{Output, OutputFormat, counted, table, wording};
-use crate::client::{Call, Client, Idempotency};
 
 /// Check the stored data of a running cluster for consistency. Changes nothing.
 #[derive(Debug, clap::Args)]

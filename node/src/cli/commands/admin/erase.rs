@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use orbit_client::{Call, Client, Idempotency, Response};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -9,7 +10,6 @@ use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::output::progress::Progress;
 use crate::cli::output::{Output, table, time};
-use crate::client::{Call, Client, Idempotency, Response};
 
 const PATH: [&str; 3] = ["v1", "admin", "erasure"];
 const POLL_INTERVAL: Duration = Duration::from_millis(500);

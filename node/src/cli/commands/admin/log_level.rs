@@ -1,12 +1,12 @@
 //! `orbit admin log-level`.
 
+use orbit_client::{Call, Client, Idempotency};
 use serde::Deserialize;
 use serde_json::json;
 
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::output::Output;
-use crate::client::{Call, Client, Idempotency};
 
 /// Show the log level of one node, or change it until the node restarts.
 #[derive(Debug, clap::Args)]

@@ -1,5 +1,6 @@
 //! `orbit backup create`: starts a backup and waits for it.
 
+use orbit_client::{Call, Client, Idempotency};
 use serde_json::json;
 
 use super::list::{Backup, print_one};
@@ -7,7 +8,6 @@ use super::progress::follow;
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::output::Output;
-use crate::client::{Call, Client, Idempotency};
 
 /// Back up the running cluster. If a backup is already running, wait for that one.
 #[derive(Debug, clap::Args)]

@@ -1,6 +1,7 @@
 //! `orbit backup list` and `orbit backup show`.
 
 use orbit_actors::internal::Catalog;
+use orbit_client::{Call, Client};
 use orbit_wire::api as pb;
 use serde::Deserialize;
 
@@ -10,7 +11,6 @@ use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::values;
 use crate::cli::output::{Output, table, time};
-use crate::client::{Call, Client};
 
 /// List the backups in a target, with the times that each can restore.
 #[derive(Debug, clap::Args)]

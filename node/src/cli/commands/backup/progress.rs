@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
+use orbit_client::{Call, Client, Response};
 use serde::Deserialize;
 use tokio::time::{Instant, sleep};
 
 use super::size;
 use crate::cli::Error;
 use crate::cli::output::Output;
-use crate::client::{Call, Client, Response};
 
 const POLL: Duration = Duration::from_millis(250);
 const NOTE_INTERVAL: Duration = Duration::from_secs(2);

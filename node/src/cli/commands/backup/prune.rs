@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use orbit_client::{Call, Client, Idempotency, Response};
 use serde::Deserialize;
 use serde_json::json;
 
@@ -9,7 +10,6 @@ use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::values::duration;
 use crate::cli::output::{Output, confirm, counted};
-use crate::client::{Call, Client, Idempotency, Response};
 
 /// The request timeout. It is long, because the node answers only after it has deleted every file.
 const TIMEOUT: Duration = Duration::from_secs(3600);

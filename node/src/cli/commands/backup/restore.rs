@@ -4,6 +4,8 @@ use std::time::Duration;
 
 use jiff::SignedDuration;
 use orbit_actors::internal::Catalog;
+use orbit_client::{Call, Client, Idempotency, Response};
+use orbit_server::internal::Target;
 use orbit_wire::api as pb;
 use serde::Deserialize;
 use serde_json::json;
@@ -11,12 +13,10 @@ use serde_json::json;
 use super::progress::follow;
 use super::restore_offline::{self, NewNode};
 use super::source::{Source, response};
-use crate::backup::Target;
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::values::{moment, moment_ms};
 use crate::cli::output::{Output, time};
-use crate::client::{Call, Client, Idempotency, Response};
 
 /// The timeout of the request that selects the restore point. It exceeds the node's retries of a failing target.
 const TIMEOUT: Duration = Duration::from_secs(900);
@@ -102,7 +102,7 @@ impl Restore {
         }
         let at_ms = self.at.as_deref().map(moment_ms).transpose().map_err(Error::Usage)?;
         let selection = Catalog(target).select(self.id.as_deref(), self.cluster.as_deref(), at_ms).await;
-        let selection = selection.map_err(crate::error::Error::from)?;
+        let selection = selection.map_err(orbit_server::internal::error::Error::from)?;
         let time_ms = selection.point.time_ms;
         self.announce(&selection.backup, time_ms, output);
         restore_offline::run(target, &selection, &self.into, output).await?;

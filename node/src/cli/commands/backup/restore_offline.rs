@@ -6,13 +6,13 @@ use std::str::FromStr;
 use orbit_actors::format;
 use orbit_actors::internal::{BackupStore, Restore, Selection};
 use orbit_raft::{Identity, NodeId, PeerAddress, Production, SupportedFormats, restore_staging};
+use orbit_server::config;
 use orbit_wire::engine::NodeRecord;
 use uuid::Uuid;
 
 use crate::cli::Error;
 use crate::cli::args::values::now_ms;
 use crate::cli::output::Output;
-use crate::config;
 
 /// A node of the new cluster.
 #[derive(Clone, Debug)]

@@ -2,15 +2,13 @@
 
 use std::path::PathBuf;
 
+use orbit_client::Response;
+use orbit_server::config;
+use orbit_server::internal::{BackupFiles, Json, Location, Target, ignored_variables, reflect};
 use prost::Name;
 
-use crate::backup::{Target, ignored_variables};
 use crate::cli::Error;
 use crate::cli::output::Output;
-use crate::client::Response;
-use crate::config::{self, BackupFiles, Location};
-use crate::http::transcode;
-use crate::schema;
 
 /// Options that say where the backups are.
 #[derive(Debug, clap::Args)]
@@ -50,7 +48,7 @@ impl Source {
 
 /// Converts a local result to the response that a node would have sent for it.
 pub(super) fn response(result: orbit_actors::error::Result<impl Name>) -> Result<Response, Error> {
-    let message = schema::reflect(&result.map_err(crate::error::Error::from)?)?;
-    let text = serde_json::to_string(&transcode::Json(&message)).map_err(|error| Error::System(error.to_string()))?;
+    let message = reflect(&result.map_err(orbit_server::internal::error::Error::from)?)?;
+    let text = serde_json::to_string(&Json(&message)).map_err(|error| Error::System(error.to_string()))?;
     Ok(Response::ok(text))
 }

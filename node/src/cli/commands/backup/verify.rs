@@ -3,6 +3,8 @@
 use std::time::Duration;
 
 use orbit_actors::internal::Catalog;
+use orbit_client::{Call, Client, Idempotency};
+use orbit_server::internal::error::{self, Code};
 use serde::Deserialize;
 use serde_json::json;
 
@@ -12,8 +14,6 @@ use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::values;
 use crate::cli::output::{Output, counted, time};
-use crate::client::{Call, Client, Idempotency};
-use crate::error::{self, Code};
 
 /// The request timeout. It is long, because the node answers only after it has read the whole backup.
 const TIMEOUT: Duration = Duration::from_secs(24 * 3600);

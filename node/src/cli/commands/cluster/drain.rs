@@ -1,11 +1,11 @@
 //! `orbit drain`: shuts a node down gracefully.
 
+use orbit_client::{Call, Client, Idempotency};
 use serde_json::json;
 
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::output::{Output, wording};
-use crate::client::{Call, Client, Idempotency};
 
 /// Shut down the target node gracefully: transfer leadership, finish in-flight work and exit.
 #[derive(Debug, clap::Args)]

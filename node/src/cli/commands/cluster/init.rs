@@ -1,12 +1,12 @@
 //! `orbit init`: bootstraps a cluster.
 
+use orbit_client::{Call, Client, Idempotency};
 use serde::Deserialize;
 use serde_json::json;
 
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::output::{Output, wording};
-use crate::client::{Call, Client, Idempotency};
 
 /// Create a cluster on the target node, unless it already belongs to one.
 #[derive(Debug, clap::Args)]

@@ -1,11 +1,11 @@
 //! `orbit join`: tells an empty node to join a cluster.
 
+use orbit_client::{Call, Client, Idempotency};
 use serde_json::json;
 
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::output::{Output, wording};
-use crate::client::{Call, Client, Idempotency};
 
 /// Tell an empty node to join a cluster through the given seed nodes.
 #[derive(Debug, clap::Args)]

@@ -4,6 +4,8 @@ use std::collections::BTreeSet;
 use std::io::{self, IsTerminal, Write};
 use std::time::Duration;
 
+use orbit_client::{Call, Client, Idempotency};
+use orbit_server::internal::escape;
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
@@ -13,8 +15,6 @@ use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::values::duration;
 use crate::cli::output::{Output, counted, wording};
-use crate::client::{Call, Client, Idempotency};
-use crate::escape::escape;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 

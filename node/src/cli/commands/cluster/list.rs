@@ -1,11 +1,11 @@
 //! `orbit cluster`: lists the nodes.
 
+use orbit_client::{Call, Client};
 use serde::Deserialize;
 
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::output::{Output, table, time, wording};
-use crate::client::{Call, Client};
 
 /// The response of `GET /v1/cluster`.
 #[derive(Debug, Deserialize)]

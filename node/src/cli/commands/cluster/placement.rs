@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use orbit_client::{Call, Client};
 use serde::Deserialize;
 
 use crate::cli::output::{Output, counted, table};
-use crate::client::{Call, Client};
 
 /// The response of `GET /v1/cluster/placement`.
 #[derive(Debug, Deserialize)]

@@ -1,6 +1,7 @@
 //! `orbit cluster plan`: pending replica and leadership moves.
 
 use orbit_actors::api::HeldLeadership;
+use orbit_client::{Call, Client, Response};
 use serde::Deserialize;
 use workflow::case;
 
@@ -8,7 +9,6 @@ use super::placement::Placement;
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::output::{Output, OutputFormat, table, wording};
-use crate::client::{Call, Client, Response};
 
 /// Show the replicas per node and the pending moves. Each shard applies its moves automatically, one at a time.
 #[derive(Debug, clap::Args)]

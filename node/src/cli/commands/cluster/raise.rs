@@ -1,12 +1,12 @@
 //! `orbit cluster raise`: upgrades the cluster format.
 
+use orbit_client::{Call, Client, Idempotency};
 use serde::Deserialize;
 use serde_json::json;
 
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::output::{Output, wording};
-use crate::client::{Call, Client, Idempotency};
 
 /// Upgrade the cluster format to the newest that the target node supports. Older versions can no longer open the data
 /// afterwards.

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use orbit_client::{Call, Client, Response};
+use orbit_server::internal::{parse_count, redundancy_loss};
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
@@ -12,8 +14,6 @@ use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::values::duration;
 use crate::cli::output::progress::Progress;
 use crate::cli::output::{Output, confirm, counted};
-use crate::client::{Call, Client, Response};
-use crate::replicas::{parse_count, redundancy_loss};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 

@@ -1,12 +1,12 @@
 //! `orbit cluster resume`: ends the pause of a restored cluster.
 
+use orbit_client::{Call, Client, Idempotency, Response};
 use serde::Deserialize;
 use serde_json::json;
 
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::output::{Output, OutputFormat, confirm, table, time};
-use crate::client::{Call, Client, Idempotency, Response};
 
 /// Show the work that waits in a restored cluster, and let the cluster run it.
 #[derive(Debug, clap::Args)]

@@ -1,6 +1,7 @@
 //! `orbit cluster transfer`: moves a leadership to another node.
 
 use orbit_actors::api::Transferred;
+use orbit_client::{self as client, Call, Client, Idempotency};
 use serde_json::json;
 use workflow::case;
 
@@ -9,7 +10,6 @@ use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::values::duration;
 use crate::cli::output::Output;
-use crate::client::{self, Call, Client, Idempotency};
 
 /// Transfer the leadership of a shard to one of its voters.
 #[derive(Debug, clap::Args)]

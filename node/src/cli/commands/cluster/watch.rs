@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use orbit_client::{Call, Client, Response};
 use tokio::time::sleep;
 
 use super::list::{ClusterState, Node};
@@ -10,7 +11,6 @@ use super::plan::{self, PlanResponse};
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::output::{Output, OutputFormat, wording};
-use crate::client::{Call, Client, Response};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 

@@ -33,7 +33,7 @@ enum TlsCommand {
 impl Tls {
     pub(crate) fn run(&self, output: &mut Output) -> Vec<Error> {
         let TlsCommand::Dev { dir, hosts, clients } = &self.command;
-        let files = match crate::tls::dev::create(dir, hosts, clients) {
+        let files = match orbit_server::internal::create_dev_certificates(dir, hosts, clients) {
             Ok(files) => files,
             Err(error) => return vec![Error::Output { file: dir.display().to_string(), error: error.to_string() }],
         };

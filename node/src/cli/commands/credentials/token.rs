@@ -3,12 +3,10 @@
 use std::io::Read;
 
 use clap::Subcommand;
+use orbit_server::internal::{parse_secrets, random_bytes, token_digest};
 
-use crate::auth::token_digest;
 use crate::cli::Error;
 use crate::cli::output::Output;
-use crate::config::parse_secrets;
-use crate::util::random_bytes;
 
 const INPUT_BYTES_MAX: u64 = 16 << 10;
 

@@ -1,11 +1,11 @@
 //! `orbit whoami`: shows the caller's name and permissions.
 
+use orbit_client::{Call, Client};
 use serde::Deserialize;
 
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::output::Output;
-use crate::client::{Call, Client};
 
 /// Show what your credential permits.
 #[derive(Debug, clap::Args)]

@@ -1,12 +1,13 @@
 //! `orbit batch ID`: shows or stops a batch.
 
+use orbit_client::responses::Batch as State;
+use orbit_client::{Call, Client, Idempotency};
+
 use super::bulk;
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::values;
 use crate::cli::output::Output;
-use crate::client::responses::Batch as State;
-use crate::client::{Call, Client, Idempotency};
 
 /// Show the progress of a batch (an action on many executions), or stop it.
 #[derive(Debug, clap::Args)]

@@ -1,12 +1,12 @@
 //! `orbit batches`: lists batches.
 
+use orbit_client::responses::Batch;
+use orbit_client::{Call, Client};
 use serde::Deserialize;
 
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::output::{Output, table, time};
-use crate::client::responses::Batch;
-use crate::client::{Call, Client};
 
 /// List batches (actions on many executions), newest first.
 #[derive(Debug, clap::Args)]

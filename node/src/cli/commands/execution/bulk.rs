@@ -6,6 +6,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use orbit_client::responses::{Batch, BatchStarted, ExecutionPage, Summary};
+use orbit_client::{self as client, Call, Client, Idempotency, Response};
 use serde::{Deserialize, Serialize};
 use tokio::time::sleep;
 use workflow::value::Payload;
@@ -16,8 +18,6 @@ use crate::cli::args::filter;
 use crate::cli::args::remote::Remote;
 use crate::cli::output::progress::Progress;
 use crate::cli::output::{Output, OutputFormat, counted, table, wording};
-use crate::client::responses::{Batch, BatchStarted, ExecutionPage, Summary};
-use crate::client::{self, Call, Client, Idempotency, Response};
 
 /// Maximum number of executions listed in a preview, and of errors listed in a result.
 const SHOWN: usize = 5;

@@ -1,5 +1,7 @@
 //! `orbit cancel ID…`: stops executions and runs their compensations.
 
+use orbit_client::responses::State;
+use orbit_client::{Call, Client, Idempotency};
 use serde::Serialize;
 
 use super::bulk::BulkAction;
@@ -10,8 +12,6 @@ use crate::cli::Error;
 use crate::cli::args::help;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::output::{Output, wording};
-use crate::client::responses::State;
-use crate::client::{Call, Client, Idempotency};
 
 /// Cancel an execution and run its compensations.
 #[derive(Debug, clap::Args)]

@@ -1,11 +1,12 @@
 //! `orbit delete ID…`: removes finished executions.
 
+use orbit_client::{Call, Client};
+
 use super::bulk::BulkAction;
 use super::targets::Targets;
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::output::{Output, OutputFormat};
-use crate::client::{Call, Client};
 
 /// Delete a finished execution with all its runs and histories.
 #[derive(Debug, clap::Args)]

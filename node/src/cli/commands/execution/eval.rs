@@ -1,13 +1,13 @@
 //! `orbit eval ID EXPRESSION`: evaluates an expression on an execution.
 
+use orbit_client::inspection::Evaluation;
+use orbit_client::{Call, Client};
 use serde_json::json;
 
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::values;
 use crate::cli::output::Output;
-use crate::client::inspection::Evaluation;
-use crate::client::{Call, Client};
 
 /// Evaluate an expression on an execution, without changing it.
 #[derive(Debug, clap::Args)]

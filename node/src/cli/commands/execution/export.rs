@@ -4,6 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Arc;
 
+use orbit_client::migration::Annotation;
+use orbit_client::responses::{HistoryPage, State};
+use orbit_client::{Call, Client};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use workflow::internal::working::{Event, LoadedDefinition, Migration, Recorded};
@@ -11,9 +14,6 @@ use workflow::internal::working::{Event, LoadedDefinition, Migration, Recorded};
 use crate::cli::Error;
 use crate::cli::args::source;
 use crate::cli::output::annotation;
-use crate::client::migration::Annotation;
-use crate::client::responses::{HistoryPage, State};
-use crate::client::{Call, Client};
 
 /// A history that can be replayed without a node.
 #[derive(Debug, Serialize, Deserialize)]

@@ -5,6 +5,8 @@ use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
+use orbit_client::{self as client, Call, Client};
+use orbit_server::internal::create_private_dir;
 use ring::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
@@ -16,8 +18,6 @@ use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::values;
 use crate::cli::output::progress::Progress;
 use crate::cli::output::{Output, OutputFormat, counted};
-use crate::client::{self, Call, Client};
-use crate::private_files;
 
 const PAGE_SIZE: u32 = 1_000;
 /// Maximum characters of an id in a file name.
@@ -105,7 +105,7 @@ impl RemoteCommand for Export {
         let probe = Call::get(["v1", "executions"]).query("finished_since", Some(0)).query("limit", Some(1));
         client.send(&probe).await.map_err(|error| Error::from(error).with_upgrade_hint("finished_since"))?;
         let without_payloads = self.omit_payloads || client.has_hidden_payloads().await;
-        private_files::create_dir(&self.to).map_err(|error| unwritable(&self.to, &error))?;
+        create_private_dir(&self.to).map_err(|error| unwritable(&self.to, &error))?;
         let mut exporter = Exporter {
             options: self,
             client,

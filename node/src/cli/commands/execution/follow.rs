@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
+use orbit_client::responses::State;
+use orbit_client::{Call, Client, Response};
+
 use crate::cli::Error;
 use crate::cli::output::Output;
-use crate::client::responses::State;
-use crate::client::{Call, Client, Response};
 
 /// Timeout of one long poll.
 const WAIT: Duration = Duration::from_secs(60);

@@ -1,5 +1,8 @@
 //! `orbit history ID`: the events of an execution.
 
+use orbit_client::responses::HistoryPage;
+use orbit_client::{Call, Client};
+
 use super::export::HistoryExport;
 use super::watch::Watch;
 use crate::cli::Error;
@@ -7,8 +10,6 @@ use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::values;
 use crate::cli::output::event::{Line, values};
 use crate::cli::output::{Output, OutputFormat, annotation, table, time, wording};
-use crate::client::responses::HistoryPage;
-use crate::client::{Call, Client};
 
 /// Show the event history of an execution.
 #[derive(Debug, clap::Args)]

@@ -1,5 +1,7 @@
 //! `orbit list`: finds or counts executions.
 
+use orbit_client::responses::{ExecutionPage, Summary};
+use orbit_client::{self as client, ApiError, Call, Client, Response};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
@@ -8,8 +10,6 @@ use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::{help, values};
 use crate::cli::output::{Output, OutputFormat, table, time, wording};
-use crate::client::responses::{ExecutionPage, Summary};
-use crate::client::{self, ApiError, Call, Client, Response};
 
 /// List executions, newest first.
 #[derive(Debug, clap::Args)]

@@ -1,12 +1,13 @@
 //! `orbit pause ID…`.
 
+use orbit_client::responses::State;
+use orbit_client::{Call, Client, Idempotency, Response};
+
 use super::bulk::BulkAction;
 use super::targets::Targets;
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::output::{Output, wording};
-use crate::client::responses::State;
-use crate::client::{Call, Client, Idempotency, Response};
 
 /// Pause an execution: it makes no progress and dispatches no tasks until it is resumed.
 #[derive(Debug, clap::Args)]

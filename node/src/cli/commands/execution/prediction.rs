@@ -1,12 +1,12 @@
 //! The refusals that a node predicts for a batch, and the commands that work instead.
 
+use orbit_client::Client;
 use serde::Deserialize;
 
 use super::bulk::{BulkAction, BulkOptions};
 use crate::cli::Error;
 use crate::cli::args::remote::Remote;
 use crate::cli::output::{Output, counted};
-use crate::client::Client;
 
 /// Maximum ids that are printed per reason.
 const EXAMPLES_MAX: usize = 5;

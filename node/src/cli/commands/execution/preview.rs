@@ -1,5 +1,7 @@
 //! `--dry-run` of cancel, redrive and signal: shows what the command would do.
 
+use orbit_client::migration::{Finding, FindingGroup, merge_groups};
+use orbit_client::{Call, Client, Response};
 use serde::{Deserialize, Serialize};
 
 use super::bulk::{BulkAction, BulkOptions};
@@ -8,8 +10,6 @@ use crate::cli::Error;
 use crate::cli::args::remote::Remote;
 use crate::cli::output::progress::Progress;
 use crate::cli::output::{Output, OutputFormat, counted};
-use crate::client::migration::{Finding, FindingGroup, merge_groups};
-use crate::client::{Call, Client, Response};
 
 /// Maximum executions previewed for a filter. Each takes one request.
 pub(super) const SAMPLE_MAX: usize = 100;

@@ -1,12 +1,12 @@
 //! `orbit problems`: counts the executions that need an operator, and says what to do about them.
 
+use orbit_client::{Call, Client};
 use serde::Deserialize;
 
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::values;
 use crate::cli::output::{Output, table, time};
-use crate::client::{Call, Client};
 
 /// Count the executions that are stuck or have failed, by cause.
 #[derive(Debug, clap::Args)]

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use orbit_client::responses::QueryResponse;
+use orbit_client::{Call, Client, Response};
 use serde::Deserialize;
 use tokio::time::Instant;
 use workflow::case;
@@ -10,8 +12,6 @@ use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::values;
 use crate::cli::output::{Output, OutputFormat};
-use crate::client::responses::QueryResponse;
-use crate::client::{Call, Client, Response};
 
 /// Timeout of one long poll.
 pub(super) const WAIT: Duration = Duration::from_secs(60);

@@ -1,6 +1,8 @@
 //! `orbit redrive ID`: continues a failed execution, or acts on the suspended steps of a running execution.
 
 use clap::ValueEnum;
+use orbit_client::responses::{ErrorSummary, State, Warnings};
+use orbit_client::{Call, Client, Idempotency};
 use serde::Serialize;
 use workflow::value::Payload;
 
@@ -12,8 +14,6 @@ use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::{help, values};
 use crate::cli::output::{Output, counted, wording};
-use crate::client::responses::{ErrorSummary, State, Warnings};
-use crate::client::{Call, Client, Idempotency};
 
 /// Maximum number of failed steps that are listed after a redrive.
 const FAILURES_SHOWN: usize = 5;

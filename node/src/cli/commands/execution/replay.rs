@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use orbit_client::Client;
 use serde::Serialize;
 use workflow::internal::working::{Event, EventDifference, ReplayError, replay_migrated};
 use workflow::replay::Replayed;
@@ -12,7 +13,6 @@ use crate::cli::Error;
 use crate::cli::args::remote::{Remote, block_on};
 use crate::cli::args::{source, values};
 use crate::cli::output::{Output, OutputFormat, counted, wording};
-use crate::client::Client;
 
 /// Replay a recorded history and report the first difference.
 #[derive(Debug, clap::Args)]

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use orbit_client::responses::Signalled;
+use orbit_client::{Call, Client};
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use tokio::time::Instant;
@@ -10,8 +12,6 @@ use super::query::{PAUSE, WAIT};
 use crate::cli::Error;
 use crate::cli::args::remote::Remote;
 use crate::cli::output::Output;
-use crate::client::responses::Signalled;
-use crate::client::{Call, Client};
 
 #[derive(Deserialize)]
 struct Outcome {

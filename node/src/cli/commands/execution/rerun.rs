@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use orbit_client::responses::Warnings;
+use orbit_client::{Call, Client, Idempotency};
 use serde::{Deserialize, Serialize};
 
 use super::bulk::{BulkAction, BulkOptions};
@@ -13,8 +15,6 @@ use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::{help, values};
 use crate::cli::output::Output;
-use crate::client::responses::Warnings;
-use crate::client::{Call, Client, Idempotency};
 
 /// Start a new execution that repeats a finished one from a step, and keeps its other results.
 #[derive(Debug, clap::Args)]

@@ -1,5 +1,8 @@
 //! `orbit resume ID…`.
 
+use orbit_client::Client;
+use orbit_client::responses::State;
+
 use super::bulk::BulkAction;
 use super::pause::send;
 use super::redrive::note_suspended;
@@ -7,8 +10,6 @@ use super::targets::Targets;
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::output::{Output, wording};
-use crate::client::Client;
-use crate::client::responses::State;
 
 /// Resume a paused execution.
 #[derive(Debug, clap::Args)]

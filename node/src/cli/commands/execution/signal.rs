@@ -2,6 +2,9 @@
 
 use std::time::Duration;
 
+use orbit_client::correlation::SignalReceipt;
+use orbit_client::responses::Signalled;
+use orbit_client::{Call, Client, Idempotency};
 use serde::Serialize;
 use workflow::value::Payload;
 
@@ -11,9 +14,6 @@ use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::values;
 use crate::cli::output::{Output, time, wording};
-use crate::client::correlation::SignalReceipt;
-use crate::client::responses::Signalled;
-use crate::client::{Call, Client, Idempotency};
 
 /// Send a signal to an execution, or by correlation key.
 #[derive(Debug, clap::Args)]

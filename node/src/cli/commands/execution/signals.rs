@@ -1,11 +1,12 @@
 //! `orbit signals WORKFLOW`: signals that were sent by key, and the waits for them.
 
+use orbit_client::correlation::{DeletedSignals, KeyedSignal, KeyedSignals, KeyedWait};
+use orbit_client::{Call, Client};
+
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::values;
 use crate::cli::output::{Output, counted, permit, table, time};
-use crate::client::correlation::{DeletedSignals, KeyedSignal, KeyedSignals, KeyedWait};
-use crate::client::{Call, Client};
 
 /// List or delete a workflow's undelivered keyed signals.
 #[derive(Debug, clap::Args)]

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use orbit_client::responses::{Started, State, Workflows};
+use orbit_client::{self as client, Call, Client, Idempotency};
 use serde::Serialize;
 use workflow::value::Payload;
 
@@ -11,8 +13,6 @@ use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::values::payload;
 use crate::cli::args::{help, suggestion, values};
 use crate::cli::output::{Output, OutputFormat, time, wording};
-use crate::client::responses::{Started, State, Workflows};
-use crate::client::{self, Call, Client, Idempotency};
 
 /// Start an execution of a workflow.
 #[derive(Debug, clap::Args)]

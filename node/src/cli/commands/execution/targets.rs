@@ -1,11 +1,12 @@
 //! The executions that a command acts on: those with the given ids, or those that match a filter.
 
+use orbit_client::{self as client, Client};
+
 use super::bulk::{BulkAction, BulkOptions};
 use crate::cli::Error;
 use crate::cli::args::remote::Remote;
 use crate::cli::args::{syntax, values};
 use crate::cli::output::{Output, OutputFormat, counted};
-use crate::client::{self, Client};
 
 /// Execution ids, or a filter.
 #[derive(Debug, clap::Args)]

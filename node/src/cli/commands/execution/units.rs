@@ -1,13 +1,13 @@
 //! `orbit units ID [KEY]`: the units of an execution, or one unit with its payloads.
 
+use orbit_client::inspection::{UnitDetails, UnitMatches, UnitSummary};
+use orbit_client::{Call, Client};
 use workflow::case;
 
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::values;
 use crate::cli::output::{Output, permit, table, time};
-use crate::client::inspection::{UnitDetails, UnitMatches, UnitSummary};
-use crate::client::{Call, Client};
 
 /// List the units of an execution, or show one with its payloads.
 #[derive(Debug, clap::Args)]

@@ -6,6 +6,9 @@
 use std::io::{self, IsTerminal};
 use std::time::Duration;
 
+use orbit_client::Client;
+use orbit_client::migration::Annotation;
+use orbit_client::responses::State;
 use serde_json::value::RawValue;
 use tokio::time::{Instant, sleep};
 use workflow::case;
@@ -16,9 +19,6 @@ use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::values;
 use crate::cli::output::event::{End, Line};
 use crate::cli::output::{Output, OutputFormat, annotation, table};
-use crate::client::Client;
-use crate::client::migration::Annotation;
-use crate::client::responses::State;
 
 /// Duration of polling after a stream has failed.
 const STREAM_RETRY: Duration = Duration::from_secs(5);

@@ -5,6 +5,9 @@
 use std::collections::BTreeMap;
 
 use orbit_actors::internal::check_limit_count;
+use orbit_client::limits::{LimitChange, Limits};
+use orbit_client::{self as client, Call, Client, Response};
+use orbit_server::internal::parse_error;
 use serde_json::{Map, Value};
 use workflow::value::Payload;
 
@@ -14,9 +17,6 @@ use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::values;
 use crate::cli::commands::apply::{Document, Files, send_each};
 use crate::cli::output::Output;
-use crate::client::limits::{LimitChange, Limits};
-use crate::client::{self, Call, Client, Response};
-use crate::parse_error;
 
 const FIELDS: [&str; 16] = [
     "name",

@@ -1,7 +1,8 @@
 //! The options of `orbit limit set`, and their effect on a limit's settings.
 
+use orbit_client::limits::{Capacity, Settings};
+
 use crate::cli::Error;
-use crate::client::limits::{Capacity, Settings};
 
 /// A setting that `--clear` removes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]

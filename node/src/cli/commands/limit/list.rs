@@ -1,11 +1,12 @@
 //! `orbit limit list`.
 
+use orbit_client::limits::{Limit, Limits};
+use orbit_client::{Call, Client};
+
 use super::summary;
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::output::{Output, counted, table};
-use crate::client::limits::{Limit, Limits};
-use crate::client::{Call, Client};
 
 /// List the limits, with their numbers of holders and waiters.
 #[derive(Debug, clap::Args)]

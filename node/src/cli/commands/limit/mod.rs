@@ -8,13 +8,13 @@ mod set;
 mod show;
 mod summary;
 
+use orbit_client::{Call, Client, Response};
 use serde::Serialize;
 
 use super::subcommands;
 use crate::cli::Error;
 use crate::cli::args::remote::RemoteCommand as _;
 use crate::cli::output::Output;
-use crate::client::{Call, Client, Response};
 
 const EXAMPLES: &str = "\
 Examples:

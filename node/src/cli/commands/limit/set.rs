@@ -1,13 +1,14 @@
 //! `orbit limit set NAME`: reads the limit, and writes it back with the changes if its revision is still the same.
 
+use orbit_client::limits::{Limit, LimitChange, LimitDetails, Settings};
+use orbit_client::{Call, Client, Response};
+
 use super::changes::Changes;
 use super::{DRY_RUN_NOTE, SetRequest, send_change, summary};
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::values;
 use crate::cli::output::{Output, permit};
-use crate::client::limits::{Limit, LimitChange, LimitDetails, Settings};
-use crate::client::{Call, Client, Response};
 
 /// Maximum number of attempts if concurrent changes to the limit cause revision conflicts.
 const ATTEMPTS_MAX: usize = 10;

@@ -1,12 +1,13 @@
 //! `orbit limit show NAME`.
 
+use orbit_client::limits::{KeyUsage, LimitDetails, Permit};
+use orbit_client::{Call, Client};
+
 use super::summary;
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::values;
 use crate::cli::output::{Output, permit, table, time};
-use crate::client::limits::{KeyUsage, LimitDetails, Permit};
-use crate::client::{Call, Client};
 
 /// Show a limit with its busiest keys, who holds them and who waits.
 #[derive(Debug, clap::Args)]

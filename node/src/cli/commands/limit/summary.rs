@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use orbit_client::limits::{Capacity, Limit, Settings};
+
 use crate::cli::output::{Output, permit};
-use crate::client::limits::{Capacity, Limit, Settings};
 
 /// Maximum unchanged overrides that are printed.
 const OVERRIDES_MAX: usize = 20;

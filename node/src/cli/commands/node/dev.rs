@@ -3,15 +3,17 @@
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 
+use orbit_server::config::Flags;
+use orbit_server::internal::log::{self, deferred};
+use orbit_server::internal::process::{self, Role};
+use orbit_server::internal::{NodeConfig, environment};
+use orbit_server::server::{Addresses, Exposure};
+
 use super::dev_cluster::DevCluster;
 use super::dev_watch;
 use crate::cli::Error;
 use crate::cli::args::remote::DEFAULT_ADDRESS;
 use crate::cli::output::{Output, wording};
-use crate::config::{self, Flags, NodeConfig};
-use crate::log::{self, deferred};
-use crate::server::process::{self, Role};
-use crate::server::{Addresses, Exposure, runtime};
 
 /// Run a standalone development node, with its data in ./.orbit.
 #[derive(Debug, clap::Args)]
@@ -41,7 +43,7 @@ impl Dev {
     }
 
     fn serve(&self, output: &mut Output) -> Result<(), Error> {
-        let environment = config::environment();
+        let environment = environment();
         let mut config = NodeConfig::load(self.config.as_deref(), &environment, &self.flags)?;
         // Enable the HTTP task by default, because the person who deploys workflows also runs this node.
         config.http_task_enabled.get_or_insert(true);
@@ -50,8 +52,9 @@ impl Dev {
             return self.serve_cluster(&config, output);
         }
         let exposure = if self.insecure_listen { Exposure::Anywhere } else { Exposure::Loopback };
-        let on_ready = |at: &Addresses, webhooks| print_banner(&config, at, webhooks, self.watch.as_deref(), output);
-        Ok(process::run(&config, &environment, &self.flags, Role::Standalone, exposure, on_ready)?)
+        let mut on_ready =
+            |at: &Addresses, webhooks| print_banner(&config, at, webhooks, self.watch.as_deref(), output);
+        Ok(process::run(&config, &environment, &self.flags, Role::Standalone, exposure, &mut on_ready)?)
     }
 
     fn check_watch(&self, config: &NodeConfig) -> Result<(), Error> {
@@ -69,7 +72,7 @@ impl Dev {
         }
         log::start(config, Vec::new());
         let nodes = DevCluster::new(config, self.config.as_deref(), &self.flags, self.insecure_listen, self.nodes)?;
-        runtime::block_on(nodes.run(config, self.watch.as_deref(), output)).map_err(Error::Runtime)?
+        process::block_on(nodes.run(config, self.watch.as_deref(), output)).map_err(Error::Runtime)?
     }
 }
 

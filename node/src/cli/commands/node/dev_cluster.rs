@@ -8,6 +8,11 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use futures::future::join_all;
+use orbit_client::{Call, Client, Credentials, Idempotency};
+use orbit_server::config::Flags;
+use orbit_server::internal::log::deferred;
+use orbit_server::internal::{NodeConfig, Signals};
+use orbit_server::server;
 use serde_json::Value;
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::{Child, Command};
@@ -17,11 +22,6 @@ use tokio_util::sync::CancellationToken;
 use super::dev::finish_banner;
 use crate::cli::Error;
 use crate::cli::output::{Output, wording};
-use crate::client::{Call, Client, Credentials, Idempotency};
-use crate::config::{Flags, NodeConfig};
-use crate::log::deferred;
-use crate::server;
-use crate::signals::Signals;
 
 /// Port offset between consecutive nodes.
 const PORTS_APART: u16 = 10;

@@ -1,11 +1,11 @@
 //! `orbit kubernetes-zone`: finds a pod's zone where Kubernetes does not copy it from the machine to the pod.
 
+use orbit_client::{self as client, Call, Client};
 use serde_json::Value;
 
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::output::{Output, OutputFormat};
-use crate::client::{self, Call, Client};
 
 /// Print the zone of a Kubernetes machine. The address and credentials are those of the Kubernetes API.
 #[derive(Debug, clap::Args)]

@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
+use orbit_client as client;
+
 use crate::cli::Error;
 use crate::cli::output::Output;
-use crate::client;
 
 const TIMEOUT: Duration = Duration::from_secs(5);
 

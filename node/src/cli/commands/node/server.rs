@@ -2,11 +2,13 @@
 
 use std::path::PathBuf;
 
+use orbit_server::config::Flags;
+use orbit_server::internal::process::{self, Role};
+use orbit_server::internal::{NodeConfig, environment};
+use orbit_server::server::{Addresses, Exposure};
+
 use crate::cli::Error;
 use crate::cli::output::{Output, wording};
-use crate::config::{self, Flags, NodeConfig};
-use crate::server::process::{self, Role};
-use crate::server::{Addresses, Exposure};
 
 /// Run a cluster node. An empty node waits for `orbit init`, or joins a cluster through a seed.
 #[derive(Debug, clap::Args)]
@@ -30,11 +32,12 @@ impl Server {
     }
 
     fn serve(&self, output: &mut Output) -> Result<(), Error> {
-        let environment = config::environment();
+        let environment = environment();
         let config = NodeConfig::load(self.config.as_deref(), &environment, &self.flags)?;
         let exposure = if self.insecure_listen { Exposure::Anywhere } else { Exposure::Loopback };
         let role = Role::Member { until_stdin_ends: self.until_stdin_ends };
-        Ok(process::run(&config, &environment, &self.flags, role, exposure, |at, _| print_banner(&config, at, output))?)
+        let mut on_ready = |at: &Addresses, _| print_banner(&config, at, output);
+        Ok(process::run(&config, &environment, &self.flags, role, exposure, &mut on_ready)?)
     }
 }
 

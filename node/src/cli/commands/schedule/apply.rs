@@ -3,6 +3,9 @@
 //! All files are validated before the first request. Each schedule is then a request of its own.
 
 use orbit_actors::internal::preview_schedule;
+use orbit_client::responses::Schedule;
+use orbit_client::{self as client, Call, Client, Idempotency, Response};
+use orbit_server::internal::parse_error;
 use workflow::expression::text::parse_duration_ms;
 use workflow::value::Payload;
 
@@ -12,9 +15,6 @@ use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::values;
 use crate::cli::commands::apply::{Document, Files, send_each};
 use crate::cli::output::Output;
-use crate::client::responses::Schedule;
-use crate::client::{self, Call, Client, Idempotency, Response};
-use crate::parse_error;
 
 const EXAMPLES: &str = "\
 Example file:

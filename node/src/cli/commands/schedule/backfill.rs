@@ -1,5 +1,6 @@
 //! `orbit schedule backfill ID`.
 
+use orbit_client::{Call, Client, Idempotency};
 use serde::Deserialize;
 use serde_json::json;
 use workflow::expression::text::parse_duration_ms;
@@ -9,7 +10,6 @@ use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::values;
 use crate::cli::output::{Output, counted, time};
-use crate::client::{Call, Client, Idempotency};
 
 const EXAMPLES: &str = "\
 Examples:

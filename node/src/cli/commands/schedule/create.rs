@@ -1,5 +1,8 @@
 //! `orbit schedule create ID`.
 
+use orbit_client::responses::Schedule;
+use orbit_client::{Call, Client, Idempotency};
+
 use super::settings::{Options, Settings, Timing};
 use super::{send_change, summary};
 use crate::cli::Error;
@@ -7,8 +10,6 @@ use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::values;
 use crate::cli::commands::execution::start::explain;
 use crate::cli::output::Output;
-use crate::client::responses::Schedule;
-use crate::client::{Call, Client, Idempotency};
 
 const EXAMPLES: &str = "\
 Examples:

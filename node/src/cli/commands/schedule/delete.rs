@@ -1,11 +1,12 @@
 //! `orbit schedule delete ID`.
 
+use orbit_client::{Call, Client};
+
 use super::send_change;
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::values;
 use crate::cli::output::{Output, OutputFormat};
-use crate::client::{Call, Client};
 
 /// Delete a schedule; its executions continue.
 #[derive(Debug, clap::Args)]

@@ -1,13 +1,13 @@
 //! `orbit schedule list`.
 
+use orbit_client::responses::{Schedule, SchedulePage};
+use orbit_client::{Call, Client, Response};
 use serde_json::value::RawValue;
 
 use super::summary;
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::output::{Output, table};
-use crate::client::responses::{Schedule, SchedulePage};
-use crate::client::{Call, Client, Response};
 
 /// Page size for `--all`: the node's maximum.
 const PAGE_SIZE_MAX: u32 = 1_000;

@@ -1,5 +1,7 @@
 //! Commands for schedules.
 
+use orbit_client::{Call, Client, Response};
+
 mod apply;
 mod backfill;
 mod create;
@@ -17,7 +19,6 @@ use super::subcommands;
 use crate::cli::Error;
 use crate::cli::args::remote::RemoteCommand as _;
 use crate::cli::output::Output;
-use crate::client::{Call, Client, Response};
 
 const EXAMPLES: &str = "\
 Examples:

@@ -1,12 +1,13 @@
 //! `orbit schedule pause ID` and `orbit schedule resume ID`.
 
+use orbit_client::responses::Schedule;
+use orbit_client::{Call, Client, Idempotency};
+
 use super::{send_change, summary};
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::values;
 use crate::cli::output::Output;
-use crate::client::responses::Schedule;
-use crate::client::{Call, Client, Idempotency};
 
 /// Pause a schedule, and discard its waiting occurrences and backfills; running executions continue.
 #[derive(Debug, clap::Args)]

@@ -1,6 +1,7 @@
 //! `orbit schedule preview`: computes times without a node.
 
 use orbit_actors::internal::preview_schedule;
+use orbit_client::Client;
 use orbit_wire::api as pb;
 use serde_json::json;
 
@@ -10,7 +11,6 @@ use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::values;
 use crate::cli::output::{Output, OutputFormat};
-use crate::client::Client;
 
 const EXAMPLES: &str = "\
 Examples:
@@ -42,7 +42,8 @@ impl RemoteCommand for Preview {
     async fn execute(&self, _: &Client, output: &mut Output) -> Result<(), Error> {
         let timing = self.timing.settings().preview_request();
         let request = pb::PreviewScheduleRequest { after_ms: self.after, count: Some(self.count), ..timing };
-        let preview = preview_schedule(&request, values::now_ms()).map_err(crate::error::Error::from)?;
+        let preview =
+            preview_schedule(&request, values::now_ms()).map_err(orbit_server::internal::error::Error::from)?;
         for warning in &preview.warnings {
             output.note(format_args!("warning: {warning}"));
         }

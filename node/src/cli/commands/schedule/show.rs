@@ -1,5 +1,7 @@
 //! `orbit schedule show ID`.
 
+use orbit_client::responses::{Backlog, Occurrence, Schedule};
+use orbit_client::{Call, Client};
 use workflow::internal::Zone;
 
 use super::summary;
@@ -7,8 +9,6 @@ use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::values;
 use crate::cli::output::{Output, table};
-use crate::client::responses::{Backlog, Occurrence, Schedule};
-use crate::client::{Call, Client};
 
 /// Show a schedule with its next times and recent occurrences, and why any were skipped.
 #[derive(Debug, clap::Args)]

@@ -1,9 +1,9 @@
 //! Text about a schedule that several commands print.
 
+use orbit_client::responses::{Occurrence, Schedule};
 use workflow::internal::Zone;
 
 use crate::cli::output::Output;
-use crate::client::responses::{Occurrence, Schedule};
 
 /// The time zone in which times are shown. Falls back to UTC if a newer node names a zone that this binary lacks. The
 /// output is still correct then, because every time is printed with its offset.

@@ -1,5 +1,6 @@
 //! `orbit schedule trigger ID`.
 
+use orbit_client::{Call, Client, Idempotency};
 use serde::Deserialize;
 
 use super::send_change;
@@ -7,7 +8,6 @@ use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::values;
 use crate::cli::output::Output;
-use crate::client::{Call, Client, Idempotency};
 
 /// Start an execution of a schedule now, even if the schedule is paused or has one running.
 #[derive(Debug, clap::Args)]

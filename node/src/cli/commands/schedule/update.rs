@@ -1,13 +1,14 @@
 //! `orbit schedule update ID`.
 
+use orbit_client::responses::Schedule;
+use orbit_client::{Call, Client, Idempotency};
+
 use super::settings::{Options, Settings};
 use super::{send_change, summary};
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::values;
 use crate::cli::output::Output;
-use crate::client::responses::Schedule;
-use crate::client::{Call, Client, Idempotency};
 
 const EXAMPLES: &str = "\
 Examples:

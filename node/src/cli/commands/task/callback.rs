@@ -1,5 +1,7 @@
 //! The completion token as an argument, and the request that uses it.
 
+use orbit_client::responses::ResultResponse;
+use orbit_client::{Call, Client, Idempotency};
 use serde::Serialize;
 use workflow::value::Payload;
 
@@ -7,8 +9,6 @@ use crate::cli::Error;
 use crate::cli::args::remote::Remote;
 use crate::cli::args::{secret, values};
 use crate::cli::output::Output;
-use crate::client::responses::ResultResponse;
-use crate::client::{Call, Client, Idempotency};
 
 #[derive(Debug, clap::Args)]
 pub(super) struct Callback {

@@ -1,10 +1,11 @@
 //! `orbit task complete TOKEN [JSON]`.
 
+use orbit_client::Client;
+
 use super::callback::Callback;
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::output::Output;
-use crate::client::Client;
 
 /// Complete a deferred task.
 #[derive(Debug, clap::Args)]

@@ -1,5 +1,6 @@
 //! `orbit task fail TOKEN --code CODE`.
 
+use orbit_client::Client;
 use serde::Serialize;
 use workflow::value::Payload;
 
@@ -7,7 +8,6 @@ use super::callback::Callback;
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::output::Output;
-use crate::client::Client;
 
 /// Fail the attempt of a deferred task; the step's retry policy applies.
 #[derive(Debug, clap::Args)]

@@ -3,14 +3,15 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use crate::bench::{
-    self, DeliveryMode, ExternalTarget, Options, Percentiles, Prefill, Ratios, Report, Shape, Workload,
+use orbit_bench::{
+    self as bench, DeliveryMode, ExternalTarget, Options, Percentiles, Prefill, Ratios, Report, Shape, Workload,
 };
+use orbit_client::Credentials;
+
 use crate::cli::Error;
 use crate::cli::args::remote::block_on;
 use crate::cli::args::values::duration;
 use crate::cli::output::{Output, OutputFormat, wording};
-use crate::client::Credentials;
 
 /// Benchmark a running node, or a temporary node or cluster (one process per node).
 ///
@@ -210,6 +211,7 @@ impl Bench {
             node,
             shards: self.shards,
             data_dir: self.data_dir.clone(),
+            version: env!("ORBIT_VERSION"),
         }
     }
 }

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
+use orbit_client::{self as client, Call};
 use serde::{Deserialize, Serialize};
 
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, block_on};
 use crate::cli::output::{Output, OutputFormat};
-use crate::client::{self, Call};
 
 /// Time that each node has to respond.
 const TIMEOUT: Duration = Duration::from_secs(5);

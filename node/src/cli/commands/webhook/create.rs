@@ -2,6 +2,8 @@
 
 use std::path::PathBuf;
 
+use orbit_client::webhooks::Settings;
+use orbit_client::{Call, Client, Idempotency};
 use serde_json::json;
 
 use super::settings::Options;
@@ -10,8 +12,6 @@ use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::{secret, values};
 use crate::cli::output::Output;
-use crate::client::webhooks::Settings;
-use crate::client::{Call, Client, Idempotency};
 
 /// Create a webhook, and print its URL.
 #[derive(Debug, clap::Args)]

@@ -1,5 +1,6 @@
 //! `orbit webhook delete NAME`.
 
+use orbit_client::{Call, Client};
 use serde::de::IgnoredAny;
 
 use super::send_change;
@@ -7,7 +8,6 @@ use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::values;
 use crate::cli::output::Output;
-use crate::client::{Call, Client};
 
 /// Delete a webhook and its secret.
 #[derive(Debug, clap::Args)]

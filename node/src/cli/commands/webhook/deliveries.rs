@@ -1,11 +1,12 @@
 //! `orbit webhook deliveries NAME`.
 
+use orbit_client::webhooks::{self, Delivery};
+use orbit_client::{Call, Client};
+
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::values;
 use crate::cli::output::{Output, permit, table, time};
-use crate::client::webhooks::{self, Delivery};
-use crate::client::{Call, Client};
 
 /// List the recent requests to a webhook and their outcomes, newest first.
 #[derive(Debug, clap::Args)]

@@ -1,12 +1,13 @@
 //! `orbit webhook list`.
 
+use orbit_client::webhooks::{Webhook, Webhooks};
+use orbit_client::{Call, Client};
+
 use super::summary;
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::values;
 use crate::cli::output::{Output, table};
-use crate::client::webhooks::{Webhook, Webhooks};
-use crate::client::{Call, Client};
 
 /// List the webhooks.
 #[derive(Debug, clap::Args)]

@@ -1,5 +1,7 @@
 //! Commands for webhooks.
 
+use orbit_client::{Call, Client, Response};
+
 mod create;
 mod delete;
 mod deliveries;
@@ -14,7 +16,6 @@ use super::subcommands;
 use crate::cli::Error;
 use crate::cli::args::remote::RemoteCommand as _;
 use crate::cli::output::Output;
-use crate::client::{Call, Client, Response};
 
 const EXAMPLES: &str = "\
 Examples:

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use orbit_client::{Call, Client, Idempotency};
 use serde_json::json;
 
 use super::{send_change, summary};
@@ -10,7 +11,6 @@ use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::{secret, values};
 use crate::cli::output::Output;
-use crate::client::{Call, Client, Idempotency};
 
 /// Replace the secret of a webhook.
 #[derive(Debug, clap::Args)]

@@ -1,10 +1,10 @@
 //! The settings of a webhook as options. An empty value removes a setting.
 
 use clap::builder::{PossibleValue, PossibleValuesParser};
+use orbit_client::webhooks::Settings;
 use serde_json::Value;
 
 use crate::cli::args::values;
-use crate::client::webhooks::Settings;
 
 const SCHEMES: [&str; 6] = ["standard", "github", "stripe", "slack", "twilio", "hmac"];
 

@@ -1,11 +1,12 @@
 //! `orbit webhook show NAME`.
 
+use orbit_client::{Call, Client};
+
 use super::summary;
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::values;
 use crate::cli::output::Output;
-use crate::client::{Call, Client};
 
 /// Show the URL and the settings of a webhook.
 #[derive(Debug, clap::Args)]

@@ -2,13 +2,13 @@
 
 use std::fmt::Display;
 
+use orbit_client::Client;
+use orbit_client::webhooks::Webhook;
+use orbit_server::internal::secret_issuer;
 use serde_json::Value;
 use workflow::case;
 
 use crate::cli::output::{Output, time};
-use crate::client::Client;
-use crate::client::webhooks::Webhook;
-use crate::protocol::secret_issuer;
 
 /// The URL for senders. If the node reports no URL, it serves webhooks on the address of its API.
 pub(super) fn url(client: &Client, webhook: &Webhook) -> String {

@@ -1,5 +1,7 @@
 //! `orbit webhook update NAME`: reads the settings, and writes them back with the changes if the revision is the same.
 
+use orbit_client::webhooks::Webhook;
+use orbit_client::{Call, Client};
 use serde_json::json;
 
 use super::settings::Options;
@@ -8,8 +10,6 @@ use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::values;
 use crate::cli::output::Output;
-use crate::client::webhooks::Webhook;
-use crate::client::{Call, Client};
 
 /// Maximum number of attempts if concurrent changes to the webhook cause revision conflicts.
 const ATTEMPTS_MAX: usize = 10;

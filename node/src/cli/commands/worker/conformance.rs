@@ -2,10 +2,11 @@
 
 use std::io::{self, Write};
 
+use orbit_server::internal::escape_keeping_layout;
+
 use crate::cli::Error;
 use crate::cli::args::remote::block_on;
 use crate::cli::output::Output;
-use crate::escape::escape_keeping_layout;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Conformance {

@@ -1,12 +1,12 @@
 //! `orbit worker drain ID`.
 
+use orbit_client::{Call, Client, Idempotency};
 use serde::Deserialize;
 use serde_json::json;
 
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::output::{Output, counted};
-use crate::client::{Call, Client, Idempotency};
 
 /// Stop giving new tasks to a worker; it finishes those that it has.
 #[derive(Debug, clap::Args)]

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use orbit_client::responses::{TaskVersion, Worker, Workers as Response};
+use orbit_client::{Call, Client};
+
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::output::{Output, table, time, wording};
-use crate::client::responses::{TaskVersion, Worker, Workers as Response};
-use crate::client::{Call, Client};
 
 /// List workers and the tasks they serve.
 #[derive(Debug, clap::Args)]

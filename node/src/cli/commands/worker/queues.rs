@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use orbit_actors::api::{self, QueueSummary};
+use orbit_client::responses::{State, Workflows};
+use orbit_client::{Call, Client};
 
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::output::{Output, table, wording};
-use crate::client::responses::{State, Workflows};
-use crate::client::{Call, Client};
 
 /// Timeout of the requests for the note about tasks without a worker.
 const NOTE_TIMEOUT: Duration = Duration::from_secs(2);

@@ -1,12 +1,12 @@
 //! `orbit activity WORKFLOW`: starts, failures and durations over time.
 
+use orbit_client::{Call, Client};
 use serde::Deserialize;
 
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::values;
 use crate::cli::output::{Output, table, time};
-use crate::client::{Call, Client};
 
 /// Show the starts, failures, durations and deployments of a workflow over time.
 #[derive(Debug, clap::Args)]

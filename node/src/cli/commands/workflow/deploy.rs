@@ -3,6 +3,8 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use orbit_client::responses::RegisteredWorkflow;
+use orbit_client::{self as client, Call, Client, Idempotency, Response};
 use serde::Serialize;
 use serde_json::value::RawValue;
 use workflow::definition::Definition;
@@ -14,8 +16,6 @@ use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::{help, source};
 use crate::cli::output::{Output, OutputFormat, counted, wording};
-use crate::client::responses::RegisteredWorkflow;
-use crate::client::{self, Call, Client, Idempotency, Response};
 
 /// Register workflows, children first. Each file is registered atomically; test case files are skipped.
 #[derive(Debug, clap::Args)]

@@ -1,5 +1,7 @@
 //! `orbit diff NAME FROM [TO]`: compares two versions of a workflow.
 
+use orbit_client::inspection::present;
+use orbit_client::{Call, Client};
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
@@ -8,8 +10,6 @@ use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::values;
 use crate::cli::commands::execution::start;
 use crate::cli::output::{Output, counted};
-use crate::client::inspection::present;
-use crate::client::{Call, Client};
 
 /// Compare two deployed versions of a workflow step by step, and count their open executions.
 #[derive(Debug, clap::Args)]

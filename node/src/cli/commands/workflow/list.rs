@@ -1,12 +1,12 @@
 //! `orbit workflows`: lists the deployed workflows.
 
+use orbit_client::responses::WorkflowSummary;
+use orbit_client::{Call, Client};
 use serde::Deserialize;
 
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::output::{Output, table, time, wording};
-use crate::client::responses::WorkflowSummary;
-use crate::client::{Call, Client};
 
 /// List deployed workflows and the tasks they use.
 #[derive(Debug, clap::Args)]

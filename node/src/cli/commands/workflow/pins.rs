@@ -5,10 +5,10 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use orbit_client::{Call, Client};
 use serde::Deserialize;
 
 use crate::cli::output::Output;
-use crate::client::{Call, Client};
 
 const TIMEOUT: Duration = Duration::from_secs(10);
 

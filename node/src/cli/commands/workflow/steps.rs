@@ -1,12 +1,12 @@
 //! `orbit steps WORKFLOW`: counts the unfinished executions at each step.
 
+use orbit_client::{Call, Client};
 use serde::Deserialize;
 
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::values;
 use crate::cli::output::{Output, table};
-use crate::client::{Call, Client};
 
 /// Count the unfinished executions of a workflow at each of its steps.
 #[derive(Debug, clap::Args)]

@@ -1,12 +1,12 @@
 //! `orbit usage`.
 
+use orbit_client::{Call, Client};
 use serde::Deserialize;
 
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::commands::backup::size;
 use crate::cli::output::{Output, table};
-use crate::client::{Call, Client};
 
 /// Show each workflow's stored bytes, executions and queued tasks.
 #[derive(Debug, clap::Args)]

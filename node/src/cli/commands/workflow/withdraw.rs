@@ -1,5 +1,6 @@
 //! `orbit withdraw NAME VERSION`, and `orbit reinstate`, which undoes it.
 
+use orbit_client::{Call, Client, Idempotency};
 use serde::Deserialize;
 
 use crate::cli::Error;
@@ -7,7 +8,6 @@ use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::values;
 use crate::cli::commands::execution::start;
 use crate::cli::output::{Output, OutputFormat};
-use crate::client::{Call, Client, Idempotency};
 
 /// Stop new executions of a workflow version; its running executions continue.
 #[derive(Debug, clap::Args)]

@@ -1,5 +1,7 @@
 //! Finds out which of the executions that match a filter can be migrated.
 
+use orbit_client::migration::{FindingGroup, merge_groups};
+use orbit_client::{Call, Client};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -8,8 +10,6 @@ use crate::cli::Error;
 use crate::cli::commands::execution::preview::examples;
 use crate::cli::output::counted;
 use crate::cli::output::progress::Progress;
-use crate::client::migration::{FindingGroup, merge_groups};
-use crate::client::{Call, Client};
 
 #[derive(Serialize)]
 struct Request<'a> {

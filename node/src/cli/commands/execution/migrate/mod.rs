@@ -1,5 +1,7 @@
 //! `orbit migrate ID… --to VERSION`: moves executions to another version of their workflow.
 
+use orbit_client::migration::Finding;
+use orbit_client::{Call, Client, Idempotency};
 use serde::{Deserialize, Serialize};
 
 use super::bulk::{BulkAction, BulkOptions};
@@ -8,8 +10,6 @@ use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::{filter, help, values};
 use crate::cli::output::{Output, OutputFormat, counted};
-use crate::client::migration::Finding;
-use crate::client::{Call, Client, Idempotency};
 
 mod check;
 

@@ -1,12 +1,12 @@
 //! The terminal output of `orbit show`: the reason for the status, and one row per step.
 
+use orbit_client::inspection::{Explanation, RunNotes, StepSummary};
+use orbit_client::responses::State;
 use workflow::case;
 
 use super::{hints, print_attention, print_facts, print_title};
 use crate::cli::commands::execution::units;
 use crate::cli::output::{Output, permit, table};
-use crate::client::inspection::{Explanation, RunNotes, StepSummary};
-use crate::client::responses::State;
 
 /// Maximum length of the input and the output, in characters.
 const PAYLOAD_MAX: usize = 500;

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use orbit_client::inspection::RunNotes;
+use orbit_server::internal::escape;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
 use crate::cli::output::Output;
-use crate::client::inspection::RunNotes;
-use crate::escape::escape;
 
 /// Maximum number of signal commands to print. The same limit applies to deferred units.
 const LISTED_MAX: usize = 5;
@@ -15,7 +15,7 @@ pub(super) fn print(output: &mut Output, workflow: &str, notes: &RunNotes) {
     let keyed = notes.waits().filter_map(|wait| Some((wait.key.as_ref()?, &wait.signals)));
     let signals = keyed.flat_map(|(key, names)| names.iter().map(move |name| (key, name)));
     let mut seen = BTreeSet::new();
-    let signals = signals.filter(|signal| signal.0 != crate::api::HIDDEN && seen.insert(*signal));
+    let signals = signals.filter(|signal| signal.0 != orbit_server::internal::HIDDEN && seen.insert(*signal));
     output.field("to signal", first_few(signals.map(|(key, name)| signal_command(workflow, name, key))));
     let deferred = notes.units().filter(|unit| unit.wait.as_ref().is_some_and(|wait| wait.reason == "deferred"));
     let deferred: BTreeSet<_> = deferred.map(|unit| unit.key.clone()).collect();

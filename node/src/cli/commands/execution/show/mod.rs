@@ -2,6 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use orbit_client::inspection::RunNotes;
+use orbit_client::responses::{ErrorSummary, State, Unit, UnitPage};
+use orbit_client::{self as client, Call, Client};
 use serde::Serialize;
 use serde_json::value::RawValue;
 use workflow::case;
@@ -12,9 +15,6 @@ use crate::cli::args::{help, values};
 use crate::cli::commands::worker::queues;
 use crate::cli::output::json::members;
 use crate::cli::output::{Output, OutputFormat, annotation, permit, table, time, wording};
-use crate::client::inspection::RunNotes;
-use crate::client::responses::{ErrorSummary, State, Unit, UnitPage};
-use crate::client::{self, Call, Client};
 
 mod explanation;
 mod hints;

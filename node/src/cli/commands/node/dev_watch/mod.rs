@@ -10,12 +10,12 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::time::Duration;
 
+use orbit_client::{self as client, Call, Client, Credentials, Idempotency};
 use serde::Deserialize;
 
 use crate::cli::Error;
 use crate::cli::args::remote::block_on;
 use crate::cli::commands::workflow::order::children_first;
-use crate::client::{self, Call, Client, Credentials, Idempotency};
 use files::Files;
 use versions::{Registered, Versions};
 

@@ -9,11 +9,11 @@ mod values;
 use std::ffi::OsString;
 
 use clap_complete::{CompletionCandidate, Shell, engine, generate};
+use orbit_server::internal::escape;
 
 use crate::cli::args::syntax;
 use crate::cli::output::Output;
 use crate::cli::{Error, definition};
-use crate::escape::escape;
 
 /// First argument of a completion request.
 pub(crate) const CALLBACK: &str = "__complete";

@@ -8,15 +8,15 @@ use clap::{Arg, Args as _, Command, FromArgMatches as _, ValueHint};
 use clap_complete::CompletionCandidate;
 use clap_complete::engine::{ArgValueCandidates, ArgValueCompleter, PathCompleter, ValueCompleter};
 use futures::future::try_join_all;
+use orbit_client::limits::Limits;
+use orbit_client::responses::{ExecutionPage, Schedule, SchedulePage, Summary, WorkflowSummary, Workflows};
+use orbit_client::webhooks::Webhooks;
+use orbit_client::{self as client, Call, Client};
 
 use crate::cli::args::remote::Remote;
 use crate::cli::args::syntax;
 use crate::cli::args::values::execution_id;
 use crate::cli::commands::execution::list::STATUSES;
-use crate::client::limits::Limits;
-use crate::client::responses::{ExecutionPage, Schedule, SchedulePage, Summary, WorkflowSummary, Workflows};
-use crate::client::webhooks::Webhooks;
-use crate::client::{self, Call, Client};
 
 /// Time limit for all requests of one completion.
 const TIMEOUT: Duration = Duration::from_secs(1);

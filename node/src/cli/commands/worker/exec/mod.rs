@@ -14,6 +14,8 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use orbit_client::Client;
+use orbit_server::internal::{Signals, random_bytes};
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
@@ -22,9 +24,6 @@ use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand, block_on};
 use crate::cli::args::values;
 use crate::cli::output::{Output, wording};
-use crate::client::Client;
-use crate::signals::Signals;
-use crate::util::random_bytes;
 
 mod in_flight;
 mod init;

@@ -9,16 +9,14 @@ use std::process::{ExitStatus, Stdio};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use orbit_client::responses::Task;
+use orbit_server::internal::{encoding, retry_after, unix_time};
 use rustix::process::{Pid, Signal, kill_process_group};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt, stderr};
 use tokio::process::{Child, Command};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use workflow::value::Payload;
-
-use crate::client::responses::Task;
-use crate::encoding;
-use crate::util::{retry_after, unix_time};
 
 /// Maximum size of a command's output. It equals the size limit of a payload.
 const OUTPUT_BYTES_MAX: usize = 2 << 20;

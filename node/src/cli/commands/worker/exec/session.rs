@@ -7,6 +7,8 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex as StdMutex, PoisonError};
 use std::time::Duration;
 
+use orbit_client::responses::{Alive, Registered, TaskVersion};
+use orbit_client::{self as client, Backoff, Call, Client, Idempotency};
 use serde::Serialize;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep};
@@ -15,8 +17,6 @@ use super::tasks::TaskSelection;
 use super::{InFlightTasks, Logger};
 use crate::cli::Error;
 use crate::cli::output::wording;
-use crate::client::responses::{Alive, Registered, TaskVersion};
-use crate::client::{self, Backoff, Call, Client, Idempotency};
 
 /// Interval between checks for new workflows.
 const REFRESH: Duration = Duration::from_secs(5);

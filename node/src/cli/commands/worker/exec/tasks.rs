@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use orbit_client::responses::{TaskVersion, Workflows};
+use orbit_client::{self as client, Call, Client};
 use serde::Deserialize;
 
 use crate::cli::Error;
 use crate::cli::args::suggestion;
-use crate::client::responses::{TaskVersion, Workflows};
-use crate::client::{self, Call, Client};
 
 /// The requested tasks, and their versions in the workflows read so far.
 pub(super) struct TaskSelection {

@@ -8,6 +8,8 @@ use std::fmt::Display;
 use std::sync::Arc;
 use std::time::Duration;
 
+use orbit_client::responses::{ResultResponse, Task, TaskAlive, Tasks};
+use orbit_client::{self as client, Backoff, Call, Client, Idempotency};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -19,8 +21,6 @@ use super::process::{Outcome, Process, not_started};
 use super::session::Session;
 use super::{Exec, InFlightTasks, Logger};
 use crate::cli::output::wording;
-use crate::client::responses::{ResultResponse, Task, TaskAlive, Tasks};
-use crate::client::{self, Backoff, Call, Client, Idempotency};
 
 /// Timeout of one long poll.
 const POLL: Duration = Duration::from_secs(20);

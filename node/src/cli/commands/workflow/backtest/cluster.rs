@@ -1,6 +1,7 @@
 //! A backtest over the executions of a cluster, page by page.
 
 use orbit_actors::internal::BacktestReport;
+use orbit_client::Call;
 use orbit_wire::api as pb;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -11,7 +12,6 @@ use crate::cli::Error;
 use crate::cli::args::source;
 use crate::cli::output::progress::Progress;
 use crate::cli::output::{Output, counted};
-use crate::client::Call;
 
 /// The largest page that a node accepts.
 const PAGE_MAX: u64 = 1_000;

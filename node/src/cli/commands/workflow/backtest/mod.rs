@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use orbit_server::internal::{Json, reflect};
 use orbit_wire::api as pb;
 use workflow::internal::CompiledDocument;
 
@@ -9,8 +10,6 @@ use crate::cli::Error;
 use crate::cli::args::remote::{Remote, block_on};
 use crate::cli::args::{filter, help, source, suggestion};
 use crate::cli::output::{Output, OutputFormat, counted, wording};
-use crate::http::transcode;
-use crate::schema;
 
 mod cluster;
 mod files;
@@ -82,7 +81,7 @@ impl Backtest {
         if self.remote.output == OutputFormat::Table {
             print(report, output);
         } else {
-            let text = serde_json::to_string(&transcode::Json(&schema::reflect(report)?));
+            let text = serde_json::to_string(&Json(&reflect(report)?));
             self.remote.show_text(self.remote.output, &text.map_err(|error| Error::System(error.to_string()))?, output);
         }
         match (report.changed, report.unchanged) {

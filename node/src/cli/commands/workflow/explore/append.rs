@@ -4,9 +4,8 @@ use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write};
 use std::path::Path;
 
+use orbit_server::internal::encoding;
 use workflow::internal::Exploration;
-
-use crate::encoding;
 
 /// Returns the number of added cases.
 pub(super) fn append(file: &Path, exploration: &Exploration) -> io::Result<usize> {
