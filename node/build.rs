@@ -7,7 +7,7 @@ fn main() {
     println!("cargo::rerun-if-changed=build.rs");
     let version = env!("CARGO_PKG_VERSION");
     // Embed the hash only in release builds. Otherwise test builds would be recompiled after every commit.
-    let release = std::env::var("OPT_LEVEL").is_ok_and(|level| level == "3");
+    let release = std::env::var_os("CARGO_CFG_DEBUG_ASSERTIONS").is_none();
     let commit = if release { git(&["rev-parse", "--short=12", "HEAD"]) } else { None };
     let Some(commit) = commit else {
         println!("cargo::rustc-env=ORBIT_VERSION={version}");
