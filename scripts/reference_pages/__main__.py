@@ -3,10 +3,9 @@
 import argparse
 import difflib
 import sys
-from functools import partial
 from pathlib import Path
 
-from . import binary, clap_help, commands, settings
+from . import binary, command_tree, commands, settings
 from .api import Api
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -17,9 +16,9 @@ def read(path: Path) -> str:
 
 
 def generate(orbit: Path) -> dict[str, str]:
-    tree = list(clap_help.walk(partial(binary.help_text, orbit)))
+    tree = list(command_tree.walk(binary.command_tree(orbit)))
     server = next(command for command in tree if command.words == ("server",))
-    keys = settings.by_key(server.options, "".join(map(read, sorted(ROOT.glob("node/src/config/*.rs")))))
+    keys = settings.by_key(server.options)
     api = Api(binary.openapi_document(orbit))
     return {
         "commands.md": commands.render(tree, keys.values()),

@@ -9,22 +9,14 @@ import urllib.request
 from pathlib import Path
 from typing import Any
 
-# Wide enough that no help text is wrapped. The library path is for a binary that links RocksDB dynamically.
-ENVIRONMENT = {"COLUMNS": "10000"} | {name: value for name, value in os.environ.items() if name == "LD_LIBRARY_PATH"}
+# The library path is for a binary that links RocksDB dynamically.
+ENVIRONMENT = {name: value for name, value in os.environ.items() if name == "LD_LIBRARY_PATH"}
 TIMEOUT_S = 60
 
 
-def help_text(orbit: Path, words: tuple[str, ...]) -> str:
-    return subprocess.run(
-        ["orbit", *words, "--help"],
-        executable=orbit,
-        env=ENVIRONMENT,
-        stdin=subprocess.DEVNULL,
-        capture_output=True,
-        encoding="utf-8",
-        timeout=TIMEOUT_S,
-        check=True,
-    ).stdout
+def command_tree(orbit: Path) -> Any:
+    """All commands and their options."""
+    return json.loads(subprocess.check_output([orbit, "__tree"], env=ENVIRONMENT, timeout=TIMEOUT_S))
 
 
 def openapi_document(orbit: Path) -> Any:

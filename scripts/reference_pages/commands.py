@@ -3,7 +3,7 @@
 from collections import Counter
 from collections.abc import Collection, Iterable
 
-from .clap_help import Command, Option
+from .command_tree import Command, Option
 from .markdown import anchor, blocks, code, escape, page, sentences, table
 
 INTRODUCTION = """This page has the help of every command. [The command line](../command-line.md) describes output, exit

@@ -1,40 +1,33 @@
 import pytest
-from reference_pages import binary, clap_help, settings
+from reference_pages import binary, command_tree, settings
 from reference_pages.__main__ import differences
 from reference_pages.api import Api
-from reference_pages.clap_help import Option
+from reference_pages.command_tree import Option
 from reference_pages.markdown import escape, table
 
-HELP = """Run a task
 
-Usage: orbit run [OPTIONS] <NAME>
+def argument(syntax, help, **fields):
+    empty = {"id": "", "short": None, "aliases": [], "heading": None, "variable": "", "defaults": [], "values": []}
+    return empty | {"syntax": syntax, "help": help} | fields
 
-Commands:
-  now   Run it now
-  help  Print this message
 
-Arguments:
-  <NAME>  Task name, such as ship[2]
+def node(name, summary, **fields):
+    empty = {"aliases": [], "usage": f"Usage: orbit {name}", "after": "", "arguments": [], "subcommands": []}
+    return empty | {"name": name, "summary": summary, "about": summary} | fields
 
-Options:
-      --listen <VALUE>  Address [env: ORBIT_LISTEN=] [default: [::]:1]
-  -h, --help            Print help
 
-Global options:
-  -o, --output <OUTPUT>
-          Output format
-
-          Possible values:
-          - table: Text
-          - json
-
-          [default: table]
-
-Examples:
-  orbit run ship
-
-It needs no node.
-"""
+FORMATS = {"defaults": ["table"], "values": [["table", "Text"], ["json", ""]]}
+TREE = node(
+    "run",
+    "Run a task",
+    subcommands=[node("now", "Run it now")],
+    arguments=[
+        argument("<NAME>", "Task name, such as ship[2]"),
+        argument("--listen <VALUE>", "Address [env: ORBIT_LISTEN] [default: [::]:1]", id="http_task.listen"),
+        argument("--output <OUTPUT>", "Output format", short="o", heading="Global options", **FORMATS),
+    ],
+    after="Examples:\n  orbit run ship\n\nIt needs no node.",
+)
 
 
 def body(name):
@@ -84,8 +77,9 @@ def test_tables_escape_bars_and_omit_empty_columns():
     assert table(("A", "B"), []) == ""
 
 
-def test_help_is_parsed_in_both_layouts():
-    command = clap_help.parse(("run",), HELP)
+def test_the_tree_gives_commands_options_and_examples():
+    command, child = command_tree.walk(TREE, ("run",))
+    assert (child.words, child.usage) == (("run", "now"), "orbit now")
     assert command.groups == {"Commands": [("now", "Run it now")]}
     assert command.options == [
         Option("<NAME>", "Task name, such as ship[2]"),
@@ -99,18 +93,15 @@ def test_help_is_parsed_in_both_layouts():
 
 def test_the_binary_does_not_see_the_environment(tmp_path, monkeypatch):
     orbit = tmp_path / "orbit"
-    orbit.write_text('#!/bin/sh\necho "$ORBIT_ADDRESS$COLUMNS"\n')
+    orbit.write_text('#!/bin/sh\necho "[$COLUMNS]"\n')
     orbit.chmod(0o755)
-    monkeypatch.setenv("ORBIT_ADDRESS", "elsewhere")
     monkeypatch.setenv("COLUMNS", "40")
-    assert binary.help_text(orbit, ()) == "10000\n"
+    assert binary.command_tree(orbit) == []
 
 
-def test_every_setting_needs_a_key():
-    option = Option("--http-task-allow <VALUE>", "Hosts", "ORBIT_HTTP_TASK_ALLOW")
-    assert settings.by_key([option], 'name: "http_task.allow",') == {"http_task.allow": option}
-    with pytest.raises(ValueError, match="--http-task-allow"):
-        settings.by_key([option], "")
+def test_settings_are_listed_by_their_key():
+    options = next(command_tree.walk(TREE)).options
+    assert settings.by_key(options) == {"http_task.listen": options[1]}
 
 
 def test_routes_show_their_own_bodies_and_link_to_shared_ones():

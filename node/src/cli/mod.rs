@@ -4,6 +4,7 @@
 //! - `args`: options and value parsers that commands share, and the rewriting of a line before it is parsed
 //! - `output`: stdout and stderr, tables, and the wording for terminals and pipes
 //! - `error`: errors and exit codes
+//! - `tree`: describes all commands for the reference
 
 use std::ffi::OsString;
 use std::process::ExitCode;
@@ -14,6 +15,7 @@ mod args;
 mod commands;
 mod error;
 mod output;
+mod tree;
 
 use args::{help, syntax};
 use commands::Command;
@@ -50,6 +52,10 @@ pub fn run() -> ExitCode {
     {
         completion::respond(request);
         return ExitCode::SUCCESS;
+    }
+    if matches!(&words[..], [_, request] if request == tree::REQUEST) {
+        let written = serde_json::to_writer(std::io::stdout().lock(), &tree::describe(definition()));
+        return if written.is_ok() { ExitCode::SUCCESS } else { ExitCode::FAILURE };
     }
     let arguments = match parse(&words) {
         Ok(arguments) => arguments,
