@@ -15,8 +15,9 @@
 
 use std::sync::Arc;
 
+use crate::definition::extras::LoadedDefinition;
+use crate::event::working::Recorded;
 use crate::stop::is_stopped;
-use crate::working::{LoadedDefinition, Recorded};
 
 mod compare;
 mod correlation;
@@ -65,7 +66,5 @@ pub fn backtest(
     Ok(simulation.report.differences)
 }
 
-#[cfg(test)]
-pub(crate) mod fixture;
 #[cfg(test)]
 mod tests;

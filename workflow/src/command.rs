@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 
 use crate::contract::is_too_large;
 use crate::definition::Definition;
-use crate::working::Recorded;
+use crate::event::working::Recorded;
 
 mod cancel;
 pub(crate) mod child;
@@ -21,9 +21,12 @@ pub(crate) mod deliver_by_key;
 pub(crate) mod delivery_result;
 mod dispatch;
 mod fail;
+#[cfg(test)]
+pub(crate) mod fixture;
 mod heartbeat;
 pub(crate) mod idempotency;
 pub(crate) mod migrate;
+pub(crate) mod migration;
 pub(crate) mod next_run;
 pub(crate) mod pause;
 pub(crate) mod recovery;
@@ -37,6 +40,7 @@ pub(crate) mod start;
 mod timer;
 mod token;
 mod uncertain;
+pub(crate) mod update_function;
 
 pub use crate::released::run::{Batch, Run, end_of_child};
 pub use cancel::Cancel;

@@ -20,8 +20,8 @@ use jsonschema::Draft;
 use serde::Serialize;
 use serde_json::Value as Json;
 
-use crate::document::has_large_number;
 use crate::footprint::Footprint;
+use crate::value::large_number::has_large_number;
 use crate::value::{Payload, Value, with_numbers_of};
 use budget::Exceeded;
 use compile_budget::Patterns;

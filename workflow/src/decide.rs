@@ -23,16 +23,17 @@
 //! A rule is a method that either returns an outcome or stops the walk with an event. The event propagates through the
 //! calling rules as the `Err` of a [`WalkResult`].
 
-use crate::command::next_run::NextDefinition;
+use crate::decide::creation::NextDefinition;
 use crate::event::TaskError;
+use crate::event::working::Event;
 use crate::value::Payload;
-use crate::working::Event;
 
 mod attempts;
 mod block;
 mod close;
 pub(crate) mod correction;
 pub(crate) mod correlation;
+pub(crate) mod creation;
 mod events;
 pub(crate) mod facts;
 mod failure;
@@ -58,13 +59,13 @@ mod watching;
 pub(crate) mod work_queue;
 
 pub use crate::released::decide::{BlockScope, Facts, WorkQueue, next_event};
+pub use crate::value::payload::PAYLOAD_BYTES_MAX;
 pub(crate) use attempts::Action;
 pub(crate) use block::{BEFORE_FAULTS, violation};
 pub(crate) use facts::Role;
 pub(crate) use function::compensation_input;
 pub(crate) use kept::has_always;
 pub(crate) use payloads::Corrections;
-pub(crate) use repeat::iteration_key;
 pub(crate) use revise::step_name;
 pub use scope::StartScope;
 pub use work_queue::DecisionCost;
@@ -75,9 +76,6 @@ pub use crate::deprecated::{Agenda, Work};
 
 /// The version of the rules for runs that [`Start`](crate::command::Start) begins. A run keeps its version.
 pub const RULES: u32 = 1;
-
-/// Maximum size of a payload in bytes, wherever it enters or leaves an execution.
-pub const PAYLOAD_BYTES_MAX: usize = 2 << 20;
 
 /// Maximum size of a value that the rules assemble from several payloads. A log entry has room for one such event.
 pub(crate) const EVENT_BYTES_MAX: usize = 8 << 20;

@@ -12,11 +12,13 @@ use crate::contract::Contract;
 use crate::expression::{Expression, Template};
 use crate::value::Value;
 
+pub(crate) mod ancestors;
 pub(crate) mod correlation;
 mod default_failure;
 pub(crate) mod dispatch_order;
 mod extensions;
 pub(crate) mod extras;
+pub(crate) mod function;
 pub(crate) mod progress;
 
 /// A registered workflow document, immutable.

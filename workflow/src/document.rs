@@ -22,6 +22,8 @@ mod check;
 pub(crate) mod compiler;
 pub(crate) mod data;
 mod fault;
+#[cfg(test)]
+pub(crate) mod fixture;
 mod grammar;
 mod hash;
 pub(crate) mod invisible;
@@ -36,16 +38,14 @@ mod text;
 mod watches;
 mod yaml;
 
-pub use crate::event::CODES as OWN_CODES;
+pub use crate::task_error::CODES as OWN_CODES;
 pub use build::NormalFormError;
 pub(crate) use data::Data;
 pub use data::yaml_payload;
+pub(crate) use fault::FaultCollector;
 pub use fault::{FAULTS_MAX, Fault, Faults, Warning};
-pub(crate) use fault::{FaultCollector, nearest};
 pub use grammar::BUILT_IN_TASKS;
 pub(crate) use grammar::{DURATION_MS_MAX, is_step_id};
-pub(crate) use large_numbers::has_large_number;
-pub(crate) use marked::join;
 pub use registered::{Registry, registry_warnings};
 
 /// The JSON Schema (2020-12) of the document, for editors. It covers the structure only. The compiler checks names,

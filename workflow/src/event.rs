@@ -11,16 +11,14 @@ use serde::{Deserialize, Serialize};
 use crate::key::Key;
 use crate::value::{Payload, Value};
 
-mod error;
 pub(crate) mod json;
 mod line;
 mod list;
 mod parts;
-mod sparse;
 mod weight;
 
 pub use crate::released::event::Recorded;
-pub use error::{CODES, TaskError, is_own_code};
+pub use crate::task_error::{CODES, TaskError, is_own_code};
 pub use json::ReadError;
 pub use parts::{
     Child, CloseReason, Compensation, Failure, Parent, Queue, RedriveAction, ResultKind, SignalTarget, SkipReason,

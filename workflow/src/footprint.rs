@@ -2,12 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::expression::Expression;
 use crate::pattern::Pattern;
-
-/// Memory of a compiled expression, and the addition for each byte of its text.
-const EXPRESSION_BYTES: usize = 1 << 10;
-const EXPRESSION_TEXT_BYTES: usize = 48;
 
 /// The memory of a compiled definition, or of a part of one. It is valid while that is alive.
 #[derive(Debug)]
@@ -20,14 +15,6 @@ pub struct Footprint {
 impl Footprint {
     pub(crate) fn new(own_bytes: usize) -> Self {
         Self { own_bytes, patterns: BTreeMap::new() }
-    }
-
-    /// The memory of one expression.
-    #[must_use]
-    pub fn of_expression(expression: &Expression) -> Self {
-        let mut footprint = Self::new(EXPRESSION_BYTES + expression.text().len() * EXPRESSION_TEXT_BYTES);
-        footprint.add_patterns(expression.literal_patterns());
-        footprint
     }
 
     pub(crate) fn add_patterns<'p>(&mut self, patterns: impl IntoIterator<Item = &'p Pattern>) {

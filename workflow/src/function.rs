@@ -9,26 +9,15 @@
 //!
 //! Every key inside a function has an `@` in its last segment, so it never names a step of the document.
 //!
-//! - `contract`: what a document declares; `spec`: what a worker adds
-//! - `rows`: the folded state; `update`: the worker's commands; `journal`: what it reads
+//! This module has those keys and, in `spec`, the settings of the steps that a worker adds. Each layer has its part:
 //!
-//! The rules are in `decide/function.rs`.
+//! - `definition/function.rs`: what a document declares
+//! - `state/function.rs`: the folded state; `state/journal.rs`: what a worker reads of it
+//! - `decide/function.rs`: the rules; `command/update_function.rs`: the worker's command
 
-use crate::definition::Definition;
-use crate::event::Queue;
 use crate::key::{self, Key};
-use crate::state::{Unit, Work};
 
-pub(crate) mod contract;
-pub(crate) mod journal;
-pub(crate) mod rows;
 pub(crate) mod spec;
-#[cfg(test)]
-mod tests;
-pub(crate) mod update;
-
-/// Follows a function's name in the task name of its activations. No task of a document can have such a name.
-pub const ACTIVATION_SUFFIX: &str = "()";
 
 /// Replaces the contract version in the queue of an inline step.
 pub(crate) const INLINE: &str = "inline";
@@ -57,29 +46,16 @@ pub(crate) fn activation_key(function: &str, number: u32) -> Key {
     Key::from(format!("{function}.@{number}"))
 }
 
-/// True for a task that only the holder of its function's activation can take.
-#[must_use]
-pub fn is_inline(unit: &Unit) -> bool {
-    matches!(&unit.work, Some(Work::Task(Queue { version: Some(version), .. })) if version == INLINE)
-}
-
-/// The signal that an added step waits for. The unit has its name as input, so readers need no other row.
-#[must_use]
-pub fn awaited_signal(unit: &Unit) -> Option<&str> {
-    Some(unit.input.as_ref().filter(|_| unit.opened)?.as_str().trim_matches('"'))
-}
-
-/// Like [`Definition::awaits`], but also for added steps.
-#[must_use]
-pub fn awaits(definition: &Definition, key: &str, unit: &Unit) -> bool {
-    awaited_signal(unit).is_some() || definition.awaits(key)
-}
-
 /// The name of a unit in reports: its step's id or name or, for an activation, the id of its function's step.
 pub(crate) fn step_name(key: &str) -> &str {
     match function_of(key) {
         Some(function) if is_activation(key) => key::last_segment(function).id,
-        Some(_) => rows::name_of(key),
+        Some(_) => name_of(key),
         None => key::last_segment(key).id,
     }
+}
+
+/// `main.ship@2` → `ship`.
+pub(crate) fn name_of(unit: &str) -> &str {
+    key::last_segment(unit).id.split('@').next().unwrap_or_default()
 }

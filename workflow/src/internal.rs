@@ -1,6 +1,9 @@
 //! Items that only Orbit's own crates use. They are not covered by the compatibility promise.
 
-pub mod working;
+/// The types that the engine works with.
+pub mod working {
+    pub use crate::working::*;
+}
 
 pub use crate::backtest::BacktestDifference;
 pub use crate::calendar::{Cron, Zone};
@@ -8,27 +11,27 @@ pub use crate::case::explore::{
     Exploration, ExploreError, ExploreOptions, ExploredCase, Finding, FindingLevel, RunBatch, explore,
 };
 pub use crate::command::deliver_by_key::DeliverByKey;
+pub use crate::command::migration::{MigrationCheck, MigrationFinding};
 pub use crate::command::next_run::{check_creation, is_carrying_signals};
 pub use crate::command::signal::require_unkeyed;
 pub use crate::decide::correlation::KeyedWait;
 pub use crate::definition::correlation::{CORRELATION_KEY_BYTES_MAX, correlation_key};
 pub use crate::definition::extras::{DefinitionExtras, LoadedDefinition};
-pub use crate::delay::{START_TIMER, delayed_until, waits_to_start};
 pub use crate::diff::*;
 pub use crate::document::compiler::{CompiledDocument, compile_documents};
 pub use crate::document::data::yaml_payloads;
 pub use crate::document::invisible::{InvisibleCharacter, invisible_cause};
 pub use crate::document::summary::DefinitionSummary;
-pub use crate::envelope::{Envelope, HasPayloads, INLINE_BYTES_MAX, PayloadRef};
 pub use crate::expression::payload_scope::PayloadScope;
 pub use crate::footprint::{Footprint, FootprintBudget};
-pub use crate::migration::{MigrationCheck, MigrationFinding};
 pub use crate::preview::{Effect, Preview};
 pub use crate::released::internal::*;
 pub use crate::rerun::RerunPlan;
 pub use crate::retry_after::with_retry_after;
 pub use crate::rfc3339::parse_rfc3339_ms;
 pub use crate::size_limit::SizeLimit;
+pub use crate::state::delay::{START_TIMER, delayed_until, waits_to_start};
+pub use crate::state::envelope::{Envelope, HasPayloads, INLINE_BYTES_MAX, PayloadRef};
 pub use crate::state::references::RowDetail;
 pub use crate::stop::StopFlag;
 pub use crate::value::memory::{estimated_bytes, measure_cached, note_cached};

@@ -287,6 +287,11 @@ pub(crate) fn digest<const N: usize>(parts: [&str; N]) -> [u8; 32] {
     hash.finalize().into()
 }
 
+/// The key of iteration `number` of the repeat at `around`.
+pub(crate) fn iteration_key(around: &str, number: u32) -> Key {
+    Key::from(format!("{around}#{number}"))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -3,27 +3,44 @@
 //! This crate has no runtime, clock, randomness or I/O. Time and random values are arguments, and side effects are
 //! requested through events. The same history therefore gives the same decisions on every node, in tests and in replay.
 //!
-//! Read the modules in this order:
+//! The modules are layers. Each imports only from those listed before it, and this is also the reading order. The one
+//! exception is that a public module re-exports its wrappers from `released` and `deprecated`.
+//!
+//! # Language
 //!
 //! - [`value`]: JSON values for expressions, and payloads that are kept byte for byte
-//! - `calendar`: time zones and cron expressions
-//! - [`expression`]: the expressions and templates of a document
+//! - `excerpt`, `suggestion`: parts of messages; `sparse`: JSON without absent fields; [`failpoint`]: deliberate bugs
+//! - `stop`: ends costly work early; `size_limit`: the size limits of a run
+//! - `rfc3339`, `calendar`: times, time zones and cron expressions
+//! - `pattern`: regular expressions; `footprint`: the estimated memory of a definition
 //! - [`contract`]: JSON Schemas of inputs and outputs
+//! - [`expression`]: the expressions and templates of a document
+//! - [`key`]: keys of units and timers, and idempotency keys; `task_error`: the errors of units
 //! - [`definition`]: a validated, compiled workflow
-//! - `footprint`: the estimated memory of a definition; `size_limit`: the size limits of a run
 //! - [`document`]: the compiler from YAML or JSON to a definition
-//! - [`key`]: keys of units and timers, and idempotency keys
-//! - [`event`]: the events of a history
-//! - [`state`]: the state of a run, folded from its history
-//! - `envelope`: stored events and rows that refer to their large payloads
+//! - `function`: the steps that a worker adds at run time
+//!
+//! # State
+//!
+//! - [`event`]: the events of a history; `retry_after`: the delay that an error asks for
+//! - [`state`]: the state of a run, folded from its history, and its stored rows
+//!
+//! # Run
+//!
 //! - [`decide`]: the language rules, which derive the next events from a state
-//! - [`command`]: external commands and their results
-//! - `function`: blocks whose steps a worker adds at run time
-//! - [`replay`]: checks a recorded history by deciding it again
-//! - `migration`, `rerun`: continue a run under another definition, or in a new execution
-//! - `diff`, `preview`, `backtest`: show what a definition or a command would change; `stop` ends them early
+//! - [`command`]: external commands and their results, including migration to another definition
+//!
+//! # Tools
+//!
+//! - `reply`: finds the reply to a signal; [`replay`]: checks a recorded history by deciding it again
 //! - [`case`]: workflow tests with mocked tasks and simulated time
-//! - `internal::working`: the types that the engine uses; `released`: the public API as wrappers around them
+//! - `diff`, `preview`, `backtest`: show what a definition or a command would change
+//! - `rerun`: continues a run in a new execution
+//!
+//! # Released
+//!
+//! - `working`: the types that the engine uses; `released`: the public API as wrappers around them
+//! - `deprecated`: former names; `internal`: exports for Orbit's other crates
 
 #![warn(missing_docs, unreachable_pub)]
 
@@ -34,12 +51,11 @@ pub mod command;
 pub mod contract;
 pub mod decide;
 pub mod definition;
-mod delay;
 mod deprecated;
 mod diff;
 pub mod document;
-mod envelope;
 pub mod event;
+mod excerpt;
 pub mod expression;
 pub mod failpoint;
 mod footprint;
@@ -47,7 +63,6 @@ mod function;
 #[doc(hidden)]
 pub mod internal;
 pub mod key;
-mod migration;
 mod pattern;
 mod preview;
 mod released;
@@ -57,11 +72,15 @@ mod rerun;
 mod retry_after;
 mod rfc3339;
 mod size_limit;
+mod sparse;
 pub mod state;
 mod stop;
+mod suggestion;
+mod task_error;
+#[cfg(test)]
+mod tests;
 pub mod value;
-
-use internal::working;
+mod working;
 
 #[allow(deprecated)]
 #[doc(hidden)]

@@ -6,16 +6,15 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
+use crate::command::run::{Batch, CommandError, Run, RunCommand};
 use crate::command::{Cancel, Command, CommandContext, Refusal, Resume, TimeoutDue, TimerDue};
-use crate::delay::START_TIMER;
+use crate::event::working::{Event, Recorded, StepAttemptFailed, StepAttemptUncertain, StepSucceeded};
 use crate::event::{CloseReason, TaskError, UncertainReason};
 use crate::key::{self, COMPENSATE, Key, ROOT};
+use crate::state::delay::START_TIMER;
 use crate::state::{Head, Unit, Work};
 use crate::stop::is_stopped;
 use crate::value::Payload;
-use crate::working::{
-    Batch, CommandError, Event, Recorded, Run, RunCommand, StepAttemptFailed, StepAttemptUncertain, StepSucceeded,
-};
 
 mod effects;
 

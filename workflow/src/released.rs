@@ -8,34 +8,16 @@ use std::sync::Arc;
 
 use crate::definition::Definition;
 use crate::definition::extras::DefinitionExtras;
-use crate::event::Recorded;
-use crate::replay::{Difference, Error, Replayed, replayer};
-use crate::working::{self, LoadedDefinition, Migration, ReplayError};
+use crate::working::LoadedDefinition;
 
 pub(crate) mod case;
 pub(crate) mod decide;
 pub(crate) mod event;
 pub(crate) mod internal;
+pub(crate) mod replay;
 pub(crate) mod run;
 pub(crate) mod state;
 
 fn loaded(definition: Arc<Definition>) -> Arc<LoadedDefinition> {
     Arc::new(LoadedDefinition { extras: DefinitionExtras::rebuild(&definition), definition })
-}
-
-pub(crate) fn replay(
-    definition: &Definition,
-    migrations: &[Migration],
-    execution_id: &str,
-    history: &[Recorded],
-) -> Result<Replayed, Error> {
-    let (extras, history) = (DefinitionExtras::rebuild(definition), event::working_history(history));
-    replayer::replay(definition, &extras, migrations, execution_id, &history).map_err(|error| match error {
-        ReplayError::History(error) => error,
-        ReplayError::Difference(found) => Error::Difference(Box::new(Difference {
-            seq: found.seq,
-            expected: found.expected.and_then(working::Event::into_released),
-            recorded: found.recorded.and_then(working::Event::into_released),
-        })),
-    })
 }

@@ -6,11 +6,11 @@
 //!
 //! Events from commands are trusted. Replay cannot detect that a worker's result was altered.
 
-use crate::definition::Definition;
-use crate::event::{Event, Recorded, Seq};
-use crate::released;
+use crate::event::{Event, Seq};
 
 pub(crate) mod replayer;
+
+pub use crate::released::replay::replay;
 
 /// The summary of a successful replay.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -60,17 +60,4 @@ pub enum Error {
     /// The rules decide a different event.
     #[error("event {} differs from the replayed event", .0.seq)]
     Difference(Box<Difference>),
-}
-
-/// Replays the history of a run, event by event. Each event is decided by a full walk over all open nodes, so a
-/// successful replay also shows that the work queue that wrote the history missed nothing, and that its batches could
-/// have been split anywhere. In a run with many units, the full walk runs only periodically and a work queue decides in
-/// between, so that replay time stays linear in the length of the history.
-///
-/// Tokens may lack their random part, as in the API's responses. The rules never read it.
-///
-/// # Errors
-/// The first [`Difference`], or the history is incomplete or belongs to another definition or rules version.
-pub fn replay(definition: &Definition, execution_id: &str, history: &[Recorded]) -> Result<Replayed, Error> {
-    released::replay(definition, &[], execution_id, history)
 }

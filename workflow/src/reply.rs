@@ -3,14 +3,13 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::decide::facts::Facts;
+use crate::definition::ancestors::{is_in_handler, with_ancestors};
+use crate::definition::extras::{LoadedDefinition, OWN_EVENT};
 use crate::definition::{Kind, Step};
+use crate::event::working::{Event, Recorded};
 use crate::event::{Seq, TaskError};
 use crate::key::{self, Key, ROOT};
-use crate::rerun::{is_in_handler, with_ancestors};
-use crate::working::{Event, Facts, LoadedDefinition, Recorded};
-
-/// In an event handler, the value of `reply_to` that stands for the handler's own signal.
-pub(crate) const OWN_EVENT: &str = "event";
 
 impl Facts<'_> {
     /// The wait or event handler whose signals the success of this unit answers.

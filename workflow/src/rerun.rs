@@ -11,12 +11,16 @@
 use std::collections::HashSet;
 
 use crate::decide::has_always;
+use crate::definition::ancestors::is_in_handler;
+use crate::definition::extras::LoadedDefinition;
 use crate::definition::{Definition, Step};
-use crate::document::nearest;
+use crate::event::working::Event;
+use crate::function::function_of;
 use crate::key::{self, COMPENSATE, Key, ROOT};
+use crate::state::run_state::RunState;
 use crate::state::{Execution, Status, UndoOutcome, Unit};
+use crate::suggestion::nearest;
 use crate::value::Payload;
-use crate::working::{Event, LoadedDefinition, RunState, function_of};
 
 mod compatibility;
 pub(crate) mod correction;
@@ -155,16 +159,6 @@ fn find_step<'a>(definition: &'a Definition, id: &str) -> Result<&'a Step, Strin
         return Err(format!("`{id}` belongs to a handler; name a step outside the handlers"));
     }
     Ok(step)
-}
-
-/// `step` and the block steps around it, innermost first.
-pub(crate) fn with_ancestors<'a>(definition: &'a Definition, step: &'a Step) -> impl Iterator<Item = &'a Step> {
-    std::iter::successors(Some(step), move |step| step.parent.map(|parent| definition.step(parent)))
-}
-
-pub(crate) fn is_in_handler(definition: &Definition, step: &Step) -> bool {
-    let top = with_ancestors(definition, step).last().unwrap_or(step);
-    definition.root.steps.get(top.position as usize) != definition.by_id.get(&top.id)
 }
 
 fn sources<'k>(kept: &'k [KeptUnit<'_>], extent: Extent) -> HashSet<&'k str> {

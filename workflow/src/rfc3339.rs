@@ -69,7 +69,6 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::expression::text::parse_timestamp_ms;
 
     #[test]
     fn timestamp_syntax_in_filters_is_backward_compatible() {
@@ -97,16 +96,6 @@ mod tests {
     }
 
     proptest! {
-        #[test]
-        fn times_printed_by_jiff_are_read_back(
-            ms in -62_000_000_000_000_i64..253_000_000_000_000,
-            offset_minutes in -1_439..=1_439,
-        ) {
-            let offset = jiff::tz::Offset::from_seconds(offset_minutes * 60).unwrap();
-            let text = jiff::Timestamp::from_millisecond(ms).unwrap().display_with_offset(offset).to_string();
-            prop_assert_eq!((parse_rfc3339_ms(&text), parse_timestamp_ms(&text)), (Some(ms), Some(ms)), "{}", text);
-        }
-
         #[test]
         fn unexpected_character_anywhere_is_rejected(at in 0_usize..29, foreign in "[a-s/ä€😀]") {
             let mut text = "2026-01-31T12:00:00.123+02:00".to_owned();

@@ -9,15 +9,19 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::event::working::Event;
 use crate::event::{Compensation, Parent, Seq, TaskError};
 use crate::failpoint::{self, Failpoint};
 use crate::key::{self, Key};
 use crate::value::Payload;
-use crate::working::Event;
 
 mod check;
+pub(crate) mod delay;
 pub(crate) mod difference;
+pub(crate) mod envelope;
 mod evolve;
+pub(crate) mod function;
+pub(crate) mod journal;
 mod redriven;
 pub(crate) mod references;
 pub(crate) mod row_kind;

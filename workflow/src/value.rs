@@ -16,8 +16,10 @@ use serde::de::{self, Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
 use serde::ser::{Serialize, Serializer};
 
 mod digits;
+pub(crate) mod large_number;
 pub(crate) mod memory;
 pub(crate) mod payload;
+pub(crate) mod pointer;
 pub(crate) mod text;
 mod validate;
 

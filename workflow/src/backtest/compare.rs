@@ -6,10 +6,11 @@ use super::report::{bare, change, is_same, payload_change, subject};
 use super::simulation::Simulation;
 use crate::definition::Step;
 use crate::event::TaskError;
+use crate::event::working::Event;
+use crate::function::function_of;
 use crate::key::{self, Key};
 use crate::state::{Execution, Head, RunStatus, Status, Unit};
 use crate::value::Payload;
-use crate::working::{Event, function_of};
 
 impl Simulation<'_> {
     /// Compares an event before it is applied. `outcome` is the unit that it resolves or suspends.

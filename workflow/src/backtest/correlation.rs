@@ -6,8 +6,8 @@ use super::simulation::Simulation;
 use crate::decide::correlation::keyed_wait;
 use crate::definition::correlation::is_keyed_signal;
 use crate::event::Seq;
+use crate::event::working::{Event, Recorded, SignalConsumed, SignalReceived};
 use crate::key::Key;
-use crate::working::{Event, Recorded, SignalConsumed, SignalReceived};
 
 impl<'a> Simulation<'a> {
     /// The unit that the signal at `seq` reaches by key. A signal that was buffered was sent by execution id.

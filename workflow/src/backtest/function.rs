@@ -2,10 +2,11 @@
 
 use super::simulation::Simulation;
 use crate::event::CloseReason;
+use crate::event::working::Event;
 use crate::function::spec::{AddedKind, StepSpec};
 use crate::function::{function_of, is_added};
 use crate::key::{self, Key};
-use crate::working::{Event, RunState};
+use crate::state::run_state::RunState;
 
 /// The activation whose code has caused the event, which follows `state`.
 pub(super) fn author<'s>(state: &'s RunState, event: &Event) -> Option<&'s Key> {

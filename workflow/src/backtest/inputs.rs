@@ -5,13 +5,15 @@ use crate::command::recovery::continue_child;
 use crate::command::signal::require_unkeyed;
 use crate::command::{Redrive, Refusal};
 use crate::decide::violation;
-use crate::event::{CloseReason, RedriveAction, UncertainReason};
-use crate::key::{Key, ROOT};
-use crate::state::{Status, Work};
-use crate::working::{
+use crate::event::working::{
     Event, Recorded, SignalReceived, StepAttemptFailed, StepAttemptUncertain, StepSucceeded, TimerFired,
-    WorkflowRedriven, WorkflowResumed, WorkflowTimeoutReached, is_activation, is_inline,
+    WorkflowRedriven, WorkflowResumed, WorkflowTimeoutReached,
 };
+use crate::event::{CloseReason, RedriveAction, UncertainReason};
+use crate::function::is_activation;
+use crate::key::{Key, ROOT};
+use crate::state::function::is_inline;
+use crate::state::{Status, Work};
 
 pub(super) enum Input<'a> {
     /// A signal, an operator's command, the end of a delayed start, or the recorded timeout of the run.

@@ -6,9 +6,9 @@ use super::recording::Call;
 use super::report::{change, is_same, payload_change};
 use super::simulation::{Simulation, UNRECORDED};
 use crate::case::duration;
-use crate::delay::{timeout_origin_ms, waits_to_start};
+use crate::event::working::{Event, Recorded, StepScheduled};
 use crate::key::{DEADLINE, GRACE, Key};
-use crate::working::{Event, Recorded, StepScheduled};
+use crate::state::delay::{timeout_origin_ms, waits_to_start};
 
 impl<'a> Simulation<'a> {
     pub(super) fn mock_call(&mut self, scheduled: &mut StepScheduled) {

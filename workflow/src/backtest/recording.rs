@@ -5,12 +5,15 @@ use std::collections::{HashMap, HashSet};
 use super::function::author;
 use crate::command::child::is_replacement;
 use crate::command::redrive_options::is_ended_attempt;
-use crate::delay::START_TIMER;
+use crate::decide::facts::NEWEST_RULES;
+use crate::event::working::{Event, Recorded, StepScheduled, WorkflowCreated};
 use crate::event::{RedriveAction, Seq, UncertainReason};
+use crate::function::function_of;
 use crate::key::{self, COMPENSATE, DEADLINE, GRACE, Key};
+use crate::state::delay::START_TIMER;
+use crate::state::run_state::RunState;
 use crate::state::{Status, Unit};
 use crate::value::Payload;
-use crate::working::{Event, NEWEST_RULES, Recorded, RunState, StepScheduled, WorkflowCreated, function_of};
 
 pub(super) struct Recording<'a> {
     pub history: &'a [Recorded],

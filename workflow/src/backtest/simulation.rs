@@ -7,10 +7,14 @@ use super::inputs::Input;
 use super::recording::{Recording, couples_steps, outcome_key};
 use super::report::{Report, subject};
 use crate::decide::Limits;
+use crate::decide::facts::Facts;
+use crate::decide::work_queue::WorkQueue;
+use crate::definition::extras::LoadedDefinition;
 use crate::event::Seq;
+use crate::event::working::{Event, Recorded};
 use crate::key::Key;
+use crate::state::run_state::RunState;
 use crate::stop::is_stopped;
-use crate::working::{Event, Facts, LoadedDefinition, Recorded, RunState, WorkQueue};
 
 /// The candidate may write twice the recorded history, plus this many events and bytes.
 const EXTRA_EVENTS_MAX: u64 = 10_000;

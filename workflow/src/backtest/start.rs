@@ -4,12 +4,16 @@ use std::sync::Arc;
 
 use super::inputs::Input;
 use super::simulation::Simulation;
+use crate::command::run::Run;
 use crate::command::signal::require_unkeyed;
+use crate::command::start::StartRun;
 use crate::command::{Refusal, Start};
 use crate::decide::Role;
-use crate::delay::timeout_origin_ms;
+use crate::decide::facts::Facts;
+use crate::event::working::{Event, WorkflowCreated};
+use crate::function::function_of;
 use crate::key;
-use crate::working::{Event, Facts, Run, StartRun, WorkflowCreated, function_of};
+use crate::state::delay::timeout_origin_ms;
 
 impl Simulation<'_> {
     /// Returns false if the candidate refuses the input.

@@ -1,10 +1,11 @@
-use super::fixture::{TestRun, definition, edited, start};
 use super::*;
+use crate::command::fixture::{TestRun, start, start_run};
 use crate::command::migrate::Migrate;
+use crate::command::start::StartRun;
 use crate::command::{Cancel, Pause, Redrive, Resume, Start};
-use crate::delay::START_TIMER;
+use crate::document::fixture::{definition, edited};
 use crate::event::RedriveAction;
-use crate::internal::DelayedStart;
+use crate::state::delay::START_TIMER;
 use crate::value::Payload;
 
 const ORDER: &str = "
@@ -155,7 +156,7 @@ fn longer_wait_does_not_assume_that_no_signal_comes() {
 #[test]
 fn delays_pauses_and_redrives_are_repeated() {
     let body = edited(ORDER, ", compensate: {task: undo}", "");
-    let mut run = TestRun::start_with(&body, "x", DelayedStart { start: start(), at_ms: 9_000 });
+    let mut run = TestRun::start_with(&body, "x", StartRun { at_ms: Some(9_000), ..start_run() });
     assert_eq!(differences(&run, " * 100", ""), NONE);
     run.fire(START_TIMER).fail("charge", "BUSY");
     run.handle(Redrive { steps: Some(vec!["charge".into()]), action: RedriveAction::Retry, output: None });
@@ -215,7 +216,7 @@ fn incomplete_history_is_untested() {
 fn early_retry_of_a_revised_call_is_repeated() {
     let (mut run, fixed) = (TestRun::start(ORDER), definition(&edited(ORDER, " * 100", "")));
     let redrive = Some(Redrive { steps: Some(vec!["charge".into()]), action: RedriveAction::Retry, output: None });
-    let recovery = redrive.map(crate::working::Recovery::Redrive);
+    let recovery = redrive.map(crate::command::recovery::Recovery::Redrive);
     run.fail("charge", "BUSY").handle(Migrate { definition: fixed, drop_compensations: false, recovery });
     assert_eq!(lines(&run, ORDER), ["would now run `charge` with a different input | amount: 5 → 500"]);
 }
@@ -226,7 +227,7 @@ fn migrated_run_supplies_the_result_of_its_revised_call() {
     let fixed = edited(&broken, " * 100", "");
     let mut run = TestRun::start(&broken);
     let redrive = Some(Redrive { steps: None, action: RedriveAction::Retry, output: None });
-    let recovery = redrive.map(crate::working::Recovery::Redrive);
+    let recovery = redrive.map(crate::command::recovery::Recovery::Redrive);
     run.fail("charge", "LIMIT").handle(Migrate { definition: definition(&fixed), drop_compensations: false, recovery });
     run.succeed("charge", "1").fire("nap").succeed("ship", "2");
     assert_eq!(lines(&run, &fixed), [CHEAPER]);

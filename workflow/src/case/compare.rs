@@ -7,9 +7,9 @@ use super::simulated_run::SimulatedRun;
 use super::waiting::waiting_for;
 use super::world::World;
 use super::{built_in, invariant, ledger};
+use crate::event::working::{Event, Recorded};
 use crate::state::RunStatus;
 use crate::value::{Payload, Value};
-use crate::working::{Event, Recorded};
 
 /// Maximum number of similar lines shown for an unmet expectation.
 const NEAREST_MAX: usize = 5;

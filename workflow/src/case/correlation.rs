@@ -12,10 +12,11 @@ use crate::command::Refusal;
 use crate::command::deliver_by_key::DeliverByKey;
 use crate::decide::correlation::{keyed_wait, keyed_waits};
 use crate::definition::correlation::{correlation_key, is_keyed_signal};
+use crate::definition::extras::LoadedDefinition;
 use crate::event::Seq;
+use crate::event::working::Event;
 use crate::key::Key;
 use crate::value::{Payload, Value};
-use crate::working::{Event, LoadedDefinition};
 
 const DAY_MS: u64 = 86_400_000;
 const TTL_MS: RangeInclusive<u64> = 1_000..=90 * DAY_MS;
@@ -120,7 +121,7 @@ impl World<'_> {
                 .signals
                 .get(&step.name)
                 .ok_or("UNKNOWN_SIGNAL")?
-                .with_rules(crate::working::NEWEST_RULES)
+                .with_rules(crate::decide::facts::NEWEST_RULES)
                 .accept(payload.clone())
             {
                 Ok(_) => return Ok(Arc::clone(version)),

@@ -34,9 +34,10 @@ use serde_json::{Value as Json, json};
 
 use super::file::{Case, is_payload, parse_cases};
 use super::names::Names;
+use crate::case::function_worker::FunctionWorker;
+use crate::definition::extras::LoadedDefinition;
 use crate::document::{Data, Faults, Format};
 use crate::value::Payload;
-use crate::working::{FunctionWorker, LoadedDefinition};
 pub use report::{Exploration, ExploredCase, Finding, FindingLevel};
 pub use search::RunBatch;
 

@@ -12,11 +12,11 @@ use super::names::Names;
 use super::scalar::{Moments, Ms, OneOrMany, Output, Sent, Times, When, present};
 use super::trigger::Trigger;
 use super::wording;
+use crate::definition::extras::LoadedDefinition;
 use crate::document::invisible::naming_invisible;
 use crate::document::{Data, Fault, FaultCollector, Faults, Format};
 use crate::event::UncertainReason;
 use crate::value::Value;
-use crate::working::LoadedDefinition;
 
 /// A test case: its input, mocks, scripted requests and expectations.
 #[derive(Clone, Debug, Deserialize)]

@@ -8,12 +8,15 @@ use super::function_worker::{CodeResult, Coroutine, FunctionWorker};
 use super::report::Difference;
 use super::simulated_run::{Cause, Offer, RunIndex};
 use super::world::{Action, World};
+use crate::command::update_function::UpdateFunction;
 use crate::command::{DispatchTask, Fail, Token};
-use crate::document::nearest;
+use crate::definition::function::ACTIVATION_SUFFIX;
+use crate::event::working::{Event, Recorded};
 use crate::event::{Queue, Seq};
+use crate::function::is_activation;
 use crate::key::{self, Key};
 use crate::state::{Unit, Work};
-use crate::working::{ACTIVATION_SUFFIX, Event, Recorded, UpdateFunction, is_activation};
+use crate::suggestion::nearest;
 
 /// An activation that a function worker holds.
 #[derive(Debug)]

@@ -9,11 +9,13 @@ use serde::Deserialize;
 use serde_json::{Value as Json, json};
 
 use super::file::Case;
+use crate::command::run::Run;
+use crate::command::update_function::FunctionEntry;
+use crate::event::working::StepAdded;
 use crate::event::{Queue, Seq, TaskError};
 use crate::key::{self, Key};
 use crate::state::{Status, Unit};
 use crate::value::Payload;
-use crate::working::{FunctionEntry, Run, StepAdded};
 
 /// A process that runs the code of durable functions for test cases.
 pub trait FunctionWorker: Debug + Send + Sync + RefUnwindSafe {

@@ -8,9 +8,9 @@ use super::compare::default_execution;
 use super::file::Case;
 use super::ledger::{Effect, HTTP_TASK};
 use super::world::World;
+use crate::command::run::Run;
 use crate::expression::Expression;
 use crate::value::{Payload, Value};
-use crate::working::Run;
 
 const VARIABLES: [&str; 7] = ["effects", "finished", "input", "status", "output", "error", "steps"];
 const EFFECT_FIELDS: [&str; 6] = ["execution", "run", "unit", "input", "output", "undone"];

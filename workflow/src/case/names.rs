@@ -5,10 +5,13 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::file::{Case, Expect};
-use crate::document::{BUILT_IN_TASKS, Data, FAULTS_MAX, FaultCollector, is_step_id, join, nearest};
+use crate::definition::extras::LoadedDefinition;
+use crate::document::{BUILT_IN_TASKS, Data, FAULTS_MAX, FaultCollector, is_step_id};
+use crate::event::working::Event;
 use crate::key::{self, COMPENSATE, DEADLINE, GRACE};
 use crate::state::RunStatus;
-use crate::working::{Event, LoadedDefinition};
+use crate::suggestion::nearest;
+use crate::value::pointer::join;
 
 /// The name that stands for the workflow itself where an event line would name a step.
 const WORKFLOW: &str = "(workflow)";

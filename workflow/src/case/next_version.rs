@@ -3,7 +3,7 @@
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
-use crate::working::LoadedDefinition;
+use crate::definition::extras::LoadedDefinition;
 
 /// Chooses the definition of the next run after a continue-as-new.
 #[derive(Default)]

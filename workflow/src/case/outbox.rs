@@ -5,16 +5,18 @@ use std::sync::Arc;
 use super::report::Difference;
 use super::simulated_run::{MessageId, RunIndex};
 use super::world::{Action, World};
+use crate::command::child::{ReplaceChild, is_child_of, is_continuation, leaves_work, with_left_work};
+use crate::command::delivery_result::end_of_child;
+use crate::command::migrate::Migrate;
+use crate::command::migration::check_next_run;
+use crate::command::recovery::Recovery;
+use crate::command::start::StartRun;
 use crate::command::{Cancel, DeliveryResult, undeliverable, unstartable};
+use crate::definition::extras::LoadedDefinition;
 use crate::event::{Parent, TaskError};
 use crate::key::Key;
-use crate::migration::check_next_run;
 use crate::state::{RunStatus, Unit, Work};
 use crate::value::{Payload, Value};
-use crate::working::{
-    LoadedDefinition, Migrate, Recovery, ReplaceChild, StartRun, end_of_child, is_child_of, is_continuation,
-    leaves_work, with_left_work,
-};
 
 /// A message to another execution.
 #[derive(Clone, Debug)]

@@ -1,7 +1,7 @@
 //! The error that a caller receives for a refused command.
 
 use crate::command::Refusal;
-use crate::working::CommandError;
+use crate::command::run::CommandError;
 
 /// A public error code and its message.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -2,8 +2,8 @@
 
 use std::fmt;
 
+use crate::event::working::Event;
 use crate::value::Payload;
-use crate::working::Event;
 
 /// Maximum characters of a value shown next to an event line.
 const VALUE_MAX: usize = 120;

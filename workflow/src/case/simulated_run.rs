@@ -6,10 +6,11 @@ use std::rc::Rc;
 use super::function::Activation;
 use super::worker::MockResult;
 use super::world::Action;
+use crate::command::run::Run;
 use crate::event::Seq;
+use crate::event::working::{Event, Recorded};
 use crate::key::Key;
 use crate::state::{Status, Unit};
-use crate::working::{Event, Recorded, Run};
 
 /// Index of a run in the simulation's list of runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

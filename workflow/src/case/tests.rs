@@ -346,3 +346,9 @@ fn redriven_child_continues_unless_it_has_compensated() {
         assert!(differences.is_empty(), "{differences:?}");
     }
 }
+
+#[test]
+fn invisible_character_in_a_test_file_is_named_with_its_position() {
+    let faults = parse("- name: a\n  expect:\u{a0}{status: completed}\n").unwrap_err().to_string();
+    assert_eq!(faults, "2:10: invisible character U+00A0 (no-break space); replace it with an ordinary space");
+}

@@ -2,7 +2,8 @@
 
 use super::report::{self, Difference};
 use super::simulated_run::SimulatedRun;
-use crate::working::{Facts, RunState};
+use crate::decide::facts::Facts;
+use crate::state::run_state::RunState;
 
 /// Histories up to this length are checked after every command. Longer histories are checked only occasionally, because
 /// a check takes time proportional to the length.

@@ -3,9 +3,9 @@
 use super::simulated_run::SimulatedRun;
 use crate::decide::correlation::keyed_wait;
 use crate::definition::Kind;
+use crate::function::is_activation;
 use crate::key::{self, Key};
 use crate::state::{Status, Unit, Work};
-use crate::working::is_activation;
 
 /// Maximum number of units listed. The rest are only counted.
 const SHOWN_MAX: usize = 5;

@@ -9,13 +9,15 @@ use super::scalar::{Ms, OneOrMany};
 use super::simulated_run::{Cause, Offer, RunIndex};
 use super::trace::Dispatch;
 use super::world::{Action, World};
+use crate::command::run::Run;
 use crate::command::{Complete, DispatchTask, Expire, Expiry, Fail, Token, Uncertain};
 use crate::event::{TaskError, UncertainReason};
+use crate::function::is_activation;
 use crate::key::Key;
 use crate::retry_after::with_retry_after;
+use crate::state::function::is_inline;
 use crate::state::{Unit, Work};
 use crate::value::{Payload, Value};
-use crate::working::{Run, is_activation, is_inline};
 
 /// Default duration of a mocked task, ms.
 pub(super) const AFTER: Ms = Ms(10);

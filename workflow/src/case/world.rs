@@ -17,11 +17,14 @@ use super::trace::{Detail, Trace};
 use super::trigger::Trigger;
 use super::verify;
 use super::worker::{MockResult, Mocks};
+use crate::command::run::{CommandError, Run, RunCommand};
+use crate::command::start::StartRun;
 use crate::command::{Accepted, Expire, Expiry, SendSignal, Start, TimeoutDue, TimerDue, Token};
+use crate::definition::extras::LoadedDefinition;
+use crate::event::working::Event;
 use crate::event::{Parent, Queue, TaskError, UncertainReason};
 use crate::key::Key;
 use crate::value::{Payload, Value};
-use crate::working::{CommandError, Event, LoadedDefinition, Run, RunCommand, StartRun};
 
 /// Maximum actions per case. A workflow that needs more is treated as endless.
 const STEPS_MAX: usize = if cfg!(test) { 5_000 } else { 400_000 };

@@ -2,9 +2,9 @@
 
 use super::{Command, CommandContext, Refusal};
 use crate::event::CloseReason;
+use crate::event::working::{CancelRequested, WorkflowResumed};
 use crate::key::ROOT;
 use crate::state::RunStatus;
-use crate::working::{CancelRequested, WorkflowResumed};
 
 /// Cancels a run by closing its root block. A repeated cancel has no effect.
 #[derive(Debug)]

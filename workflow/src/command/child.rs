@@ -6,11 +6,13 @@
 //! ```
 
 use super::{Command, CommandContext, Refusal};
+use crate::command::recovery::AffectedWork;
+use crate::command::run::Run;
+use crate::event::working::StepScheduled;
 use crate::event::{Compensation, Parent, TaskError};
 use crate::key::{self, Key};
 use crate::state::{Execution, Status, Unit, Work};
 use crate::value::{Payload, Value};
-use crate::working::{AffectedWork, Run, StepScheduled};
 
 /// Addresses the next attempt of a redriven unit to its earlier child, unless a migration has changed the request.
 pub(crate) fn keep_id(scheduled: &mut StepScheduled, state: &Execution) {

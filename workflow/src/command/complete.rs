@@ -5,12 +5,14 @@
 
 use super::result::digest;
 use super::{Command, CommandContext, Refusal, ResultAnswer, Token};
+use crate::event::working::StepSucceeded;
 use crate::event::{ResultKind, TaskError};
+use crate::function::is_activation;
 use crate::key::Key;
 use crate::size_limit::SizeLimit;
+use crate::state::function::is_inline;
 use crate::state::{Unit, Work};
 use crate::value::Payload;
-use crate::working::{StepSucceeded, is_activation, is_inline};
 
 /// A task's success.
 #[derive(Debug)]

@@ -1,10 +1,15 @@
 //! Records the events of a command, and runs the rules until its batch is full.
 
-use super::next_run::NextDefinition;
 use super::{BATCH_BYTES_MAX, CommandContext};
+use crate::command::run::{Batch, Run};
 use crate::decide::Limits;
+use crate::decide::creation::NextDefinition;
+use crate::decide::facts::Facts;
+use crate::decide::work_queue::WorkQueue;
+use crate::definition::extras::LoadedDefinition;
+use crate::event::working::{Event, StepScheduled};
 use crate::state::InputRow;
-use crate::working::{Batch, Event, Facts, LoadedDefinition, Run, RunState, StepScheduled, WorkQueue};
+use crate::state::run_state::RunState;
 
 impl CommandContext<'_> {
     pub(crate) fn state(&self) -> &RunState {

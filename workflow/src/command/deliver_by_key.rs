@@ -2,9 +2,9 @@
 
 use super::{Command, CommandContext, Refusal};
 use crate::decide::correlation::keyed_wait;
+use crate::event::working::{SignalConsumed, SignalReceived};
 use crate::key::Key;
 use crate::value::Payload;
-use crate::working::{SignalConsumed, SignalReceived};
 
 /// Gives a signal to one keyed wait. The caller has matched the keys.
 ///

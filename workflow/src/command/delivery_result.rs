@@ -1,11 +1,12 @@
 //! Records the result of a child workflow or a sent signal, at most once per attempt (L8).
 
 use super::{Command, CommandContext, Refusal};
+use crate::command::run::Run;
+use crate::event::working::{StepAttemptUncertain, StepSucceeded};
 use crate::event::{Parent, TaskError, UncertainReason};
 use crate::key::Key;
 use crate::state::{RunStatus, Status};
 use crate::value::{Payload, Value};
-use crate::working::{Run, StepAttemptUncertain, StepSucceeded};
 
 /// The parent of a finished child run, and the result to deliver to it. `None` if the run has no parent, is still
 /// running, or continued as new (L8).

@@ -1,10 +1,10 @@
 //! Dispatches a scheduled task to a worker.
 
 use super::{Command, CommandContext, Refusal, Token};
+use crate::event::working::StepDispatched;
 use crate::failpoint::{self, Failpoint};
 use crate::key::Key;
 use crate::state::Status;
-use crate::working::StepDispatched;
 
 /// Assigns a ready unit to a worker slot.
 #[derive(Debug)]

@@ -3,13 +3,9 @@
 
 use std::collections::BTreeSet;
 
+use crate::event::working::{Event, StepScheduled};
 use crate::key::{self, Key};
 use crate::state::{Execution, Table, Work};
-use crate::working::{Event, StepScheduled};
-
-/// The version of the rules for new runs. In version 2, the keys of an event handler derive from its signal,
-/// and a task keeps its key until it is dispatched.
-pub const NEWEST_RULES: u32 = 2;
 
 const EVENT_HANDLER: &str = "on:event:";
 
@@ -114,10 +110,12 @@ fn identity(handler: &str, state: &Execution) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use crate::backtest::fixture::{definition, start};
     use crate::command::SendSignal;
+    use crate::command::fixture::start;
+    use crate::command::run::Run;
+    use crate::command::start::StartRun;
+    use crate::document::fixture::definition;
     use crate::value::Payload;
-    use crate::working::{Run, StartRun};
 
     /// The values were computed from the formulas of L11, without this code.
     #[test]

@@ -6,15 +6,19 @@ use std::sync::Arc;
 use super::recovery::{AffectedWork, Recovery, unnamed_units};
 use super::redrive::unsafe_retry;
 use super::redrive_options::RedriveOptions;
-use super::start::accept_input;
 use super::{Command, CommandContext, Refusal};
+use crate::command::migration::{Checker, MigrationCheck};
+use crate::command::run::Run;
 use crate::decide::Corrections;
-use crate::migration::{Checker, MigrationCheck};
+use crate::decide::creation::accept_input;
+use crate::decide::facts::Facts;
+use crate::decide::work_queue::WorkQueue;
+use crate::definition::extras::LoadedDefinition;
+use crate::event::working::Event;
 use crate::value::Payload;
-use crate::working::{Event, Facts, LoadedDefinition, Run, WorkQueue};
 
 /// Changes a run's definition, unless the answer has obstacles. The history does not show the change, so the caller
-/// must store it as a [`Migration`](crate::migration::Migration) with the batch.
+/// must store it as a [`Migration`](crate::command::migration::Migration) with the batch.
 #[derive(Debug)]
 pub struct Migrate {
     /// The new definition.

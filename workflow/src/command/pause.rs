@@ -1,7 +1,7 @@
 //! Pauses and resumes a run (L10).
 
 use super::{Command, CommandContext, Refusal};
-use crate::working::{WorkflowPaused, WorkflowResumed};
+use crate::event::working::{WorkflowPaused, WorkflowResumed};
 
 /// Suspends decisions and dispatches. Results and signals are still recorded.
 #[derive(Debug)]

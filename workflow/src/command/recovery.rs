@@ -6,12 +6,14 @@ use super::idempotency::DispatchedUnits;
 use super::redrive::{by_first_event, opens_new_attempt, reopened, retried};
 use super::redrive_options::{RedriveOptions, input_warnings};
 use super::{Redrive, Refusal};
+use crate::decide::facts::Facts;
 use crate::decide::{Action, Role, step_name, violation};
 use crate::definition::Definition;
+use crate::event::working::{Event, WorkflowRedriven};
 use crate::event::{Parent, RedriveAction};
+use crate::function::is_activation;
 use crate::key::{self, COMPENSATE, Key, ROOT};
 use crate::state::{Execution, RunStatus, Status, UndoOutcome, Unit, Work};
-use crate::working::{Event, Facts, WorkflowRedriven, is_activation};
 
 /// The work that is tried again, with the definition that the run has by then.
 #[derive(Debug)]

@@ -5,13 +5,15 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 
 use super::recovery::Recovery;
 use super::{Command, CommandContext, Refusal};
+use crate::decide::facts::Facts;
 use crate::decide::step_name;
+use crate::event::working::{Event, TimerFired, WorkflowRedriven};
 use crate::event::{RedriveAction, Seq};
 use crate::failpoint::{self, Failpoint};
+use crate::function::{function_of, is_activation};
 use crate::key::{self, COMPENSATE, Key, ROOT};
 use crate::state::{Execution, RunStatus, Status, Unit};
 use crate::value::Payload;
-use crate::working::{Event, Facts, TimerFired, WorkflowRedriven, function_of, is_activation};
 
 /// Retries, resolves or fails units that failed, were cancelled or are suspended. A named unit that waits for a
 /// retry is retried now.

@@ -6,11 +6,13 @@ use serde::{Deserialize, Serialize};
 
 use super::recovery::Recovery;
 use super::redrive::{resolved_output, retried};
-use super::{Redrive, Refusal, Start};
+use super::{Redrive, Refusal};
+use crate::decide::creation::next_attributes;
+use crate::decide::facts::Facts;
 use crate::event::TaskError;
+use crate::event::working::{Event, StepAttemptFailed, WorkflowRedriven};
 use crate::key::{self, Key};
 use crate::value::Payload;
-use crate::working::{Event, Facts, StepAttemptFailed, WorkflowRedriven};
 
 /// The error code of an attempt that an operator has ended.
 const ATTEMPT_ENDED: &str = "ATTEMPT_ENDED";
@@ -79,7 +81,7 @@ pub(super) fn input_warnings(facts: &Facts<'_>, events: &[Event]) -> Vec<String>
     let Some((old, new)) = facts.state.head.input.as_ref().zip(facts.new_input) else { return Vec::new() };
     let retried: HashSet<&Key> = retried(events).collect();
     let kept = facts.state.units.iter().filter(|(key, unit)| !retried.contains(key) || unit.fan_out.is_some());
-    let [old, new] = [old, new].map(|input| Start::after(&facts.state.head).attributes(facts, input, None).0);
+    let [old, new] = [old, new].map(|input| next_attributes(facts, input).0);
     let attributes = (old != new).then(|| "the search attributes keep their values from the old input".to_owned());
     facts.outdated_steps(kept.map(|(key, _)| key)).into_iter().chain(attributes).collect()
 }

@@ -1,9 +1,11 @@
 //! Rows and batch sizes of a run that stores its large payloads by reference.
 
 use super::CommandContext;
-use crate::envelope::{HasPayloads, INLINE_BYTES_MAX};
+use crate::command::run::Run;
+use crate::event::working::Event;
+use crate::state::envelope::{HasPayloads, INLINE_BYTES_MAX};
+use crate::state::rows::RowChange;
 use crate::value::Payload;
-use crate::working::{Event, RowChange, Run};
 
 /// The first use of a large payload counts half its size towards a batch, because it is stored once. An inline payload
 /// is stored twice, in its event and in a row.

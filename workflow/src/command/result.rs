@@ -4,11 +4,12 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
 use super::{CommandContext, Token};
+use crate::event::working::{StaleResultIgnored, StepAttemptFailed, StepAttemptUncertain};
 use crate::event::{ResultKind, TaskError, UncertainReason};
 use crate::failpoint::{self, Failpoint};
 use crate::key::Key;
 use crate::state::Unit;
-use crate::working::{StaleResultIgnored, StepAttemptFailed, StepAttemptUncertain};
+use crate::state::envelope::HasPayloads;
 
 /// The first result for a dispatch. It is kept after the run ends, until retention deletes the run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -16,6 +17,8 @@ pub struct FirstResult {
     digest: [u8; 32],
     answer: ResultAnswer,
 }
+
+impl HasPayloads for FirstResult {}
 
 /// The response to a task result.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -4,13 +4,21 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::idempotency::KeySource;
-use super::{BATCH_EVENTS_MAX, Cancel, Command, CommandContext, FirstResult, Pause, Refusal, Token, next_run};
+use super::{BATCH_EVENTS_MAX, Cancel, Command, CommandContext, FirstResult, Pause, Refusal, Token};
+use crate::command::start::StartRun;
+use crate::decide::creation::NextDefinition;
+use crate::decide::facts::Facts;
+use crate::decide::work_queue::WorkQueue;
 use crate::decide::{DecisionCost, Limits};
+use crate::definition::extras::LoadedDefinition;
 use crate::event::Seq;
+use crate::event::working::Recorded;
 use crate::state::references::ConsumedRows;
+use crate::state::row_kind::working::RowKind;
+use crate::state::rows::{ReadRows, RowChange};
+use crate::state::run_state::RunState;
 use crate::state::{self, Dispatch, RowError, Table};
 use crate::value::Payload;
-use crate::working::{Facts, LoadedDefinition, ReadRows, Recorded, RowChange, RowKind, RunState, StartRun, WorkQueue};
 
 /// One run of an execution, which handles commands.
 #[derive(Debug)]
@@ -32,7 +40,7 @@ pub struct Run {
     pub(super) keys: KeySource,
     pub(super) continues_children: bool,
     pub(super) needs_admission: bool,
-    pub(super) next_definition: Option<next_run::NextDefinition>,
+    pub(super) next_definition: Option<NextDefinition>,
     pub(super) batch_events_max: usize,
 }
 

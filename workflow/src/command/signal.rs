@@ -4,11 +4,12 @@
 use super::{Command, CommandContext, Refusal};
 use crate::contract::ValueFault;
 use crate::definition::correlation::is_keyed_signal;
+use crate::definition::extras::LoadedDefinition;
+use crate::event::working::SignalReceived;
 use crate::event::{CloseReason, Seq};
 use crate::key::ROOT;
 use crate::size_limit::SizeLimit;
 use crate::value::Payload;
-use crate::working::{LoadedDefinition, SignalReceived};
 
 /// Maximum number of unconsumed signals.
 pub(crate) const SIGNALS_MAX: u64 = 10_000;

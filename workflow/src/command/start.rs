@@ -2,19 +2,21 @@
 
 use std::collections::BTreeMap;
 
-use super::idempotency::NEWEST_RULES;
 use super::{Cancel, Command, CommandContext, Refusal};
+use crate::command::run::{CommandError, RunCommand};
 use crate::contract::ValueFault;
 use crate::decide::StartScope;
-use crate::definition::{AttributeKind, Definition, dispatch_order};
-use crate::delay::START_TIMER;
+use crate::decide::creation::{Attributes, accept_input, attributes, restore_digits};
+use crate::decide::facts::Facts;
+use crate::decide::facts::NEWEST_RULES;
+use crate::definition::dispatch_order;
 use crate::event::Parent;
+use crate::event::working::{Event, SignalReceived, TimerStarted, WorkflowCreated, WorkflowStarted};
 use crate::expression::{Standalone, Template};
-use crate::state::{Execution, Head};
-use crate::value::{Digits, Payload, Source, Strings, Value, has_large_double};
-use crate::working::{
-    CommandError, Event, Facts, RunCommand, RunState, SignalReceived, TimerStarted, WorkflowCreated, WorkflowStarted,
-};
+use crate::state::Execution;
+use crate::state::delay::START_TIMER;
+use crate::state::run_state::RunState;
+use crate::value::{Payload, Value};
 
 /// The first command of a run.
 #[derive(Debug)]
@@ -64,9 +66,6 @@ impl CarriedSignal {
     }
 }
 
-/// The values of a run's attributes, and the faults of those that have none.
-type Attributes = (BTreeMap<String, Value>, Vec<ValueFault>);
-
 impl Start {
     /// Starts run 1 with an input and no options.
     #[must_use]
@@ -94,17 +93,13 @@ impl Start {
             payload: signal.payload.clone(),
             dedup_id: signal.dedup_id.clone(),
         });
-        Self { carried: carried.collect(), ..Self::after(&ended.head) }
-    }
-
-    /// Like [`next_run`](Self::next_run), without the signals.
-    pub(super) fn after(head: &Head) -> Self {
+        let head = &ended.head;
         Self {
             run: head.run + 1,
             first_created_at_ms: Some(head.first_created_at_ms),
             input: head.output.clone().unwrap_or_default(),
             parent: head.parent.clone(),
-            carried: Vec::new(),
+            carried: carried.collect(),
             schedule: head.schedule_id.clone().zip(head.scheduled_at_ms),
             traceparent: head.traceparent.clone(),
             priority: head.priority,
@@ -256,57 +251,4 @@ impl RunCommand for StartRun {
     fn apply(self, context: &mut CommandContext<'_>) -> Result<(), CommandError> {
         Ok(self.create(context)?)
     }
-}
-
-/// Validates a run's input, and fills in its defaults.
-pub(super) fn accept_input(definition: &Definition, rules: u32, input: Payload) -> Result<Payload, Vec<ValueFault>> {
-    match &definition.input {
-        Some(contract) => contract.with_rules(rules).accept_input(input),
-        // Without a contract, any object is accepted, and any other value is refused (L1).
-        None if input.as_str().trim_start().starts_with('{') => Ok(input),
-        None => Err(vec![ValueFault { path: String::new(), message: "an object is needed".to_owned() }]),
-    }
-}
-
-fn attributes(scope: &StartScope<'_>, input: &Payload) -> Attributes {
-    let (mut values, mut faults) = (BTreeMap::new(), Vec::new());
-    let host = Standalone::new(scope, Some(input));
-    for (name, attribute) in &scope.definition.attributes {
-        let value = attribute.value.evaluate_in(&host).map_err(|error| error.to_string());
-        match value.and_then(|value| with_digits(value, input)).and_then(|value| typed(attribute.kind, value)) {
-            Ok(Value::Null) => {}
-            Ok(value) => drop(values.insert(name.clone(), value)),
-            Err(message) => faults.push(ValueFault { path: format!("/attributes/{name}"), message }),
-        }
-    }
-    (values, faults)
-}
-
-/// In a string attribute, restores the exact digits of large integers copied from `input`. Other values are unchanged,
-/// because a `number` attribute is a double by definition.
-fn with_digits(value: Value, input: &Payload) -> Result<Value, String> {
-    if !value.as_str().is_some_and(has_large_double) {
-        return Ok(value);
-    }
-    restore_digits(Payload::from(value), input).map(|restored| restored.value())
-}
-
-fn restore_digits(result: Payload, input: &Payload) -> Result<Payload, String> {
-    if !has_large_double(result.as_str()) {
-        return Ok(result);
-    }
-    let (results, sources) = ([result], [Source { name: "input".to_owned(), payload: input.clone() }]);
-    Digits::find(&results, &sources, Strings::Parsed).restore(&results[0])
-}
-
-fn typed(kind: AttributeKind, value: Value) -> Result<Value, String> {
-    let fits = match (kind, &value) {
-        (_, Value::Null) => true,
-        (AttributeKind::String, value) => value.as_str().is_some(),
-        (AttributeKind::Integer | AttributeKind::Time, Value::Int(_)) => true,
-        (AttributeKind::Number, Value::Int(_) | Value::Double(_)) => true,
-        (AttributeKind::Boolean, value) => value.as_bool().is_some(),
-        _ => false,
-    };
-    if fits { Ok(value) } else { Err(format!("the attribute is {}, declared otherwise", value.kind())) }
 }

@@ -1,11 +1,11 @@
 //! Fires timers, attempt timeouts and the run timeout.
 
 use super::{Command, CommandContext, Refusal};
-use crate::delay::{self, START_TIMER, waits_to_start};
 use crate::event::TaskError;
+use crate::event::working::{TimerFired, WorkflowStarted, WorkflowTimeoutReached};
 use crate::key::{Key, ROOT};
 use crate::state::Status;
-use crate::working::{TimerFired, WorkflowTimeoutReached};
+use crate::state::delay::{START_TIMER, waits_to_start};
 
 /// Fires a timer that was started by a `TimerStarted` or `RetryScheduled` event.
 #[derive(Debug)]
@@ -25,7 +25,7 @@ impl Command for TimerDue<'_> {
             return Err(Refusal::NotDue);
         }
         match self.timer {
-            START_TIMER => delay::start_now(context),
+            START_TIMER => start_now(context),
             timer => context.emit(TimerFired { step: Key::from(timer) }),
         }
         Ok(())
@@ -99,4 +99,10 @@ impl Command for Expire<'_> {
         context.attempt_failed(&Key::from(self.unit), TaskError::transient(code, message), false);
         Ok(())
     }
+}
+
+/// Starts a waiting run whose time has come.
+fn start_now(context: &mut CommandContext<'_>) {
+    context.emit(TimerFired { step: START_TIMER.into() });
+    context.emit(WorkflowStarted {});
 }

@@ -2,7 +2,7 @@
 
 use super::{Command, CommandContext, Refusal, Token};
 use crate::event::UncertainReason;
-use crate::working::StepAttemptUncertain;
+use crate::event::working::StepAttemptUncertain;
 
 /// Abandons a dispatch.
 #[derive(Debug)]

@@ -1,6 +1,6 @@
 //! The limits of one validation. They count work, not time, so every node and every replay reaches the same verdict.
 
-use crate::decide::PAYLOAD_BYTES_MAX;
+use crate::value::payload::PAYLOAD_BYTES_MAX;
 
 /// Maximum nesting of applied subschemas. It bounds the stack.
 pub(super) const NESTING_MAX: usize = 50_000;

@@ -14,9 +14,9 @@ use super::constants::Constants;
 use super::graph::{ANYTHING, Graph, Keyword, NOTHING, NodeId, Properties, Reach};
 use super::pattern::SchemaPattern;
 use super::{ContractFault, Formats, dialect, short};
-use crate::document::join;
 use crate::footprint::Footprint;
 use crate::value::estimated_bytes;
+use crate::value::pointer::join;
 
 /// The base URI of a schema without `$id`.
 const DEFAULT_BASE: &str = "json-schema:///";

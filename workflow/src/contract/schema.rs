@@ -8,7 +8,7 @@ use serde_json::Value as Json;
 use super::compile_budget::Patterns;
 use super::references::References;
 use super::{ContractFault, dialect};
-use crate::document::join;
+use crate::value::pointer::join;
 
 /// Maximum faults reported for one schema.
 const FAULTS_MAX: usize = 20;

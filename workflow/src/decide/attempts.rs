@@ -3,14 +3,15 @@
 use super::block::violation;
 use super::scope::StepScope;
 use super::{Walk, WalkResult, next};
+use crate::decide::facts::Facts;
 use crate::definition::{Compensate, DurationSpec, Kind, Retry, SignalSpec, Step, Task, UndoAction};
 use crate::document::BUILT_IN_TASKS;
+use crate::event::working::{StepAttemptFailed, StepScheduled};
 use crate::event::{Child, Queue, SignalTarget, TaskError};
 use crate::expression::Template;
 use crate::key::{self, Key};
 use crate::state::{Status, Unit, Work};
 use crate::value::{Payload, Value};
-use crate::working::{Facts, StepAttemptFailed, StepScheduled};
 
 /// Maximum dispatches of one attempt without a result.
 const DISPATCHES_MAX: u32 = 10;

@@ -14,11 +14,12 @@ use std::collections::{BTreeMap, HashMap, VecDeque};
 
 use super::events::timer;
 use super::{Outcome, Role, Walk, WalkResult, next};
+use crate::decide::facts::Facts;
+use crate::event::working::{StepAttemptUncertain, StepCancelled};
 use crate::event::{Seq, UncertainReason};
 use crate::failpoint::{self, Failpoint};
 use crate::key::{self, GRACE, Key, ROOT};
 use crate::state::{Execution, Work};
-use crate::working::{Facts, StepAttemptUncertain, StepCancelled};
 
 /// The default `cancel_grace`: the time that work in flight has to report a result.
 const GRACE_MS: u64 = 30_000;

@@ -3,16 +3,15 @@
 use std::collections::BTreeSet;
 
 use super::{Role, Walk, step_name};
+use crate::decide::facts::Facts;
 use crate::definition::Kind;
 use crate::event::TaskError;
 use crate::function::function_of;
 use crate::key::{self, COMPENSATE, Key};
 use crate::state::Status;
+use crate::state::run_state::CORRECTED_INPUT;
 use crate::value::{Payload, Value};
-use crate::working::Facts;
 
-/// The key of the row that marks a run's input as corrected.
-pub(crate) const CORRECTED_INPUT: &str = "input";
 /// Maximum steps in a warning.
 const NAMED_MAX: usize = 10;
 

@@ -2,13 +2,13 @@
 
 use super::work_queue::Memo;
 use super::{Corrections, Role, Walk};
+use crate::decide::facts::Facts;
 use crate::definition::correlation::correlation_key;
 use crate::event::TaskError;
 use crate::expression::{Scope, Template};
 use crate::key::Key;
 use crate::state::Status;
 use crate::value::Value;
-use crate::working::Facts;
 
 /// An open wait for signals that are sent by key.
 #[derive(Clone, Debug, PartialEq, Eq)]

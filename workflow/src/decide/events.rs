@@ -1,9 +1,9 @@
 //! Constructors of the events that several rules write.
 
+use crate::event::working::{Event, StepClosing, StepOpened, StepSucceeded, TimerStarted};
 use crate::event::{CloseReason, TaskError};
 use crate::key::Key;
 use crate::value::Payload;
-use crate::working::{Event, StepClosing, StepOpened, StepSucceeded, TimerStarted};
 
 /// A `StepClosing` with an output.
 pub(super) fn closing_with_output(key: &str, reason: CloseReason, output: Option<Payload>) -> Event {

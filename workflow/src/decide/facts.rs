@@ -1,6 +1,6 @@
 //! The read-only inputs of every rule, and lookups in the definition by unit key.
 
-use crate::definition::extras::{DefinitionExtras, StepRef};
+use crate::definition::extras::{DefinitionExtras, LoadedDefinition, StepRef};
 use crate::definition::{Block, Compensate, Definition, DurationSpec, Kind, Step};
 use crate::event::TaskError;
 use crate::expression::{Expression, Template};
@@ -8,11 +8,15 @@ use crate::function::is_activation;
 use crate::function::spec::ACTIVATION;
 use crate::key::{self, DEADLINE, Key, ROOT};
 use crate::size_limit::SizeLimit;
+use crate::state::run_state::{NewerTables, RunState};
 use crate::state::{Execution, Unit};
 use crate::value::{Payload, Value};
-use crate::working::{LoadedDefinition, NewerTables, RunState};
 
 use super::scope::StepScope;
+
+/// The version of the rules for new runs. In version 2, the keys of an event handler derive from its signal,
+/// and a task keeps its key until it is dispatched.
+pub const NEWEST_RULES: u32 = 2;
 
 /// Definition and state of one run at one moment. It borrows their parts separately, because the released functions
 /// own neither a [`LoadedDefinition`] nor a [`RunState`].
@@ -69,7 +73,7 @@ impl<'a> Facts<'a> {
             execution_id,
             now_ms,
             limits: super::Limits::default(),
-            rules: crate::working::NEWEST_RULES,
+            rules: NEWEST_RULES,
             new_input: None,
         }
     }

@@ -4,12 +4,13 @@ use std::cell::LazyCell;
 
 use super::events::closing_failed;
 use super::{Role, Walk, WalkResult, next};
+use crate::decide::facts::Facts;
 use crate::definition::OnFailure;
 use crate::definition::extras::StepRef;
+use crate::event::working::{StepFailed, StepSuspended};
 use crate::event::{CloseReason, TaskError};
 use crate::function::is_added;
 use crate::key::{self, Key};
-use crate::working::{Facts, StepFailed, StepSuspended};
 
 impl Walk<'_> {
     /// Handles the unit's final failure according to its `on_failure` rules.

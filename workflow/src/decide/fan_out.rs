@@ -5,11 +5,11 @@ use super::events::{closing_failed, closing_with_output, succeeded};
 use super::position::Node;
 use super::{CHUNK_BYTES_MAX, Walk, WalkResult, next, stored_size};
 use crate::definition::{ForEach, Step};
+use crate::event::working::StepFanOut;
 use crate::event::{CloseReason, TaskError};
 use crate::key::{self, Key};
 use crate::state::{FanOut, Status, Unit};
 use crate::value::{Payload, Value};
-use crate::working::StepFanOut;
 
 /// Maximum elements of one `for`.
 pub(crate) const ELEMENTS_MAX: usize = 100_000;

@@ -4,14 +4,15 @@ use super::block::violation;
 use super::events::{closing_failed, closing_unsuccessfully, closing_with_output};
 use super::facts::bounded;
 use super::{Walk, WalkResult, next};
+use crate::decide::facts::Facts;
+use crate::definition::function::{FunctionCall, FunctionContract};
+use crate::event::working::{StepCancelled, StepScheduled};
 use crate::event::{CloseReason, Queue, TaskError};
-use crate::function::rows::name_of;
 use crate::function::spec::AddedKind;
-use crate::function::{INLINE, activation_key, function_of};
+use crate::function::{INLINE, activation_key, function_of, name_of};
 use crate::key::{self, COMPENSATE, ROOT};
 use crate::state::{Status, Work};
 use crate::value::{Payload, Value};
-use crate::working::{Facts, StepCancelled, StepScheduled};
 
 impl Walk<'_> {
     /// Decides a function or one of its scopes, which is not closing.
@@ -126,4 +127,26 @@ fn assembled(json: &str) -> Result<Payload, TaskError> {
         Payload::parse(json)
             .map_err(|_| TaskError::permanent("PAYLOAD_TOO_LARGE", "the value is nested too deeply"))?,
     )
+}
+
+impl<'a> Facts<'a> {
+    /// The function whose block is at `key` or contains it.
+    pub(crate) fn function(&self, key: &str) -> Option<(&'a FunctionCall, &'a FunctionContract)> {
+        let call = self.extras.step_of(self.definition, function_of(key).unwrap_or(key))?.extras.function.as_ref()?;
+        Some((call, self.extras.functions.get(&call.name)?))
+    }
+
+    pub(crate) fn activation_queue(&self, function: &str) -> Option<Queue> {
+        let (_, contract) = self.function(function)?;
+        let version = Some(contract.signature.version.to_string());
+        Some(Queue { task: contract.task.clone(), version, language: None })
+    }
+
+    /// The path of the function that is the whole workflow, if there is one.
+    pub(crate) fn main_function(&self) -> Option<key::Key> {
+        let [only] = self.definition.root.steps[..] else { return None };
+        let step = self.definition.step(only);
+        let is_single = step.for_each.is_none() && step.repeat.is_none();
+        (is_single && self.function(&step.id).is_some()).then(|| self.instance(&step.id))
+    }
 }

@@ -2,9 +2,9 @@
 
 use super::events::closing_unsuccessfully;
 use super::{Outcome, Walk, WalkResult, next};
+use crate::event::working::{HandlerFinished, HandlerStarted};
 use crate::event::{CloseReason, Failure};
 use crate::key::{Key, ROOT};
-use crate::working::{HandlerFinished, HandlerStarted};
 
 impl Walk<'_> {
     /// Starts an event handler for the oldest unconsumed signal that has one. No handler starts while the root block is

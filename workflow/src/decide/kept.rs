@@ -5,9 +5,9 @@
 
 use std::collections::HashSet;
 
+use crate::decide::facts::Facts;
 use crate::definition::Definition;
 use crate::key;
-use crate::working::Facts;
 
 pub(crate) fn has_always(definition: &Definition) -> bool {
     definition.steps.iter().any(|step| step.compensate.as_ref().is_some_and(|undo| undo.always))

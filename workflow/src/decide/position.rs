@@ -1,7 +1,7 @@
 //! The position of a node in the decider's walk of the unit tree.
 
+use crate::decide::facts::Facts;
 use crate::key::{self, Key};
-use crate::working::Facts;
 
 /// A part of the execution tree that may produce an event.
 #[derive(Clone, Debug, PartialEq, Eq)]

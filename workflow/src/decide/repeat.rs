@@ -4,7 +4,7 @@ use super::events::{closing_failed, opened, succeeded, timer};
 use super::{Walk, WalkResult, next};
 use crate::definition::{Repeat, Step};
 use crate::event::TaskError;
-use crate::key::Key;
+use crate::key::{Key, iteration_key};
 use crate::state::Status;
 use crate::value::Payload;
 
@@ -77,9 +77,4 @@ impl Walk<'_> {
         }
         Ok(Some(ms.min(cap) as u64))
     }
-}
-
-/// The key of iteration `number` of the repeat at `around`.
-pub(crate) fn iteration_key(around: &str, number: u32) -> Key {
-    Key::from(format!("{around}#{number}"))
 }

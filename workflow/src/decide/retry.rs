@@ -4,9 +4,9 @@ use super::undo::undo_fails;
 use super::{Corrections, Walk, WalkResult, next};
 use crate::definition::Retry;
 use crate::event::TaskError;
+use crate::event::working::RetryScheduled;
 use crate::key::{self, Key};
 use crate::retry_after::retry_after_ms;
-use crate::working::RetryScheduled;
 
 /// Default number of attempts: for a task, and for any step whose `retry` has no `max_attempts`.
 const ATTEMPTS: u32 = 3;

@@ -6,11 +6,13 @@
 use super::attempts::Action;
 use super::work_queue::Memo;
 use super::{Corrections, Walk};
+use crate::decide::facts::Facts;
 use crate::event::TaskError;
+use crate::event::working::StepScheduled;
+use crate::function::function_of;
 use crate::key::{self, COMPENSATE, Key};
 use crate::state::{Status, Unit, Work};
 use crate::value::Payload;
-use crate::working::{Facts, StepScheduled, function_of};
 
 /// The id of the step of a unit, with the prefix of a compensation if the unit is one.
 pub(crate) fn step_name(key: &str) -> String {

@@ -3,13 +3,14 @@
 use super::events::{closing_failed, closing_unsuccessfully};
 use super::position::Node;
 use super::{Outcome, Walk, WalkResult, next};
+use crate::event::working::{
+    Event, WorkflowCancelled, WorkflowCompleted, WorkflowContinuedAsNew, WorkflowFailed, WorkflowTimedOut,
+};
 use crate::event::{CloseReason, TaskError};
 use crate::key::ROOT;
 use crate::size_limit::SizeLimit;
+use crate::state::Execution;
 use crate::value::Payload;
-use crate::working::{
-    Event, WorkflowCancelled, WorkflowCompleted, WorkflowContinuedAsNew, WorkflowFailed, WorkflowTimedOut,
-};
 
 impl Walk<'_> {
     /// Decides the next event of the root block. A forced cancel, a timeout and a cancel take precedence, in that
@@ -86,4 +87,10 @@ impl Walk<'_> {
             unconsumed_signals: self.state.head.unconsumed_signals,
         }
     }
+}
+
+/// The next event of a waiting run. A cancel skips the end handlers, because there is nothing to clean up.
+pub(super) fn next_event_before_start(state: &Execution) -> Option<Event> {
+    let (compensation, unconsumed_signals) = (state.compensation(), state.head.unconsumed_signals);
+    state.head.cancel.is_some().then(|| WorkflowCancelled { compensation, unconsumed_signals }.into())
 }

@@ -4,13 +4,12 @@ use std::rc::Rc;
 
 use crate::event::TaskError;
 use crate::expression::{EvalError, Operand, Release, Scope, View};
-use crate::key::{self, Key, ROOT};
+use crate::key::{self, Key, ROOT, iteration_key};
 use crate::state::FanOut;
 use crate::value::{Payload, Source, Value};
 
-use super::repeat::iteration_key;
 use super::{Corrections, Walk};
-use crate::working::Facts;
+use crate::decide::facts::Facts;
 
 mod progress;
 mod reader;

@@ -1,16 +1,16 @@
 //! Steps. Every kind of step applies `when` → `deadline` → `for` → `repeat` → `retry` → body, in this order (L1).
 
+use super::creation::check_next_input;
 use super::events::{closing_failed, closing_unsuccessfully, closing_with_output, opened, succeeded, timer};
 use super::position::Node;
 use super::{Corrections, Walk, WalkResult, next};
-use crate::command::next_run;
 use crate::definition::{Deadline, DurationSpec, Kind, OnExpiry, Step};
+use crate::event::working::{Event, StepSkipped};
 use crate::event::{CloseReason, SkipReason, TaskError};
 use crate::expression::Template;
 use crate::key::{self, DEADLINE, Key, ROOT};
 use crate::state::{Status, Unit};
 use crate::value::{Payload, Value};
-use crate::working::{Event, StepSkipped};
 
 /// Unwraps a result, or fails the unit with its error.
 macro_rules! or_fail {
@@ -295,7 +295,7 @@ impl Walk<'_> {
                 .map_err(|faults| super::block::violation("INPUT_CONTRACT_VIOLATION", "the next input", &faults))?;
         }
         if self.corrections == Corrections::Applied {
-            next_run::check(&self.facts, self.next_definition, &input)?;
+            check_next_input(&self.facts, self.next_definition, &input)?;
         }
         Ok(input)
     }

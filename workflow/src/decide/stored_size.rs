@@ -5,9 +5,9 @@
 //! that was ever stored whole.
 
 use super::EVENT_BYTES_MAX;
-use crate::envelope::INLINE_BYTES_MAX;
 use crate::key::Key;
 use crate::size_limit::SizeLimit;
+use crate::state::envelope::INLINE_BYTES_MAX;
 use crate::value::Payload;
 
 /// Size of a row's key, apart from the execution's id and the unit.

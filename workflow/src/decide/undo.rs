@@ -8,14 +8,15 @@ use super::close::CloseProgress;
 use super::events::succeeded;
 use super::scope::StepScope;
 use super::{CHUNK_BYTES_MAX, Corrections, Walk, WalkResult, next, stored_size};
+use crate::decide::facts::Facts;
 use crate::definition::Compensate;
 use crate::event::TaskError;
+use crate::event::working::{
+    CompensationCompleted, CompensationFailed, CompensationStarted, StepScheduled, StepSuspended,
+};
 use crate::key::{self, COMPENSATE, Key};
 use crate::state::{Closing, FanOut, Status, Unit};
 use crate::value::{Payload, Value};
-use crate::working::{
-    CompensationCompleted, CompensationFailed, CompensationStarted, Facts, StepScheduled, StepSuspended,
-};
 
 /// Tracks the unfinished compensations of one list. This cache keeps the cost per event independent of the list's
 /// length.

@@ -4,9 +4,9 @@
 use std::collections::BTreeSet;
 
 use super::Role;
+use crate::decide::facts::Facts;
 use crate::key::{self, Key, ROOT};
 use crate::state::{Closing, Status, Unit};
-use crate::working::Facts;
 
 impl Facts<'_> {
     /// The units that the closing of `top` compensates, in order.

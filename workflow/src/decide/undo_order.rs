@@ -3,11 +3,11 @@
 
 use std::cmp::Reverse;
 
+use crate::decide::facts::Facts;
 use crate::event::Seq;
 use crate::failpoint::{self, Failpoint};
 use crate::key::{self, Key};
 use crate::state::Status;
-use crate::working::Facts;
 
 impl Facts<'_> {
     pub(super) fn undo_order(&self, units: Vec<Key>, blocks: Vec<Key>) -> Vec<Key> {

@@ -7,11 +7,11 @@ use super::step::or_fail;
 use super::{EVENT_BYTES_MAX, Walk, WalkResult, next};
 use crate::definition::{Await, OnExpiry};
 use crate::event::TaskError;
+use crate::event::working::SignalConsumed;
 use crate::key::Key;
 use crate::size_limit::SizeLimit;
 use crate::state::{ConsumedSignal, Unit};
 use crate::value::{DEPTH_MAX, Payload, Value};
-use crate::working::SignalConsumed;
 
 impl Walk<'_> {
     /// Decides an `await` step.

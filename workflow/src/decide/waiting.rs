@@ -16,13 +16,14 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 use super::scope::StepScope;
 use super::{Corrections, Role};
+use crate::decide::facts::Facts;
 use crate::definition::extras::StepRef;
 use crate::definition::{Await, Kind};
 use crate::event::Seq;
+use crate::event::working::{Event, Recorded};
 use crate::failpoint::{self, Failpoint};
 use crate::key::Key;
 use crate::state::{Signal, Status};
-use crate::working::{Event, Facts, Recorded};
 
 /// An index of open waits and unconsumed signals.
 #[derive(Debug, Default)]

@@ -5,12 +5,12 @@ use std::collections::BTreeSet;
 use std::ops::Bound;
 
 use super::Role;
-use super::repeat::iteration_key;
+use crate::decide::facts::Facts;
 use crate::definition::extras::StepRef;
 use crate::definition::{Definition, StepIndex, Watch};
-use crate::key::{self, COMPENSATE, DEADLINE, GRACE, Key, ROOT};
+use crate::event::working::Event;
+use crate::key::{self, COMPENSATE, DEADLINE, GRACE, Key, ROOT, iteration_key};
 use crate::state::Status;
-use crate::working::{Event, Facts};
 
 /// An index of the open units whose conditions read state outside their own step. It is not stored, but rebuilt from
 /// the execution's state when missing.

@@ -4,15 +4,17 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use super::close::CloseProgress;
 use super::position::{Node, WalkPosition};
+use super::root::next_event_before_start;
 use super::undo::UndoProgress;
 use super::waiting::SignalMatcher;
 use super::watching::WatchIndex;
 use super::{Corrections, Next, Role, Walk, WalkResult};
-use crate::command::next_run::NextDefinition;
-use crate::delay::{self, waits_to_start};
+use crate::decide::creation::NextDefinition;
+use crate::decide::facts::Facts;
+use crate::event::working::{Event, Recorded};
 use crate::key::{self, COMPENSATE, DEADLINE, GRACE, Key};
+use crate::state::delay::waits_to_start;
 use crate::state::{Execution, Status};
-use crate::working::{Event, Facts, Recorded};
 
 /// The nodes of the step tree that the decider still has to visit. The queue is not stored, and is empty whenever no
 /// rule applies.
@@ -76,7 +78,7 @@ impl WorkQueue {
         }
         if waits_to_start(facts.state) {
             self.nodes.clear();
-            return delay::next_event(facts.state);
+            return next_event_before_start(facts.state);
         }
         while let Some((place, node)) = self.nodes.first_key_value() {
             let (place, node) = (place.clone(), node.clone());

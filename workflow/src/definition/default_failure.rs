@@ -2,8 +2,8 @@
 
 use super::extras::DefinitionExtras;
 use super::{Definition, FailureRule, Kind, OnFailure, Step};
-use crate::event::TaskError;
 use crate::expression::{CompileError, Expression};
+use crate::task_error::TaskError;
 
 /// The marker's condition. It never holds, and no document can contain it, because step ids are lower-case.
 const MARKER: &str = "false && steps.DEFAULT";

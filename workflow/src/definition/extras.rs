@@ -7,11 +7,14 @@ use std::sync::Arc;
 
 use super::{Definition, Step};
 use crate::contract::Contract;
+use crate::definition::function::{FunctionCall, FunctionContract};
 use crate::expression::{Expression, Template};
 use crate::footprint::Footprint;
-use crate::function::contract::{FunctionCall, FunctionContract};
 use crate::key;
 use crate::value::estimated_bytes;
+
+/// In an event handler, the value of `reply_to` that stands for the handler's own signal.
+pub(crate) const OWN_EVENT: &str = "event";
 
 /// Memory of a definition without content.
 const DEFINITION_BYTES: usize = 8 << 10;

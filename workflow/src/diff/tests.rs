@@ -1,5 +1,5 @@
 use super::*;
-use crate::backtest::fixture::{definition, edited};
+use crate::document::fixture::{definition, edited};
 use crate::document::{Format, compile};
 
 const ORDER: &str = "

@@ -14,10 +14,9 @@ use serde_json::{Map, Value as Json};
 use super::hash::definition_hash;
 use crate::contract::{Contract, Formats};
 use crate::definition::extras::{DefinitionExtras, LoadedDefinition};
+use crate::definition::function::{ACTIVATION_SUFFIX, FunctionContract};
 use crate::definition::{Attribute, AttributeKind, Block, Definition, Handlers, Kind, Step, StepIndex, TaskContract};
 use crate::expression::Expression;
-use crate::function::ACTIVATION_SUFFIX;
-use crate::function::contract::FunctionContract;
 use parts::{expression, failure_rules, for_each, repeat, retry, template, text, version};
 
 /// The text is not a normal form that this release can read.

@@ -36,6 +36,7 @@ use super::marked::{Marked, SourcePosition, Tree};
 use super::outline::Outline;
 use crate::contract::CompileBudget;
 use crate::expression::PatternBudget;
+use crate::suggestion::nearest;
 
 /// The faults and warnings found so far.
 #[derive(Default)]
@@ -75,7 +76,7 @@ impl Report {
         written: &str,
         known: impl IntoIterator<Item = &'a str>,
     ) {
-        let suggestion = if self.faults.len() < FAULTS_MAX { super::fault::nearest(written, known) } else { None };
+        let suggestion = if self.faults.len() < FAULTS_MAX { nearest(written, known) } else { None };
         self.faults.push(Fault::new(place, path, message).suggest(suggestion));
     }
 

@@ -3,9 +3,10 @@
 use serde_json::Value as Json;
 
 use super::fault::{Fault, Faults};
-use super::marked::{Marked, Notation, Tree, join};
+use super::marked::{Marked, Notation, Tree};
 use super::{Format, json, read};
 use crate::value::Payload;
+use crate::value::pointer::join;
 
 /// Reads one YAML value as a payload. Numbers keep their notation, so `7.0` stays a double.
 ///

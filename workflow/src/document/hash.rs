@@ -3,7 +3,7 @@
 use serde_json::Value as Json;
 use sha2::{Digest, Sha256};
 
-use super::has_large_number;
+use crate::value::large_number::has_large_number;
 
 /// Fields that do not affect behaviour.
 const UNHASHED: [&str; 4] = ["source", "source_map", "definition_hash", "description"];

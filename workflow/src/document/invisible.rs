@@ -121,7 +121,6 @@ fn nearest<'a>(all: &'a [InvisibleCharacter], fault: &Fault) -> Option<&'a Invis
 #[cfg(test)]
 mod tests {
     use super::invisible_cause;
-    use crate::case;
     use crate::document::{Format, compile, yaml_payload};
 
     const DOCUMENT: &str = "name: nap\nversion: 1.0.0\nsteps:\n  - id: a\n    sleep: 1h\n";
@@ -141,8 +140,6 @@ mod tests {
         ] {
             assert_eq!(faults(&DOCUMENT.replace(from, to)), expected);
         }
-        let cases = case::parse("- name: a\n  expect:\u{a0}{status: completed}\n");
-        assert_eq!(cases.unwrap_err().to_string(), format!("2:10: {space}"));
         assert_eq!(yaml_payload("a: 1\nb:\u{a0}2\n").unwrap_err().to_string(), format!("2:3: {space}"));
     }
 

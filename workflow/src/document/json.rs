@@ -6,8 +6,9 @@
 use std::collections::HashSet;
 
 use super::fault::Fault;
-use super::marked::{Entry, Marked, NESTING_MAX, Notation, SourcePosition, Tree, integer, join, number};
+use super::marked::{Entry, Marked, NESTING_MAX, Notation, SourcePosition, Tree, integer, number};
 use super::yaml::{large_number, shortened};
+use crate::value::pointer::join;
 
 /// Reads the one value that `source` holds.
 pub(super) fn read(source: &str) -> Result<Marked, Fault> {

@@ -1,25 +1,9 @@
 //! Numbers beyond 2^53. A document may have them only in its schemas, where tools write the bounds of 64-bit types.
 
-use serde_json::Value as Json;
-
 use super::fault::Fault;
-use super::marked::{BEYOND_INTEGER_MAX, INTEGER_MAX, Marked, Tree, join};
-
-/// True if a value contains a number beyond 2^53. -2^63 does not count: a double holds it exactly, and earlier releases
-/// accept and hash it as one.
-pub(crate) fn has_large_number(json: &Json) -> bool {
-    match json {
-        Json::Number(number) => match number.as_i64() {
-            Some(integer) => integer != i64::MIN && !(-INTEGER_MAX..=INTEGER_MAX).contains(&integer),
-            None => {
-                number.as_f64().is_some_and(|double| double.abs() > INTEGER_MAX as f64 && double != i64::MIN as f64)
-            }
-        },
-        Json::Array(items) => items.iter().any(has_large_number),
-        Json::Object(members) => members.values().any(has_large_number),
-        _ => false,
-    }
-}
+use super::marked::{BEYOND_INTEGER_MAX, Marked, Tree};
+use crate::value::large_number::has_large_number;
+use crate::value::pointer::join;
 
 /// Refuses the first large number outside a schema. `path` leads from the document to `node`.
 pub(super) fn check(node: &Marked, path: &mut Vec<String>) -> Result<(), Fault> {

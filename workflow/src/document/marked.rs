@@ -1,5 +1,7 @@
 //! The tree that YAML and JSON sources are parsed into: JSON values with source positions.
 
+use crate::value::large_number::INTEGER_MAX;
+
 /// A position in the source. Lines and columns start at 1, and columns count characters.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct SourcePosition {
@@ -63,8 +65,6 @@ pub(super) struct Entry {
     pub(super) value: Marked,
 }
 
-/// The largest integer that canonical JSON can carry: doubles represent all integers up to it exactly.
-pub(super) const INTEGER_MAX: i64 = 1 << 53;
 pub(super) const BEYOND_INTEGER_MAX: &str = "numbers beyond 2^53 lose precision; write it as a string";
 
 /// Maximum nesting of lists and objects, so that code that walks a tree can recurse safely.
@@ -180,19 +180,6 @@ impl Marked {
         }
         node
     }
-}
-
-/// Maximum bytes of a path. A segment that would exceed it is dropped.
-const PATH_BYTES_MAX: usize = 4_000;
-
-/// Appends a member name or index to a JSON pointer. The pointer's length is limited, because a pointer may be built
-/// for every value in a source. A value under an overlong key therefore gets the pointer of its parent.
-pub(crate) fn join(path: &str, segment: impl std::fmt::Display) -> String {
-    let segment = segment.to_string();
-    if path.len() + segment.len() > PATH_BYTES_MAX {
-        return path.to_owned();
-    }
-    format!("{path}/{}", segment.replace('~', "~0").replace('/', "~1"))
 }
 
 /// Converts a double to a tree, or returns an error message. Whole doubles become integers, as in all of Orbit's

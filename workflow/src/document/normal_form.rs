@@ -8,8 +8,9 @@ use serde_json::{Map, Value as Json};
 
 use super::check::CheckedDocument;
 use super::grammar::{DOCUMENT, FAILURE_RULE, Field, STEP, Shape};
-use super::marked::{Marked, Tree, join};
+use super::marked::{Marked, Tree};
 use super::text::duration_ms;
+use crate::value::pointer::join;
 
 /// Step fields that are regenerated instead of copied. `depends_on` replaces `after`.
 const REPLACED: [&str; 3] = ["after", "depends_on", "steps"];

@@ -5,7 +5,8 @@
 
 use std::collections::HashMap;
 
-use super::marked::{Marked, join};
+use super::marked::Marked;
+use crate::value::pointer::join;
 
 /// All blocks and steps of a document, outer ones before inner ones, siblings in the order of the source.
 pub(super) struct Outline<'a> {

@@ -4,8 +4,9 @@ use semver::Version;
 
 use super::fault::Warning;
 use super::grammar::BUILT_IN_TASKS;
-use super::marked::{SourcePosition, join};
+use super::marked::SourcePosition;
 use crate::definition::{Definition, Kind};
+use crate::value::pointer::join;
 
 /// A server's registered definitions and worker sessions.
 pub trait Registry {

@@ -8,7 +8,7 @@ use serde_json::value::RawValue;
 use sha2::{Digest, Sha256};
 
 use super::BUILT_IN_TASKS;
-use crate::working::{ACTIVATION_SUFFIX, FunctionUses};
+use crate::definition::function::{ACTIVATION_SUFFIX, FunctionUses};
 
 /// The facts about a definition that lists and warnings need.
 ///

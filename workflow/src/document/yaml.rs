@@ -10,6 +10,7 @@ use saphyr_parser::{Event, Parser, ScalarStyle, Span, StrInput, Tag};
 
 use super::fault::Fault;
 use super::marked::{Entry, Marked, NESTING_MAX, Notation, SourcePosition, Tree, integer, number};
+use crate::value::pointer::join;
 
 /// Maximum total size that aliases may add to a source, counted as the bytes of text plus 64 per value.
 const ALIAS_BYTES_MAX: usize = 1 << 20;
@@ -141,7 +142,7 @@ impl<'a> Reader<'a> {
         if !keys.insert(text.to_owned()) {
             let first = entries.iter().find(|entry| entry.key == text).map_or(place, |entry| entry.key_place);
             let message = format!("duplicate key `{}`; first in line {}", shortened(text), first.line);
-            return Err(Fault::new(place, super::marked::join(&self.path(), text), message));
+            return Err(Fault::new(place, join(&self.path(), text), message));
         }
         *key = Some((text.to_owned(), place));
         Ok(())
@@ -251,8 +252,8 @@ impl<'a> Reader<'a> {
         let mut path = String::new();
         for container in &self.open {
             path = match &container.content {
-                Content::List(items) => super::marked::join(&path, items.len()),
-                Content::Map { key: Some((key, _)), .. } => super::marked::join(&path, key),
+                Content::List(items) => join(&path, items.len()),
+                Content::Map { key: Some((key, _)), .. } => join(&path, key),
                 Content::Map { .. } => path,
             };
         }

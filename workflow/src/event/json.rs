@@ -9,7 +9,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::value::RawValue;
 
 use super::Seq;
-use crate::working::Event;
+use crate::event::working::Event;
 
 /// An error in parsing an event.
 #[derive(Debug, thiserror::Error)]

@@ -3,8 +3,8 @@
 use std::fmt;
 
 use super::TaskError;
+use crate::event::working::Event;
 use crate::key::Key;
-use crate::working::Event;
 
 /// Formats the event as `Type step details…`. The root block's empty key prints as `(workflow)`.
 impl fmt::Display for Event {

@@ -21,6 +21,7 @@ macro_rules! events {
         list::event_enum! { $($name)* }
 
         pub(crate) mod working {
+            pub use super::json::Recorded;
             use super::*;
 
             $(list::working_struct! {

@@ -2,8 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::sparse::sparse;
 use crate::key::Key;
+use crate::sparse::sparse;
 use crate::value::Payload;
 
 /// The parent of a child execution: one attempt of one unit of one run (L8).

@@ -1,7 +1,7 @@
 //! Computes an event's *weight*: the size that it counts towards the limits of batches and histories.
 
+use crate::event::working::Event;
 use crate::value::Payload;
-use crate::working::Event;
 
 impl Event {
     /// The event's weight in bytes: the size of its payloads, plus 100 for the rest.

@@ -11,7 +11,7 @@ use super::Expression;
 use super::lexer::{Kind, Token, tokens};
 use super::node::{Loop, LoopKind, Macro, MacroKind, Node, Operator, Pattern, SearchCall};
 use crate::contract::Shape;
-use crate::document::nearest;
+use crate::suggestion::nearest;
 use crate::value::{Strings, Value};
 
 mod calls;

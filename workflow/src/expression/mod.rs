@@ -21,10 +21,12 @@
 use std::fmt;
 use std::sync::Arc;
 
+use crate::excerpt::excerpt;
 use crate::value::Value;
 
 mod budget;
 mod evaluate;
+mod footprint;
 mod function;
 mod host;
 mod lexer;
@@ -204,15 +206,6 @@ impl Expression {
             Ok(result)
         };
         run().map_err(|error| EvalError::new(format!("{} in `{}`", error.message, excerpt(&self.0.text))))
-    }
-}
-
-/// Truncates a text for a message.
-pub(crate) fn excerpt(text: &str) -> String {
-    const CHARACTERS_MAX: usize = 120;
-    match text.char_indices().nth(CHARACTERS_MAX) {
-        Some((end, _)) => format!("{}…", &text[..end]),
-        None => text.to_owned(),
     }
 }
 

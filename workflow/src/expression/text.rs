@@ -59,7 +59,10 @@ pub fn parse_timestamp_ms(text: &str) -> Option<i64> {
 
 #[cfg(test)]
 mod tests {
+    use proptest::prelude::*;
+
     use super::*;
+    use crate::rfc3339::parse_rfc3339_ms;
 
     #[test]
     fn durations() {
@@ -118,6 +121,18 @@ mod tests {
             ("", None),
         ] {
             assert_eq!(parse_timestamp_ms(text), ms, "{text}");
+        }
+    }
+
+    proptest! {
+        #[test]
+        fn times_printed_by_jiff_are_read_back(
+            ms in -62_000_000_000_000_i64..253_000_000_000_000,
+            offset_minutes in -1_439..=1_439,
+        ) {
+            let offset = jiff::tz::Offset::from_seconds(offset_minutes * 60).unwrap();
+            let text = jiff::Timestamp::from_millisecond(ms).unwrap().display_with_offset(offset).to_string();
+            prop_assert_eq!((parse_rfc3339_ms(&text), parse_timestamp_ms(&text)), (Some(ms), Some(ms)), "{}", text);
         }
     }
 }

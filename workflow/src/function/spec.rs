@@ -4,8 +4,8 @@ use std::sync::LazyLock;
 
 use serde::Deserialize;
 
-use super::contract::FunctionUses;
 use crate::definition::extras::{StepExtras, StepRef};
+use crate::definition::function::FunctionUses;
 use crate::definition::{
     Await, Block, Compensate, Deadline, DurationSpec, FailureRule, Kind, OnExpiry, OnFailure, Repeat, Retry,
     SignalSpec, Step, Task, UndoAction,
@@ -124,7 +124,7 @@ impl CompiledStep {
     }
 }
 
-pub(super) fn require(holds: bool, message: impl FnOnce() -> String) -> Result<(), String> {
+pub(crate) fn require(holds: bool, message: impl FnOnce() -> String) -> Result<(), String> {
     if holds { Ok(()) } else { Err(message()) }
 }
 
@@ -218,7 +218,7 @@ impl StepSpec {
         rules.into_iter().try_for_each(|(holds, rule)| require(holds, || rule.into()))
     }
 
-    pub(super) fn compile(self, id: &str, position: u32) -> CompiledStep {
+    pub(crate) fn compile(self, id: &str, position: u32) -> CompiledStep {
         let until = IS_DONE.clone().filter(|_| self.kind == AddedKind::Repeat);
         let then = if self.suspend { OnFailure::Suspend } else { OnFailure::Continue };
         let step = Step {

@@ -5,12 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::Preview;
 use crate::command::idempotency::DispatchedUnits;
 use crate::command::redrive_options::is_ended_attempt;
+use crate::decide::facts::Facts;
 use crate::decide::{Action, Role};
 use crate::event::CloseReason;
+use crate::event::working::{Event, Recorded, StepScheduled};
 use crate::function::{function_of, is_activation, step_name};
 use crate::key::{self, COMPENSATE, Key, ROOT};
 use crate::state::{Execution, RunStatus, Status, Work};
-use crate::working::{Event, Facts, Recorded, StepScheduled};
 
 /// One consequence of a command, for all units of a step.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -8,17 +8,22 @@ use std::sync::Arc;
 use super::event::working_history;
 use super::loaded;
 use super::state::released_changes;
+use crate::backtest::BacktestDifference;
+use crate::command::migration::MigrationCheck;
 use crate::command::{Batch, Cancel, Command, CommandContext, Redrive, Refusal, Run, Start};
 use crate::contract::ValueFault;
 use crate::decide::Facts;
+use crate::decide::correlation::KeyedWait;
+use crate::definition::extras::DefinitionExtras;
 use crate::definition::{Definition, Kind};
 use crate::event::{Recorded, Seq};
-use crate::internal::{BacktestDifference, DefinitionExtras, HasPayloads, KeyedWait, MigrationCheck, Preview};
 use crate::key::{self, Key};
+use crate::preview::Preview;
 use crate::replay::{Error, Replayed};
 use crate::rerun::RerunPlan;
 use crate::state::Execution;
 use crate::state::RowChange;
+use crate::state::envelope::HasPayloads;
 use crate::value::Payload;
 use crate::working::{self, CommandError, StartRun};
 
@@ -140,7 +145,7 @@ pub fn replay_migrated(
         definition: loaded(definition),
         revised_steps,
     };
-    super::replay(first, &Vec::from_iter(all.iter().cloned().map(convert)), id, history)
+    super::replay::with_migrations(first, &Vec::from_iter(all.iter().cloned().map(convert)), id, history)
 }
 
 pub fn check_next_version(run: &Run, definition: &Arc<Definition>) -> MigrationCheck {

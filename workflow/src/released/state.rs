@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use crate::envelope::PayloadRef;
 use crate::event::{Event, Recorded};
+use crate::state::envelope::PayloadRef;
 use crate::state::references::RowDetail;
 use crate::state::{Execution, RowError, RowKind, StoredRow};
 use crate::value::Payload;

@@ -2,16 +2,19 @@
 
 use super::{Error, Replayed};
 use crate::command::child;
+use crate::command::migration::Migration;
 use crate::command::redrive_options::is_ended_attempt;
+use crate::decide::facts::{Facts, NEWEST_RULES};
+use crate::decide::work_queue::WorkQueue;
 use crate::decide::{self, Corrections, Limits};
 use crate::definition::Definition;
-use crate::definition::extras::{DefinitionExtras, StepRef};
-use crate::delay::START_TIMER;
+use crate::definition::extras::{DefinitionExtras, LoadedDefinition, StepRef};
 use crate::event::Seq;
+use crate::event::working::{Event, Recorded};
 use crate::function::{is_activation, is_added};
-use crate::migration::Migration;
 use crate::state::Status;
-use crate::working::{Event, Facts, LoadedDefinition, NEWEST_RULES, Recorded, RunState, WorkQueue};
+use crate::state::delay::START_TIMER;
+use crate::state::run_state::RunState;
 
 /// The first position at which the rules and the history differ.
 #[derive(Clone, Debug, PartialEq)]

@@ -4,13 +4,14 @@
 use std::collections::HashSet;
 use std::mem::discriminant;
 
-use super::{Extent, KeptUnit, is_in_handler, sources};
+use super::{Extent, KeptUnit, sources};
 use crate::contract::Contract;
+use crate::decide::facts::NEWEST_RULES;
+use crate::definition::ancestors::is_in_handler;
 use crate::definition::{Definition, Kind, Step, StepIndex};
 use crate::function::is_added;
 use crate::key;
 use crate::state::{Status, Unit, Work};
-use crate::working::NEWEST_RULES;
 
 /// Drops removed steps that had no effect, checks the others, and fills in new defaults of their outputs.
 pub(super) fn adapt<'a>(

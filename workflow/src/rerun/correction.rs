@@ -1,8 +1,10 @@
 //! Plans a rerun with another input than its origin's.
 
 use super::{Extent, KeptUnit, RerunPlan, plan_edited};
+use crate::command::run::Run;
+use crate::decide::facts::Facts;
+use crate::definition::extras::LoadedDefinition;
 use crate::value::Payload;
-use crate::working::{Facts, LoadedDefinition, Run};
 
 /// Like [`plan_rerun`](super::plan_rerun), with warnings about the kept work. `input` must have its defaults.
 ///

@@ -5,16 +5,17 @@ use std::collections::{BTreeMap, HashSet};
 use super::function::is_in_effect;
 use super::{Extent, KeptUnit};
 use crate::command::BATCH_BYTES_MAX;
+use crate::event::working::{
+    CompensationCompleted, CompensationStarted, Event, StepAdded, StepAttemptFailed, StepCancelled, StepFailed,
+    StepFanOut, StepOpened, StepScheduled, StepSkipped, StepSucceeded, WorkflowRedriven,
+};
 use crate::event::{CloseReason, Seq, SkipReason};
 use crate::function::is_added;
 use crate::function::spec::AddedKind;
 use crate::key::{self, COMPENSATE, Key};
+use crate::state::run_state::RunState;
 use crate::state::{Execution, FanOut, Status};
 use crate::value::Payload;
-use crate::working::{
-    CompensationCompleted, CompensationStarted, Event, RunState, StepAdded, StepAttemptFailed, StepCancelled,
-    StepFailed, StepFanOut, StepOpened, StepScheduled, StepSkipped, StepSucceeded, WorkflowRedriven,
-};
 
 pub(super) fn write(origin: &RunState, units: &[KeptUnit<'_>]) -> Vec<Event> {
     let mut ordered: Vec<(Seq, Event)> = Vec::new();

@@ -2,15 +2,16 @@
 
 use std::collections::HashSet;
 
-use super::{Extent, KeptUnit, with_ancestors};
+use super::{Extent, KeptUnit};
+use crate::command::migration::keeps_contract;
+use crate::definition::ancestors::with_ancestors;
+use crate::definition::extras::LoadedDefinition;
 use crate::event::{CloseReason, Seq};
-use crate::function::rows::name_of;
 use crate::function::spec::{Abandoned, AddedKind};
-use crate::function::{function_of, is_added};
+use crate::function::{function_of, is_added, name_of};
 use crate::key::{self, ROOT};
-use crate::migration::keeps_contract;
 use crate::state::UndoOutcome;
-use crate::working::{LoadedDefinition, RunState};
+use crate::state::run_state::RunState;
 
 /// The id of the document's step that is `key` or has added it.
 pub(super) fn document_step(key: &str) -> &str {

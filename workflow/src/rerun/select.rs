@@ -2,12 +2,13 @@
 
 use std::collections::HashSet;
 
-use super::{EVENTS_MAX, Extent, KeptUnit, too_large, with_ancestors};
+use super::{EVENTS_MAX, Extent, KeptUnit, too_large};
+use crate::definition::ancestors::with_ancestors;
 use crate::definition::{Block, Definition, Kind, Step};
 use crate::function::{activation_key, is_added};
 use crate::key::{self, COMPENSATE, Key, ROOT};
+use crate::state::run_state::RunState;
 use crate::state::{Status, Undo, UndoOutcome, Unit};
-use crate::working::RunState;
 
 mod function;
 

@@ -1,8 +1,9 @@
 use super::*;
 use crate::backtest::backtest;
-use crate::backtest::fixture::{TestRun, definition, edited, start};
 use crate::command::Cancel;
-use crate::internal::Rerun;
+use crate::command::fixture::{TestRun, start_run};
+use crate::command::start::StartRun;
+use crate::document::fixture::{definition, edited};
 
 const ORDER: &str = "
 steps:
@@ -23,7 +24,7 @@ fn plan(origin: &TestRun, body: &str, from: &str) -> Result<RerunPlan, String> {
 }
 
 fn rerun_as(origin: &TestRun, body: &str, from: &str) -> TestRun {
-    TestRun::start_with(body, "again", Rerun { start: start(), kept: plan(origin, body, from).unwrap().events })
+    TestRun::start_with(body, "again", StartRun { kept: plan(origin, body, from).unwrap().events, ..start_run() })
 }
 
 fn rerun(origin: &TestRun, from: &str) -> TestRun {

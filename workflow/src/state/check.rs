@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use super::{Execution, Progress, Status};
-use crate::delay::{START_TIMER, delayed_until, waits_to_start};
 use crate::key::{self, Key};
+use crate::state::delay::{START_TIMER, delayed_until, waits_to_start};
 
 impl Execution {
     /// Progress of every open block instance, counted from its units.

@@ -5,7 +5,7 @@ use std::fmt::{Debug, Display};
 use std::hash::Hash;
 
 use super::{Execution, Lookup, Table};
-use crate::working::RowKind;
+use crate::state::row_kind::working::RowKind;
 
 /// A row that differs between two states.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -3,12 +3,12 @@
 use super::{
     Closing, ConsumedSignal, Dispatch, Execution, Handler, RunStatus, Signal, Status, Undo, UndoOutcome, Unit, Work,
 };
-use crate::delay::{self, START_TIMER};
+use crate::event::working::{CompensationStarted, Event, Recorded, StepFanOut, StepScheduled, WorkflowCreated};
 use crate::event::{Seq, TaskError, UncertainReason};
 use crate::failpoint::{self, Failpoint};
 use crate::key::{self, COMPENSATE, DEADLINE, GRACE, Key};
+use crate::state::delay::{self, START_TIMER};
 use crate::value::Payload;
-use crate::working::{CompensationStarted, Event, Recorded, StepFanOut, StepScheduled, WorkflowCreated};
 
 /// The sequence number and time of the event being applied.
 #[derive(Clone, Copy)]

@@ -4,8 +4,8 @@
 use super::evolve::EventPosition;
 use super::{Execution, Progress, RunStatus, Status};
 use crate::event::RedriveAction;
+use crate::event::working::WorkflowRedriven;
 use crate::key::{DEADLINE, GRACE, Key, ROOT};
-use crate::working::WorkflowRedriven;
 
 impl Execution {
     pub(super) fn redriven(&mut self, e: &WorkflowRedriven, at: EventPosition) {

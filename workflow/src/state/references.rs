@@ -1,4 +1,4 @@
-//! Writes and reads rows that refer to their large payloads (see [`crate::envelope`]).
+//! Writes and reads rows that refer to their large payloads (see [`crate::state::envelope`]).
 //!
 //! The list of a unit's consumed signals only grows. From the second signal on, each one is written once, to a row of
 //! the head's kind, and the unit's envelope holds their number:
@@ -15,10 +15,12 @@ use serde::Serialize;
 
 use super::rows::{RowKey, decode, encode, encode_without_input, head_row};
 use super::{InputRow, Lookup, RowError, Table, Unit, changes};
-use crate::envelope::{Envelope, HasPayloads};
 use crate::key::Key;
+use crate::state::envelope::{Envelope, HasPayloads};
+use crate::state::row_kind::working::RowKind;
+use crate::state::rows::{ReadRows, RowChange};
+use crate::state::run_state::RunState;
 use crate::value::Payload;
-use crate::working::{ReadRows, RowChange, RowKind, RunState};
 
 /// The parts of a row that a reader loads. Workflow rules need [`Complete`](Self::Complete) rows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

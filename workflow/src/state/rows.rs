@@ -19,11 +19,11 @@ use serde::de::DeserializeOwned;
 
 use super::references::{RowDetail, resolve};
 use super::{Execution, Head, RunStatus, Signal, Source, Table};
-use crate::envelope::{Envelope, HasPayloads, INLINE_BYTES_MAX, PayloadRef};
 use crate::event::Seq;
 use crate::key::Key;
+use crate::state::envelope::{Envelope, HasPayloads, INLINE_BYTES_MAX, PayloadRef};
+use crate::state::row_kind::working::RowKind;
 use crate::value::Payload;
-use crate::working::RowKind;
 
 /// The format of all rows, except a head without its input.
 const FORMAT: u8 = 1;

@@ -5,12 +5,17 @@ use std::sync::Arc;
 
 use super::references::Writer;
 use super::{Execution, InputRow, RowError, Table};
-use crate::decide::correction::CORRECTED_INPUT;
-use crate::envelope::HasPayloads;
 use crate::event::Seq;
-use crate::function::rows::{AddedStep, FunctionRow, ResultLink};
+use crate::event::working::{Event, Recorded};
 use crate::key::Key;
-use crate::working::{Event, ReadRows, Recorded, RowChange, RowDifference, RowKind};
+use crate::state::difference::RowDifference;
+use crate::state::envelope::HasPayloads;
+use crate::state::function::{AddedStep, FunctionRow, ResultLink};
+use crate::state::row_kind::working::RowKind;
+use crate::state::rows::{ReadRows, RowChange};
+
+/// The key of the row that marks a run's input as corrected.
+pub(crate) const CORRECTED_INPUT: &str = "input";
 
 /// Generates [`NewerTables`] from documented lines `Kind => name: Table<Row>,`.
 macro_rules! newer_tables {

@@ -13,6 +13,9 @@ use super::Value;
 use super::digits::{LargeNumbers, large_numbers};
 use super::validate::ValidJson;
 
+/// Maximum size of a payload in bytes, wherever it enters or leaves an execution.
+pub const PAYLOAD_BYTES_MAX: usize = 2 << 20;
+
 /// The text is not exactly one JSON value within Orbit's limits.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("not a JSON value: {0}")]

@@ -12,7 +12,7 @@ const INDEX: &str = "docs/errors/README.md";
 
 /// The location of each list of error codes: its file, the text that starts the list, and the text that ends it.
 const LISTS: &[(&str, &str, &str)] =
-    &[("node/src/error.rs", "\ncodes! {", "\n}"), ("workflow/src/event/error.rs", "pub const CODES", "];")];
+    &[("node/src/error.rs", "\ncodes! {", "\n}"), ("workflow/src/task_error.rs", "pub const CODES", "];")];
 
 /// The directory that defines the CLI's own errors.
 const PROGRAM: &str = "node/src/";
@@ -106,7 +106,7 @@ mod tests {
     fn error_codes_that_have_pages_are_accepted() {
         let found = findings(&[
             ("node/src/error.rs", API),
-            ("workflow/src/event/error.rs", WORKFLOW),
+            ("workflow/src/task_error.rs", WORKFLOW),
             ("docs/errors/README.md", "[`GONE`](GONE.md) [TIMEOUT](TIMEOUT.md)"),
             ("docs/errors/GONE.md", "# GONE\n"),
             ("docs/errors/TIMEOUT.md", "# TIMEOUT\n"),
@@ -120,13 +120,13 @@ mod tests {
     fn missing_and_orphaned_pages_are_reported() {
         let found = findings(&[
             ("node/src/error.rs", API),
-            ("workflow/src/event/error.rs", "moved elsewhere"),
+            ("workflow/src/task_error.rs", "moved elsewhere"),
             ("docs/errors/README.md", ""),
             ("docs/errors/OTHER.md", "# Another\n"),
             ("node/src/cli.rs", "#[error(\"NO_FILE: there is no {0}\")]"),
         ]);
         let expected = [
-            "workflow/src/event/error.rs: there is no code between `pub const CODES` and `];`",
+            "workflow/src/task_error.rs: there is no code between `pub const CODES` and `];`",
             "node/src/error.rs: GONE has no page docs/errors/GONE.md",
             "docs/errors/OTHER.md: no list of codes has this one",
             "docs/errors/OTHER.md: its heading is not OTHER",

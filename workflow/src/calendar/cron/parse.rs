@@ -2,7 +2,7 @@
 
 use super::{Cron, Days, EVERY_WEEK, LAST_WEEK, contains};
 use crate::calendar::Month;
-use crate::expression::excerpt;
+use crate::excerpt::excerpt;
 
 /// Maximum length of an expression. It is more than twice the length of one that lists every value.
 const BYTES_MAX: usize = 1_024;

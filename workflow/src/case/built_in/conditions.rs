@@ -4,9 +4,10 @@ use crate::case::ancestry::Place;
 use crate::case::ledger::Effect;
 use crate::case::world::World;
 use crate::definition::{Definition, Kind};
+use crate::event::working::Event;
 use crate::expression::Expression;
+use crate::function::function_of;
 use crate::key;
-use crate::working::{Event, function_of};
 
 /// True for a condition such as `steps.a.status == 'succeeded' || …`, which a failure cannot make true.
 pub(super) fn needs_success(when: &Expression) -> bool {

@@ -5,8 +5,8 @@ use std::collections::HashSet;
 use super::{Check, Violation};
 use crate::case::simulated_run::RunIndex;
 use crate::case::world::World;
+use crate::event::working::Event;
 use crate::state::Unit;
-use crate::working::Event;
 
 const CODES: [&str; 5] =
     ["EXPRESSION_ERROR", "INPUT_CONTRACT_VIOLATION", "OUTPUT_CONTRACT_VIOLATION", "UNKNOWN_TASK", "UNKNOWN_WORKFLOW"];

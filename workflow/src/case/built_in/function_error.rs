@@ -3,8 +3,8 @@
 use super::{Check, Violation};
 use crate::case::simulated_run::RunIndex;
 use crate::case::world::World;
+use crate::event::working::Event;
 use crate::key;
-use crate::working::Event;
 
 pub(super) fn check<'w>(world: &'w World<'_>) -> impl Iterator<Item = Violation<'w>> {
     world.runs.iter().enumerate().flat_map(move |(index, simulated)| {

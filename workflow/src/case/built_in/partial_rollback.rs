@@ -7,9 +7,9 @@ use crate::case::ancestry::{Place, is_in_event_handler, step_name};
 use crate::case::ledger::{Effect, Undo};
 use crate::case::simulated_run::RunIndex;
 use crate::case::world::World;
+use crate::event::working::Event;
 use crate::key::{self, COMPENSATE};
 use crate::state::{RunStatus, Status};
-use crate::working::Event;
 
 pub(super) fn check<'w>(world: &'w World<'_>, standing: &[&Effect<'w>]) -> Vec<Violation<'w>> {
     let compensated = compensated_scopes(world);

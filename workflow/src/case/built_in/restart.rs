@@ -11,10 +11,10 @@ use crate::case::ledger::Effect;
 use crate::case::simulated_run::RunIndex;
 use crate::case::world::World;
 use crate::definition::{Definition, Kind};
+use crate::event::working::Event;
 use crate::expression::Expression;
 use crate::key::{self, ROOT};
 use crate::state::{RunStatus, Status, Unit};
-use crate::working::Event;
 
 /// The number of rounds that are examined. Each needs a simulation.
 const EXAMINED_MAX: usize = 4;

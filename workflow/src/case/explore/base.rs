@@ -11,12 +11,13 @@ use super::compensation::{self, FailedCompensation};
 use super::judge::{default_outputs, rejected_defaults};
 use crate::case::compare::compare;
 use crate::case::file::Case;
+use crate::case::function_worker::FunctionWorker;
 use crate::case::report::Difference;
 use crate::case::scalar::Ms;
 use crate::case::trace::{Detail, Trace};
 use crate::case::world::World;
 use crate::case::{Checks, duration};
-use crate::working::{FunctionWorker, LoadedDefinition};
+use crate::definition::extras::LoadedDefinition;
 
 /// Maximum events and fan-out items of a case. A search runs it thousands of times.
 const SIZE_MAX: usize = 10_000;

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use serde_json::Value as Json;
 
 use crate::definition::Kind;
+use crate::definition::extras::LoadedDefinition;
 use crate::event::is_own_code;
-use crate::working::LoadedDefinition;
 
 /// Each code, with the task step whose own rules name it. A code without a step may come from any task.
 pub(super) struct Codes(BTreeSet<(String, Option<String>)>);

@@ -7,9 +7,9 @@ use super::deviation::{Change, Deviation};
 use crate::case::ancestry::{bare, step_name};
 use crate::case::ledger::lacks_compensation;
 use crate::case::world::World;
+use crate::event::working::Event;
 use crate::key::COMPENSATE;
 use crate::state::Work;
-use crate::working::Event;
 
 /// A compensation that has failed, by its task or else its step.
 #[derive(PartialEq, Eq)]

@@ -7,10 +7,11 @@ use super::report::{ExploredCase, Finding, FindingLevel, counted};
 use crate::case::ancestry::step_name;
 use crate::case::invariant::COMBINED_MAX;
 use crate::case::world::World;
+use crate::definition::extras::LoadedDefinition;
 use crate::definition::{Kind, StepIndex};
 use crate::key;
 use crate::state::Status;
-use crate::working::{LoadedDefinition, awaits};
+use crate::state::function::awaits;
 
 /// Maximum names in a sentence.
 const NAMES_MAX: usize = 10;

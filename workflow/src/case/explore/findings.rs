@@ -11,10 +11,11 @@ use super::report::{Finding, FindingLevel};
 use super::{compensation, yaml};
 use crate::case::ancestry::step_name;
 use crate::case::built_in::Violation;
+use crate::case::file::parse_cases;
+use crate::case::function_worker::with_workers;
 use crate::case::invariant::BrokenInvariant;
-use crate::case::world::World;
+use crate::case::world::{World, run_case};
 use crate::case::{Checks, duration};
-use crate::working::{parse_cases, run_case, with_workers};
 
 /// The number of last events that a finding shows.
 const EVENTS_MAX: usize = 8;

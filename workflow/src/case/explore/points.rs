@@ -13,10 +13,10 @@ use crate::case::simulated_run::RunIndex;
 use crate::case::trace::Arrival;
 use crate::case::trigger::Trigger;
 use crate::case::world::World;
+use crate::event::working::Event;
 use crate::event::{CloseReason, RedriveAction};
 use crate::function::is_added;
 use crate::key;
-use crate::working::Event;
 
 /// The number of leading elements, iterations, runs and signals that are varied. So is the last.
 const LEADING: u32 = 2;

@@ -7,13 +7,12 @@ use std::rc::Rc;
 
 use super::reader::Part;
 use super::unit::{ELEMENT_BYTES, UnitView, ViewContext};
-use crate::decide::repeat::iteration_key;
+use crate::decide::facts::Facts;
 use crate::definition::Step;
 use crate::definition::progress::{COUNTERS, CURRENT_ITERATION, INSTANCES, only_instances};
 use crate::expression::{Budget, EvalError, Operand, View};
-use crate::key::{self, Key, ROOT};
+use crate::key::{self, Key, ROOT, iteration_key};
 use crate::value::Value;
-use crate::working::Facts;
 
 /// The members that an instance has as a value.
 const INSTANCE: [&str; 5] = ["index", "item", "status", "output", "error"];

@@ -3,12 +3,11 @@
 use std::collections::BTreeSet;
 
 use super::{Extra, StepScope, progress};
-use crate::decide::repeat::iteration_key;
-use crate::envelope::INLINE_BYTES_MAX;
+use crate::decide::facts::Facts;
 use crate::expression::{Budget, EvalError, Expression, Host};
-use crate::key::{self, Key};
+use crate::key::{self, Key, iteration_key};
+use crate::state::envelope::INLINE_BYTES_MAX;
 use crate::value::{Digits, Payload, Source, Value, has_large_double};
-use crate::working::Facts;
 
 impl Facts<'_> {
     /// Evaluates a query.

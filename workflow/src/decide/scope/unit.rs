@@ -5,11 +5,11 @@ use std::rc::Rc;
 use super::error_value;
 use super::reader::{Part, Reader};
 use crate::decide::Role;
+use crate::decide::facts::Facts;
 use crate::expression::{EvalError, Operand, View};
 use crate::key::{self, Key};
 use crate::state::{FanOut, Status, Unit};
 use crate::value::{Payload, Value};
-use crate::working::Facts;
 
 const STEP: [&str; 7] = ["status", "output", "error", "started_at", "finished_at", "iteration", "units"];
 const ELEMENT: [&str; 4] = ["index", "status", "output", "error"];

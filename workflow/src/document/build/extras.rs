@@ -6,7 +6,7 @@ use super::parts::{input, template};
 use crate::contract::Contract;
 use crate::definition::Definition;
 use crate::definition::extras::{DefinitionExtras, StepExtras};
-use crate::function::contract::FunctionCall;
+use crate::definition::function::FunctionCall;
 
 impl DefinitionExtras {
     /// Rebuilds the extras for a released function, which receives only the definition. This parses the normal form.
@@ -60,8 +60,8 @@ pub(super) fn read(document: &Map<String, Json>, definition: &Definition) -> Def
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::backtest::fixture::definition;
     use crate::definition::extras::StepRef;
+    use crate::document::fixture::definition;
 
     const BODY: &str = "
 on_failure: suspend

@@ -2,8 +2,8 @@
 
 use super::Report;
 use super::uses::{Use, Uses};
-use crate::document::marked::join;
 use crate::document::outline::{BlockOwner, Kind, Outline, StepNode};
+use crate::value::pointer::join;
 
 pub(super) fn check(outline: &Outline<'_>, uses: &Uses, report: &mut Report) {
     for taken in &uses.unguarded {

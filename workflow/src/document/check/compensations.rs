@@ -1,8 +1,8 @@
 //! A `compensate` must have exactly one action, and only the fields that this action allows (L9).
 
 use super::Report;
-use crate::document::marked::join;
 use crate::document::outline::Outline;
+use crate::value::pointer::join;
 
 const ACTIONS: [&str; 3] = ["task", "workflow", "signal"];
 const ONLY_TASK: [&str; 4] = ["language", "timeout", "queue_timeout", "heartbeat_timeout"];

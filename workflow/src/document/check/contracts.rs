@@ -5,7 +5,8 @@ use serde_json::Value as Json;
 use super::Report;
 use super::schemas::{self, TYPES};
 use crate::contract::{Contract, Formats, PATTERNS_MAX};
-use crate::document::marked::{Marked, Tree, join};
+use crate::document::marked::{Marked, Tree};
+use crate::value::pointer::join;
 
 pub(super) fn check(document: &Marked, report: &mut Report) {
     let mut patterns = 0;

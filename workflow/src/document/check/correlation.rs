@@ -5,9 +5,10 @@ use std::collections::BTreeMap;
 use super::Report;
 use super::uses::place_inside;
 use crate::definition::correlation::correlation_key;
-use crate::document::marked::{Marked, join};
+use crate::document::marked::Marked;
 use crate::document::outline::{BlockOwner, Outline, StepNode};
 use crate::expression::{References, Template};
+use crate::value::pointer::join;
 
 /// Maximum signal names of a keyed wait. The shard of its key stores a row per name.
 const SIGNALS_MAX: usize = 16;

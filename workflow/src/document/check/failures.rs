@@ -1,9 +1,9 @@
 //! `fail.code` must not be one of Orbit's reserved error codes (L13).
 
 use super::Report;
-use crate::document::marked::join;
 use crate::document::outline::Outline;
-use crate::event::is_own_code;
+use crate::task_error::is_own_code;
+use crate::value::pointer::join;
 
 pub(super) fn check(outline: &Outline<'_>, report: &mut Report) {
     for step in &outline.steps {

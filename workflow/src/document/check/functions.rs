@@ -2,8 +2,9 @@
 
 use super::{Report, correlation, signals};
 use crate::document::grammar::BUILT_IN_TASKS;
-use crate::document::marked::{Marked, join};
+use crate::document::marked::Marked;
 use crate::document::outline::Outline;
+use crate::value::pointer::join;
 
 pub(super) fn check(outline: &Outline<'_>, report: &mut Report) {
     let document = outline.document;

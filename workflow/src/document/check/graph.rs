@@ -5,8 +5,9 @@ use std::collections::BTreeSet;
 
 use super::Report;
 use super::uses::{Orders, Use, Uses};
-use crate::document::marked::{Marked, join};
+use crate::document::marked::Marked;
 use crate::document::outline::{BlockOwner, Kind, Outline};
+use crate::value::pointer::join;
 
 pub(in crate::document) struct Graph {
     /// The dependencies of each step, within its block.

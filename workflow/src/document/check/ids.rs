@@ -1,9 +1,10 @@
 //! Step ids must be unique in the document, and loop variables must not shadow built-in names.
 
 use super::{Report, scope};
-use crate::document::marked::{Marked, join};
+use crate::document::marked::Marked;
 use crate::document::outline::Outline;
 use crate::expression::is_reserved;
+use crate::value::pointer::join;
 
 /// CEL keywords, which cannot follow `steps.`.
 const RESERVED_IDS: [&str; 4] = ["in", "true", "false", "null"];

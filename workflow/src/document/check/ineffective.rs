@@ -1,10 +1,11 @@
 //! Notes about settings that are valid, but have no effect where they are written.
 
 use super::Report;
-use crate::document::marked::{Marked, join};
+use crate::document::marked::Marked;
 use crate::document::outline::{Kind, Outline, StepNode};
 use crate::document::text::duration_ms;
 use crate::expression::{References, is_spliced};
+use crate::value::pointer::join;
 
 /// The default of `retry.max_delay`.
 const RETRY_DELAY_MS_MAX: u64 = 60_000;

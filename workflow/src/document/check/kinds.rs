@@ -3,8 +3,8 @@
 use super::Report;
 use crate::document::fault::Fault;
 use crate::document::grammar::STEP;
-use crate::document::marked::join;
 use crate::document::outline::{BlockOwner, Kind, Outline, StepNode};
+use crate::value::pointer::join;
 
 /// Fields that every step may have.
 const ALWAYS: [&str; 4] = ["id", "when", "after", "depends_on"];

@@ -4,10 +4,11 @@
 
 use super::uses::place_inside;
 use super::{Report, progress};
-use crate::document::fault::{Fault, nearest};
+use crate::document::fault::Fault;
 use crate::document::marked::{Marked, Tree};
 use crate::document::outline::{Kind, Outline, Visibility};
 use crate::expression::References;
+use crate::suggestion::nearest;
 
 /// Members of a step (L2).
 const STEP_MEMBERS: [&str; 7] = ["status", "output", "error", "started_at", "finished_at", "iteration", "units"];

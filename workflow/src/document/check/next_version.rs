@@ -2,9 +2,10 @@
 //! run (L10).
 
 use super::Report;
-use crate::document::marked::{Marked, join};
+use crate::document::marked::Marked;
 use crate::document::outline::Outline;
 use crate::document::yaml::shortened;
+use crate::value::pointer::join;
 
 pub(super) fn check(outline: &Outline<'_>, report: &mut Report) {
     let steps = || outline.steps.iter().filter_map(|step| Some((step, step.node.get("continue_as_new")?)));

@@ -6,9 +6,10 @@ use serde_json::Value as Json;
 use super::Report;
 use super::types::Shapes;
 use crate::contract::Shape;
-use crate::document::marked::{Marked, Notation, join};
+use crate::document::marked::{Marked, Notation};
 use crate::document::outline::{BlockOwner, Outline};
 use crate::document::yaml::shortened;
+use crate::value::pointer::join;
 
 /// Words that mark a field name as an amount of money. A number such as `19.90` in such a field gets no warning about
 /// its lost trailing zero, because that is the usual way to write money.

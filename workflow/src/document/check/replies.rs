@@ -2,9 +2,9 @@
 
 use super::Report;
 use super::uses::{Orders, Use, Uses};
-use crate::document::marked::join;
+use crate::definition::extras::OWN_EVENT;
 use crate::document::outline::{BlockOwner, Outline, Visibility};
-use crate::reply::OWN_EVENT;
+use crate::value::pointer::join;
 
 /// Also makes each replying step depend on its `await`.
 pub(super) fn check(outline: &Outline<'_>, uses: &mut Uses, report: &mut Report) {

@@ -2,8 +2,9 @@
 
 use super::{Report, numbers};
 use crate::contract::is_known_format;
-use crate::document::fault::nearest;
-use crate::document::marked::{Entry, Marked, Tree, join};
+use crate::document::marked::{Entry, Marked, Tree};
+use crate::suggestion::nearest;
+use crate::value::pointer::join;
 
 /// The keywords of JSON Schema 2020-12, and the two of older drafts that are still read.
 const KEYWORDS: [&str; 61] = [

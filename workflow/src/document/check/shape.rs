@@ -2,12 +2,14 @@
 
 use super::Report;
 use crate::definition::dispatch_order::{self, PRIORITIES};
-use crate::document::fault::{FAULTS_MAX, Fault, nearest};
+use crate::document::fault::{FAULTS_MAX, Fault};
 use crate::document::grammar::{DURATION_MS_MAX, Evaluated, FAILURE_RULE, Field, Form, ON_FAILURE, STEP, Shape};
-use crate::document::marked::{Entry, Marked, Tree, join};
+use crate::document::marked::{Entry, Marked, Tree};
 use crate::document::text;
 use crate::document::yaml::shortened;
 use crate::expression::is_spliced;
+use crate::suggestion::nearest;
+use crate::value::pointer::join;
 
 /// Reports every part of `node` that does not match `shape`.
 pub(in crate::document) fn check(node: &Marked, shape: &Shape, path: &str, report: &mut Report) {

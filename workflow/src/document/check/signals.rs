@@ -1,8 +1,9 @@
 //! A signal that is awaited or has a handler must be declared. A signal with a handler cannot also be awaited (L7, L9).
 
 use super::Report;
-use crate::document::marked::{Marked, Tree, join};
+use crate::document::marked::{Marked, Tree};
 use crate::document::outline::Outline;
+use crate::value::pointer::join;
 
 pub(super) fn check(outline: &Outline<'_>, report: &mut Report) {
     let declared = outline.document.get("signals");

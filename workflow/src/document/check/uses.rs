@@ -12,10 +12,11 @@ use super::scope::{EXECUTION_FIELDS, Variables};
 use super::types::{Shapes, Types, Visible};
 use super::{Report, hyphens, ineffective, literals, members, progress};
 use crate::document::fault::{FAULTS_MAX, Fault, TEXT_MAX};
-use crate::document::marked::{Marked, SourcePosition, Tree, join};
+use crate::document::marked::{Marked, SourcePosition, Tree};
 use crate::document::outline::{BlockNode, BlockOwner, Outline, Visibility};
 use crate::expression::lint::Type;
 use crate::expression::{Expression, References, Template};
+use crate::value::pointer::join;
 
 /// A reference from an expression to a step.
 #[derive(Clone, Debug)]

@@ -138,7 +138,7 @@ impl<'s> Evaluator<'_, 's> {
             };
             for (key, value) in added.iter() {
                 if map.insert(self.map_key(Operand::value(Arc::clone(key)))?, value.clone()).is_some() {
-                    let key = crate::expression::excerpt(key);
+                    let key = crate::excerpt::excerpt(key);
                     return Err(EvalError::new(format!("transformMapEntry() produces the key `{key}` twice")));
                 }
             }

@@ -4,9 +4,10 @@ mod local;
 
 use super::{DURATION_COST_PER_BYTE, text_in, whole_in};
 use crate::calendar::{Calendar, TIMES_MS, Zone};
+use crate::excerpt::excerpt;
+use crate::expression::EvalError;
 use crate::expression::meter::Meter;
 use crate::expression::text::parse_signed_duration_ms;
-use crate::expression::{EvalError, excerpt};
 use crate::value::Value;
 use local::{LocalTime, SPECIFIERS};
 

@@ -4,13 +4,12 @@ use std::collections::BTreeSet;
 
 use serde::Deserialize;
 
-use super::function_of;
+use super::TaskContract;
 use crate::contract::Contract;
-use crate::definition::TaskContract;
-use crate::event::Queue;
 use crate::expression::Template;
-use crate::key;
-use crate::working::Facts;
+
+/// Follows a function's name in the task name of its activations. No task of a document can have such a name.
+pub const ACTIVATION_SUFFIX: &str = "()";
 
 /// An entry of `functions`.
 #[derive(Clone, Debug)]
@@ -54,26 +53,4 @@ pub struct FunctionUses {
 pub(crate) struct FunctionCall {
     pub name: String,
     pub input: Template,
-}
-
-impl<'a> Facts<'a> {
-    /// The function whose block is at `key` or contains it.
-    pub(crate) fn function(&self, key: &str) -> Option<(&'a FunctionCall, &'a FunctionContract)> {
-        let call = self.extras.step_of(self.definition, function_of(key).unwrap_or(key))?.extras.function.as_ref()?;
-        Some((call, self.extras.functions.get(&call.name)?))
-    }
-
-    pub(crate) fn activation_queue(&self, function: &str) -> Option<Queue> {
-        let (_, contract) = self.function(function)?;
-        let version = Some(contract.signature.version.to_string());
-        Some(Queue { task: contract.task.clone(), version, language: None })
-    }
-
-    /// The path of the function that is the whole workflow, if there is one.
-    pub(crate) fn main_function(&self) -> Option<key::Key> {
-        let [only] = self.definition.root.steps[..] else { return None };
-        let step = self.definition.step(only);
-        let is_single = step.for_each.is_none() && step.repeat.is_none();
-        (is_single && self.function(&step.id).is_some()).then(|| self.instance(&step.id))
-    }
 }

@@ -11,11 +11,15 @@ use std::sync::Arc;
 
 pub(crate) use self::functions::keeps_contract;
 use crate::command::next_run::check_creation;
+use crate::command::recovery::Recovery;
+use crate::command::run::Run;
+use crate::command::start::StartRun;
+use crate::decide::facts::Facts;
 use crate::definition::Kind;
+use crate::definition::extras::LoadedDefinition;
 use crate::event::Seq;
 use crate::key::ROOT;
 use crate::state::RunStatus;
-use crate::working::{Facts, LoadedDefinition, Recovery, Run, StartRun};
 
 mod data;
 mod functions;

@@ -2,7 +2,7 @@
 
 use serde::Deserialize;
 
-use super::sparse::sparse;
+use crate::sparse::sparse;
 use crate::value::Payload;
 
 /// The error of a unit or an execution.
@@ -47,7 +47,7 @@ impl TaskError {
     }
 
     /// The number of bytes that this error adds to an event's weight.
-    pub(super) fn weight(&self) -> usize {
+    pub(crate) fn weight(&self) -> usize {
         self.message.len() + self.details.as_ref().map_or(0, Payload::len)
     }
 

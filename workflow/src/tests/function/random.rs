@@ -4,11 +4,14 @@ use proptest::prelude::*;
 
 use super::*;
 use crate::backtest::backtest;
+use crate::command::run::Run;
 use crate::command::{Command, DispatchTask, Fail, Pause, Resume, SendSignal, TimerDue};
-use crate::function::{awaited_signal, function_of, is_activation, is_added};
+use crate::event::working::Event;
+use crate::function::{function_of, is_activation, is_added};
 use crate::key::{self, Key};
 use crate::state::Unit;
-use crate::working::{Event, Run, RunState};
+use crate::state::function::awaited_signal;
+use crate::state::run_state::RunState;
 
 const SPECS: [&str; 13] = [
     TASK,

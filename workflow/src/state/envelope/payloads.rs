@@ -1,10 +1,9 @@
 //! The payloads of each event and row. Their order is part of the stored format and must not change.
 
-use crate::command::FirstResult;
+use crate::event::working::{Event, Recorded};
 use crate::event::{Failure, TaskError};
 use crate::state::{Closing, ConsumedSignal, Dispatch, Handler, Head, Signal, Timer, Undo, UndoList, Unit};
 use crate::value::Payload;
-use crate::working::{Event, Recorded};
 
 /// An event, a row or a part of one.
 pub trait HasPayloads {
@@ -50,7 +49,6 @@ impl HasPayloads for Unit {
 }
 
 impl HasPayloads for Dispatch {}
-impl HasPayloads for FirstResult {}
 impl HasPayloads for String {}
 impl HasPayloads for Timer {}
 impl HasPayloads for Undo {}

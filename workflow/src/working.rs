@@ -1,5 +1,5 @@
 //! The types that the engine works with. Unlike the released types that they replace or contain, they can grow
-//! (decision 0213). Orbit's own code imports them from here, even where a public module has the same name.
+//! (decision 0213). Other crates import them from `internal::working`, even where a public module has the same name.
 
 pub use crate::backtest::backtest;
 pub use crate::case::file::parse_cases;
@@ -10,32 +10,33 @@ pub use crate::command::child::{
     ReplaceChild, has_left_work, is_child_of, is_continuation, leaves_work, with_left_work,
 };
 pub use crate::command::delivery_result::end_of_child;
-pub use crate::command::idempotency::NEWEST_RULES;
 pub use crate::command::migrate::Migrate;
+pub use crate::command::migration::{Migration, check_next_run, check_next_version};
 pub use crate::command::pause::AdmitRedriven;
 pub use crate::command::recovery::{AffectedChild, AffectedWork, Recovery};
 pub use crate::command::redrive_options::RedriveOptions;
 pub use crate::command::run::{Batch, CommandError, Run, RunCommand};
 pub use crate::command::start::StartRun;
+pub use crate::command::update_function::{FunctionEntry, UpdateFunction};
 pub use crate::decide::correlation::{keyed_wait, keyed_waits};
 pub use crate::decide::facts::Facts;
+pub use crate::decide::facts::NEWEST_RULES;
 pub(crate) use crate::decide::work_queue::WorkQueue;
 pub use crate::definition::correlation::{is_keyed_signal, is_keyed_step};
 pub use crate::definition::extras::LoadedDefinition;
-pub use crate::event::json::Recorded;
+pub use crate::definition::function::ACTIVATION_SUFFIX;
+pub use crate::definition::function::{FunctionContract, FunctionUses};
 pub use crate::event::working::*;
-pub use crate::function::contract::{FunctionContract, FunctionUses};
-pub use crate::function::journal::JournalStep;
-pub use crate::function::rows::{AddedStep, FunctionRow, ResultLink};
-pub use crate::function::update::{FunctionEntry, UpdateFunction};
-pub use crate::function::{ACTIVATION_SUFFIX, awaited_signal, awaits, function_of, is_activation, is_inline};
-pub use crate::migration::{Migration, check_next_run, check_next_version};
+pub use crate::function::{function_of, is_activation};
 pub use crate::preview::{preview, preview_cancel, preview_extended};
 pub use crate::replay::replayer::{EventDifference, ReplayError, replay_migrated};
 pub use crate::reply::{ReplySearch, SearchEnd, Unanswered};
 pub use crate::rerun::correction::plan_corrected_rerun;
 pub use crate::rerun::plan_rerun;
 pub use crate::state::difference::RowDifference;
+pub use crate::state::function::{AddedStep, FunctionRow, ResultLink};
+pub use crate::state::function::{awaited_signal, awaits, is_inline};
+pub use crate::state::journal::JournalStep;
 pub use crate::state::row_kind::working::RowKind;
 pub use crate::state::rows::{ReadRows, RowChange};
 pub use crate::state::run_state::{NewerTables, RunState};

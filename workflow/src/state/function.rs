@@ -4,14 +4,16 @@ use std::sync::{Arc, OnceLock};
 
 use serde::{Deserialize, Serialize};
 
-use super::spec::{AddedKind, CompiledStep, StepSpec};
-use super::{activation_key, function_of, is_activation, is_added, is_inline};
-use crate::envelope::HasPayloads;
-use crate::event::Seq;
+use crate::definition::Definition;
+use crate::event::working::{Event, Recorded, StepAdded};
+use crate::event::{Queue, Seq};
+use crate::function::spec::{AddedKind, CompiledStep, StepSpec};
+use crate::function::{INLINE, activation_key, function_of, is_activation, is_added, name_of};
 use crate::key::{self, COMPENSATE, Key};
-use crate::state::{Dispatch, Status};
+use crate::state::envelope::HasPayloads;
+use crate::state::run_state::{NewerTables, RunState};
+use crate::state::{Dispatch, Status, Unit, Work};
 use crate::value::{Payload, Value};
-use crate::working::{Event, NewerTables, Recorded, RunState, StepAdded};
 
 /// A function that has had an activation.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -65,9 +67,22 @@ fn row_key(unit: &str) -> String {
     format!("{}/{}", key::parent(unit), key::last_segment(unit).id)
 }
 
-/// `main.ship@2` → `ship`.
-pub(crate) fn name_of(unit: &str) -> &str {
-    key::last_segment(unit).id.split('@').next().unwrap_or_default()
+/// True for a task that only the holder of its function's activation can take.
+#[must_use]
+pub fn is_inline(unit: &Unit) -> bool {
+    matches!(&unit.work, Some(Work::Task(Queue { version: Some(version), .. })) if version == INLINE)
+}
+
+/// The signal that an added step waits for. The unit has its name as input, so readers need no other row.
+#[must_use]
+pub fn awaited_signal(unit: &Unit) -> Option<&str> {
+    Some(unit.input.as_ref().filter(|_| unit.opened)?.as_str().trim_matches('"'))
+}
+
+/// Like [`Definition::awaits`], but also for added steps.
+#[must_use]
+pub fn awaits(definition: &Definition, key: &str, unit: &Unit) -> bool {
+    awaited_signal(unit).is_some() || definition.awaits(key)
 }
 
 impl NewerTables {
@@ -147,7 +162,7 @@ impl RunState {
 
     /// The unit whose input and idempotency key a task gets. All activations share those of the first.
     #[must_use]
-    pub fn input_unit(&self, key: &str) -> Option<&crate::state::Unit> {
+    pub fn input_unit(&self, key: &str) -> Option<&Unit> {
         if is_activation(key) { self.unit(&activation_key(key::parent(key), 1)) } else { self.unit(key) }
     }
 

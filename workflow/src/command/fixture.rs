@@ -1,33 +1,21 @@
-//! A run that the tests of backtests and reruns drive command by command.
+//! A run that unit tests drive command by command.
 
-use std::sync::Arc;
-
-use crate::command::{Command, Complete, DispatchTask, Fail, SendSignal, Start, TimerDue, Token};
-use crate::document::Format;
-use crate::document::compiler::compile_documents;
+use crate::command::run::{Run, RunCommand};
+use crate::command::start::StartRun;
+use crate::command::{Complete, DispatchTask, Fail, SendSignal, Start, TimerDue, Token};
+use crate::document::fixture::definition;
 use crate::event::TaskError;
+use crate::event::working::Recorded;
 use crate::state::Status;
 use crate::value::Payload;
-use crate::working::{LoadedDefinition, Recorded, Run};
-
-/// Compiles `body` with a name, a version and, unless it declares tasks, the tasks `t` and `undo`.
-pub(crate) fn definition(body: &str) -> Arc<LoadedDefinition> {
-    let tasks = if body.contains("tasks:") { "" } else { "tasks: {t: {version: 1.0.0}, undo: {version: 1.0.0}}\n" };
-    let source = format!("name: w\nversion: 1.0.0\n{tasks}{body}");
-    compile_documents(&source, Format::Yaml)
-        .unwrap_or_else(|faults| panic!("{faults}\n{source}"))
-        .remove(0)
-        .into_definition()
-}
-
-/// `body` with one edit.
-pub(crate) fn edited(body: &str, from: &str, to: &str) -> String {
-    assert!(body.contains(from), "no {from} in {body}");
-    body.replacen(from, to, 1)
-}
 
 pub(crate) fn start() -> Start {
     Start::with_input(Payload::stored(r#"{"price":5}"#))
+}
+
+/// [`start`] under rules 1.
+pub(crate) fn start_run() -> StartRun {
+    StartRun { rules: 1, ..StartRun::new(start()) }
 }
 
 pub(crate) struct TestRun {
@@ -39,10 +27,10 @@ pub(crate) struct TestRun {
 
 impl TestRun {
     pub(crate) fn start(body: &str) -> Self {
-        Self::start_with(body, "x", start())
+        Self::start_with(body, "x", start_run())
     }
 
-    pub(crate) fn start_with(body: &str, id: &str, command: impl Command) -> Self {
+    pub(crate) fn start_with(body: &str, id: &str, command: impl RunCommand) -> Self {
         let run = Run::new(definition(body), id);
         let mut run = Self { body: body.to_owned(), run, history: Vec::new(), now_ms: 1_000 };
         run.handle(command);
@@ -50,7 +38,7 @@ impl TestRun {
     }
 
     /// Handles a command. Each further batch takes 1 ms.
-    pub(crate) fn handle<C: Command>(&mut self, command: C) -> C::Answer {
+    pub(crate) fn handle<C: RunCommand>(&mut self, command: C) -> C::Answer {
         let (answer, mut batch) = self.run.handle(self.now_ms, command).unwrap();
         while batch.unfinished {
             self.history.append(&mut batch.events);

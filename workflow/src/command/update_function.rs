@@ -1,17 +1,19 @@
 //! The command with which a function's code changes its run. Repeating an entry has no further effect.
 
-use super::spec::{AddedKind, StepSpec, require};
-use super::{function_of, is_activation, is_added};
+use crate::command::run::Run;
 use crate::command::{Command, CommandContext, Complete, Refusal, Token};
-use crate::decide::{Role, compensation_input, iteration_key, violation};
+use crate::decide::facts::Facts;
+use crate::decide::{Role, compensation_input, violation};
 use crate::document::is_step_id;
+use crate::event::working::{
+    Event, StepAdded, StepAttemptFailed, StepAttemptUncertain, StepClosing, StepFailed, StepSucceeded,
+};
 use crate::event::{CloseReason, Seq, TaskError, UncertainReason};
-use crate::key::{self, Key};
+use crate::function::spec::{AddedKind, StepSpec, require};
+use crate::function::{function_of, is_activation, is_added};
+use crate::key::{self, Key, iteration_key};
 use crate::state::{Status, Unit};
 use crate::value::Payload;
-use crate::working::{
-    Event, Facts, Run, StepAdded, StepAttemptFailed, StepAttemptUncertain, StepClosing, StepFailed, StepSucceeded,
-};
 
 /// Maximum unresolved steps of one scope.
 const OPEN_STEPS_MAX: u32 = 10_000;

@@ -8,9 +8,7 @@
 //! limit has the same timer, which is due at once but is fired only when the run is admitted. Until `WorkflowStarted`,
 //! the only rule that applies is that a cancel ends the run.
 
-use crate::command::CommandContext;
 use crate::state::{Execution, Head};
-use crate::working::{Event, TimerFired, WorkflowCancelled, WorkflowStarted};
 
 /// The name of the timer that ends the delay. No step can have this key.
 pub const START_TIMER: &str = "start:";
@@ -47,16 +45,4 @@ pub(crate) fn record_start(head: &mut Head, now_ms: u64) {
 pub(crate) fn record_resume(head: &mut Head, waited_ms: u64) {
     head.timeout_at_ms = head.timeout_at_ms.map(|at_ms| at_ms.saturating_add(waited_ms));
     head.paused = false;
-}
-
-/// Starts a waiting run whose time has come.
-pub(crate) fn start_now(context: &mut CommandContext<'_>) {
-    context.emit(TimerFired { step: START_TIMER.into() });
-    context.emit(WorkflowStarted {});
-}
-
-/// The next event of a waiting run. A cancel skips the end handlers, because there is nothing to clean up.
-pub(crate) fn next_event(state: &Execution) -> Option<Event> {
-    let (compensation, unconsumed_signals) = (state.compensation(), state.head.unconsumed_signals);
-    state.head.cancel.is_some().then(|| WorkflowCancelled { compensation, unconsumed_signals }.into())
 }

@@ -2,15 +2,15 @@
 
 use super::*;
 use crate::backtest::backtest;
-use crate::backtest::fixture::start;
 use crate::command::DeliveryResult;
-use crate::internal::Rerun;
+use crate::command::fixture::start_run;
+use crate::command::start::StartRun;
 use crate::rerun::plan_rerun;
 
 impl TestRun {
     pub(super) fn rerun(&self, body: &str, from: &str) -> Result<Self, String> {
         let kept = plan_rerun(self.run.state(), self.run.definition(), &definition(body), from)?.events;
-        Ok(Self::start_with(body, "x", Rerun { start: start(), kept }))
+        Ok(Self::start_with(body, "x", StartRun { kept, ..start_run() }))
     }
 
     fn call(&mut self, step: &str, spec: &str) -> &mut Self {
@@ -168,8 +168,8 @@ fn rerun_with_an_input_passes_it_to_the_function_that_it_resumes() {
     let (mut origin, input) = (activated(), Payload::stored(r#"{"zip":"new"}"#));
     origin.call("main.pay@1", PAY).call("main.ship@1", TASK).returns("main", "1");
     let (plan, _) =
-        crate::working::plan_corrected_rerun(&origin.run, &definition(MAIN), "ship", &input, false).unwrap();
-    let again = TestRun::start_with(MAIN, "x", Rerun { start: start(), kept: plan.events });
+        crate::rerun::correction::plan_corrected_rerun(&origin.run, &definition(MAIN), "ship", &input, false).unwrap();
+    let again = TestRun::start_with(MAIN, "x", StartRun { kept: plan.events, ..start_run() });
     assert_eq!(again.journal(), ["main.pay@1"]);
     assert_eq!(again.run.state().input_unit("main.@2").unwrap().input, Some(input));
 }

@@ -5,11 +5,12 @@ use std::mem::discriminant;
 
 use super::{Checker, data, settings};
 use crate::decide::correlation::keyed_wait;
+use crate::decide::facts::Facts;
 use crate::decide::{Action, step_name};
 use crate::definition::{Definition, DurationSpec, Kind, Step};
+use crate::function::function_of;
 use crate::key::{self, COMPENSATE, Key};
 use crate::state::{Status, Unit, Work};
-use crate::working::{Facts, function_of};
 
 /// The units of one step or compensation. Their keys lack the prefix of a compensation.
 type Units<'a> = Vec<(&'a str, &'a Unit)>;

@@ -4,13 +4,12 @@
 
 use std::collections::BTreeSet;
 
-use super::function_of;
-use super::spec::AddedKind;
-use crate::decide::iteration_key;
 use crate::event::Seq;
-use crate::key::{self, Key};
+use crate::function::function_of;
+use crate::function::spec::AddedKind;
+use crate::key::{self, Key, iteration_key};
+use crate::state::run_state::RunState;
 use crate::state::{Status, Unit};
-use crate::working::RunState;
 
 /// A recorded step or iteration.
 #[derive(Debug)]

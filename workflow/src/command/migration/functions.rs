@@ -2,14 +2,13 @@
 
 use super::Checker;
 use crate::contract::Contract;
+use crate::decide::facts::Facts;
 use crate::definition::Definition;
 use crate::definition::extras::DefinitionExtras;
-use crate::function::rows::name_of;
 use crate::function::spec::{AddedKind, StepSpec};
-use crate::function::{function_of, is_added};
+use crate::function::{function_of, is_added, name_of};
 use crate::key;
 use crate::state::{Status, Unit};
-use crate::working::Facts;
 
 impl Checker<'_> {
     pub(super) fn check_added_steps(&mut self) {

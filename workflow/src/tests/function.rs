@@ -1,13 +1,16 @@
 //! Functions whose code is a script of entries.
 
-use super::update::{FunctionEntry, UpdateFunction};
-use crate::backtest::fixture::{TestRun, definition, edited};
+use crate::command::fixture::TestRun;
+use crate::command::migrate::Migrate;
+use crate::command::update_function::{FunctionEntry, UpdateFunction};
 use crate::command::{Cancel, Complete, Redrive, Refusal, Token, Uncertain};
 use crate::document::Format;
+use crate::document::fixture::{definition, edited};
+use crate::event::working::{Recorded, StepAdded};
 use crate::event::{RedriveAction, TaskError, UncertainReason};
+use crate::replay::replayer::replay_migrated;
 use crate::state::{RunStatus, Status};
 use crate::value::Payload;
-use crate::working::{Migrate, Recorded, StepAdded, replay_migrated};
 
 mod random;
 mod recovery;
@@ -149,7 +152,7 @@ fn operator_retries_resolves_or_fails_a_broken_function() {
     };
     let redrive = |action| Redrive { steps: None, action, output: None };
     let effects = |action| {
-        let (_, preview) = crate::working::preview(broken().run, 0, redrive(action)).unwrap();
+        let (_, preview) = crate::preview::preview(broken().run, 0, redrive(action)).unwrap();
         preview.effects.into_iter().map(|effect| effect.message).collect::<Vec<_>>()
     };
     let rest = "waits for the code of `main`, which may run or compensate more steps";
@@ -237,7 +240,8 @@ fn document_must_declare_a_function_and_what_it_uses() {
         ("[go]", "[go], keyed_signals: [go]", "with and without a key"),
         ("function: f", "function: f, timeout: 1s", "not allowed"),
     ] {
-        let faults = crate::internal::compile_documents(&edited(&source, from, to), Format::Yaml).unwrap_err();
+        let faults =
+            crate::document::compiler::compile_documents(&edited(&source, from, to), Format::Yaml).unwrap_err();
         assert!(faults.to_string().contains(message), "{faults}");
     }
     assert!(crate::document::compile(&source, Format::Yaml).is_err());

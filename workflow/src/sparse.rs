@@ -20,4 +20,4 @@ macro_rules! sparse {
         }
     };
 }
-pub(super) use sparse;
+pub(crate) use sparse;

@@ -1,0 +1,5 @@
+//! Unit tests that span several layers.
+
+mod extensions;
+mod function;
+mod stop;
