@@ -18,6 +18,7 @@ mod queue;
 mod runs;
 mod units;
 
+pub use crate::released::history::HistoryPage;
 pub use batch::{BatchAction, BatchFault, BatchStarted, BatchState, StartBatch};
 pub use check::CHECK_RULES;
 pub use check::{CheckReport, Finding, ReplicaCheck, ShardCheck};
@@ -234,20 +235,6 @@ pub struct ExecutionPage {
     pub next_cursor: Option<String>,
     /// The time at which the list was read: the earliest of the shards' current times.
     pub as_of_ms: u64,
-}
-
-/// A page of a history.
-#[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct HistoryPage {
-    /// The execution.
-    pub execution_id: String,
-    /// The run number.
-    pub run: u32,
-    /// The events in order. The random part of each task token is removed.
-    pub events: Vec<workflow::event::Recorded>,
-    /// The first event of the next page; absent on the last page.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub next: Option<u64>,
 }
 
 /// The result of deploying a document.

@@ -25,7 +25,9 @@ mod field;
 mod parts;
 mod wire;
 
+pub use crate::released::history::{decode, encode};
 pub use error::{Fault, HistoryError};
+pub(crate) use events::number as type_number;
 
 use field::One;
 use wire::{Length, Raw, Sink, Source};
@@ -37,12 +39,6 @@ pub const FORMAT: u8 = 1;
 const TIMESTAMP_MS: u32 = 1;
 
 /// Encodes an event for storage.
-#[must_use]
-pub fn encode(recorded: &workflow::event::Recorded) -> Bytes {
-    encode_event(&recorded.into())
-}
-
-/// Like [`encode`], for the working type.
 pub(crate) fn encode_event(recorded: &Recorded) -> Bytes {
     encode_to_vec(recorded).into()
 }
@@ -67,17 +63,7 @@ fn write_head<S: Sink>(timestamp_ms: u64, kind: u32, body: Length, sink: &mut S)
     sink.head(kind, body);
 }
 
-/// Decodes the output of [`encode`]. `seq` is the event's sequence number, taken from its key.
-///
-/// # Errors
-/// [`HistoryError`] if the bytes are damaged or come from a newer version.
-pub fn decode(seq: Seq, bytes: &[u8]) -> Result<workflow::event::Recorded, HistoryError> {
-    let recorded = decode_event(seq, bytes)?;
-    let kind = events::number(&recorded.event);
-    recorded.into_released().ok_or(HistoryError::UnknownType(kind))
-}
-
-/// Like [`decode`], for the working type.
+/// Decodes the output of [`encode_event`]. `seq` is the event's sequence number, taken from its key.
 pub(crate) fn decode_event(seq: Seq, bytes: &[u8]) -> Result<Recorded, HistoryError> {
     let damaged = |fault| HistoryError::from(fault).at("Event");
     let (&format, fields) = bytes.split_first().ok_or_else(|| damaged(Fault::Cut))?;

@@ -2,12 +2,15 @@
 //!
 //! The modules are layers. Each imports only from those listed after it:
 //!
+//! - `released`, `deprecated`: wrappers and former names, which other modules only re-export
 //! - [`engine`]: the public handle, with one file per API resource
 //! - `recovery`: `orbit cluster recover`, which works on the data of a stopped node
 //! - `background`: loops of a shard leader
 //! - `backup`: backups, log archiving and restore
 //! - `consistency`: `orbit admin check`
 //! - `cluster`: bootstrap, membership, placement, rebalancing, health monitoring and format upgrades
+//! - `queries`: lists, counts, explanations, migrations and other reads that compute an answer
+//! - `worker_directory`: shares worker sessions and demand between nodes
 //! - `routing`: sends reads and writes to shards
 //! - `shard`: the shard actor, and recovery after an election
 //! - `execution`: the execution actor, which decides and commits
@@ -26,6 +29,12 @@
 //! - `expression_cache`: the compiled expressions of limits and webhooks
 //! - `settings`, [`mod@format`], `failure`, [`api`], [`health`], [`disk`], `id`, `pattern`, `random`: shared types
 //! - `wire_format`: the encoding of forwarded reads; [`error`]: the errors that callers receive
+//!
+//! Three words describe limits, each in a different place. A *limit* is the operator's rule: its settings are in the
+//! metadata group, and `limit` maps work to its keys. A *permit* is one unit of a key's capacity: the shard that owns
+//! the key stores its holders and waiters, and `permits` grants them. A *claim* is the other side's record: the permits
+//! that one task or execution holds or waits for, on the shard of that execution, where `execution::claims` keeps it
+//! current. Claims and owners exchange outbox messages, and `consistency::limits` checks that they agree.
 
 #![warn(missing_docs, unreachable_pub)]
 
@@ -61,9 +70,11 @@ mod limit;
 mod pattern;
 mod peer;
 mod permits;
+mod queries;
 mod random;
 #[doc(hidden)]
 pub mod recovery;
+mod released;
 mod routing;
 mod schedule;
 mod settings;
@@ -73,6 +84,7 @@ mod storage;
 pub mod telemetry;
 mod webhook;
 mod wire_format;
+mod worker_directory;
 
 #[doc(hidden)]
 pub use budget::parse_within_budget;

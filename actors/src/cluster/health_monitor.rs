@@ -25,7 +25,7 @@ const ANSWER_WAIT: Duration = Duration::from_millis(500);
 pub(super) async fn run(cluster: Arc<Cluster>, disk: DiskProbe, clocks: PeerClocks) {
     // Find the leaders of remote shards at once. Ignore silent peers, because nodes often start together.
     if let Some(topology) = cluster.topology().ok().filter(|topology| topology.policy.is_some()) {
-        let sessions = cluster.router.workers.live_sessions_hash();
+        let sessions = cluster.workers.live_sessions_hash();
         join_all(peers(&cluster, &topology).into_iter().map(|node| poll_peer(&cluster, node, sessions))).await;
     }
     loop {
@@ -99,7 +99,7 @@ fn peers(cluster: &Cluster, topology: &Topology) -> BTreeSet<NodeId> {
 
 /// Records and returns the status of each peer that responds.
 async fn poll_peers(cluster: &Cluster, topology: &Topology) -> Vec<StandingAnswer> {
-    let (others, sessions) = (peers(cluster, topology), cluster.router.workers.live_sessions_hash());
+    let (others, sessions) = (peers(cluster, topology), cluster.workers.live_sessions_hash());
     cluster.peers.health.prune(&others, Instant::now());
     let asked = others.into_iter().map(|node| async move {
         let standing = poll_peer(cluster, node, sessions).await;
@@ -119,7 +119,7 @@ async fn poll_peer(cluster: &Cluster, node: NodeId, sessions: u64) -> Option<Sta
         return None;
     };
     cluster.peers.health.record_peer(node, decode_health(&standing), Instant::now());
-    cluster.router.workers.record_interest(node, sessions, standing.workers.take());
+    cluster.workers.record_interest(node, sessions, standing.workers.take());
     standing.leads.iter().for_each(|led| cluster.router.leaders.observe(node, led));
     Some(standing)
 }

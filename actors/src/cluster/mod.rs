@@ -25,6 +25,7 @@ use crate::format::Formats;
 use crate::peer::PeerClient;
 use crate::routing::Router;
 use crate::settings::Settings;
+use crate::worker_directory::WorkerDirectory;
 use availability::Availability;
 
 mod announce;
@@ -53,6 +54,7 @@ pub use placement::PlacementOptions;
 /// The cluster-control state of this node, shared by its control loops.
 pub(crate) struct Cluster {
     router: Arc<Router>,
+    workers: Arc<WorkerDirectory>,
     peers: PeerClient,
     settings: Settings,
     options: PlacementOptions,
@@ -76,6 +78,7 @@ pub(crate) struct Cluster {
 impl Cluster {
     pub(crate) fn new(
         router: Arc<Router>,
+        workers: Arc<WorkerDirectory>,
         settings: Settings,
         options: PlacementOptions,
         identity: Identity,
@@ -85,6 +88,7 @@ impl Cluster {
         Arc::new(Self {
             peers: router.peers.clone(),
             router,
+            workers,
             settings,
             options,
             identity,

@@ -17,6 +17,7 @@ use orbit_raft::internal::GroupHandle;
 use tokio::sync::{Notify, Semaphore, watch};
 use tokio::time::Instant;
 
+use crate::api::Register;
 use crate::budget::Budgets;
 use crate::definitions::Definitions;
 use crate::dispatch::Dispatcher;
@@ -75,6 +76,9 @@ pub(crate) trait RemoteSessions: Send + Sync {
     /// Tells the dispatcher which tasks of a shard the remote sessions hold. A new leader needs this to distinguish
     /// in-flight tasks from lost ones.
     fn refresh(&self, shard: ShardId) -> BoxFuture<'_, ()>;
+
+    /// The sessions of all nodes that take tasks, with their idle slots, and the nodes that did not respond.
+    fn all(&self) -> BoxFuture<'_, (Vec<Register>, Vec<u64>)>;
 }
 
 /// Counters since the node started. They include the counts of replicas that the node has deleted meanwhile.

@@ -191,6 +191,18 @@ impl Dispatcher {
         self.with(|state| state.deliver_fetched(ticket, task, now));
     }
 
+    /// Delivers tasks that a peer dispatched to a local session. Unused slots become idle again.
+    pub(crate) fn deliver_all_fetched(&self, tasks: Vec<api::Task>, slots: Vec<Slot>) {
+        let mut slots = slots.into_iter();
+        for task in tasks {
+            match slots.next() {
+                Some(slot) => self.deliver_fetched(slot, task),
+                // Drop the task. The peer requeues it once the session's token list omits it.
+                None => tracing::error!("a peer dispatched a task that was not requested"),
+            }
+        }
+    }
+
     /// Stops tracking a finished dispatch of a remotely led shard.
     pub(crate) fn settled_remotely(&self, token: &Token) {
         self.with(|state| {

@@ -13,7 +13,7 @@ use super::migration_check::truncate_groups;
 use crate::api::query::ExecutionQuery;
 use crate::definitions::compile_source;
 use crate::error::{Code, Error, Result};
-use crate::routing::migration::Candidate;
+use crate::queries::migration::Candidate;
 
 const EXAMPLES_MAX: usize = 3;
 

@@ -13,7 +13,7 @@ use crate::execution::request::{Signal, Start};
 use crate::execution::{Request, Response};
 use crate::failure::unexpected_response;
 use crate::id::{valid_id, valid_new_id};
-use crate::routing::query::{Query, QueryResult};
+use crate::queries::workflow_query::{Query, QueryResult};
 use crate::routing::wait::WaitCondition;
 
 impl EngineCore {

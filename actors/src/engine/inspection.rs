@@ -8,7 +8,7 @@ use tokio::time::{Instant, timeout_at};
 use super::EngineCore;
 use crate::error::Result;
 use crate::limit::Target;
-use crate::routing::query::Evaluate;
+use crate::queries::workflow_query::Evaluate;
 use crate::storage::read::history::{EventFilter, HistoryPage};
 
 /// Maximum generations of children that are followed to a root cause.

@@ -10,7 +10,7 @@ use super::redrive::refusal_of;
 use crate::api::Redrive;
 use crate::error::{Code, Error, Result};
 use crate::execution::request::Migrate;
-use crate::routing::migration::PreviewAction;
+use crate::queries::migration::PreviewAction;
 use crate::storage::annotations;
 
 impl EngineCore {

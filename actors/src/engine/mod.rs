@@ -29,6 +29,7 @@ use crate::failure::shutting_down;
 use crate::id::valid_id;
 use crate::random::RandomSource;
 use crate::routing::{Router, ShardClient};
+use crate::worker_directory::WorkerDirectory;
 
 pub(crate) mod backtest;
 mod backups;
@@ -53,7 +54,6 @@ mod ownership;
 mod peer_server;
 pub(crate) mod query_change;
 mod redrive;
-pub(crate) mod released_events;
 mod replica_manager;
 mod reply;
 mod rerun;
@@ -110,6 +110,7 @@ struct Inner {
 /// The state that is dropped when the engine shuts down.
 struct Running {
     router: Arc<Router>,
+    workers: Arc<WorkerDirectory>,
     cluster: Arc<Cluster>,
     backups: Arc<Backups>,
     eraser: Arc<erasure::Eraser>,
@@ -192,6 +193,10 @@ impl EngineCore {
 
     fn router(&self) -> Result<Arc<Router>> {
         Ok(Arc::clone(&self.running()?.router))
+    }
+
+    fn worker_directory(&self) -> Result<Arc<WorkerDirectory>> {
+        Ok(Arc::clone(&self.running()?.workers))
     }
 
     /// The shard of an execution or batch, after validating its id.

@@ -30,12 +30,13 @@ use crate::error::Result;
 use crate::format::Formats;
 use crate::health::ClusterHealth;
 use crate::peer::PeerClient;
+use crate::queries;
 use crate::routing::deletion_audit::DeletionAudit;
-use crate::routing::worker_directory::WorkerDirectory;
 use crate::routing::{self, Router};
 use crate::settings::Settings;
 use crate::storage::backup;
 use crate::telemetry::{Telemetry, Tracing};
+use crate::worker_directory::WorkerDirectory;
 
 /// Maximum ready tasks in memory, per queue and shard.
 const WINDOW_MAX: usize = 1_000;
@@ -94,13 +95,14 @@ impl EngineCore {
         let (clocks, formats) = (node.peer_clocks(), Formats::new());
         let groups = bootstrap::open(&node, &settings, &placement, &formats, create).await?;
         let journal = data_dir.as_deref().map(CrashJournal::open).unwrap_or_default();
-        let (router, services) =
+        let (router, workers, services) =
             build_router(peers, groups, Arc::clone(&telemetry), journal, progress, &formats, &settings)?;
         if let Some(audit) = audit {
             router.deletion_audit.get_or_init(|| audit);
         }
         let backups = Backups::new(&router, backup, formats.clone(), settings.dice, identity.cluster);
-        let cluster = Cluster::new(Arc::clone(&router), settings.clone(), placement, identity, formats);
+        let cluster =
+            Cluster::new(Arc::clone(&router), workers.clone(), settings.clone(), placement, identity, formats);
         let random = settings.dice;
         let parts = ReplicaParts {
             node,
@@ -123,7 +125,7 @@ impl EngineCore {
             tokio::spawn(coordinator::run(Arc::clone(&backups))),
         ];
         tasks.extend(background::spawn_for_metadata(&router));
-        tasks.extend(router.workers.spawn());
+        tasks.extend(workers.spawn());
         tasks.extend(cluster.spawn(clocks));
 
         let (checker, incompatible) = (Checker::new(&router, random), cluster.incompatible.clone());
@@ -134,7 +136,7 @@ impl EngineCore {
             tasks.push(tokio::spawn(ReplicaManager::run(Arc::clone(&replica_manager), meta)));
             let (eraser, erasures) = Eraser::new(router.clone(), replica_manager.clone(), data_dir, erase_interval);
             tasks.push(tokio::spawn(erasures));
-            let running = Running { router, cluster, backups, eraser, replicas: Replicas::default(), tasks };
+            let running = Running { router, workers, cluster, backups, eraser, replicas: Replicas::default(), tasks };
             let running = RwLock::new(Some(Arc::new(running)));
             Inner { replica_manager, running, random, checker, identity, pool, ready, incompatible, stale }
         })))
@@ -155,7 +157,7 @@ fn build_router(
     progress: ProgressOptions,
     formats: &Formats,
     settings: &Settings,
-) -> Result<(Arc<Router>, Services)> {
+) -> Result<(Arc<Router>, Arc<WorkerDirectory>, Services)> {
     let pause = ClusterPause::new(groups.meta.read(backup::restore)?.value);
     if pause.is_paused() {
         tracing::warn!("the cluster was restored and is paused; check it, then run `orbit cluster resume`");
@@ -181,8 +183,11 @@ fn build_router(
         progress,
     };
     let mut reads = routing::read_registry();
+    queries::register(&mut reads);
     consistency::register(&mut reads);
-    Ok((Router::new(peers, &services, workers, reads, groups.shard_count, settings), services))
+    let router = Router::new(peers, &services, reads, groups.shard_count, settings);
+    workers.attach(Arc::downgrade(&router));
+    Ok((router, workers, services))
 }
 
 /// Sets `ready` once every shard either has a leader or has long been without a quorum.

@@ -84,7 +84,9 @@ impl EngineCore {
                 running.router.leaders.observe(from, &report);
                 Ok(answer::What::Done(Done {}))
             }
-            question::What::Workers(question) => Box::pin(running.router.handle_workers_call(from, question)).await,
+            question::What::Workers(question) => {
+                Box::pin(running.workers.handle_workers_call(&running.router, from, question)).await
+            }
             question::What::WatchReplica(WatchReplica { group: number, mark }) => {
                 running.replicas.watch(&group(&running, number)?, &mark).map(answer::What::Replica)
             }
@@ -111,7 +113,7 @@ impl EngineCore {
                 done.map(answer::What::Done)
             }
             question::What::Standing(asked) => {
-                let workers = asked.live_sessions.map(|hash| running.router.workers.interest(from, hash));
+                let workers = asked.live_sessions.map(|hash| running.workers.interest(from, hash));
                 let you_are_removed = running.cluster.is_removed(from)?;
                 Ok(answer::What::Standing(StandingAnswer { you_are_removed, workers, ..running.cluster.node_status() }))
             }

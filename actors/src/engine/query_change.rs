@@ -10,7 +10,7 @@ use super::EngineCore;
 use super::commands::answer;
 use crate::api::QueryAnswer;
 use crate::error::Result;
-use crate::routing::query::{Query, QueryResult};
+use crate::queries::workflow_query::{Query, QueryResult};
 use crate::routing::wait::WaitCondition;
 
 /// Minimum time between two evaluations for one request. A busy execution commits far more often.

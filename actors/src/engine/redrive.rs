@@ -13,7 +13,7 @@ use crate::execution::Request;
 use crate::execution::request::Migrate;
 use crate::failure::superseded;
 use crate::format;
-use crate::routing::migration::RecoveryReport;
+use crate::queries::migration::RecoveryReport;
 
 impl EngineCore {
     /// Redrives an execution. With a `target`, it migrates in the same commit, or does neither. The report names only

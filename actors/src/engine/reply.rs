@@ -10,7 +10,7 @@ use super::EngineCore;
 use super::query_change::INTERVAL_MIN;
 use crate::error::Result;
 use crate::format;
-use crate::routing::reply::{FindReply, ReplyProgress};
+use crate::queries::reply::{FindReply, ReplyProgress};
 use crate::routing::wait::WaitCondition;
 
 impl EngineCore {

@@ -15,7 +15,7 @@ use crate::execution::{Request, Response};
 use crate::failure::{is_transient, unexpected_response};
 use crate::format;
 use crate::id::valid_new_id;
-use crate::routing::migration::{PlanRerun, RecoveryReport, RerunSource};
+use crate::queries::migration::{PlanRerun, RecoveryReport, RerunSource};
 
 impl EngineCore {
     /// Reruns the newest run of an execution from a step. Idempotent if the request names the new execution.

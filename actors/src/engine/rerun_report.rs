@@ -6,7 +6,7 @@ use super::EngineCore;
 use super::rerun_chain::RerunChain;
 use crate::error::{Code, Error, Result};
 use crate::format;
-use crate::routing::migration::{OTHERS_MAX, ReadParentUnit, RecoveryReport, RerunContext};
+use crate::queries::migration::{OTHERS_MAX, ReadParentUnit, RecoveryReport, RerunContext};
 
 impl EngineCore {
     pub(super) async fn rerun_report(

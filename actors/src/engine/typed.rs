@@ -17,9 +17,9 @@ use super::open::EngineOptions;
 use super::{Connection, EngineCore, FormatUpgrade, Settings, UpgradeMode};
 use crate::api::{
     Alive, BatchStarted, BatchState, CheckReport, ClusterPlan, Complete, ExecutionPage, ExecutionState, Fail,
-    HistoryPage, ListExecutions, NodeSummary, QueryAnswer, Queues, Redrive, Register, Registered, RegisteredWorkflow,
-    ResultAnswer, RunPage, SendSignal, ShardHealth, Signalled, StartBatch, StartExecution, Started, StoredWorkflow,
-    Task, TaskAlive, Transferred, UnitPage, WorkerSummary, WorkflowSummary,
+    ListExecutions, NodeSummary, QueryAnswer, Queues, Redrive, Register, Registered, RegisteredWorkflow, ResultAnswer,
+    RunPage, SendSignal, ShardHealth, Signalled, StartBatch, StartExecution, Started, StoredWorkflow, Task, TaskAlive,
+    Transferred, UnitPage, WorkerSummary, WorkflowSummary,
 };
 use crate::error::{Error, Result};
 use crate::health::NodeHealth;
@@ -138,7 +138,6 @@ impl<E: Environment> Engine<E> {
         units(id: &str, run: Option<u32>, prefix: &str, cursor: Option<&str>) -> Result<UnitPage>;
         input(id: &str, run: Option<u32>) -> Result<Payload>;
         output(id: &str, run: Option<u32>) -> Result<Payload>;
-        history(id: &str, run: Option<u32>, from: u64, limit: usize) -> Result<HistoryPage>;
         runs_page(id: &str, from: u32, limit: usize) -> Result<RunPage>;
         wait(id: &str, timeout: Duration) -> Result<ExecutionState>;
         delete(id: &str) -> Result<()>;

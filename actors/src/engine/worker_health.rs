@@ -23,7 +23,8 @@ impl EngineCore {
     /// Like [`Self::workers`], with their recent results. A drained worker is listed even without a session.
     pub async fn worker_reports(&self) -> Result<Vec<pb::WorkerSummary>> {
         let router = self.router()?;
-        let (workers, results) = futures::future::join(self.workers(), router.workers.recent_results()).await;
+        let directory = self.worker_directory()?;
+        let (workers, results) = futures::future::join(self.workers(), directory.recent_results()).await;
         let mut all: BTreeMap<_, _> = workers?.into_iter().map(|it| (it.worker_id.clone(), message(it))).collect();
         for id in router.dispatcher.drained_workers() {
             all.entry(id.clone())

@@ -26,13 +26,14 @@ impl EngineCore {
     /// `INVALID_REQUEST`, `RESERVED_TASK`.
     pub async fn register(&self, request: Register) -> Result<Registered> {
         let router = self.router()?;
+        let directory = self.worker_directory()?;
         let contracts = request.contracts.clone();
         let now = Instant::now();
         let mut registered = router.dispatcher.register(request.clone(), now, || self.new_id(&router))?;
         let request = in_session(request, &registered);
         detached(async move {
             let stored = router.store_registration(&registered.worker_session_id, request.clone());
-            futures::future::join(stored, router.workers.registered(request, now)).await;
+            futures::future::join(stored, directory.registered(request, now)).await;
             registered.warnings.extend(warnings::unused_contracts(&contracts, &router.definitions).await?);
             Ok(registered)
         })
@@ -45,6 +46,7 @@ impl EngineCore {
     /// `UNKNOWN_SESSION`.
     pub async fn heartbeat(&self, session: &str, tokens: Option<&[String]>) -> Result<Alive> {
         let router = self.router()?;
+        let directory = self.worker_directory()?;
         let now = Instant::now();
         let dropped = tokens.map(|tokens| router.dispatcher.dropped_tokens(session, tokens)).unwrap_or_default();
         let mut alive = router.dispatcher.heartbeat(session, tokens, now)?;
@@ -52,7 +54,7 @@ impl EngineCore {
             // Collect the tokens to cancel. This node checks those of the shards that it leads, and asks its peers
             // about the rest.
             alive.cancel = router.confirm_dead_tokens(alive.cancel).await;
-            alive.cancel.extend(router.workers.heartbeat(session, tokens, &dropped, now).await);
+            alive.cancel.extend(directory.heartbeat(session, tokens, &dropped, now).await);
             alive.cancel.sort();
             alive.cancel.dedup();
             router.restore_registration(session).await?;
@@ -149,10 +151,11 @@ impl EngineCore {
     /// `NO_LEADER` during shutdown.
     pub async fn unregister(&self, session: &str) -> Result<()> {
         let router = self.router()?;
+        let directory = self.worker_directory()?;
         router.dispatcher.unregister(session);
         let session = session.to_owned();
         detached(async move {
-            router.workers.unregistered(&session).await;
+            directory.unregistered(&session).await;
             Ok(())
         })
         .await
@@ -164,6 +167,7 @@ impl EngineCore {
     /// Those of [`register`](Self::register).
     pub async fn connect(&self, request: Register) -> Result<Connection> {
         let router = self.router()?;
+        let directory = self.worker_directory()?;
         let contracts = request.contracts.clone();
         let now = Instant::now();
         let mut connection = router.dispatcher.open_stream(request.clone(), now, || self.new_id(&router))?;
@@ -171,7 +175,7 @@ impl EngineCore {
         // Collect the tokens to cancel. This node checks those of the shards that it leads, and asks its peers about
         // the rest.
         dead = router.confirm_dead_tokens(dead).await;
-        dead.extend(router.workers.registered(in_session(request, &connection.session), now).await);
+        dead.extend(directory.registered(in_session(request, &connection.session), now).await);
         for token in dead {
             connection.stop(&token);
         }
@@ -185,7 +189,8 @@ impl EngineCore {
     /// `NO_LEADER` during shutdown.
     pub async fn workers(&self) -> Result<Vec<WorkerSummary>> {
         let router = self.router()?;
-        Ok(router.workers.summaries(router.now_ms()).await)
+        let directory = self.worker_directory()?;
+        Ok(directory.summaries(router.now_ms()).await)
     }
 
     /// The backlog and workers of every task queue in the cluster.

@@ -12,7 +12,7 @@ macro_rules! events {
         message! { $($name { $($number $field),* })* }
 
         /// The event's field number in `Event`.
-        pub(super) fn number(event: &Event) -> u32 {
+        pub(crate) fn number(event: &Event) -> u32 {
             match event { $(Event::$name(_) => $kind,)* }
         }
 

@@ -26,7 +26,7 @@ use crate::storage::{batch, placement};
 /// are.
 #[derive(Clone)]
 pub(crate) struct ShardClient {
-    pub(super) router: Arc<Router>,
+    pub(crate) router: Arc<Router>,
     pub(super) shard: ShardId,
 }
 

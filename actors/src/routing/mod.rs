@@ -1,17 +1,14 @@
 //! Sends reads and writes to shards. Apart from `cluster`, only this layer knows where replicas and leaders are.
 //!
-//! - `client`: [`ShardClient`], the interface to one shard; `reads`, `query`, `inspection` and `wait` add its reads
+//! - `client`: [`ShardClient`], the interface to one shard; `reads` and `wait` add the basic reads of an execution
 //! - `replicas`: the replicas on this node; `leaders`: the leaders of the other shards
 //! - `shard_read`: runs a read on local replicas or on leaders; `stream`: serves live streams
 //! - `read_cancellation`: stops a forwarded read whose caller has left
+//! - `refresh`: the quorum read that unauthenticated requests share
 //! - `forward`: finds the leader and retries; `leader`: handles a request there; `wire`: its protobuf form
-//! - `epoch`: backup epochs and cuts; `schedules`: reads and writes of schedules
-//! - `list`: lists and counts over all shards; `limits`: the holders and waiters of limits
-//! - `correlation`: keyed signals; `refresh`: the quorum read that unauthenticated requests share
-//! - `webhooks`: the cached webhooks, and their deliveries; `undelivered`: the messages that a resume waits for
 //! - `results`, `starts`: send task results and starts to the leader, together with free worker slots
-//! - `worker_directory`: shares worker sessions and demand between nodes
-//! - `registrations`: lets sessions outlive a restart; `queues`: backlog and workers per task
+//! - `function`: sends the updates of durable functions; `deletion_audit`: reports indirect deletions
+//! - `epoch`, `schedules`, `watermarks`, `webhooks`: the rows that are written without an execution actor
 
 use std::sync::Arc;
 
@@ -19,7 +16,7 @@ use futures::future::BoxFuture;
 use orbit_wire::engine::BatchRerun;
 
 use crate::budget::Budgets;
-use crate::context::{ClusterPause, RunCounters, Services};
+use crate::context::{ClusterPause, RemoteSessions, RunCounters, Services};
 use crate::definitions::Definitions;
 use crate::dispatch::Dispatcher;
 use crate::error::Result;
@@ -29,42 +26,29 @@ use crate::peer::PeerClient;
 use crate::settings::{Settings, millis};
 use crate::telemetry::Telemetry;
 use refresh::SharedRefresh;
-use worker_directory::WorkerDirectory;
 
 mod client;
-mod correlation;
 pub(crate) mod deletion_audit;
-mod demand_schedule;
-mod descendants;
 mod epoch;
 mod forward;
 mod function;
-mod inspection;
+#[cfg(test)]
+pub(crate) mod golden;
 mod leader;
 mod leaders;
-mod limits;
-mod list;
-pub(crate) mod migration;
-pub(crate) mod query;
-mod queues;
 mod read_cancellation;
 mod reads;
 mod refresh;
-mod registrations;
 mod replicas;
-pub(crate) mod reply;
 mod results;
 mod schedules;
 mod shard_read;
 mod starts;
 pub(crate) mod stream;
-mod undelivered;
-mod usage;
 pub(crate) mod wait;
 mod watermarks;
 mod webhooks;
 pub(crate) mod wire;
-pub(crate) mod worker_directory;
 
 pub(crate) use client::ShardClient;
 pub(crate) use replicas::LocalReplica;
@@ -74,21 +58,10 @@ pub(crate) use shard_read::{ReadRegistry, ScatterRead, ShardRead};
 pub(crate) fn read_registry() -> ReadRegistry {
     let mut registry = ReadRegistry::new();
     epoch::register(&mut registry);
-    inspection::register(&mut registry);
-    limits::register(&mut registry);
-    list::register(&mut registry);
-    migration::register(&mut registry);
-    query::register(&mut registry);
-    queues::register(&mut registry);
     reads::register(&mut registry);
-    reply::register(&mut registry);
     schedules::register(&mut registry);
-    undelivered::register(&mut registry);
     watermarks::register(&mut registry);
     stream::register(&mut registry);
-    correlation::register(&mut registry);
-    descendants::register(&mut registry);
-    usage::register(&mut registry);
     webhooks::register(&mut registry);
     registry
 }
@@ -99,7 +72,7 @@ pub(crate) struct Router {
     pub(crate) definitions: Definitions,
     pub(crate) dispatcher: Dispatcher,
     pub(crate) budgets: Arc<Budgets>,
-    pub(crate) workers: Arc<WorkerDirectory>,
+    pub(crate) remote_sessions: Arc<dyn RemoteSessions>,
     pub(crate) pause: ClusterPause,
     pub(crate) webhooks: webhooks::WebhookState,
     /// Rate-limited quorum reads, indexed by shard id. An unknown completion token triggers one, because the local
@@ -134,17 +107,16 @@ impl Router {
     pub(crate) fn new(
         peers: PeerClient,
         services: &Services,
-        workers: Arc<WorkerDirectory>,
         reads: ReadRegistry,
         shard_count: u16,
         settings: &Settings,
     ) -> Arc<Self> {
-        let router = Arc::new(Self {
+        Arc::new(Self {
             peers,
             definitions: services.definitions.clone(),
             dispatcher: services.dispatcher.clone(),
             budgets: Arc::clone(&services.budgets),
-            workers,
+            remote_sessions: Arc::clone(&services.remote_sessions),
             pause: services.pause.clone(),
             webhooks: webhooks::WebhookState::default(),
             token_refreshes: SharedRefresh::several(shard_count.into()),
@@ -161,9 +133,7 @@ impl Router {
             reads,
             shard_count,
             retention_ms: millis(settings.retention),
-        });
-        router.workers.attach(Arc::downgrade(&router));
-        router
+        })
     }
 
     /// The number of shards in the cluster.

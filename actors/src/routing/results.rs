@@ -72,7 +72,7 @@ impl Router {
             let mut answer = expect_result(router.shard(&id).request(&id, request).await?)?;
             router.dispatcher.settled_remotely(&token);
             if let Some((_, slot)) = lent {
-                router.workers.deliver(answer.tasks.take().unwrap_or_default(), vec![slot]);
+                router.dispatcher.deliver_all_fetched(answer.tasks.take().unwrap_or_default(), vec![slot]);
             }
             Ok(answer)
         })

@@ -33,7 +33,7 @@ impl Router {
             let mut answer = router.peers.call(leader, question::What::Ask(ask)).await;
             if let Ok(answer::What::Ask(answer)) = &mut answer {
                 let tasks = answer.tasks.drain(..).filter_map(|task| wire::decode_task(task).ok());
-                router.workers.deliver(tasks.collect(), vec![slot]);
+                router.dispatcher.deliver_all_fetched(tasks.collect(), vec![slot]);
                 if let Some(fault) = answer.fault.take() {
                     return Ok(Err(RpcError::Fault(decode_fault(fault))));
                 }

@@ -102,7 +102,7 @@ impl ShardRead for GetUpdates {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::routing::reads::golden::assert_wire_form;
+    use crate::routing::golden::assert_wire_form;
 
     const CURSOR: &str = r##"{
         "id": "x", "workflow": "w", "created_at_ms": 1, "omit_payloads": false, "run": 1, "seq": 2, "log_index": 3,

@@ -144,7 +144,7 @@ async fn wait_as_leader(
 }
 
 /// The history position on the local replica.
-pub(super) fn position(group: &GroupHandle, id: &str) -> Result<Position> {
+pub(crate) fn position(group: &GroupHandle, id: &str) -> Result<Position> {
     let position = group.read(|reader| reader.position(id.as_bytes())).map_err(of_storage)?;
     Ok(position.map(|position| (position.run, position.seq)))
 }

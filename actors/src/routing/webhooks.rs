@@ -6,7 +6,6 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use bytes::Bytes;
 use futures::future::join_all;
 use orbit_raft::{NodeId, Part};
 use orbit_wire::api::{ListWebhookDeliveriesResponse, WebhookDelivery};
@@ -14,9 +13,8 @@ use orbit_wire::node::{answer, question};
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 
-use super::list::{first_items, merge_first};
 use super::refresh::SharedRefresh;
-use super::{LocalReplica, ReadRegistry, Router, ScatterRead, ShardClient, ShardRead};
+use super::{LocalReplica, ReadRegistry, Router, ShardClient, ShardRead};
 use crate::error::Result;
 use crate::failure::read_only;
 use crate::storage::catalog::CatalogCache;
@@ -31,7 +29,6 @@ const PEER_TIMEOUT: Duration = Duration::from_secs(1);
 
 pub(crate) fn register(reads: &mut ReadRegistry) {
     reads.add::<ReadReceipt>();
-    reads.add_scatter::<ListDeliveries>();
 }
 
 #[derive(Default)]
@@ -88,16 +85,6 @@ impl Router {
         webhooks::log_key(webhook, received_at_ms, sequence, self.peers.me)
     }
 
-    /// The newest deliveries on all shards.
-    pub(crate) async fn stored_deliveries(
-        self: &Arc<Self>,
-        webhook: &Webhook,
-        limit: usize,
-    ) -> Result<Vec<WebhookDelivery>> {
-        let parts = self.scatter(ListDeliveries { identity: webhook.identity().into(), limit }).await?;
-        merge_first(parts, limit, row_key).iter().map(|(_, row)| webhooks::decode_delivery(row)).collect()
-    }
-
     /// The newest refusals on this node and those of `nodes` that respond.
     pub(crate) async fn refused_deliveries(&self, id: u64, nodes: Vec<NodeId>) -> Vec<WebhookDelivery> {
         let (peers, mut calls) = (&self.peers, Vec::new());
@@ -147,35 +134,13 @@ impl ShardRead for ReadReceipt {
     }
 }
 
-#[derive(Serialize, Deserialize)]
-struct ListDeliveries {
-    identity: Bytes,
-    limit: usize,
-}
-
-impl ScatterRead for ListDeliveries {
-    const NAME: &'static str = "webhooks.deliveries";
-    type Output = Vec<(Bytes, Bytes)>;
-
-    async fn run(&self, replicas: &[LocalReplica]) -> Result<Self::Output> {
-        first_items(replicas, self.limit, row_key, |_, reader| webhooks::log(reader, &self.identity, self.limit)).await
-    }
-}
-
-fn row_key((key, _): &(Bytes, Bytes)) -> Bytes {
-    key.clone()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::routing::reads::golden::{assert_round_trip, assert_wire_form};
+    use crate::routing::golden::assert_wire_form;
 
     #[test]
     fn wire_form_is_stable() {
         assert_wire_form::<ReadReceipt>("webhooks.receipt", r#"{"effect_id":"a"}"#, r#""0x""#);
-        assert_eq!(ListDeliveries::NAME, "webhooks.deliveries");
-        assert_round_trip::<ListDeliveries>(r#"{"identity":"0x01","limit":1}"#);
-        assert_round_trip::<<ListDeliveries as ScatterRead>::Output>(r#"[["0x01","0x02"]]"#);
     }
 }

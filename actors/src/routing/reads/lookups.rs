@@ -194,7 +194,7 @@ fn outline(group: &GroupHandle, id: &str, run: u32) -> Option<RunState> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::routing::reads::golden::assert_wire_form;
+    use crate::routing::golden::assert_wire_form;
 
     #[test]
     fn wire_form_is_stable() {

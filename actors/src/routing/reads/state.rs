@@ -210,7 +210,7 @@ impl ShardRead for GetRuns {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::routing::reads::golden::{assert_round_trip, assert_wire_form};
+    use crate::routing::golden::{assert_round_trip, assert_wire_form};
 
     const STATE: &str = r#"{
         "summary": {

@@ -15,9 +15,6 @@ use workflow::internal::{Effect, MigrationFinding, Preview, StopFlag};
 use workflow::state::Execution;
 use workflow::value::Payload;
 
-use super::query::definition_missing;
-use super::wire::DefinitionLookup;
-use super::{LocalReplica, ReadRegistry, ShardClient, ShardRead};
 use crate::api::Redrive;
 use crate::context::Context;
 use crate::error::{Code, Error, Result};
@@ -26,6 +23,9 @@ use crate::execution::request::{Migrate, redrive_command};
 use crate::execution::{Request, Response};
 use crate::failure::{of_command, of_storage, unexpected_response};
 use crate::format;
+use crate::queries::workflow_query::definition_missing;
+use crate::routing::wire::DefinitionLookup;
+use crate::routing::{LocalReplica, ReadRegistry, ShardClient, ShardRead};
 use crate::storage::rows::RowSubset;
 use crate::storage::{annotations, read, table};
 use crate::wire_format::Proto;
@@ -338,7 +338,7 @@ fn public_effect(effect: &Effect) -> pb::Effect {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::routing::reads::golden::assert_wire_form;
+    use crate::routing::golden::assert_wire_form;
 
     #[test]
     fn wire_form_is_stable() {

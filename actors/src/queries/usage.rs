@@ -13,9 +13,9 @@ use orbit_wire::api::{Usage, WorkflowUsage};
 use orbit_wire::engine::{ListRow, StartRecord, Status};
 use serde::{Deserialize, Serialize};
 
-use super::{LocalReplica, ReadRegistry, Router, ShardRead};
 use crate::error::Result;
 use crate::failure::of_storage;
+use crate::routing::{LocalReplica, ReadRegistry, Router, ShardRead};
 use crate::storage::table;
 use crate::wire_format::Proto;
 

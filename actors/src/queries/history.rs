@@ -64,7 +64,7 @@ impl ShardRead for GetHistory {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::routing::reads::golden::assert_wire_form;
+    use crate::routing::golden::assert_wire_form;
 
     #[test]
     fn wire_form_is_stable() {

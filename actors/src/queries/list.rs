@@ -19,9 +19,9 @@ use std::sync::Arc;
 use futures::future::try_join_all;
 use orbit_raft::state_store::read::Reader;
 
-use super::{LocalReplica, ReadRegistry, Router};
 use crate::error::Result;
 use crate::id::ShardId;
+use crate::routing::{LocalReplica, ReadRegistry, Router};
 
 pub(crate) fn register(reads: &mut ReadRegistry) {
     activity::register(reads);

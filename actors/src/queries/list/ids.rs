@@ -91,7 +91,7 @@ impl Scan for ReadWorkflows {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::routing::list::scan::tests::assert_scan_form;
+    use crate::queries::list::scan::tests::assert_scan_form;
 
     #[test]
     fn wire_form_is_stable() {

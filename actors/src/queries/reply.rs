@@ -9,11 +9,11 @@ use workflow::internal::working::{Event, ReplySearch, SearchEnd, Unanswered};
 use workflow::state::RunStatus;
 use workflow::value::Payload;
 
-use super::wait::Position;
-use super::{LocalReplica, ReadRegistry, ShardRead};
 use crate::definitions::Definitions;
 use crate::error::{Code, Error, Result};
 use crate::failure::of_storage;
+use crate::routing::wait::Position;
+use crate::routing::{LocalReplica, ReadRegistry, ShardRead};
 use crate::storage::payloads::{PayloadCache, event_outline};
 use crate::storage::run_snapshot::RunSnapshot;
 

@@ -11,12 +11,12 @@ use orbit_raft::disk::KeyRange;
 use orbit_raft::state_store::read::Reader;
 use serde::{Deserialize, Serialize};
 
-use super::{LocalReplica, ReadRegistry, Router, ShardRead};
 use crate::error::{Code, Error, Result};
 use crate::execution::Request;
 use crate::failure::of_storage;
 use crate::id::ShardId;
 use crate::pattern::matches_pattern;
+use crate::routing::{LocalReplica, ReadRegistry, Router, ShardRead};
 use crate::storage::run_snapshot::RunSnapshot;
 use crate::storage::{read, table};
 

@@ -13,10 +13,10 @@ use orbit_raft::internal::PartKind;
 use orbit_raft::{Part, Write};
 use tokio::time::Instant;
 
-use super::{Router, wire};
 use crate::api::Register;
 use crate::error::Result;
 use crate::failure::of_storage;
+use crate::routing::{Router, wire};
 use crate::storage::table;
 
 /// Maximum time that a worker's registration waits for its cache entry to be stored. After that, the registration

@@ -8,11 +8,11 @@ use orbit_wire::api as pb;
 use orbit_wire::engine::KeyedSignalRecord;
 use serde::{Deserialize, Serialize};
 
-use super::list::{first_items, merge_first};
-use super::{LocalReplica, ReadRegistry, Router, ScatterRead, ShardRead};
 use crate::correlation::view;
 use crate::error::Result;
 use crate::id::ShardId;
+use crate::queries::list::{first_items, merge_first};
+use crate::routing::{LocalReplica, ReadRegistry, Router, ScatterRead, ShardRead};
 use crate::storage::{correlation, table};
 use crate::wire_format::Proto;
 
@@ -107,7 +107,7 @@ fn newest_first((shard, signal): &(ShardId, Proto<pb::KeyedSignal>)) -> (Reverse
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::routing::reads::golden::{assert_round_trip, assert_wire_form};
+    use crate::routing::golden::{assert_round_trip, assert_wire_form};
 
     #[test]
     fn wire_form_is_stable() {

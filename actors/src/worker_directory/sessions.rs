@@ -168,7 +168,7 @@ impl WorkerDirectory {
     }
 
     /// The sessions of all nodes that take tasks, with their idle slots, and the nodes that did not respond.
-    pub(crate) async fn all_sessions(&self) -> (Vec<Register>, Vec<u64>) {
+    pub(super) async fn all_sessions(&self) -> (Vec<Register>, Vec<u64>) {
         let responses = self.call_each(self.holdings_calls(None), |_| self.peers.leader_timeout()).await;
         let ((mut sessions, unreachable), drained) =
             (self.with_local_sessions(responses), self.dispatcher.drained_workers());

@@ -7,6 +7,7 @@
 //! - `sessions`: registrations, liveness and token lists; `interest`: each peer's needs, which health polls carry
 //! - `list_order`: the time of a relayed token list
 //! - `demand`: demand that goes directly to peers; `matching`: demand and free slots that go to the matcher
+//! - `demand_schedule`: when demand is resent; `registrations`: lets sessions outlive a restart
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -24,8 +25,6 @@ use tokio::time::Instant;
 use workflow::command::Token;
 use workflow::event::UncertainReason;
 
-use super::demand_schedule::DemandSchedule;
-use super::{Router, wire};
 use crate::context::RemoteSessions;
 use crate::dispatch::matcher::Matcher;
 use crate::dispatch::{Dispatcher, Peers, Slot};
@@ -33,12 +32,16 @@ use crate::error::{Code, Error, Result};
 use crate::execution::Request;
 use crate::id::ShardId;
 use crate::peer::{PeerClient, RpcError};
+use crate::routing::{Router, wire};
 use crate::{api, format};
+use demand_schedule::DemandSchedule;
 
 mod demand;
+mod demand_schedule;
 mod interest;
 mod list_order;
 mod matching;
+mod registrations;
 mod sessions;
 
 /// Maximum nodes of a small cluster. Up to this size, a broadcast takes no more calls than the matcher does.
@@ -112,7 +115,7 @@ impl WorkerDirectory {
     }
 
     /// Connects the directory to the router and the dispatcher.
-    pub(super) fn attach(self: &Arc<Self>, router: Weak<Router>) {
+    pub(crate) fn attach(self: &Arc<Self>, router: Weak<Router>) {
         // Setting the router cannot fail, because it is created only once.
         let _ = self.router.set(router);
         // Give the dispatcher a weak reference, to avoid a reference cycle.
@@ -182,25 +185,17 @@ impl WorkerDirectory {
             self.dispatcher.clear_peer_demand(node, &session);
         }
         let tasks = tasks.into_iter().filter_map(|task| wire::decode_task(task).ok()).collect();
-        self.deliver(tasks, slots);
-    }
-
-    /// Delivers tasks that a peer dispatched to a local session. Unused slots become idle again.
-    pub(super) fn deliver(&self, tasks: Vec<api::Task>, slots: Vec<Slot>) {
-        let mut slots = slots.into_iter();
-        for task in tasks {
-            match slots.next() {
-                Some(slot) => self.dispatcher.deliver_fetched(slot, task),
-                // Drop the task. The peer requeues it once the session's token list omits it.
-                None => tracing::error!("a peer dispatched a task that was not requested"),
-            }
-        }
+        self.dispatcher.deliver_all_fetched(tasks, slots);
     }
 }
 
 impl RemoteSessions for WorkerDirectory {
     fn refresh(&self, shard: ShardId) -> BoxFuture<'_, ()> {
         Box::pin(self.refresh_sessions(shard))
+    }
+
+    fn all(&self) -> BoxFuture<'_, (Vec<api::Register>, Vec<u64>)> {
+        Box::pin(self.all_sessions())
     }
 }
 
@@ -291,16 +286,19 @@ impl Router {
             Err(_) => unknown(session),
         }
     }
+}
 
+impl WorkerDirectory {
     pub(crate) async fn handle_workers_call(
-        self: &Arc<Self>,
+        &self,
+        router: &Arc<Router>,
         from: NodeId,
         question: node::Workers,
     ) -> Result<answer::What> {
         if let Some(workers::What::Sessions(_) | workers::What::Fetch(_) | workers::What::Holdings(_)) = question.what {
-            lock(&self.workers.schedule).note_activity(Instant::now());
+            lock(&self.schedule).note_activity(Instant::now());
         }
-        let listed_at = lock(&self.workers.clocks).listed_at(question.listed_at, Instant::now());
+        let listed_at = lock(&self.clocks).listed_at(question.listed_at, Instant::now());
         if let Some(
             workers::What::Heartbeat(HeartbeatRequest { worker_session_id, .. })
             | workers::What::ShardTokens(node::ShardTokens { worker_session_id, .. }),
@@ -308,14 +306,15 @@ impl Router {
         {
             self.dispatcher.tasks_dropped(worker_session_id, &question.dropped);
         }
-        let answer = self.answer_workers_call(from, question.what, listed_at).await?;
-        let clock = Some(lock(&self.workers.clocks).read(Instant::now()));
+        let answer = self.answer_workers_call(router, from, question.what, listed_at).await?;
+        let clock = Some(lock(&self.clocks).read(Instant::now()));
         Ok(answer::What::Workers(node::WorkersAnswer { clock, ..answer }))
     }
 
     /// `now` is the time of the token list, if the call has one.
     async fn answer_workers_call(
-        self: &Arc<Self>,
+        &self,
+        router: &Arc<Router>,
         from: NodeId,
         what: Option<workers::What>,
         now: Instant,
@@ -323,22 +322,22 @@ impl Router {
         let (dispatcher, nothing) = (&self.dispatcher, node::WorkersAnswer::default());
         Ok(match what {
             Some(workers::What::Sessions(told)) => {
-                let cancel = self.workers.import_sessions(from, told.sessions, told.as_the_worker_says, now)?;
-                let cancel = self.confirm_dead_tokens(cancel).await;
+                let cancel = self.import_sessions(from, told.sessions, told.as_the_worker_says, now)?;
+                let cancel = router.confirm_dead_tokens(cancel).await;
                 node::WorkersAnswer { cancel, ..nothing }
             }
             Some(workers::What::Alive(alive)) => {
-                node::WorkersAnswer { unknown: self.workers.receive_alive(from, alive.worker_session_ids), ..nothing }
+                node::WorkersAnswer { unknown: self.receive_alive(from, alive.worker_session_ids), ..nothing }
             }
             Some(workers::What::Heartbeat(said)) => {
                 let tokens = said.tokens.map(|tokens| tokens.tokens);
                 let alive = dispatcher.remote_heartbeat(from, &said.worker_session_id, tokens.as_deref(), now);
-                self.answer_list(said.worker_session_id, alive.map(|alive| alive.cancel)).await
+                router.answer_list(said.worker_session_id, alive.map(|alive| alive.cancel)).await
             }
             Some(workers::What::ShardTokens(node::ShardTokens { worker_session_id, shards, tokens })) => {
                 let shards = interest::decode_shards(&shards);
                 let cancel = dispatcher.remote_shard_tokens(from, &worker_session_id, (&shards, &tokens), now);
-                self.answer_list(worker_session_id, cancel).await
+                router.answer_list(worker_session_id, cancel).await
             }
             Some(workers::What::Unregister(left)) => {
                 dispatcher.unregister(&left.worker_session_id);
@@ -358,21 +357,19 @@ impl Router {
                 dispatcher.set_peer_demand(from, demand.queues.into_iter().map(demand::decode_demand).collect());
                 nothing
             }
-            Some(workers::What::Report(report)) => self.workers.receive_report(from, report)?,
+            Some(workers::What::Report(report)) => self.receive_report(from, report)?,
             Some(workers::What::Matches(matches)) => {
                 dispatcher.matched(self.peers.me, &matching::decode_matches(matches));
                 nothing
             }
-            Some(workers::What::Holdings(holdings)) => self.workers.holdings(holdings.shard),
+            Some(workers::What::Holdings(holdings)) => self.holdings(holdings.shard),
             Some(workers::What::StopTask(stop)) => {
                 if let Ok(token) = stop.token.parse() {
                     dispatcher.stop_local(&stop.worker_session_id, &token);
                 }
                 nothing
             }
-            Some(workers::What::CountResults(_)) => {
-                node::WorkersAnswer { results: self.workers.local_results(), ..nothing }
-            }
+            Some(workers::What::CountResults(_)) => node::WorkersAnswer { results: self.local_results(), ..nothing },
             None => nothing,
         })
     }

@@ -12,11 +12,11 @@ use orbit_wire::engine::LimitKey;
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 
-use super::list::merge_first;
-use super::{LocalReplica, ReadRegistry, Router, ScatterRead, ShardClient, ShardRead};
 use crate::error::{Code, Result};
 use crate::id::ShardId;
 use crate::limit::{Limit, address};
+use crate::queries::list::merge_first;
+use crate::routing::{LocalReplica, ReadRegistry, Router, ScatterRead, ShardClient, ShardRead};
 use crate::storage::read::limits::{add_usage, key_usage, last_request, sample_keys, with_capacity};
 use crate::storage::table::MessageNumber;
 use crate::wire_format::{Proto, protobuf};
@@ -233,7 +233,7 @@ impl NodeUsage {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::routing::reads::golden::{assert_round_trip, assert_wire_form};
+    use crate::routing::golden::{assert_round_trip, assert_wire_form};
 
     #[test]
     fn wire_form_is_stable() {

@@ -6,9 +6,9 @@ use orbit_raft::state_store::read::Reader;
 use orbit_wire::engine::{KeyedSignalRecord, TopicState};
 use serde::{Deserialize, Serialize};
 
-use super::{LocalReplica, ReadRegistry, ShardClient, ShardRead};
 use crate::error::Result;
 use crate::failure::of_storage;
+use crate::routing::{LocalReplica, ReadRegistry, ShardClient, ShardRead};
 use crate::storage::correlation::{self, Kind};
 use crate::storage::table;
 
@@ -85,7 +85,7 @@ fn keyed_signals(reader: &Reader<'_>, until_ms: u64) -> Result<u64> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::routing::reads::golden::assert_wire_form;
+    use crate::routing::golden::assert_wire_form;
 
     #[test]
     fn wire_form_is_stable() {

@@ -148,7 +148,7 @@ impl Router {
 #[cfg(test)]
 pub(super) mod tests {
     use super::*;
-    use crate::routing::reads::golden::assert_round_trip;
+    use crate::routing::golden::assert_round_trip;
 
     const PREPARED: &str = r#"{"query":{
         "filter":{"status":"FAILED","workflow":"w","version":"1.0.0","since_ms":1,"until_ms":2,"attention":true,
@@ -158,7 +158,7 @@ pub(super) mod tests {
         "oldest_first":true,"explain":true},"served":[]}"#;
 
     #[track_caller]
-    pub(in crate::routing::list) fn assert_scan_form<S: Scan>(name: &str, scan: &str, output: &str) {
+    pub(in crate::queries::list) fn assert_scan_form<S: Scan>(name: &str, scan: &str, output: &str) {
         assert_eq!(S::NAME, name);
         assert_round_trip::<ScanRequest<S>>(&format!(r#"{{"prepared":{PREPARED},"scan":{scan}}}"#));
         assert_round_trip::<S::Output>(output);

@@ -114,8 +114,8 @@ impl Scan for ListBatches {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::routing::list::scan::tests::assert_scan_form;
-    use crate::routing::reads::golden::assert_wire_form;
+    use crate::queries::list::scan::tests::assert_scan_form;
+    use crate::routing::golden::assert_wire_form;
 
     #[test]
     fn wire_form_is_stable() {

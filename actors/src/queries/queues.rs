@@ -6,11 +6,11 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use workflow::event::Queue;
 
-use super::list::catch_up;
-use super::{LocalReplica, ReadRegistry, Router, ScatterRead};
 use crate::api::{QueueSummary, Queues, Register, TaskVersion};
 use crate::error::Result;
 use crate::failure::of_storage;
+use crate::queries::list::catch_up;
+use crate::routing::{LocalReplica, ReadRegistry, Router, ScatterRead};
 use crate::storage::read::{self, QueueBacklog};
 
 pub(crate) fn register(reads: &mut ReadRegistry) {
@@ -51,7 +51,7 @@ impl Router {
                 summary.at_least |= count.at_least;
             }
         }
-        let (sessions, unreachable_nodes) = self.workers.all_sessions().await;
+        let (sessions, unreachable_nodes) = self.remote_sessions.all().await;
         // Merge duplicates: every node that a session has contacted reports that session.
         let mut merged = BTreeMap::new();
         for session in &sessions {
@@ -71,7 +71,7 @@ impl Router {
 
     /// The queues that a worker serves, and the nodes that did not report their workers.
     pub(super) async fn queues_with_workers(&self) -> (BTreeSet<Queue>, Vec<u64>) {
-        let (sessions, unreachable_nodes) = self.workers.all_sessions().await;
+        let (sessions, unreachable_nodes) = self.remote_sessions.all().await;
         let mut queues = BTreeSet::new();
         for session in sessions {
             for TaskVersion { task_name, contract_version } in session.contracts {
@@ -100,7 +100,7 @@ fn add_session(queues: &mut BTreeMap<Queue, QueueSummary>, session: &Register, f
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::routing::reads::golden::assert_round_trip;
+    use crate::routing::golden::assert_round_trip;
 
     #[test]
     fn wire_form_is_stable() {

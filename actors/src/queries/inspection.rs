@@ -6,10 +6,10 @@ use orbit_raft::internal::block_in_place;
 use orbit_wire::api as pb;
 use serde::{Deserialize, Serialize};
 
-use super::query::definition_missing;
-use super::{LocalReplica, ReadRegistry, ShardClient, ShardRead};
 use crate::error::Result;
 use crate::explain::{ClusterFacts, Inspector, ServedQueues};
+use crate::queries::workflow_query::definition_missing;
+use crate::routing::{LocalReplica, ReadRegistry, ShardClient, ShardRead};
 use crate::storage::run_snapshot::RunSnapshot;
 use crate::wire_format::Proto;
 
@@ -117,7 +117,7 @@ impl LocalReplica {
     }
 
     async fn served_queues(&self) -> Option<ServedQueues> {
-        let sessions = tokio::time::timeout(WORKERS_TIMEOUT, self.router.workers.all_sessions()).await;
+        let sessions = tokio::time::timeout(WORKERS_TIMEOUT, self.router.remote_sessions.all()).await;
         sessions.ok().map(|(sessions, unreachable_nodes)| ServedQueues::new(&sessions, &unreachable_nodes))
     }
 }
@@ -125,7 +125,7 @@ impl LocalReplica {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::routing::reads::golden::assert_wire_form;
+    use crate::routing::golden::assert_wire_form;
 
     #[test]
     fn wire_form_is_stable() {

@@ -1,12 +1,13 @@
 //! Histories and streams with the released event type. They omit newer events and fields.
 
+use orbit_raft::Environment;
 use orbit_wire::api as pb;
 use workflow::event::Recorded;
 use workflow::value::Payload;
 
-use super::EngineCore;
-use super::stream::ExecutionStream;
-use crate::api::HistoryPage;
+use super::history::HistoryPage;
+use crate::engine::stream::ExecutionStream;
+use crate::engine::{Engine, EngineCore};
 use crate::error::Result;
 use crate::storage::read::{history, updates};
 
@@ -28,6 +29,13 @@ impl EngineCore {
     /// Like [`filtered_history_page`](Self::filtered_history_page), with released events.
     pub async fn filtered_history(&self, request: &pb::GetHistoryRequest) -> Result<HistoryPage> {
         Ok(self.filtered_history_page(request).await?.into_released())
+    }
+}
+
+impl<E: Environment> Engine<E> {
+    /// See `EngineCore::history`.
+    pub async fn history(&self, id: &str, run: Option<u32>, from: u64, limit: usize) -> Result<HistoryPage> {
+        EngineCore::history(self, id, run, from, limit).await
     }
 }
 

@@ -131,7 +131,7 @@ impl Scan for FindPositions {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::routing::list::scan::tests::assert_scan_form;
+    use crate::queries::list::scan::tests::assert_scan_form;
 
     #[test]
     fn wire_form_is_stable() {

@@ -12,11 +12,11 @@ use workflow::expression::Expression;
 use workflow::internal::working::{ReadRows, Run};
 use workflow::value::Value;
 
-use super::wait::{Position, position};
-use super::{LocalReplica, ReadRegistry, ShardRead};
 use crate::definitions::Definitions;
 use crate::error::{Code, Error, Result};
 use crate::failure::of_storage;
+use crate::routing::wait::{Position, position};
+use crate::routing::{LocalReplica, ReadRegistry, ShardRead};
 use crate::shard::Shard;
 use crate::storage::rows::RunRows;
 use crate::storage::{read, table};
@@ -186,7 +186,7 @@ fn load_run(group: &GroupHandle, definitions: &Definitions, id: &Arc<str>) -> Re
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::routing::reads::golden::assert_wire_form;
+    use crate::routing::golden::assert_wire_form;
 
     #[test]
     fn wire_form_is_stable() {

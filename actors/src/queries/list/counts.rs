@@ -126,7 +126,7 @@ impl Scan for FindMatches {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::routing::list::scan::tests::assert_scan_form;
+    use crate::queries::list::scan::tests::assert_scan_form;
 
     #[test]
     fn wire_form_is_stable() {
