@@ -3,13 +3,16 @@
 //! Read the modules in this order:
 //!
 //! - [`tree`]: loads the repository's text files;
+//! - [`rust_source`] and `rust_paths`: the functions and the paths of a Rust file; `product`: the crates of a node;
 //! - [`rule`]: one rule per file, each a function from the tree to its [`Finding`]s;
 //! - [`exceptions`]: removes the findings that `ci/tidy.toml` allows, and reports unused exceptions;
 //! - [`language_index`]: checks the index that maps the language reference to its tests.
 
 pub mod exceptions;
 pub mod language_index;
+mod product;
 pub mod rule;
+mod rust_paths;
 pub mod rust_source;
 pub mod tree;
 

@@ -10,6 +10,7 @@ pub mod test_modules;
 pub mod unused;
 pub mod width;
 pub mod words;
+mod wrappers;
 
 use crate::{Finding, tree::Tree};
 
@@ -29,4 +30,5 @@ pub const ALL: &[Rule] = &[
     stack::check,
     test_modules::check,
     unused::check,
+    wrappers::check,
 ];

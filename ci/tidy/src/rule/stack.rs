@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use syn::visit::{self, Visit};
 
-use crate::{Finding, tree::Tree};
+use crate::{Finding, product::CRATES, tree::Tree};
 
 const REQUIRED: &[&str] = &[
     "bincode",
@@ -19,13 +19,11 @@ const REQUIRED: &[&str] = &[
     "tonic",
     "tracing",
 ];
-/// The folders of the crates that make up a node.
-const PRODUCT: &[&str] = &["actors", "node", "proto", "raft", "workflow"];
 
 /// Finds the required crates that no crate of the product both depends on and uses. Tests and comments do not count.
 pub(super) fn check(tree: &Tree) -> Vec<Finding> {
-    let is_used = |name| PRODUCT.iter().any(|folder| depends_on(tree, folder, name) && uses(tree, folder, name));
-    let message = |name| format!("`{name}` is required, but none of {PRODUCT:?} depends on it and uses it");
+    let is_used = |name| CRATES.iter().any(|folder| depends_on(tree, folder, name) && uses(tree, folder, name));
+    let message = |name| format!("`{name}` is required, but none of {CRATES:?} depends on it and uses it");
     let missing = REQUIRED.iter().copied().filter(|name| !is_used(*name));
     missing.map(|name| Finding::about("stack", "Cargo.toml", message(name))).collect()
 }
