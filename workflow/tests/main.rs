@@ -31,3 +31,8 @@ mod stored_runs;
 mod tool_schemas;
 mod untrusted_input;
 mod warnings;
+
+/// Tests allocate many small values, for which jemalloc is faster than the system allocator.
+#[cfg(target_os = "linux")]
+#[global_allocator]
+static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
