@@ -39,8 +39,8 @@ impl Run {
         self.next_definition = Some(NextDefinition(Box::new(lookup)));
     }
 
-    /// Like [`begin`](Self::begin) for a [next run](super::Start::next_run), but writes only one batch. Repeat it with the
-    /// same `next` while [`is_carrying_signals`] holds. Also returns the faults despite which the run begins.
+    /// Like [`begin`](Self::begin) for a [next run](super::Start::next_run), but writes only one batch. Repeat it
+    /// with the same `next` while [`is_carrying_signals`] holds. Also returns the faults despite which the run begins.
     pub fn begin_next(&mut self, at_ms: u64, next: &StartRun) -> (Batch, Vec<ValueFault>) {
         let start = &next.start;
         let (mut context, mut faults) = (self.context(at_ms), Vec::new());
