@@ -1,17 +1,21 @@
 """Runs the commands of one page as its reader would: in a copy of the examples, beside a running node."""
 
-import itertools
 import re
 import shlex
 import signal
 import subprocess
+import sys
 from collections.abc import Callable
 from pathlib import Path
 
-from orbit_nodes.sandbox import ENVIRONMENT, ORBIT, TIMEOUT, Node, Sandbox
+from orbit_nodes.process import Process
+from orbit_nodes.sandbox import ENVIRONMENT, ORBIT, ROOT, TIMEOUT, Node, Sandbox
 
 # The port of the mock server, in pages and examples. Each run replaces it with a reserved one.
 MOCK_PORT = "8099"
+# The address to which workers connect. Each run replaces it with that of its node.
+GRPC_ADDRESS = "127.0.0.1:7401"
+STOP_LAST_JOB = "kill $! && wait $!"
 # These commands change nothing, so they can be repeated until the node has reached the state that the page shows.
 READ = re.compile(r"orbit (show|list|query|eval|limit show) |cat \w")
 
@@ -26,27 +30,35 @@ class Terminal:
         self._sandbox = sandbox
         self._node = node
         self._port = str(sandbox.port + 50)
-        self._jobs = itertools.count(1)
+        self._jobs: list[Process] = []
         for file in examples.iterdir():
             if file.is_file():
-                sandbox.write(file.name, file.read_text().replace(MOCK_PORT, self._port))
+                sandbox.write(file.name, self._localize(file.read_text()))
         (sandbox.directory / "bin").mkdir()
         (sandbox.directory / "bin/orbit").symlink_to(ORBIT)
+        sandbox.write("bin/orbit-functions", '#!/bin/sh\nexec python -m orbit_sdk._functions "$@"\n').chmod(0o755)
 
     def enter(self, command: str) -> Callable[[], str]:
         """Runs a command, or starts it if it ends with `&`. The result returns its latest output."""
-        command = command.replace(MOCK_PORT, self._port)
+        command = self._localize(command)
+        if command == STOP_LAST_JOB:
+            self._jobs[-1].terminate()
+            self._jobs[-1].wait(TIMEOUT)
+            return lambda: ""
         if command.startswith("orbit dev "):
             return self._start_node(command)
         if command.endswith("&"):
-            name = f"job-{next(self._jobs)}"
+            name = f"job-{len(self._jobs) + 1}"
             script = f"exec {command.removesuffix('&')}"
-            self._sandbox.spawn(name, ["bash", "-c", script], self._variables(), stop=signal.SIGTERM)
+            self._jobs.append(self._sandbox.spawn(name, ["bash", "-c", script], self._variables(), stop=signal.SIGTERM))
             return lambda: self._sandbox.log(name).replace(self._port, MOCK_PORT)
         if READ.match(command):
             return lambda: self._run(command)
         output = self._run(command)
         return lambda: output
+
+    def _localize(self, text: str) -> str:
+        return text.replace(MOCK_PORT, self._port).replace(GRPC_ADDRESS, self._node.address("grpc"))
 
     def _start_node(self, command: str) -> Callable[[], str]:
         """A page that needs settings gets a node of its own, on reserved ports."""
@@ -71,7 +83,8 @@ class Terminal:
 
     def _variables(self) -> dict[str, str]:
         return {
-            "PATH": f"{self._sandbox.directory / 'bin'}:{ENVIRONMENT['PATH']}",
+            "PATH": f"{self._sandbox.directory / 'bin'}:{Path(sys.executable).parent}:{ENVIRONMENT['PATH']}",
+            "PYTHONPATH": str(ROOT / "workers/python/src"),
             "ORBIT_ADDRESS": f"http://{self._node.address()}",
             # The manual shows the wording for a terminal.
             "ORBIT_FORCE_TTY": "1",

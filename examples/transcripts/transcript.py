@@ -14,12 +14,13 @@ GAP = "…"
 # These commands use a simulated clock or none, so nothing in their output is masked.
 OFFLINE = ("orbit check ", "orbit test ", "orbit explore ")
 # What differs between runs on a node: times, elapsed times, generated ids and the widths of columns. So does the hash of
-# a document that names the mock's port.
+# a document that names the mock's port, and the position of a signal that races with the steps.
 MASKS = (
     (re.compile(r"\d{4}-\d\d-\d\d[ T]\d\d:\d\d:\d\d(\.\d+)?Z"), "TIME"),
     (re.compile(r"\b(\d+(ms|[dhms]) ?)+\b"), "DURATION"),
     (re.compile(r"\b[0-9a-f]{8}(-?[0-9a-f]{4}){3}-?[0-9a-f]{12}\b"), "ID"),
     (re.compile(r"sha256:[0-9a-f]{64}"), "HASH"),
+    (re.compile(r"\(event \d+\)"), "(EVENT)"),
     (re.compile(r"^ +| +(?= )"), ""),
 )
 
