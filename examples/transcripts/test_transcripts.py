@@ -1,4 +1,4 @@
-"""Every transcript in the guide and the recipes shows what its commands really print."""
+"""Every transcript in the guide, the recipes and the other teaching pages shows what its commands really print."""
 
 from contextlib import suppress
 
@@ -14,6 +14,14 @@ PAGES = [
     for page in sorted((DOCS / folder).glob("*.md"))
     if page.name != "README.md"
 ]
+# Pages with their folders in examples/. Each gets its own node, because `orbit-functions check` reads all executions.
+OTHER_PAGES = {
+    "changing-functions.md": "functions",
+    "durable-functions.md": "functions",
+    "http-task.md": "http-task",
+    "idempotency.md": "idempotency",
+    "temporal.md": "temporal",
+}
 
 
 @pytest.fixture(scope="module")
@@ -34,14 +42,23 @@ def check(page, command, terminal):
         pytest.fail(f"docs/{page}:{command.line}: $ {command.text}\n--- shown\n{shown}\n--- printed\n{printed}", False)
 
 
-@pytest.mark.parametrize("page", PAGES)
-def test_page_shows_real_output(page, node, tmp_path):
+def check_page(page, terminal):
     transcript = list(commands((DOCS / page).read_text(encoding="utf-8")))
     assert transcript, "every page runs its example in a console block"
+    for command in transcript:
+        check(page, command, terminal)
+
+
+@pytest.mark.parametrize("page", PAGES)
+def test_page_shows_real_output(page, node, tmp_path):
     with open_sandbox(tmp_path) as sandbox:
-        terminal = Terminal(sandbox, ROOT / "examples" / page.split("/")[0], node)
-        for command in transcript:
-            check(page, command, terminal)
+        check_page(page, Terminal(sandbox, ROOT / "examples" / page.split("/")[0], node))
+
+
+@pytest.mark.parametrize("page", OTHER_PAGES)
+def test_page_with_its_own_node_shows_real_output(page, tmp_path):
+    with open_sandbox(tmp_path) as sandbox:
+        check_page(page, Terminal(sandbox, ROOT / "examples" / OTHER_PAGES[page], sandbox.dev(cluster_shards=1)))
 
 
 def test_commands_span_lines_and_other_blocks_are_ignored():
