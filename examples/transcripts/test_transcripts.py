@@ -16,10 +16,12 @@ PAGES = [
 ]
 # Pages with their folders in examples/. Each gets its own node, because `orbit-functions check` reads all executions.
 OTHER_PAGES = {
+    "callbacks.md": "callbacks",
     "changing-functions.md": "functions",
     "durable-functions.md": "functions",
     "http-task.md": "http-task",
     "idempotency.md": "idempotency",
+    "schedules.md": "schedules",
     "temporal.md": "temporal",
 }
 
