@@ -15,49 +15,19 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use criterion::{Criterion, Throughput, criterion_group, criterion_main};
-use futures::future::BoxFuture;
-use orbit_raft::disk::{Batch, Disk, Error, KeyRange, RocksDisk, RocksRole, View, Visit};
+use orbit_raft::disk::{Batch, Disk, RocksDisk, RocksRole};
 use orbit_raft::{Group, RaftNode, Settings};
-use support::{GROUP, WithLog, leads, open_storage, parts, put};
+use support::real::{Point, Real};
+use support::{GROUP, leads, open_storage, parts, put};
 use tokio::runtime::Runtime;
 
-/// A disk that counts its syncs.
-#[derive(Debug, Clone)]
-struct Counted {
-    rows: RocksDisk,
-    syncs: Arc<AtomicU64>,
-}
-
-impl View for Counted {
-    fn get(&self, key: &[u8]) -> Result<Option<Bytes>, Error> {
-        self.rows.get(key)
-    }
-    fn scan(&self, range: &KeyRange, visit: &mut Visit<'_>) -> Result<(), Error> {
-        self.rows.scan(range, visit)
-    }
-}
-
-impl Disk for Counted {
-    fn write(&self, batch: Batch) -> Result<(), Error> {
-        self.rows.write(batch)
-    }
-    async fn sync(&self) -> Result<(), Error> {
-        self.syncs.fetch_add(1, Ordering::Relaxed);
-        self.rows.sync().await
-    }
-    fn last(&self, range: &KeyRange) -> Result<Option<(Vec<u8>, Bytes)>, Error> {
-        self.rows.last(range)
-    }
-    fn closed(&self) -> BoxFuture<'static, ()> {
-        self.rows.closed()
-    }
-}
-
-type Env = WithLog<Counted>;
-
-async fn start(path: &std::path::Path, syncs: Arc<AtomicU64>) -> (RaftNode<Env>, Group<Env>) {
-    let storage = open_storage(path, 1);
-    let node = RaftNode::start(parts(storage, Settings::default(), |rows| Counted { rows, syncs })).await.unwrap();
+async fn start(path: &std::path::Path, syncs: Arc<AtomicU64>) -> (RaftNode<Real>, Group<Real>) {
+    let mut parts = parts(open_storage(path, 1), Settings::default());
+    parts.log.set_hook(Point::Sync, move || {
+        syncs.fetch_add(1, Ordering::Relaxed);
+        std::future::ready(Ok(()))
+    });
+    let node = RaftNode::start(parts).await.unwrap();
     let group = node.open_group(GROUP).await.unwrap();
     let addresses = BTreeMap::from([(1, "127.0.0.1:1".to_owned())]);
     group.initialize(support::members(&addresses)).await.unwrap();
@@ -66,7 +36,7 @@ async fn start(path: &std::path::Path, syncs: Arc<AtomicU64>) -> (RaftNode<Env>,
 }
 
 /// Writes `rows` rows with `writers` concurrent writers and returns the elapsed time.
-async fn write(group: &Group<Env>, writers: u64, rows: u64) -> Duration {
+async fn write(group: &Group<Real>, writers: u64, rows: u64) -> Duration {
     let left = Arc::new(AtomicU64::new(rows));
     #[allow(clippy::disallowed_methods, reason = "what is measured is real time")]
     let begin = Instant::now();

@@ -88,8 +88,6 @@ mod clock_test;
 #[cfg(test)]
 mod golden_test;
 #[cfg(test)]
-mod replica_test;
-#[cfg(test)]
 mod suite_test;
 
 pub use audit::LostWrite;

@@ -36,7 +36,7 @@ fn settings() -> Settings {
 async fn fill(path: &Path) {
     for life in 0..3 {
         let storage = open_storage(path, 1);
-        let node = RaftNode::start(parts(storage, settings(), |log| log)).await.unwrap();
+        let node = RaftNode::start(parts(storage, settings())).await.unwrap();
         let group = node.open_group(GROUP).await.unwrap();
         if life == 0 {
             let addresses = BTreeMap::from([(1, "127.0.0.1:1".to_owned())]);
@@ -110,7 +110,7 @@ async fn open(path: &Path) -> Result<(), String> {
 }
 
 async fn open_node(storage: Storage) -> Result<(), String> {
-    let mut parts = parts(storage, settings(), |log| log);
+    let mut parts = parts(storage, settings());
     parts.fatal = FatalHook::new(|_| {});
     let node = RaftNode::start(parts).await.map_err(|e| e.to_string())?;
     let group = node.open_group(GROUP).await.map_err(|e| e.to_string())?;

@@ -1,8 +1,8 @@
 //! Heartbeats of many Raft groups are batched into shared messages.
 
-use crate::counted;
 use crate::counted::Three;
 use crate::linked::{catch_up, create, join, run};
+use crate::support::real::Counts;
 use crate::support::within;
 
 const GROUPS: u16 = 24;
@@ -11,7 +11,7 @@ const GROUPS: u16 = 24;
 async fn heartbeats_of_many_groups_are_batched() {
     let dir = tempfile::tempdir().unwrap();
     let mut three = Three::start(dir.path(), GROUPS).await;
-    let wait = |frames: u64| move |counts: &counted::Counts| counts.frames >= frames;
+    let wait = |frames: u64| move |counts: &Counts| counts.frames >= frames;
     // Start counting only after the traffic of the elections and first entries is over.
     let settled = three.counts.borrow().frames + 300;
     within(60, "settling", three.counts.wait_for(wait(settled))).await.unwrap();

@@ -2,18 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use bytes::Bytes;
-use futures::future::BoxFuture;
-use orbit_raft::clock::SystemClock;
-use orbit_raft::disk::{
-    Batch, Disk, Error, FatalHook, KeyRange, RocksDisk, RocksFrozen, RocksHeld, SstFile, SstWriter, StateDisk, View,
-    Visit,
-};
-use orbit_raft::network::GrpcTransport;
-use orbit_raft::{Environment, Group, GroupStatus, Parts, Production, RaftNode, Settings, Storage};
+use orbit_raft::{Group, GroupStatus, RaftNode, Settings};
 use tokio::sync::watch;
 
 use crate::support;
+use crate::support::real::{Point, Real, pass};
 use crate::support::{GROUP, leads, open_storage, parts, put, within};
 
 const ENTRY_BYTES: usize = 256 << 10;
@@ -23,7 +16,7 @@ fn kept(status: &GroupStatus) -> Option<u64> {
     Some(status.snapshot?.index - status.purged?.index)
 }
 
-async fn lead<E: Environment>(group: &Group<E>) {
+async fn lead(group: &Group<Real>) {
     if !group.is_initialized().await.unwrap() {
         let addresses = BTreeMap::from([(1, "127.0.0.1:1".to_owned())]);
         group.initialize(support::members(&addresses)).await.unwrap();
@@ -48,7 +41,7 @@ async fn log_of_large_entries_is_limited_by_bytes() {
     let dir = tempfile::tempdir().unwrap();
     for entries in [40, 10] {
         let storage = open_storage(dir.path(), 1);
-        let node = RaftNode::start(parts(storage, settings.clone(), |log| log)).await.unwrap();
+        let node = RaftNode::start(parts(storage, settings.clone())).await.unwrap();
         let group = node.open_group(GROUP).await.unwrap();
         lead(&group).await;
         for n in 0..entries {
@@ -68,98 +61,20 @@ async fn log_of_large_entries_is_limited_by_bytes() {
     }
 }
 
-/// A state disk whose `make_durable` blocks while a gate is closed.
-#[derive(Debug, Clone)]
-struct Gated {
-    rows: RocksDisk,
-    open: watch::Receiver<bool>,
-    /// Number of `make_durable` calls.
-    asked: watch::Sender<u64>,
-}
-
-impl View for Gated {
-    fn get(&self, key: &[u8]) -> Result<Option<Bytes>, Error> {
-        self.rows.get(key)
-    }
-    fn scan(&self, range: &KeyRange, visit: &mut Visit<'_>) -> Result<(), Error> {
-        self.rows.scan(range, visit)
-    }
-}
-
-impl Disk for Gated {
-    fn write(&self, batch: Batch) -> Result<(), Error> {
-        self.rows.write(batch)
-    }
-    async fn sync(&self) -> Result<(), Error> {
-        self.rows.sync().await
-    }
-    fn last(&self, range: &KeyRange) -> Result<Option<(Vec<u8>, Bytes)>, Error> {
-        self.rows.last(range)
-    }
-    fn closed(&self) -> BoxFuture<'static, ()> {
-        self.rows.closed()
-    }
-}
-
-impl StateDisk for Gated {
-    type Held = RocksHeld;
-    type Frozen = RocksFrozen;
-    type Body = SstFile;
-    type Incoming = SstWriter;
-
-    const IMAGE_FORMAT: u32 = RocksDisk::IMAGE_FORMAT;
-
-    fn read<R>(&self, reader: impl FnOnce(&dyn View) -> R) -> R {
-        self.rows.read(reader)
-    }
-    async fn make_durable(&self) -> Result<(), Error> {
-        self.asked.send_modify(|asked| *asked += 1);
-        self.open.clone().wait_for(|open| *open).await.map_err(|_| Error::Closed)?;
-        self.rows.make_durable().await
-    }
-    async fn hold(&self) -> Result<RocksHeld, Error> {
-        self.rows.hold().await
-    }
-    async fn freeze(&self, range: KeyRange, head: Vec<u8>) -> Result<(Option<Bytes>, RocksFrozen), Error> {
-        self.rows.freeze(range, head).await
-    }
-    async fn receive(&self) -> Result<SstWriter, Error> {
-        self.rows.receive().await
-    }
-    async fn install(&self, range: KeyRange, body: SstFile) -> Result<(), Error> {
-        self.rows.install(range, body).await
-    }
-}
-
-/// The production environment with a different state disk.
-#[derive(Debug)]
-struct GatedState;
-
-impl Environment for GatedState {
-    type Runtime = <Production as Environment>::Runtime;
-    type LogDisk = RocksDisk;
-    type StateDisk = Gated;
-    type Transport = GrpcTransport;
-    type Clock = SystemClock;
-
-    fn run_writer(writer: impl Future<Output = ()> + Send + 'static) -> std::io::Result<()> {
-        Production::run_writer(writer)
-    }
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn log_is_not_purged_before_the_snapshot_is_durable() {
     let by_entries = Settings { snapshot_every: 5, log_kept: 0, purge_batch: 1, ..Settings::default() };
     let by_bytes = Settings { snapshot_every_bytes: 1, log_kept_bytes: 0, ..Settings::default() };
     for settings in [by_entries, by_bytes] {
         let dir = tempfile::tempdir().unwrap();
-        let Storage { identity, log, state } = open_storage(dir.path(), 1);
         let (gate, open) = watch::channel(true);
-        let asked = watch::Sender::new(0);
-        let state = Gated { rows: state, open, asked: asked.clone() };
-        let (transport, clock, fatal) = (GrpcTransport, SystemClock, FatalHook::exit());
-        let node = RaftNode::<GatedState>::start(Parts { identity, settings, log, state, transport, clock, fatal });
-        let node = node.await.unwrap();
+        let (calls, asked) = watch::channel(0);
+        let mut parts = parts(open_storage(dir.path(), 1), settings);
+        parts.state.set_hook(Point::MakeDurable, move || {
+            calls.send_modify(|calls| *calls += 1);
+            pass(open.clone())
+        });
+        let node = RaftNode::start(parts).await.unwrap();
         gate.send_replace(false);
         let at_start = *asked.borrow();
         let group = node.open_group(GROUP).await.unwrap();
@@ -167,8 +82,7 @@ async fn log_is_not_purged_before_the_snapshot_is_durable() {
         for n in 0..50 {
             group.propose(vec![put(&format!("k{n}"), "x")]).await.unwrap();
         }
-        let begun = asked.subscribe();
-        within(10, "a snapshot", begun.clone().wait_for(|asked| *asked > at_start)).await.unwrap();
+        within(10, "a snapshot", asked.clone().wait_for(|asked| *asked > at_start)).await.unwrap();
         for n in 50..100 {
             group.propose(vec![put(&format!("k{n}"), "x")]).await.unwrap();
         }

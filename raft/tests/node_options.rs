@@ -21,7 +21,7 @@ async fn each_node_dials_through_its_own_connector() {
             let _ = dials.send((id, address.0));
             Box::pin(async move { endpoint.connect().await })
         });
-        let parts = parts(open_storage(&dir.path().join(id.to_string()), id), Settings::default(), |log| log);
+        let parts = parts(open_storage(&dir.path().join(id.to_string()), id), Settings::default());
         let options = NodeOptions { connector: Some(connector), ..NodeOptions::default() };
         let node = RaftNode::start_with(parts, options).await.unwrap();
         let group = node.open_group(GROUP).await.unwrap();

@@ -4,9 +4,8 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use futures::future::BoxFuture;
 use orbit_proto::store::{self, precondition::Check};
-use orbit_raft::disk::{Batch, Disk, Error, KeyRange, RocksDisk, View, Visit};
+use orbit_raft::disk::{Disk, KeyRange};
 use orbit_raft::state_store::PartOutcome;
 use orbit_raft::state_store::key;
 use orbit_raft::{Part, ProposeError, RaftNode, Settings, StillOpen, Term};
@@ -14,6 +13,7 @@ use tokio::net::TcpListener;
 use tokio::sync::watch;
 
 use crate::support;
+use crate::support::real::{Point, pass};
 use crate::support::{GROUP, Served, check, get, leads, open_storage, parts, put, within};
 
 async fn one(path: &std::path::Path) -> Served {
@@ -144,44 +144,15 @@ async fn shutdown_fails_with_still_open_while_a_database_handle_is_held() {
     let storage = open_storage(dir.path(), 1);
     let closed = futures::future::join(storage.log.closed(), storage.state.closed());
     let held = storage.state.clone();
-    let node = RaftNode::start(parts(storage, Settings::default(), |log| log)).await.unwrap();
+    let node = RaftNode::start(parts(storage, Settings::default())).await.unwrap();
     assert_eq!(node.shutdown().await, Err(StillOpen));
     drop(held);
     closed.await;
     let storage = open_storage(dir.path(), 1);
-    let node = RaftNode::start(parts(storage, Settings::default(), |log| log)).await.unwrap();
+    let node = RaftNode::start(parts(storage, Settings::default())).await.unwrap();
     tokio::time::resume();
     node.shutdown().await.unwrap();
     drop(open_storage(dir.path(), 1));
-}
-
-/// A disk whose syncs wait until a gate is open.
-#[derive(Debug, Clone)]
-struct Gated(RocksDisk, watch::Receiver<bool>);
-
-impl View for Gated {
-    fn get(&self, key: &[u8]) -> Result<Option<Bytes>, Error> {
-        self.0.get(key)
-    }
-    fn scan(&self, range: &KeyRange, visit: &mut Visit<'_>) -> Result<(), Error> {
-        self.0.scan(range, visit)
-    }
-}
-
-impl Disk for Gated {
-    fn write(&self, batch: Batch) -> Result<(), Error> {
-        self.0.write(batch)
-    }
-    async fn sync(&self) -> Result<(), Error> {
-        self.1.clone().wait_for(|open| *open).await.map_err(|_| Error::Closed)?;
-        self.0.sync().await
-    }
-    fn last(&self, range: &KeyRange) -> Result<Option<(Vec<u8>, Bytes)>, Error> {
-        self.0.last(range)
-    }
-    fn closed(&self) -> BoxFuture<'static, ()> {
-        self.0.closed()
-    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -195,7 +166,9 @@ async fn proposal_that_times_out_on_a_full_queue_is_rejected_and_never_applied()
         proposals_waiting_max: 1,
         ..Settings::default()
     };
-    let node = RaftNode::start(parts(storage, settings, |log| Gated(log, open))).await.unwrap();
+    let mut parts = parts(storage, settings);
+    parts.log.set_hook(Point::Sync, move || pass(open.clone()));
+    let node = RaftNode::start(parts).await.unwrap();
     let group = node.open_group(GROUP).await.unwrap();
     let addresses = BTreeMap::from([(1, "127.0.0.1:1".to_owned())]);
     group.initialize(support::members(&addresses)).await.unwrap();
@@ -226,42 +199,18 @@ async fn proposal_that_times_out_on_a_full_queue_is_rejected_and_never_applied()
     node.shutdown().await.unwrap();
 }
 
-/// A disk with slow syncs.
-#[derive(Debug, Clone)]
-struct Slow(RocksDisk, Duration);
-
-impl View for Slow {
-    fn get(&self, key: &[u8]) -> Result<Option<Bytes>, Error> {
-        self.0.get(key)
-    }
-    fn scan(&self, range: &KeyRange, visit: &mut Visit<'_>) -> Result<(), Error> {
-        self.0.scan(range, visit)
-    }
-}
-
-impl Disk for Slow {
-    fn write(&self, batch: Batch) -> Result<(), Error> {
-        self.0.write(batch)
-    }
-    async fn sync(&self) -> Result<(), Error> {
-        #[allow(clippy::disallowed_methods, reason = "this is the slow disk; it has a thread of its own")]
-        std::thread::sleep(self.1);
-        self.0.sync().await
-    }
-    fn last(&self, range: &KeyRange) -> Result<Option<(Vec<u8>, Bytes)>, Error> {
-        self.0.last(range)
-    }
-    fn closed(&self) -> BoxFuture<'static, ()> {
-        self.0.closed()
-    }
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn single_voter_acknowledges_only_after_the_sync() {
     let dir = tempfile::tempdir().unwrap();
     let storage = open_storage(dir.path(), 1);
     let delay = Duration::from_millis(300);
-    let node = RaftNode::start(parts(storage, Settings::default(), |log| Slow(log, delay))).await.unwrap();
+    let mut parts = parts(storage, Settings::default());
+    parts.log.set_hook(Point::Sync, move || async move {
+        #[allow(clippy::disallowed_methods, reason = "this is the slow disk; it has a thread of its own")]
+        std::thread::sleep(delay);
+        Ok(())
+    });
+    let node = RaftNode::start(parts).await.unwrap();
     let group = node.open_group(GROUP).await.unwrap();
     let addresses = BTreeMap::from([(1, "127.0.0.1:1".to_owned())]);
     group.initialize(support::members(&addresses)).await.unwrap();

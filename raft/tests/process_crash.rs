@@ -3,6 +3,7 @@
 //! The child is this test binary itself, started again with `ORBIT_CHILD` set.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::future::ready;
 use std::io::{BufRead, BufReader};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
@@ -10,15 +11,14 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use bytes::Bytes;
-use futures::future::BoxFuture;
-use orbit_raft::disk::{Batch, Disk, EXIT_STORAGE, Error, KeyRange, RocksDisk, RocksRole, View, Visit};
-use orbit_raft::{Group, GroupId, RaftNode, Settings};
+use orbit_raft::disk::{EXIT_STORAGE, Error, RocksDisk, RocksRole};
+use orbit_raft::{Group, GroupId, Parts, RaftNode, Settings};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 
 use crate::support;
-use crate::support::{WithLog, get, leads, open_storage, parts, put, within};
+use crate::support::real::{Point, Real};
+use crate::support::{get, leads, open_storage, put, within};
 
 /// Number of groups that share the child's log.
 const GROUPS: u16 = 8;
@@ -29,39 +29,13 @@ const KILLS: u64 = 8;
 /// Number of runs with a failing sync.
 const FAILURES: u64 = 8;
 
-/// A disk that fails one sync, when `syncs_left` runs out.
-#[derive(Debug, Clone)]
-struct Failing {
-    rows: RocksDisk,
-    syncs_left: Arc<AtomicU64>,
-}
-
-impl View for Failing {
-    fn get(&self, key: &[u8]) -> Result<Option<Bytes>, Error> {
-        self.rows.get(key)
+/// Fails one sync, when `syncs_left` runs out.
+fn count_down(syncs_left: &AtomicU64) -> Result<(), Error> {
+    if syncs_left.fetch_sub(1, Ordering::Relaxed) == 1 {
+        println!("\nfailed");
+        return Err(Error::failed("syncing the store", "injected"));
     }
-    fn scan(&self, range: &KeyRange, visit: &mut Visit<'_>) -> Result<(), Error> {
-        self.rows.scan(range, visit)
-    }
-}
-
-impl Disk for Failing {
-    fn write(&self, batch: Batch) -> Result<(), Error> {
-        self.rows.write(batch)
-    }
-    async fn sync(&self) -> Result<(), Error> {
-        if self.syncs_left.fetch_sub(1, Ordering::Relaxed) == 1 {
-            println!("\nfailed");
-            return Err(Error::failed("syncing the store", "injected"));
-        }
-        self.rows.sync().await
-    }
-    fn last(&self, range: &KeyRange) -> Result<Option<(Vec<u8>, Bytes)>, Error> {
-        self.rows.last(range)
-    }
-    fn closed(&self) -> BoxFuture<'static, ()> {
-        self.rows.closed()
-    }
+    Ok(())
 }
 
 fn settings() -> Settings {
@@ -76,11 +50,12 @@ fn settings() -> Settings {
     }
 }
 
-type Groups<L> = Vec<Group<WithLog<L>>>;
+fn parts(path: &Path) -> Parts<Real> {
+    support::parts(open_storage(path, 1), settings())
+}
 
-async fn node<L: Disk>(path: &Path, wrap: impl FnOnce(RocksDisk) -> L) -> (RaftNode<WithLog<L>>, Groups<L>) {
-    let storage = open_storage(path, 1);
-    let node = RaftNode::start(parts(storage, settings(), wrap)).await.unwrap();
+async fn node(parts: Parts<Real>) -> (RaftNode<Real>, Vec<Group<Real>>) {
+    let node = RaftNode::start(parts).await.unwrap();
     let mut groups = Vec::new();
     for id in 0..GROUPS {
         let group = node.open_group(GroupId::new(id).unwrap()).await.unwrap();
@@ -97,7 +72,7 @@ async fn node<L: Disk>(path: &Path, wrap: impl FnOnce(RocksDisk) -> L) -> (RaftN
 }
 
 /// Writes to all groups forever, and prints each acknowledged id.
-async fn write_forever<L: Disk>(groups: Groups<L>, life: u64) {
+async fn write_forever(groups: Vec<Group<Real>>, life: u64) {
     let writers = groups.iter().flat_map(|group| (0..WRITERS).map(move |writer| (group.clone(), writer)));
     let writers = writers.map(|(group, writer)| async move {
         for n in 0.. {
@@ -120,13 +95,15 @@ async fn child() {
     let life = life.parse().unwrap();
     match kind {
         "write" => {
-            let (_node, groups) = node(Path::new(path), |log| log).await;
+            let (_node, groups) = node(parts(Path::new(path))).await;
             write_forever(groups, life).await;
         }
         "fail" => {
             let syncs_left = Arc::new(AtomicU64::new(u64::MAX));
             let left = Arc::clone(&syncs_left);
-            let (_node, groups) = node(Path::new(path), |rows| Failing { rows, syncs_left: left }).await;
+            let mut parts = parts(Path::new(path));
+            parts.log.set_hook(Point::Sync, move || ready(count_down(&left)));
+            let (_node, groups) = node(parts).await;
             // Start threads that keep taking RocksDB's static locks. A normal exit would destroy those locks and abort.
             for n in 0..4 {
                 let other = Path::new(path).with_file_name(format!("other{n}"));
@@ -161,7 +138,7 @@ fn group_of(id: &str) -> GroupId {
 
 /// Asserts that every acknowledged row is in its own group and in no other.
 async fn assert_stored(path: &Path, acknowledged: &[String]) {
-    let (node, groups) = node(path, |log| log).await;
+    let (node, groups) = node(parts(path)).await;
     for id in acknowledged {
         for group in &groups {
             let expected = Some(id).filter(|id| group_of(id) == group.id());

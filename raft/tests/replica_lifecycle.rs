@@ -14,8 +14,8 @@ use orbit_raft::{Group, GroupId, Leadership, MembershipError, NodeId, PeerAddres
 use prost::Message;
 use tokio::time::{sleep, timeout};
 
-use crate::linked::{Disks, Linked, METADATA, catch_up, change, create, join, learner, purge, run};
-use crate::sim::Runtime;
+use crate::linked::{Disks, METADATA, catch_up, change, create, join, learner, purge, run};
+use crate::sim::{IS_BLOCKING_POOL_STUCK, Runtime, Simulated};
 use crate::support::{self, CLUSTER, GROUP, get, leads, put, within};
 
 const NEIGHBOUR: GroupId = GroupId::new(1).unwrap();
@@ -24,12 +24,12 @@ const QUIET: Duration = Duration::from_secs(10);
 /// Time for the background compaction of a deleted replica.
 const COMPACTION_TIME: Duration = Duration::from_millis(100);
 
-async fn set_voters<const N: usize>(leader: &Group<Linked>, nodes: [u64; N]) {
+async fn set_voters<const N: usize>(leader: &Group<Simulated>, nodes: [u64; N]) {
     change(leader, SetVoters(nodes.map(NodeId).into())).await;
 }
 
 /// Creates the group on node 1, moves it to node 2 and deletes it on node 1. Returns the old and the new replica.
-async fn move_away(one: &RaftNode<Linked>, two: &RaftNode<Linked>) -> (Group<Linked>, Group<Linked>) {
+async fn move_away(one: &RaftNode<Simulated>, two: &RaftNode<Simulated>) -> (Group<Simulated>, Group<Simulated>) {
     let old = create(one, GROUP, 1).await;
     let leader = join(&old, two, 1).await;
     set_voters(&old, [1, 2]).await;
@@ -41,7 +41,7 @@ async fn move_away(one: &RaftNode<Linked>, two: &RaftNode<Linked>) -> (Group<Lin
 }
 
 /// Acts as a leader whose replication to node 1 stalls after entry 0, which makes node 1 the only voter.
-async fn send_first_entry(node: &RaftNode<Linked>, generation: u32) -> FrameKind {
+async fn send_first_entry(node: &RaftNode<Simulated>, generation: u32) -> FrameKind {
     let uuid = || CLUSTER.as_bytes().to_vec().into();
     let hello = peer::Hello {
         protocol: 1,
@@ -190,7 +190,7 @@ fn removed_voter_that_returns_does_not_disturb_the_group() {
 fn registry_keeps_generations_and_tombstones_across_power_cuts() {
     run(async |network| {
         let disks = Disks::default();
-        let restart = async |node: RaftNode<Linked>| {
+        let restart = async |node: RaftNode<Simulated>| {
             node.shutdown().await.unwrap();
             disks.log.cut_power(0);
             network.start(1, &disks).await
@@ -296,6 +296,32 @@ fn deletion_under_load_leaves_no_rows_and_no_tasks() {
     });
 }
 
+#[test]
+fn compaction_delays_no_deletion_creation_shutdown_or_start() {
+    run(async |network| {
+        let disks = Disks::default();
+        IS_BLOCKING_POOL_STUCK.set(true);
+        within(60, "working beside a stuck compaction", async {
+            for generations in [[1, 2], [3, 4]] {
+                let node = network.start(1, &disks).await;
+                for generation in generations {
+                    node.open_replica(GROUP, generation).await.unwrap();
+                    node.delete_replica(GROUP).await.unwrap();
+                }
+                node.shutdown().await.unwrap();
+            }
+        })
+        .await;
+        assert_eq!(disks.faults().compactions, 0);
+
+        IS_BLOCKING_POOL_STUCK.set(false);
+        let node = network.start(1, &disks).await;
+        sleep(COMPACTION_TIME).await;
+        assert_eq!(node.replica_record(GROUP).unwrap(), Some(Deleted(4)));
+        assert_eq!(disks.faults().compactions, 2, "the next start compacts both disks again");
+    });
+}
+
 /// The size of the table, blob and WAL files of both databases.
 fn stored_bytes(dir: &Path) -> u64 {
     let files = ["log", "state"].into_iter().flat_map(|name| std::fs::read_dir(dir.join(name)).unwrap().flatten());
@@ -309,7 +335,7 @@ fn stored_bytes(dir: &Path) -> u64 {
 #[tokio::test(flavor = "multi_thread")]
 async fn deletion_frees_the_files_of_both_databases() {
     let dir = tempfile::tempdir().unwrap();
-    let parts = || support::parts(support::open_storage(dir.path(), 1), Settings::default(), |log| log);
+    let parts = || support::parts(support::open_storage(dir.path(), 1), Settings::default());
     let node = RaftNode::start(parts()).await.unwrap();
     let group = create(&node, GROUP, 1).await;
     // Large rows go into blob files, and small ones into table files.

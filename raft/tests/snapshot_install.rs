@@ -8,16 +8,9 @@ use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
 
-use bytes::Bytes;
-use futures::future::BoxFuture;
-use orbit_raft::clock::SystemClock;
-use orbit_raft::disk::{
-    Batch, Disk, Error, FatalHook, ImageWriter, KeyRange, RocksDisk, RocksFrozen, SstFile, SstWriter, StateDisk, View,
-    Visit,
-};
-use orbit_raft::network::{GrpcPeerService, GrpcTransport};
+use orbit_raft::network::GrpcPeerService;
 use orbit_raft::state_store::StateHash;
-use orbit_raft::{Environment, NodeId, Parts, Production, RaftNode, Settings, Storage};
+use orbit_raft::{NodeId, RaftNode, Settings, Storage};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use tempfile::TempDir;
@@ -27,6 +20,7 @@ use tokio::process::{Child, Command};
 use tokio_stream::wrappers::TcpListenerStream;
 
 use crate::support;
+use crate::support::real::{HookedDisk, Point};
 use crate::support::{GROUP, Served, get, leads, open_storage, parts, put, within};
 
 /// The follower that is killed.
@@ -35,156 +29,34 @@ const KILLED: u64 = 3;
 const ROWS: usize = 60;
 const ROW_BYTES: usize = 64 << 10;
 
-/// The point at which the follower aborts.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Point {
-    Never,
-    /// After the first chunk has arrived.
-    Receiving,
-    /// After all chunks are on disk.
-    Received,
-    /// Before the rows are replaced.
-    Installing,
-    /// During the installation, after this many microseconds.
-    Amid(u64),
-    /// After the rows are replaced, but before the installation is reported as complete.
-    Installed,
-}
-
+/// The points at which the follower aborts. `amid N` is N microseconds into the installation.
 const POINTS: [&str; 6] = ["receiving", "received", "installing", "amid 1000", "amid 6000", "installed"];
 
-impl Point {
-    fn named(name: &str) -> Point {
-        match name.split_once(' ').map_or((name, 0), |(name, after)| (name, after.parse().unwrap())) {
-            ("never", _) => Point::Never,
-            ("receiving", _) => Point::Receiving,
-            ("received", _) => Point::Received,
-            ("installing", _) => Point::Installing,
-            ("amid", after_us) => Point::Amid(after_us),
-            ("installed", _) => Point::Installed,
-            (other, _) => panic!("{other}"),
-        }
-    }
-
-    /// Aborts the process, without closing or flushing anything, if `here` is the chosen point.
-    fn reached(self, here: Point) {
-        if self == here {
-            println!("\nhit");
-            std::process::abort();
-        }
-    }
+/// Aborts the process, without closing or flushing anything.
+fn abort() -> ! {
+    println!("\nhit");
+    std::process::abort()
 }
 
-/// A state disk that aborts the process at the chosen point.
-#[derive(Debug, Clone)]
-struct AbortingDisk {
-    rows: RocksDisk,
-    abort_at: Point,
-}
-
-impl View for AbortingDisk {
-    fn get(&self, key: &[u8]) -> Result<Option<Bytes>, Error> {
-        self.rows.get(key)
-    }
-    fn scan(&self, range: &KeyRange, visit: &mut Visit<'_>) -> Result<(), Error> {
-        self.rows.scan(range, visit)
-    }
-}
-
-impl Disk for AbortingDisk {
-    fn write(&self, batch: Batch) -> Result<(), Error> {
-        self.rows.write(batch)
-    }
-    async fn sync(&self) -> Result<(), Error> {
-        self.rows.sync().await
-    }
-    fn last(&self, range: &KeyRange) -> Result<Option<(Vec<u8>, Bytes)>, Error> {
-        self.rows.last(range)
-    }
-    fn closed(&self) -> BoxFuture<'static, ()> {
-        self.rows.closed()
-    }
-}
-
-impl StateDisk for AbortingDisk {
-    type Held = <RocksDisk as StateDisk>::Held;
-    type Frozen = RocksFrozen;
-    type Body = SstFile;
-    type Incoming = AbortingWriter;
-
-    const IMAGE_FORMAT: u32 = RocksDisk::IMAGE_FORMAT;
-
-    fn read<R>(&self, reader: impl FnOnce(&dyn View) -> R) -> R {
-        self.rows.read(reader)
-    }
-    async fn make_durable(&self) -> Result<(), Error> {
-        self.rows.make_durable().await
-    }
-    async fn hold(&self) -> Result<Self::Held, Error> {
-        self.rows.hold().await
-    }
-    async fn freeze(&self, range: KeyRange, head: Vec<u8>) -> Result<(Option<Bytes>, RocksFrozen), Error> {
-        self.rows.freeze(range, head).await
-    }
-    async fn receive(&self) -> Result<AbortingWriter, Error> {
-        Ok(AbortingWriter { inner: self.rows.receive().await?, abort_at: self.abort_at })
-    }
-    async fn install(&self, range: KeyRange, body: SstFile) -> Result<(), Error> {
-        self.abort_at.reached(Point::Installing);
-        if let Point::Amid(after_us) = self.abort_at {
-            #[allow(clippy::disallowed_methods, reason = "a thread of its own, that ends the process at some moment")]
-            std::thread::spawn(move || {
-                std::thread::sleep(Duration::from_micros(after_us));
-                Point::Amid(after_us).reached(Point::Amid(after_us));
-            });
-        }
-        self.rows.install(range, body).await?;
-        self.abort_at.reached(Point::Installed);
+fn abort_at(disk: &mut HookedDisk, name: &str) {
+    let (point, after_us) = match name.split_once(' ').unwrap_or((name, "")) {
+        ("never", _) => return,
+        ("receiving", _) => (Point::Receiving, None),
+        ("received", _) => (Point::Received, None),
+        ("installing", _) => (Point::Installing, None),
+        ("amid", after_us) => (Point::Installing, Some(after_us.parse().unwrap())),
+        ("installed", _) => (Point::Installed, None),
+        (other, _) => panic!("{other}"),
+    };
+    disk.set_hook(point, move || async move {
+        let Some(after_us) = after_us else { abort() };
+        #[allow(clippy::disallowed_methods, reason = "a thread of its own, that ends the process at some moment")]
+        std::thread::spawn(move || {
+            std::thread::sleep(Duration::from_micros(after_us));
+            abort()
+        });
         Ok(())
-    }
-}
-
-/// A snapshot writer that aborts the process at the chosen point.
-#[derive(Debug)]
-struct AbortingWriter {
-    inner: SstWriter,
-    abort_at: Point,
-}
-
-impl ImageWriter for AbortingWriter {
-    type Body = SstFile;
-
-    async fn append(mut self, piece: Bytes) -> Result<AbortingWriter, Error> {
-        let empty = piece.is_empty();
-        self.inner = self.inner.append(piece).await?;
-        // Do not abort on the first chunk, which carries only the header.
-        if !empty {
-            self.abort_at.reached(Point::Receiving);
-        }
-        Ok(self)
-    }
-
-    async fn finish(self) -> Result<SstFile, Error> {
-        let body = self.inner.finish().await?;
-        self.abort_at.reached(Point::Received);
-        Ok(body)
-    }
-}
-
-/// The production environment with a different state disk.
-#[derive(Debug)]
-struct AbortingEnvironment;
-
-impl Environment for AbortingEnvironment {
-    type Runtime = <Production as Environment>::Runtime;
-    type LogDisk = RocksDisk;
-    type StateDisk = AbortingDisk;
-    type Transport = GrpcTransport;
-    type Clock = SystemClock;
-
-    fn run_writer(writer: impl Future<Output = ()> + Send + 'static) -> std::io::Result<()> {
-        Production::run_writer(writer)
-    }
+    });
 }
 
 fn settings() -> Settings {
@@ -196,17 +68,10 @@ fn settings() -> Settings {
 async fn child() {
     let Ok(order) = std::env::var("ORBIT_CHILD") else { return };
     let [path, address, point] = order.split('|').collect::<Vec<_>>().try_into().unwrap();
-    let Storage { identity, log, state } = open_storage(Path::new(path), KILLED);
-    let node = RaftNode::<AbortingEnvironment>::start(Parts {
-        identity,
-        settings: settings(),
-        log,
-        state: AbortingDisk { rows: state, abort_at: Point::named(point) },
-        transport: GrpcTransport,
-        clock: SystemClock,
-        fatal: FatalHook::exit(),
-    });
-    let node = node.await.unwrap();
+    let mut parts = parts(open_storage(Path::new(path), KILLED), settings());
+    parts.state.always_uses_wal = true;
+    abort_at(&mut parts.state, point);
+    let node = RaftNode::start(parts).await.unwrap();
     let _group = node.open_group(GROUP).await.unwrap();
     let incoming = TcpListenerStream::new(TcpListener::bind(address).await.unwrap());
     let service = GrpcPeerService::service(node.peer_server());
@@ -284,7 +149,7 @@ impl Cluster {
         let storage = Storage::open(&self.path(), Some(support::CLUSTER)).unwrap();
         let scratch = std::fs::read_dir(self.path().join("state/scratch")).unwrap().count();
         assert_eq!(scratch, 0, "what came half is removed");
-        let node = RaftNode::start(parts(storage, settings(), |log| log)).await.unwrap();
+        let node = RaftNode::start(parts(storage, settings())).await.unwrap();
         let group = node.open_group(GROUP).await.unwrap();
         let held = group.state_hash().unwrap();
         drop(group);

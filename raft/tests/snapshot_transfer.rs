@@ -8,13 +8,14 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::sleep;
 
-use crate::linked::{Disks, Linked, METADATA, Transfer, catch_up, change, create, join, purge, run};
+use crate::linked::{Disks, METADATA, Transfer, catch_up, change, create, join, purge, run};
+use crate::sim::Simulated;
 use crate::support::{GROUP, Served, incompressible, leads, private_listener, put, within};
 
-type Node = RaftNode<Linked>;
+type Node = RaftNode<Simulated>;
 
 /// Creates a group on `from` with a learner on `to` that needs a snapshot. Returns both replicas.
-async fn begin_transfer(from: &Node, to: &Node, id: u16, size_bytes: usize) -> (Group<Linked>, Group<Linked>) {
+async fn begin_transfer(from: &Node, to: &Node, id: u16, size_bytes: usize) -> (Group<Simulated>, Group<Simulated>) {
     let leader = create(from, GroupId::new(id).unwrap(), size_bytes).await;
     purge(&leader).await;
     let replica = join(&leader, to, 0).await;

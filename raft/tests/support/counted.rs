@@ -1,83 +1,19 @@
-//! A transport that counts the requests between nodes.
+//! Three nodes whose requests to each other are counted.
 #![allow(dead_code, clippy::unwrap_used, clippy::expect_used)]
 
-use std::future::Future;
-
-use orbit_proto::peer::{SnapshotChunk, SnapshotReply};
-use orbit_raft::clock::SystemClock;
-use orbit_raft::disk::{FatalHook, RocksDisk};
-use orbit_raft::network::{Error, GrpcPeerService, GrpcTransport, Pipe, Transport};
-use orbit_raft::{Environment, Group, GroupId, Parts, PeerAddress, Production, RaftNode, Settings};
+use orbit_raft::network::GrpcPeerService;
+use orbit_raft::{Group, GroupId, Parts, RaftNode, Settings};
 use tokio::net::TcpListener;
-use tokio::sync::{mpsc, watch};
+use tokio::sync::watch;
 use tokio_stream::wrappers::TcpListenerStream;
 
-use crate::support::{self, open_storage};
-
-/// Numbers of messages sent and of the frames in them.
-#[derive(Debug, Clone, Copy, Default)]
-pub struct Counts {
-    pub messages: u64,
-    pub frames: u64,
-}
-
-/// The gRPC transport with counters.
-#[derive(Debug, Clone)]
-pub struct CountedTransport(watch::Sender<Counts>);
-
-impl Transport for CountedTransport {
-    async fn connect(&self, address: &PeerAddress) -> Result<Pipe, Error> {
-        let Pipe { outgoing: sink, incoming } = GrpcTransport.connect(address).await?;
-        let (outgoing, mut messages) = mpsc::channel(1);
-        let counts = self.0.clone();
-        tokio::spawn(async move {
-            while let Some(message) = messages.recv().await {
-                let message: orbit_proto::peer::FrameBatch = message;
-                counts.send_modify(|counts| {
-                    counts.messages += 1;
-                    counts.frames += message.frames.len() as u64;
-                });
-                if sink.send(message).await.is_err() {
-                    return;
-                }
-            }
-        });
-        Ok(Pipe { outgoing, incoming })
-    }
-
-    async fn send_snapshot(
-        &self,
-        address: &PeerAddress,
-        chunks: mpsc::Receiver<SnapshotChunk>,
-    ) -> Result<SnapshotReply, Error> {
-        GrpcTransport.send_snapshot(address, chunks).await
-    }
-
-    async fn introduce(&self, address: &PeerAddress, question: bytes::Bytes) -> Result<bytes::Bytes, Error> {
-        GrpcTransport.introduce(address, question).await
-    }
-}
-
-/// The production environment with a transport that counts messages.
-#[derive(Debug)]
-pub struct Counted;
-
-impl Environment for Counted {
-    type Runtime = <Production as Environment>::Runtime;
-    type LogDisk = RocksDisk;
-    type StateDisk = RocksDisk;
-    type Transport = CountedTransport;
-    type Clock = SystemClock;
-
-    fn run_writer(writer: impl Future<Output = ()> + Send + 'static) -> std::io::Result<()> {
-        Production::run_writer(writer)
-    }
-}
+use crate::support::real::{CountedTransport, Counts, Real};
+use crate::support::{self, open_storage, parts};
 
 /// Three nodes that hold the same groups.
 pub struct Three {
-    pub nodes: Vec<RaftNode<Counted>>,
-    pub groups: Vec<Vec<Group<Counted>>>,
+    pub nodes: Vec<RaftNode<Real>>,
+    pub groups: Vec<Vec<Group<Real>>>,
     pub counts: watch::Receiver<Counts>,
     servers: Vec<tokio::task::JoinHandle<()>>,
 }
@@ -90,16 +26,8 @@ impl Three {
         let mut addresses = std::collections::BTreeMap::new();
         for id in 1..=3_u64 {
             let storage = open_storage(&dir.join(id.to_string()), id);
-            let node = RaftNode::start(Parts::<Counted> {
-                identity: storage.identity,
-                settings: Settings::default(),
-                log: storage.log,
-                state: storage.state,
-                transport: CountedTransport(sender.clone()),
-                clock: SystemClock,
-                fatal: FatalHook::exit(),
-            });
-            let node = node.await.unwrap();
+            let transport = CountedTransport(Some(sender.clone()));
+            let node = RaftNode::start(Parts { transport, ..parts(storage, Settings::default()) }).await.unwrap();
             let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
             addresses.insert(id, listener.local_addr().unwrap().to_string());
             let service = GrpcPeerService::service(node.peer_server());

@@ -25,9 +25,17 @@ pub struct Faults {
 pub struct FaultyDisk {
     pub rows: MemoryDisk,
     pub faults: Arc<Mutex<Faults>>,
+    /// Operations take no time, and never yield.
+    pub is_instant: bool,
 }
 
 impl FaultyDisk {
+    async fn take(&self, time: Duration) {
+        if !self.is_instant {
+            sleep(time).await;
+        }
+    }
+
     pub fn faults(&self) -> MutexGuard<'_, Faults> {
         self.faults.lock().unwrap()
     }
@@ -56,7 +64,7 @@ impl Disk for FaultyDisk {
     }
     async fn sync(&self) -> Result<(), Error> {
         let time = Duration::from_millis(2) + self.faults().extra_sync_time;
-        sleep(time).await;
+        self.take(time).await;
         if std::mem::take(&mut self.faults().next_sync_fails) {
             return Err(Error::failed("syncing the store", "injected"));
         }
@@ -105,7 +113,7 @@ impl StateDisk for FaultyDisk {
     async fn install(&self, range: KeyRange, body: Bytes) -> Result<(), Error> {
         self.faults().installs_begun += 1;
         let time = self.faults().install_time;
-        sleep(time).await;
+        self.take(time).await;
         self.rows.install(range, body).await
     }
 }

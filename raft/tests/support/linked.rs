@@ -1,13 +1,10 @@
 //! Nodes in one runtime with a paused clock, connected by in-memory links that can be slow or cut.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use futures::future::BoxFuture;
 use openraft_rt::AsyncRuntime;
-use orbit_raft::clock::{Clock, Reading};
 use orbit_raft::disk::{Disk, FatalHook, KeyRange, MemoryDisk};
 use orbit_raft::internal::MembershipChange;
 use orbit_raft::network::{PeerServer, StreamTransport, serve_stream};
@@ -16,41 +13,10 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
 use tokio::time::Instant;
 
 use crate::faulty_disk::{Faults, FaultyDisk};
-use crate::sim::Runtime;
+use crate::sim::{Connect, Runtime, SimClock, Simulated};
 use crate::support::{identity, leads, put, within};
 
-type Connect = Box<dyn Fn(PeerAddress) -> BoxFuture<'static, io::Result<DuplexStream>> + Send + Sync>;
-
 pub const METADATA: GroupId = GroupId::new(99).unwrap();
-
-#[derive(Debug)]
-pub struct Linked;
-
-impl Environment for Linked {
-    type Runtime = Runtime;
-    type LogDisk = FaultyDisk;
-    type StateDisk = FaultyDisk;
-    type Transport = StreamTransport<Runtime, Connect>;
-    type Clock = TokioClock;
-
-    fn run_writer(writer: impl Future<Output = ()> + Send + 'static) -> io::Result<()> {
-        drop(Runtime::spawn(writer));
-        Ok(())
-    }
-
-    async fn spawn_blocking<R: Send + 'static>(job: impl FnOnce() -> R + Send + 'static) -> Option<R> {
-        Some(job())
-    }
-}
-
-#[derive(Clone)]
-pub struct TokioClock(Instant);
-
-impl Clock for TokioClock {
-    fn read(&self) -> Reading {
-        Reading { monotonic: self.0.elapsed(), wall: Duration::from_secs(1_700_000_000) + self.0.elapsed() }
-    }
-}
 
 /// The storage of a node, which outlives its restarts.
 #[derive(Default)]
@@ -73,7 +39,7 @@ impl Disks {
 
 #[derive(Default)]
 pub struct Links {
-    servers: BTreeMap<u64, Arc<PeerServer<Linked>>>,
+    servers: BTreeMap<u64, Arc<PeerServer<Simulated>>>,
     /// Nodes whose connections have gone silent.
     pub isolated: BTreeSet<u64>,
     /// Limits the requests that each node receives to 100 KiB/s in total.
@@ -94,14 +60,14 @@ pub struct Transfer {
 #[derive(Clone)]
 pub struct Network {
     links: Arc<Mutex<Links>>,
-    clock: TokioClock,
+    clock: SimClock,
 }
 
 /// Runs a test for at most ten simulated minutes.
 pub fn run(test: impl AsyncFnOnce(Network)) {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
     runtime.block_on(Runtime::scope(1, async {
-        within(600, "the test", test(Network { links: Arc::default(), clock: TokioClock(Instant::now()) })).await;
+        within(600, "the test", test(Network { links: Arc::default(), clock: SimClock::paused() })).await;
     }));
 }
 
@@ -110,20 +76,21 @@ impl Network {
         self.links.lock().unwrap()
     }
 
-    pub async fn node(&self, id: u64) -> RaftNode<Linked> {
+    pub async fn node(&self, id: u64) -> RaftNode<Simulated> {
         self.start(id, &Disks::default()).await
     }
 
-    pub async fn start(&self, id: u64, disks: &Disks) -> RaftNode<Linked> {
-        let disk = |rows: &MemoryDisk| FaultyDisk { rows: rows.clone(), faults: Arc::clone(&disks.faults) };
+    pub async fn start(&self, id: u64, disks: &Disks) -> RaftNode<Simulated> {
+        let disk =
+            |rows: &MemoryDisk| FaultyDisk { rows: rows.clone(), faults: Arc::clone(&disks.faults), is_instant: false };
         let (network, faults) = (self.clone(), Arc::clone(&disks.faults));
         let connect: Connect = Box::new(move |address| {
             // The buffer stands for those of the sockets and routers, which hide a slow link from the sender.
             let (client, link) = tokio::io::duplex(2 << 20);
             drop(Runtime::spawn(network.clone().carry(id, address.0.parse().unwrap(), link)));
-            Box::pin(async { Ok(client) })
+            Box::pin(async { Ok(Box::new(client) as _) })
         });
-        let parts = Parts::<Linked> {
+        let parts = Parts::<Simulated> {
             identity: identity(id),
             settings: Settings::default(),
             log: disk(&disks.log),
@@ -196,7 +163,7 @@ pub async fn change<E: Environment>(leader: &Group<E>, change: MembershipChange)
 }
 
 /// Creates a replica and adds it as a learner.
-pub async fn join(leader: &Group<Linked>, node: &RaftNode<Linked>, generation: u32) -> Group<Linked> {
+pub async fn join(leader: &Group<Simulated>, node: &RaftNode<Simulated>, generation: u32) -> Group<Simulated> {
     let replica = node.open_replica(leader.id(), generation).await.unwrap();
     change(leader, learner(node.identity().node.0, generation)).await;
     replica

@@ -1,20 +1,21 @@
 //! Helpers for tests that run whole nodes.
 #![allow(dead_code, clippy::unwrap_used, clippy::expect_used)]
 
+pub mod real;
+
 use std::collections::BTreeMap;
 use std::future::Future;
-use std::marker::PhantomData;
 use std::path::Path;
 use std::time::Duration;
 
 use orbit_proto::store::{self, precondition::Check, write};
 use orbit_raft::clock::SystemClock;
-use orbit_raft::disk::{Disk, FatalHook, RocksDisk};
-use orbit_raft::network::{GrpcPeerService, GrpcTransport};
+use orbit_raft::disk::FatalHook;
+use orbit_raft::network::GrpcPeerService;
 use orbit_raft::state_store::key::{self, Table};
 use orbit_raft::{
-    Environment, Group, GroupId, Identity, Leadership, NodeId, Part, Parts, PeerAddress, Production, RaftNode,
-    Settings, Storage, Term,
+    Environment, Group, GroupId, Identity, Leadership, NodeId, Part, Parts, PeerAddress, RaftNode, Settings, Storage,
+    Term,
 };
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
@@ -23,25 +24,11 @@ use tokio::sync::oneshot;
 use tokio_stream::wrappers::TcpListenerStream;
 use uuid::Uuid;
 
+use self::real::{CountedTransport, HookedDisk, Real};
+
 pub const GROUP: GroupId = GroupId::new(0).unwrap();
 pub const CLUSTER: Uuid = Uuid::from_u128(0xC1);
 pub const ROWS: Table = Table::new(16).unwrap();
-
-/// The production environment with a different log disk.
-#[derive(Debug)]
-pub struct WithLog<L>(PhantomData<L>);
-
-impl<L: Disk> Environment for WithLog<L> {
-    type Runtime = <Production as Environment>::Runtime;
-    type LogDisk = L;
-    type StateDisk = RocksDisk;
-    type Transport = GrpcTransport;
-    type Clock = SystemClock;
-
-    fn run_writer(writer: impl Future<Output = ()> + Send + 'static) -> std::io::Result<()> {
-        Production::run_writer(writer)
-    }
-}
 
 pub fn identity(node: u64) -> Identity {
     Identity { cluster: CLUSTER, node: NodeId(node), incarnation: Uuid::from_u128(u128::from(node)) }
@@ -52,13 +39,14 @@ pub fn open_storage(path: &Path, node: u64) -> Storage {
     Storage::open_or_create(path, || identity(node)).unwrap_or_else(|error| panic!("{error}"))
 }
 
-pub fn parts<L: Disk>(storage: Storage, settings: Settings, wrap: impl FnOnce(RocksDisk) -> L) -> Parts<WithLog<L>> {
+/// The parts of a node, without hooks.
+pub fn parts(storage: Storage, settings: Settings) -> Parts<Real> {
     Parts {
         identity: storage.identity,
         settings,
-        log: wrap(storage.log),
-        state: storage.state,
-        transport: GrpcTransport,
+        log: HookedDisk::new(storage.log),
+        state: HookedDisk::new(storage.state),
+        transport: CountedTransport(None),
         clock: SystemClock,
         fatal: FatalHook::exit(),
     }
@@ -66,15 +54,15 @@ pub fn parts<L: Disk>(storage: Storage, settings: Settings, wrap: impl FnOnce(Ro
 
 /// One node with one group, served on a port of its own.
 pub struct Served {
-    pub node: RaftNode<WithLog<RocksDisk>>,
-    pub group: Group<WithLog<RocksDisk>>,
+    pub node: RaftNode<Real>,
+    pub group: Group<Real>,
     stop: oneshot::Sender<()>,
 }
 
 impl Served {
     pub async fn start(path: &Path, node: u64, listener: TcpListener, settings: Settings) -> Served {
         let storage = open_storage(path, node);
-        let node = RaftNode::start(parts(storage, settings, |log| log)).await.unwrap();
+        let node = RaftNode::start(parts(storage, settings)).await.unwrap();
         let group = node.open_group(GROUP).await.unwrap();
         let (stop, stopped) = oneshot::channel();
         let service = GrpcPeerService::service(node.peer_server());

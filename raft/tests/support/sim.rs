@@ -1,6 +1,10 @@
 //! The simulated environment: a network, clocks and disks that are deterministic for a seed.
+//!
+//! It serves nodes on turmoil's network, and those of `linked`. Each environment compiles all of Raft again, so add a
+//! fault here instead of another environment.
 #![allow(dead_code, clippy::unwrap_used, clippy::expect_used)]
 
+use std::cell::Cell;
 use std::future::Future;
 use std::io;
 use std::sync::Arc;
@@ -10,16 +14,29 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use openraft_rt::deterministic_rng::DeterministicRng;
 use orbit_raft::clock::{Clock, Reading};
-use orbit_raft::disk::{FatalHook, MemoryDisk};
+use orbit_raft::disk::FatalHook;
 use orbit_raft::network::{StreamTransport, serve_stream};
 use orbit_raft::{Environment, Group, Parts, PeerAddress, RaftNode, Settings};
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::time::Instant;
 use turmoil::net::{TcpListener, TcpStream};
 
 use crate::faulty_disk::FaultyDisk;
 use crate::support::{self, GROUP, identity};
 
 pub type Runtime = DeterministicRng<orbit_raft::PlainRuntime>;
-type Connect = fn(PeerAddress) -> BoxFuture<'static, io::Result<TcpStream>>;
+pub type Connecting = BoxFuture<'static, io::Result<Box<dyn Stream>>>;
+pub type Connect = Box<dyn Fn(PeerAddress) -> Connecting + Send + Sync>;
+
+/// A connection to another node.
+pub trait Stream: AsyncRead + AsyncWrite + Unpin + Send {}
+
+impl<S: AsyncRead + AsyncWrite + Unpin + Send> Stream for S {}
+
+thread_local! {
+    /// Blocking jobs, such as compactions, never finish if they begin while this is set.
+    pub static IS_BLOCKING_POOL_STUCK: Cell<bool> = const { Cell::new(false) };
+}
 
 pub const NODES: [&str; 3] = ["n1", "n2", "n3"];
 pub const PORT: u16 = 7000;
@@ -31,7 +48,7 @@ pub struct Simulated;
 impl Environment for Simulated {
     type Runtime = Runtime;
     type LogDisk = FaultyDisk;
-    type StateDisk = MemoryDisk;
+    type StateDisk = FaultyDisk;
     type Transport = StreamTransport<Runtime, Connect>;
     type Clock = SimClock;
 
@@ -39,17 +56,28 @@ impl Environment for Simulated {
         drop(<Runtime as openraft_rt::AsyncRuntime>::spawn(writer));
         Ok(())
     }
+
+    async fn spawn_blocking<R: Send + 'static>(job: impl FnOnce() -> R + Send + 'static) -> Option<R> {
+        if IS_BLOCKING_POOL_STUCK.get() { std::future::pending().await } else { Some(job()) }
+    }
 }
 
 /// Simulated time, with an adjustable wall clock offset.
 #[derive(Debug, Clone, Default)]
 pub struct SimClock {
     ahead_ms: Arc<AtomicU64>,
+    /// The origin on tokio's paused clock. Without one, the time is turmoil's.
+    origin: Option<Instant>,
 }
 
 impl SimClock {
     pub fn ahead(ms: u64) -> SimClock {
-        SimClock { ahead_ms: Arc::new(ms.into()) }
+        SimClock { ahead_ms: Arc::new(ms.into()), origin: None }
+    }
+
+    /// Follows the paused clock of the current runtime.
+    pub fn paused() -> SimClock {
+        SimClock { ahead_ms: Arc::default(), origin: Some(Instant::now()) }
     }
 
     pub fn jump(&self, ms: u64) {
@@ -59,20 +87,26 @@ impl SimClock {
 
 impl Clock for SimClock {
     fn read(&self) -> Reading {
-        let monotonic = turmoil::sim_elapsed().unwrap_or_default();
+        let monotonic = self.origin.map(|origin| origin.elapsed()).or_else(turmoil::sim_elapsed).unwrap_or_default();
         let ahead = Duration::from_millis(self.ahead_ms.load(Ordering::Relaxed));
         Reading { monotonic, wall: Duration::from_secs(1_700_000_000) + ahead + monotonic }
     }
 }
 
-#[derive(Clone, Default)]
+#[derive(Clone)]
 pub struct Disks {
     pub log: FaultyDisk,
-    pub state: MemoryDisk,
+    pub state: FaultyDisk,
 }
 
-fn connect(address: PeerAddress) -> BoxFuture<'static, io::Result<TcpStream>> {
-    Box::pin(async move { TcpStream::connect((address.0.as_str(), PORT)).await })
+impl Default for Disks {
+    fn default() -> Self {
+        Disks { log: FaultyDisk::default(), state: FaultyDisk { is_instant: true, ..FaultyDisk::default() } }
+    }
+}
+
+fn connect(address: PeerAddress) -> Connecting {
+    Box::pin(async move { Ok(Box::new(TcpStream::connect((address.0.as_str(), PORT)).await?) as _) })
 }
 
 /// The network of one run.
@@ -100,7 +134,7 @@ pub async fn start(
         settings,
         log: disks.log,
         state: disks.state,
-        transport: StreamTransport::new(connect as Connect),
+        transport: StreamTransport::new(Box::new(connect)),
         clock,
         fatal,
     };
