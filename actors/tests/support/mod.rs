@@ -7,19 +7,20 @@ use std::time::Duration;
 use orbit_actors::api::{Complete, Register, Registered, StartExecution, Task, TaskVersion};
 use orbit_actors::engine::Settings;
 use orbit_actors::error::{Code, Error};
+use orbit_actors::internal::EngineOptions;
 use orbit_raft::disk::{KeyRange, RocksDisk, View};
 use orbit_raft::{Identity, NodeId, PeerAddress, Storage};
+use orbit_test_support::RaftLaunch;
 use uuid::Uuid;
 use workflow::document::Format;
 use workflow::value::Payload;
 
 pub mod counting;
-mod environment;
+mod launch;
 pub mod nodes;
-pub mod wires;
 
-use environment::Launch;
-pub use environment::is_paused;
+use launch::Launch;
+pub use orbit_test_support::is_paused;
 
 pub type Node = orbit_actors::internal::EngineCore;
 
@@ -41,19 +42,19 @@ pub async fn open_with_state(path: &Path, settings: Settings) -> (Node, RocksDis
 }
 
 async fn launch(path: &Path, settings: Settings) -> (Node, Option<RocksDisk>) {
-    let launch = Launch {
+    let raft = RaftLaunch {
         path: path.to_owned(),
         identity: Some(Identity { cluster: Uuid::from_u128(1), node: NodeId(1), incarnation: Uuid::from_u128(2) }),
-        raft: orbit_raft::Settings {
+        settings: orbit_raft::Settings {
             heartbeat: Duration::from_millis(20),
             election_min: Duration::from_millis(60),
             election_max: Duration::from_millis(100),
             ..orbit_raft::Settings::default()
         },
-        settings,
-        create: Some(PeerAddress("127.0.0.1:1".to_owned())),
-        ..Launch::default()
+        ..RaftLaunch::default()
     };
+    let create = Some(PeerAddress("127.0.0.1:1".to_owned()));
+    let launch = Launch { raft, settings, options: EngineOptions::default(), create };
     let (engine, state) = launch.start().await.unwrap();
     within(20, "an election", engine.ready().wait_for(|ready| *ready)).await.unwrap();
     (engine, state)

@@ -13,14 +13,15 @@ use orbit_actors::engine::membership::{self, JoinResponse};
 use orbit_actors::error::{Code, Result};
 use orbit_actors::internal::{EngineOptions, PlacementOptions, ProgressOptions};
 use orbit_raft::{Identity, NodeId, PeerAddress};
+use orbit_test_support::wires::{Wire, Wires};
+use orbit_test_support::{RaftLaunch, WrongClock};
 use orbit_wire::api::ClusterPlacement;
 use tempfile::TempDir;
 use tokio::net::TcpListener;
 use tokio::sync::oneshot;
 use uuid::Uuid;
 
-use super::environment::{Launch, WrongClock};
-use super::wires::{Wire, Wires};
+use super::launch::Launch;
 use super::{Node, eventually, retry};
 
 /// A cluster in this process.
@@ -78,17 +79,16 @@ impl Member {
         let (stop, stopped) = oneshot::channel::<()>();
         // Enable the crash journal only if the test has written a `set-aside.json` file.
         let data_dir = path.join("set-aside.json").exists().then(|| path.clone());
-        let launch = Launch {
+        let raft = RaftLaunch {
             path,
             identity,
-            raft: orbit_raft::Settings { knows: settings.knows.clone(), ..Default::default() },
+            settings: orbit_raft::Settings { knows: settings.knows.clone(), ..Default::default() },
             clock,
             wire,
-            settings,
-            options: EngineOptions { data_dir, ..options },
-            create: create.then(|| PeerAddress(address.clone())),
             listener: Some((listener, stopped)),
         };
+        let create = create.then(|| PeerAddress(address.clone()));
+        let launch = Launch { raft, settings, options: EngineOptions { data_dir, ..options }, create };
         Ok(Self { engine: launch.start().await?.0, address, stop })
     }
 

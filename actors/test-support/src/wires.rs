@@ -14,8 +14,9 @@ use orbit_wire::peer::{AppendRequest, Frame, FrameBatch, FrameKind, SnapshotChun
 use prost::Message;
 use tokio::sync::{mpsc, watch};
 
-use super::counting;
-use super::environment::{in_memory_links, is_paused};
+use crate::clock::is_paused;
+use crate::counting;
+use crate::environment::in_memory_links;
 
 /// The network faults of a cluster. Clones share the same state.
 #[derive(Clone, Debug, Default)]
