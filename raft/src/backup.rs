@@ -12,11 +12,13 @@ use prost::Message;
 
 use crate::consensus::{entry_out, unreadable};
 use crate::disk::{Batch, Disk, KeyRange, StateDisk};
+use crate::environment::Environment;
+use crate::group::Group;
 use crate::log_store::key::{self as log_key, MetaKey, encode};
 use crate::log_store::{self, GroupLog};
 use crate::state_store::part::ApplyBatch;
 use crate::state_store::read::Reader;
-use crate::state_store::{Error, key};
+use crate::state_store::{BarrierSnapshot, Error, key};
 use crate::types::{GroupId, NodeId, PeerAddress};
 
 /// Rows of a group, in key order.
@@ -152,11 +154,11 @@ impl<D: StateDisk> GroupRebuild<D> {
     }
 }
 
-impl<E: crate::Environment> crate::Group<E> {
+impl<E: Environment> Group<E> {
     /// Takes a database snapshot of the applied state. It stays complete if the replica is deleted later.
     #[doc(hidden)]
-    pub async fn hold_state(&self) -> Result<crate::state_store::BarrierSnapshot<E::StateDisk>, Error> {
-        self.unless_deleted(crate::state_store::BarrierSnapshot::now(self.id(), &self.inner().state).await)
+    pub async fn hold_state(&self) -> Result<BarrierSnapshot<E::StateDisk>, Error> {
+        self.unless_deleted(BarrierSnapshot::now(self.id(), &self.inner().state).await)
     }
 
     /// Exports a range of log entries, all of which must already be applied. Returns the bytes and the index of the

@@ -13,7 +13,7 @@ use openraft::{AnyError, EntryPayload, RaftTypeConfig};
 use orbit_proto::store;
 
 use crate::member::MemberId;
-use crate::state_store::PartOutcome;
+use crate::part_outcome::PartOutcome;
 use crate::types::{LogId, PeerAddress};
 
 /// Provides tasks, timers and randomness. Production uses Tokio; a simulation wraps it to seed the randomness.

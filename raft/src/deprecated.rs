@@ -5,7 +5,7 @@
 use std::sync::atomic::Ordering;
 
 use crate::network::grpc::{Connect, DEFAULT_CONNECT};
-use crate::options::NodeOptions;
+use crate::node::options::NodeOptions;
 use crate::telemetry::Instruments;
 
 #[deprecated(since = "0.5.0", note = "use `FormatGate`")]

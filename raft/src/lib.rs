@@ -4,30 +4,37 @@
 //! waiting parts into one log entry, commits that entry on a quorum, and applies it on every replica. This crate knows
 //! nothing about workflows.
 //!
-//! Read the modules in this order:
+//! The modules are layers: each uses only those listed before it. Read them in this order:
 //!
-//! - [`types`]: ids, terms and addresses; `member`: the ids of replicas;
-//! - [`disk`]: the key-value store, in RocksDB or in memory;
-//! - [`identity`]: the identity of a data directory, and the checks on opening it;
-//! - [`log_store`]: the log of all groups and its single writer;
-//! - [`clock`]: the timestamps of entries;
-//! - `peer_clocks`: measurements of the peers' clocks;
-//! - [`state_store`]: the state machine, with its keys, reads and snapshots;
-//! - [`format_gate`]: checks proposals and peers against the cluster format;
-//! - [`network`]: peer connections and RPCs;
-//! - [`propose`]: batches proposals into entries; `part_kind`: the labels of their parts;
-//! - [`read_index`]: linearizable reads;
-//! - `log_retention`: snapshot and purge policy; `erasure`: removes deleted data from the files;
-//! - `heartbeat` and `runtime`: batched heartbeats and timer coalescing;
-//! - [`group`]: the handle to one group; `membership`: its members;
-//! - [`node`]: all groups of a node; `handle`: nodes and groups as trait objects;
-//! - `registry` and `replica`: record, create and delete the replicas of a node;
-//! - [`settings`], `options` and [`production`]: tuning, and the production environment;
-//! - `quorum_recovery`: turns the surviving nodes into a cluster of their own;
-//! - `backup` and `restore_staging`: export a group's rows and log, and build a new node from them;
-//! - `log_reader` and `telemetry`: reading the retained log; metrics and span sampling;
-//! - [`phase`]: tells crash tests which operation a kill interrupted;
-//! - [`failpoint`]: deliberate bugs for testing the simulator.
+//! 1. Vocabulary
+//!    - [`types`]: ids, terms and addresses; `start`: the id of one start of a node;
+//!    - `part_kind` and `part_outcome`: the labels and the results of parts; `advice`: shared error texts;
+//!    - [`failpoint`]: deliberate bugs for testing the simulator; `telemetry`: metrics and span sampling;
+//!    - `member`: the ids of replicas; `consensus`: openraft's types; `runtime`: timer coalescing;
+//!    - [`format_gate`]: checks proposals and peers against the cluster format;
+//!    - [`settings`]: tuning; [`phase`]: tells crash tests which operation a kill interrupted.
+//! 2. The outside world
+//!    - [`disk`]: the key-value store, in RocksDB or in memory;
+//!    - [`clock`]: the timestamps of entries, and measurements of the peers' clocks;
+//!    - `transport`: carries messages between nodes.
+//! 3. Storage
+//!    - [`log_store`]: the log of all groups and its single writer;
+//!    - [`state_store`]: the state machine, with its keys, reads and snapshots;
+//!    - `registry`: the record of a node's replicas; `error`: the failures of both stores;
+//!    - [`identity`]: the identity of a data directory, and the checks on opening it.
+//! 4. Replication
+//!    - `environment`: a choice of runtime, disks, transport and clock;
+//!    - [`network`]: peer connections and RPCs;
+//!    - `leadership`: this node's role in a group;
+//!    - [`propose`]: batches proposals into entries; [`read_index`]: linearizable reads.
+//! 5. Groups and nodes
+//!    - [`group`]: the handle to one group;
+//!    - `log_retention`: snapshot and purge policy; `backup`: exports a group's rows and log, and rebuilds it;
+//!    - [`node`]: all groups of a node; [`production`]: the production environment;
+//!    - `handle`: nodes and groups as trait objects.
+//! 6. Stopped nodes
+//!    - `restore_staging`: builds a new node from a backup;
+//!    - `quorum_recovery`: turns the surviving nodes into a cluster of their own.
 //!
 //! These log positions are always ordered as follows on every node. *Saved* means synced to stable storage.
 //!
@@ -39,33 +46,29 @@
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used))]
 
 mod advice;
-mod audit;
 mod backup;
 pub mod clock;
 mod consensus;
 mod deprecated;
 pub mod disk;
-mod erasure;
+mod environment;
+mod error;
 pub mod failpoint;
 pub mod format_gate;
 pub mod group;
-mod group_watch;
 #[doc(hidden)]
 mod handle;
-mod heartbeat;
 pub mod identity;
 #[doc(hidden)]
 pub mod internal;
-mod log_reader;
+mod leadership;
 mod log_retention;
 pub mod log_store;
 mod member;
-mod membership;
 pub mod network;
 pub mod node;
-mod options;
 mod part_kind;
-mod peer_clocks;
+mod part_outcome;
 pub mod phase;
 pub mod production;
 pub mod propose;
@@ -73,32 +76,31 @@ pub mod propose;
 pub mod quorum_recovery;
 pub mod read_index;
 mod registry;
-mod replica;
 #[doc(hidden)]
 pub mod restore_staging;
 mod runtime;
 pub mod settings;
+mod start;
 pub mod state_store;
 #[doc(hidden)]
 pub mod telemetry;
+mod transport;
 pub mod types;
 
-#[cfg(test)]
-mod clock_test;
 #[cfg(test)]
 mod golden_test;
 #[cfg(test)]
 mod suite_test;
 
-pub use audit::LostWrite;
+pub use clock::peers::PeerClocks;
 pub use consensus::{Runtime, Unreadable};
 pub use format_gate::{FormatGate, SupportedFormats};
+pub use group::audit::LostWrite;
+pub use group::log_reader::LogEntry;
 pub use group::{Group, GroupStatus, Leadership, MembershipError};
 pub use identity::{Identity, Storage};
-pub use log_reader::LogEntry;
 pub use node::{Environment, Parts, RaftNode, StillOpen};
 pub use orbit_proto::store::{Part, Precondition, Write};
-pub use peer_clocks::PeerClocks;
 pub use production::Production;
 pub use propose::{Applied, ProposeError};
 pub use read_index::ReadError;

@@ -13,24 +13,21 @@
 //!              whichever is less       first: then a snapshot is made
 //! ```
 
-use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::AsyncRuntime;
 use openraft::async_runtime::Instant as _;
-use tokio::sync::Notify;
 
-use crate::consensus::{RaftLogId, Runtime};
+use crate::consensus::RaftLogId;
+use crate::environment::Environment;
 use crate::group::{Group, MembershipError};
 use crate::log_store::GroupLog;
-use crate::node::Environment;
+use crate::network::SnapshotTransfers;
 use crate::settings::Settings;
 
 /// Minimum pause between checks, so that the task does not wake for every entry.
 const CHECK_PAUSE: Duration = Duration::from_millis(50);
-/// Time for a follower to resume replication after installing a snapshot.
-const CATCH_UP: Duration = Duration::from_secs(5);
 
 /// Maximum size of the log entries that a group retains because the backup has not archived them yet. Above this size,
 /// the log is purged as usual, which ends the archive.
@@ -38,66 +35,6 @@ const ARCHIVE_BYTES_MAX: u64 = 512 << 20;
 
 /// A callback that reads a group's rows and returns the first log index that the backup has not archived yet.
 pub type ArchivePin = Arc<dyn Fn(&crate::state_store::read::Reader<'_>) -> Option<u64> + Send + Sync>;
-
-/// The outgoing snapshot transfers of a group.
-#[derive(Debug, Default)]
-pub(crate) struct SnapshotTransfers {
-    pins: Mutex<Pins>,
-    /// Notified when a pin is released.
-    ended: Notify,
-}
-
-#[derive(Debug, Default)]
-struct Pins {
-    count: u64,
-    /// For each snapshot transfer, the first log index that its receiver needs after the snapshot.
-    needs: BTreeMap<u64, u64>,
-}
-
-impl SnapshotTransfers {
-    fn lock(&self) -> MutexGuard<'_, Pins> {
-        // Ignore lock poisoning: every update completes while the guard is held, so the data is still consistent.
-        self.pins.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// Pins the log from `next`, the first index after the snapshot.
-    pub(crate) fn begin(self: &Arc<Self>, next: u64) -> LogPin {
-        let mut pins = self.lock();
-        pins.count += 1;
-        let number = pins.count;
-        pins.needs.insert(number, next);
-        LogPin { transfers: Arc::clone(self), number }
-    }
-
-    /// The lowest pinned index.
-    pub(crate) fn first_needed(&self) -> Option<u64> {
-        self.lock().needs.values().min().copied()
-    }
-}
-
-/// Prevents the entries after a snapshot from being purged.
-#[derive(Debug)]
-pub(crate) struct LogPin {
-    transfers: Arc<SnapshotTransfers>,
-    number: u64,
-}
-
-impl LogPin {
-    /// Releases the pin after [`CATCH_UP`].
-    pub(crate) fn catch_up<RT: Runtime>(self) {
-        drop(RT::spawn(async move {
-            RT::sleep(CATCH_UP).await;
-            drop(self);
-        }));
-    }
-}
-
-impl Drop for LogPin {
-    fn drop(&mut self) {
-        self.transfers.lock().needs.remove(&self.number);
-        self.transfers.ended.notify_one();
-    }
-}
 
 /// Keeps the log of a group within the configured limits.
 pub(crate) struct LogRetention<E: Environment> {
@@ -141,7 +78,7 @@ impl<E: Environment> LogRetention<E> {
                     biased;
                     changed = applied.changed() => if changed.is_err() { return },
                     changed = snapshot.changed() => if changed.is_err() { return },
-                    () = self.transfers.ended.notified() => {}
+                    () = self.transfers.released() => {}
                 }
             }
         }));

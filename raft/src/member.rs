@@ -12,7 +12,6 @@
 
 use std::fmt;
 
-use crate::consensus::RaftMembership;
 use crate::failpoint::named;
 use crate::types::{GroupId, NodeId};
 
@@ -33,11 +32,6 @@ impl MemberId {
             _ => MemberId((((TAG << GENERATION_BITS) | u64::from(generation)) << NODE_BITS) | node.0),
         };
         (id.node() == node && id.generation() == generation).then_some(id)
-    }
-
-    /// The member that `node` is in a membership.
-    pub(crate) fn find(membership: &RaftMembership, node: NodeId) -> Option<Self> {
-        membership.nodes().map(|(member, _)| *member).find(|member| member.node() == node)
     }
 
     pub(crate) fn node(self) -> NodeId {

@@ -7,8 +7,8 @@ use crate::runtime::CoalescingRuntime;
 
 use crate::clock::SystemClock;
 use crate::disk::RocksDisk;
+use crate::environment::Environment;
 use crate::network::GrpcTransport;
-use crate::node::Environment;
 
 /// Tokio, RocksDB, gRPC and the clocks of the system.
 #[derive(Debug, Clone, Copy)]

@@ -6,15 +6,14 @@
 //! ```
 
 use std::fs::{self, File};
-use std::io;
 use std::path::Path;
 
-use crate::identity::{Error, Identity, Storage, is_empty, read_identity};
-use crate::options::StorageOptions;
-use crate::quorum_recovery::move_entry;
+use crate::disk::StorageOptions;
+use crate::identity::directory::is_empty;
+use crate::identity::staging::{RESTORED, RESTORING};
+use crate::identity::{Error, Identity, Storage, read_identity};
 
-pub(crate) const INCOMPLETE: &str = "restoring";
-const COMPLETE: &str = "restored";
+pub use crate::identity::staging::discard_restore as discard;
 
 /// Creates empty databases for a restore. Discards any databases left by an interrupted restore.
 pub fn begin(data_dir: &Path, identity: Identity) -> Result<Storage, Error> {
@@ -22,7 +21,7 @@ pub fn begin(data_dir: &Path, identity: Identity) -> Result<Storage, Error> {
         return Err(Error::Exists { path: data_dir.to_owned(), found });
     }
     discard(data_dir)?;
-    StorageOptions::default().create(&data_dir.join(INCOMPLETE), identity)
+    StorageOptions::default().create(&data_dir.join(RESTORING), identity)
 }
 
 /// True if a node would start without data in this directory.
@@ -30,30 +29,11 @@ pub fn is_unused(data_dir: &Path) -> Result<bool, Error> {
     is_empty(data_dir)
 }
 
-/// Deletes an incomplete restore, if there is one.
-pub fn discard(data_dir: &Path) -> Result<(), Error> {
-    let path = data_dir.join(INCOMPLETE);
-    match fs::remove_dir_all(&path) {
-        Err(source) if source.kind() != io::ErrorKind::NotFound => Err(Error::Io { path, source }),
-        _ => Ok(()),
-    }
-}
-
 /// Marks the restore as complete. Its databases must be synced and closed.
 pub fn commit(data_dir: &Path) -> Result<(), Error> {
-    let renamed = fs::rename(data_dir.join(INCOMPLETE), data_dir.join(COMPLETE));
+    let renamed = fs::rename(data_dir.join(RESTORING), data_dir.join(RESTORED));
     let synced = renamed.and_then(|()| File::open(data_dir)?.sync_all());
     synced.map_err(|source| Error::Io { path: data_dir.to_owned(), source })
-}
-
-/// Moves a complete restore into the data directory, or continues an interrupted move.
-pub(crate) fn install(data_dir: &Path) -> Result<(), Error> {
-    let path = data_dir.join(COMPLETE);
-    if !path.join("IDENTITY").exists() || data_dir.join("IDENTITY").exists() {
-        return Ok(());
-    }
-    ["log", "state", "IDENTITY"].into_iter().try_for_each(|name| move_entry(name, &path, data_dir))?;
-    fs::remove_dir_all(&path).map_err(|source| Error::Io { path, source })
 }
 
 #[cfg(test)]
@@ -61,7 +41,8 @@ mod tests {
     use uuid::Uuid;
 
     use super::*;
-    use crate::NodeId;
+    use crate::identity::directory::move_entry;
+    use crate::types::NodeId;
 
     #[test]
     fn interrupted_restore_is_discarded_if_uncommitted_and_completed_if_committed() {
@@ -75,7 +56,7 @@ mod tests {
             drop(begin(dir, identity).unwrap());
             commit(dir).unwrap();
             for name in &["log", "state", "IDENTITY"][..moved] {
-                move_entry(name, &dir.join(COMPLETE), dir).unwrap();
+                move_entry(name, &dir.join(RESTORED), dir).unwrap();
             }
             assert_eq!(Storage::open(dir, None).unwrap().identity, identity);
             assert!(matches!(begin(dir, identity), Err(Error::Exists { .. })));

@@ -5,7 +5,7 @@ use std::time::Duration;
 use openraft::{Config, ConfigError, SnapshotPolicy};
 
 use crate::format_gate::SupportedFormats;
-use crate::identity::Start;
+use crate::start::Start;
 
 /// The settings of all groups of a node. The defaults fit nodes in one data centre.
 #[derive(Debug, Clone, PartialEq, Eq)]

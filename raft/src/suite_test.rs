@@ -9,12 +9,12 @@ use openraft::testing::log::{StoreBuilder, Suite};
 use openraft::{StorageError, TokioRuntime};
 use tempfile::TempDir;
 
+use crate::clock::peers::PeerClocks;
 use crate::clock::{GroupClock, SystemClock};
 use crate::consensus::Types;
 use crate::disk::{FatalHook, MemoryDisk, RocksDisk, RocksRole, StateDisk};
 use crate::log_store::{GroupLog, Log};
 use crate::member::MemberId;
-use crate::peer_clocks::PeerClocks;
 use crate::state_store::StateMachine;
 use crate::types::GroupId;
 

@@ -24,7 +24,7 @@ mod rocks_compaction;
 mod rocks_erasure;
 mod rocks_held;
 mod rocks_image;
-mod rocks_options;
+pub(crate) mod rocks_options;
 mod rocks_prefix;
 mod rocks_read;
 #[cfg(test)]
@@ -46,7 +46,7 @@ pub(crate) use rocks::IfMissing;
 pub use rocks::{RocksDisk, RocksRole};
 pub use rocks_held::RocksHeld;
 pub use rocks_image::{RocksFrozen, SstFile, SstWriter};
-pub(crate) use rocks_options::DEFAULT_STATE_CACHE_BYTES;
+pub(crate) use rocks_options::{DEFAULT_STATE_CACHE_BYTES, StorageOptions};
 
 #[allow(deprecated)]
 #[doc(hidden)]

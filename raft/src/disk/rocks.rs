@@ -18,10 +18,10 @@ use super::rocks_compaction::compact;
 use super::rocks_erasure::Erasure;
 use super::rocks_held::RocksHeld;
 use super::rocks_image::{RocksFrozen, SstFile, SstWriter};
+use super::rocks_options::StorageOptions;
 use super::rocks_options::{options, size_thread_pools};
 use super::rocks_read::{SnapshotView, bounded, get, read_error};
 use super::{Batch, Disk, Error, KeyRange, Op, StateDisk, View, Visit};
-use crate::options::StorageOptions;
 
 /// The purpose of a database, which selects its tuning.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -114,7 +114,7 @@ impl RocksDisk {
         copied.map_err(|error| Error::failed("copying the store", error))
     }
 
-    pub(super) fn db(&self) -> &DB {
+    pub(crate) fn db(&self) -> &DB {
         &self.inner.db
     }
 

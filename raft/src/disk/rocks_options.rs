@@ -5,7 +5,13 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use rocksdb::{BlockBasedOptions, Cache, DBCompressionType, Env, Options};
 
 use super::{Error, RocksRole, rocks_prefix};
-use crate::options::StorageOptions;
+
+/// Options for opening or creating a [`Storage`](crate::Storage).
+#[derive(Clone, Copy, Debug, Default)]
+pub struct StorageOptions {
+    /// Size of the state database's block cache. The default is 64 MiB.
+    pub state_cache_bytes: Option<usize>,
+}
 
 /// Databases per node: the log and the state.
 const DATABASES: i32 = 2;

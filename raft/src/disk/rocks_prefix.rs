@@ -35,12 +35,9 @@ mod tests {
 
     use rand::rngs::SmallRng;
     use rand::{Rng, SeedableRng};
-    use rocksdb::perf::{PerfContext, PerfMetric, PerfStatsLevel, set_perf_stats};
 
     use super::*;
     use crate::disk::{Batch, Disk, RocksDisk, RocksRole, View};
-    use crate::state_store::key;
-    use crate::types::GroupId;
 
     fn keys(disk: &RocksDisk, range: &KeyRange) -> Vec<Vec<u8>> {
         let mut keys = Vec::new();
@@ -50,27 +47,6 @@ mod tests {
         };
         disk.scan(range, &mut visit).unwrap();
         keys
-    }
-
-    #[test]
-    fn scan_of_one_id_reads_only_the_table_that_has_it() {
-        let dir = tempfile::tempdir().unwrap();
-        let disk = RocksDisk::create(dir.path(), RocksRole::State).unwrap();
-        for table in 0..6 {
-            let mut batch = Batch::default();
-            for number in 0..100 {
-                let event = key::event(format!("{table}-{number}").as_bytes(), 1, 1);
-                batch.put(key::full(GroupId::NODE, &event), vec![1]);
-            }
-            disk.write(batch).unwrap();
-            disk.db().flush().unwrap();
-        }
-        set_perf_stats(PerfStatsLevel::EnableCount);
-        let mut counters = PerfContext::default();
-        counters.reset();
-        let events = KeyRange::prefix(&key::full(GroupId::NODE, &key::all_events(b"3-50").from));
-        assert_eq!(keys(&disk, &events).len(), 1);
-        assert_eq!(counters.metric(PerfMetric::BlockReadCount), 1);
     }
 
     fn random_key(random: &mut SmallRng) -> Vec<u8> {

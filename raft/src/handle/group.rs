@@ -10,8 +10,8 @@ use tokio::sync::watch;
 
 use super::snapshot::{self, PendingSnapshot, SnapshotHandle};
 use super::{BlockingPool, Visit, read_through};
-use crate::membership::MembershipChange;
-use crate::read_index::ReadStart;
+use crate::group::membership::MembershipChange;
+use crate::group::read_index::ReadStart;
 use crate::state_store::read::Reader;
 use crate::state_store::{self, LogBarrier, StateHash, TooManyBarriers};
 use crate::{

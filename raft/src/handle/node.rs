@@ -13,7 +13,7 @@ use super::{BlockingPool, Visit, read_through};
 use crate::log_retention::ArchivePin;
 use crate::network::{self, CallError, CallHandler, Caller, GrpcPeerService};
 use crate::node::Error;
-use crate::options::NodeOptions;
+use crate::node::options::NodeOptions;
 use crate::registry::ReplicaRecord;
 use crate::state_store::read::Reader;
 use crate::telemetry::Instruments;

@@ -9,7 +9,8 @@ use orbit_proto::store;
 use super::{GroupLog, Log, key};
 use crate::consensus::{RaftEntry, RaftLogId, Types, entry_out, log_id_in};
 use crate::disk::{Batch, Disk, FatalHook, MemoryDisk};
-use crate::{GroupId, PlainRuntime};
+use crate::runtime::PlainRuntime;
+use crate::types::GroupId;
 
 const GROUP: GroupId = GroupId::new(1).unwrap();
 

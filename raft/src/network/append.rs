@@ -9,8 +9,7 @@ use tokio::sync::mpsc;
 
 use super::server::{refused, replied};
 use super::wire;
-use crate::group::Raft;
-use crate::node::Environment;
+use crate::environment::{Environment, Raft};
 
 /// Maximum number of a group's appends in flight on the follower.
 const IN_FLIGHT_MAX: usize = 64;

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
@@ -14,9 +14,8 @@ use orbit_proto::peer::FrameKind;
 use super::link::NO_ROUTE;
 use super::peers::Traffic;
 use super::{Error, Peers};
-use crate::group::Group;
-use crate::node::Environment;
-use crate::types::{GroupId, NodeId, PeerAddress};
+use crate::environment::Environment;
+use crate::types::{NodeId, PeerAddress};
 
 /// Handles calls from other nodes.
 pub trait CallHandler: Send + Sync + 'static {
@@ -48,15 +47,21 @@ pub enum CallError {
     },
 }
 
+/// The addresses of the cluster's members.
+pub(crate) trait MemberAddresses: Send + Sync {
+    /// A member's address, according to the memberships of this node's groups.
+    fn address_of(&self, node: NodeId) -> Option<PeerAddress>;
+}
+
 /// A cloneable handle for calling other nodes. It may outlive its node, after which pending and new calls fail.
 pub struct Caller<E: Environment> {
     pub(crate) peers: Weak<Peers<E::Transport>>,
-    pub(crate) groups: Weak<Mutex<BTreeMap<GroupId, Group<E>>>>,
+    pub(crate) members: Weak<dyn MemberAddresses>,
 }
 
 impl<E: Environment> Clone for Caller<E> {
     fn clone(&self) -> Self {
-        Caller { peers: Weak::clone(&self.peers), groups: Weak::clone(&self.groups) }
+        Caller { peers: Weak::clone(&self.peers), members: Weak::clone(&self.members) }
     }
 }
 
@@ -81,7 +86,8 @@ impl<E: Environment> Caller<E> {
     async fn call_over(&self, traffic: Traffic, to: NodeId, question: Bytes) -> Result<Bytes, CallError> {
         let not_asked = |reason: &str| CallError::NotAsked { to, reason: reason.to_owned() };
         let peers = self.peers.upgrade().ok_or_else(|| not_asked("this node is stopping"))?;
-        let address = self.address(to).ok_or_else(|| not_asked("it is not a member"))?;
+        let address = self.members.upgrade().and_then(|members| members.address_of(to));
+        let address = address.ok_or_else(|| not_asked("it is not a member"))?;
         let link = peers.link::<E::Runtime>(to, &address, traffic);
         drop(peers);
         let answer = link.ask(NO_ROUTE, FrameKind::Call, question).await.map_err(|e| not_asked(&e.to_string()))?;
@@ -101,15 +107,6 @@ impl<E: Environment> Caller<E> {
         }
     }
 
-    /// A member's address, according to the memberships of this node's groups.
-    fn address(&self, of: NodeId) -> Option<PeerAddress> {
-        let groups = self.groups.upgrade()?;
-        let groups = groups.lock().unwrap_or_else(PoisonError::into_inner);
-        groups.values().find_map(|group| group.address_of(of))
-    }
-}
-
-impl<E: Environment> Caller<E> {
     /// Sends the `Introduce` RPC to an address. The node there need not belong to a cluster.
     pub async fn introduce(&self, address: &PeerAddress, question: Bytes) -> Result<Bytes, Error> {
         let gone = || Error::Refused("this node is stopping".into());

@@ -19,16 +19,16 @@ use openraft::{OptionalSend, Snapshot};
 use orbit_proto::peer::FrameKind;
 use tokio::sync::Semaphore;
 
+use super::learner_throttle::LearnerThrottle;
 use super::link::{PeerLink, ResponseReceiver};
 use super::peers::{Peers, Traffic};
 use super::pipeline::{AppendItem, AwaitedCommits, Pipeline};
 use super::snapshot::ImageSize;
+use super::snapshot::pins::SnapshotTransfers;
 use super::{Error, Transport, wire};
 use crate::consensus::{Committed, RaftEntry, RaftLogId, RaftMembership, RaftVote, Runtime, Types, entry_bytes};
 use crate::disk::StateDisk;
 use crate::failpoint::{self, Failpoint};
-use crate::heartbeat::LearnerThrottle;
-use crate::log_retention::SnapshotTransfers;
 use crate::member::MemberId;
 use crate::state_store::SnapshotData;
 use crate::types::{GroupId, PeerAddress};

@@ -8,10 +8,10 @@ use orbit_proto::{peer, store};
 use prost::Message;
 
 use super::wire;
-use crate::PlainRuntime as Runtime;
 use crate::consensus::{RaftVote, entry_in, entry_out};
 use crate::log_store::key;
 use crate::member::MemberId;
+use crate::runtime::PlainRuntime as Runtime;
 
 /// Returns true if `decode` accepts `bytes`, and asserts that the accepted value survives encoding and decoding again.
 fn round_trip<T, E>(bytes: &Bytes, decode: impl Fn(Bytes) -> Result<T, E>, encode: impl Fn(T) -> Bytes) -> bool {

@@ -16,7 +16,7 @@ use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Request, Response, Status, Streaming};
 
 use super::{Error, KEEP_ALIVE, MESSAGE_BYTES_MAX, PIPE_MESSAGES, PeerServer, Pipe, Transport, closing_on_drop};
-use crate::node::Environment;
+use crate::environment::Environment;
 use crate::types::PeerAddress;
 
 /// HTTP/2 flow control window of a stream, in bytes.

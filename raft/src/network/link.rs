@@ -13,9 +13,9 @@ use tokio::sync::{mpsc, oneshot, watch};
 use super::backlog::{Backlog, SlowFlag};
 use super::{Error, Incoming, KEEP_ALIVE, PeerIdentities, Pipe, Transport, yield_once};
 use crate::clock::Reading;
+use crate::clock::peers::{ASK_EVERY, ASK_FIRST_EVERY, PeerClocks};
 use crate::consensus::Runtime;
 use crate::format_gate::FormatGateCell;
-use crate::peer_clocks::{ASK_EVERY, ASK_FIRST_EVERY, PeerClocks};
 use crate::types::{NodeId, PeerAddress};
 
 /// Capacity of the send queue.

@@ -16,11 +16,10 @@ use super::append::answer_appends;
 use super::log_throttle::LogThrottle;
 use super::snapshot::ReceiveSlots;
 use super::{CallHandler, Error, Incoming, PROTOCOL, PeerIdentities, wire, yield_once};
+use crate::clock::peers::PeerClocks;
+use crate::environment::{Environment, Raft};
 use crate::format_gate::FormatGateCell;
-use crate::group::Raft;
 use crate::member::MemberId;
-use crate::node::Environment;
-use crate::peer_clocks::PeerClocks;
 use crate::types::{GroupId, NodeId};
 
 /// Maximum number of queued appends per group and connection.

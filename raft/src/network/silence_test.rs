@@ -8,7 +8,7 @@ use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 use super::{Error, GrpcTransport, KEEP_ALIVE, StreamTransport, Transport};
-use crate::PlainRuntime;
+use crate::runtime::PlainRuntime;
 use crate::types::PeerAddress;
 
 /// Reads everything and never replies.

@@ -25,7 +25,7 @@ use tokio_stream::wrappers::ReceiverStream;
 
 use super::{Error, KEEP_ALIVE, MESSAGE_BYTES_MAX, PIPE_MESSAGES, PeerServer, Pipe, Transport, closing_on_drop};
 use crate::consensus::Runtime;
-use crate::node::Environment;
+use crate::environment::Environment;
 use crate::types::PeerAddress;
 
 const FRAMES: u8 = 1;

@@ -180,8 +180,8 @@ mod tests {
     use openraft::EntryPayload;
 
     use super::*;
-    use crate::PlainRuntime;
     use crate::consensus::Proposal;
+    use crate::runtime::PlainRuntime;
 
     #[test]
     fn a_transfer_overrides_only_the_lease_of_the_previous_term() {

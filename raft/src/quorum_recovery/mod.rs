@@ -21,7 +21,7 @@ use std::path::{Path, PathBuf};
 use uuid::Uuid;
 
 use crate::disk::{self, Batch, Disk, RocksDisk, RocksRole};
-use crate::identity::{self, Error, Identity, Storage};
+use crate::identity::{self, Error, Identity, Storage, directory, staging};
 use crate::log_store::key::encode;
 use crate::state_store::key;
 use crate::types::{GroupId, NodeId};
@@ -31,8 +31,6 @@ pub use membership::SurvivingReplica;
 #[doc(hidden)]
 pub use share::share_group;
 pub use swap::finish_interrupted;
-pub(crate) use swap::{interrupted, move_entry};
-pub(crate) use two_phase::prepared;
 #[doc(hidden)]
 pub use two_phase::{commit_all, finish_all_interrupted};
 
@@ -68,7 +66,7 @@ impl StagedCopy {
         }
         fs::create_dir(&path).map_err(io)?;
         copy.replicas = copy.rewrite(&log, &state).map_err(|source| Error::Disk { path: path.clone(), source })?;
-        identity::write_synced(&path.join("IDENTITY"), &identity::file(&identity))?;
+        directory::write_synced(&path.join("IDENTITY"), &identity::file(&identity))?;
         Ok(copy)
     }
 
@@ -98,7 +96,7 @@ impl StagedCopy {
 
     /// The data directory of the copy.
     pub fn path(&self) -> PathBuf {
-        self.data_dir.join(swap::STAGING)
+        self.data_dir.join(staging::RECOVERY)
     }
 
     /// The index of the last entry that the node had received for a group; `None` if it had none.
@@ -124,7 +122,7 @@ impl StagedCopy {
     /// The file cannot be written.
     #[doc(hidden)]
     pub fn save_report(&self, json: &[u8]) -> Result<(), Error> {
-        identity::write_synced(&report_path(&self.data_dir, &self.identity), json)
+        directory::write_synced(&report_path(&self.data_dir, &self.identity), json)
     }
 
     /// Replaces the node's data with the copy, which must be closed. Returns the directory that keeps the old data.
@@ -150,14 +148,14 @@ fn report_path(data_dir: &Path, new: &Identity) -> PathBuf {
 #[doc(hidden)]
 pub fn stored_report(data_dir: &Path) -> Result<Option<String>, Error> {
     let Some(current) = identity::read_identity(data_dir)? else { return Ok(None) };
-    identity::read_if_there(&report_path(data_dir, &current))
+    directory::read_if_there(&report_path(data_dir, &current))
 }
 
 impl Drop for StagedCopy {
     fn drop(&mut self) {
         // Keep the copy if the old identity file is gone: the swap has then begun, and the copy is the only complete
         // data. Keep a prepared copy too, because the swap of another survivor may have begun.
-        let is_prepared = two_phase::marker(&self.data_dir).try_exists().unwrap_or(true);
+        let is_prepared = staging::prepared_marker(&self.data_dir).try_exists().unwrap_or(true);
         if self.original.is_some() && self.data_dir.join("IDENTITY").exists() && !is_prepared {
             // Ignore a failure: the next recovery deletes whatever remains.
             let _ = fs::remove_dir_all(self.path());

@@ -3,40 +3,19 @@
 //! The swap is committed when the old `IDENTITY` file is moved out, and complete when the new one is moved in. In
 //! between, the node refuses to start and the swap can be resumed.
 
-use std::fs::{self, File};
-use std::io;
+use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::identity::{Error, Identity, read_identity};
-
-/// The directory of the copy, inside the data directory.
-pub(super) const STAGING: &str = "recovery";
-
-/// The directory that keeps the old data. Each recovery has its own directory.
-pub(super) fn backup(data_dir: &Path, new: &Identity) -> PathBuf {
-    data_dir.join(format!("before-recovery-{}", new.cluster))
-}
-
-/// Durably moves the file or directory `name` from `from` to `to`. Does nothing if it has already been moved.
-pub(crate) fn move_entry(name: &str, from: &Path, to: &Path) -> Result<(), Error> {
-    let run = || -> io::Result<()> {
-        if from.join(name).try_exists()? {
-            fs::create_dir_all(to)?;
-            fs::rename(from.join(name), to.join(name))?;
-            File::open(to)?.sync_all()?;
-            File::open(from)?.sync_all()?;
-        }
-        Ok(())
-    };
-    run().map_err(|source| Error::Io { path: from.join(name), source })
-}
+use crate::identity::directory::move_entry;
+use crate::identity::staging::{RECOVERY, before_recovery, interrupted_swap};
+use crate::identity::{Error, Identity};
 
 pub(super) fn begin(data_dir: &Path, new: &Identity) -> Result<(), Error> {
-    move_entry("IDENTITY", data_dir, &backup(data_dir, new))
+    move_entry("IDENTITY", data_dir, &before_recovery(data_dir, new))
 }
 
 pub(super) fn finish(data_dir: &Path, new: &Identity) -> Result<PathBuf, Error> {
-    let (staging, backup) = (data_dir.join(STAGING), backup(data_dir, new));
+    let (staging, backup) = (data_dir.join(RECOVERY), before_recovery(data_dir, new));
     for name in ["STARTS", "STALE"] {
         move_entry(name, data_dir, &backup)?;
     }
@@ -57,16 +36,7 @@ pub(super) fn finish(data_dir: &Path, new: &Identity) -> Result<PathBuf, Error> 
 /// # Errors
 /// A file cannot be read or moved.
 pub fn finish_interrupted(data_dir: &Path) -> Result<Option<PathBuf>, Error> {
-    interrupted(data_dir)?.map(|new| finish(data_dir, &new)).transpose()
-}
-
-/// Returns the new identity if a swap has begun but is not complete.
-pub(crate) fn interrupted(data_dir: &Path) -> Result<Option<Identity>, Error> {
-    let staging = data_dir.join(STAGING);
-    if read_identity(data_dir)?.is_some() || !staging.is_dir() {
-        return Ok(None);
-    }
-    Ok(read_identity(&staging)?.filter(|new| backup(data_dir, new).join("IDENTITY").exists()))
+    interrupted_swap(data_dir)?.map(|new| finish(data_dir, &new)).transpose()
 }
 
 #[cfg(test)]
@@ -88,7 +58,7 @@ mod tests {
             drop(Storage::create(data, old).unwrap());
             let copy = StagedCopy::create(data, new.cluster).unwrap();
             assert_eq!(finish_interrupted(data).unwrap(), None, "it is not confirmed yet");
-            let (staging, backup) = (copy.path(), backup(data, &new));
+            let (staging, backup) = (copy.path(), before_recovery(data, &new));
             begin(data, &new).unwrap();
             drop(copy);
             let moves = ["log", "state"].into_iter().flat_map(|name| [(name, data, &*backup), (name, &*staging, data)]);

@@ -9,12 +9,10 @@ use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 
 use super::{StagedCopy, swap};
-use crate::identity::{Error, Identity, interrupted_recovery, read_identity, read_if_there, write_synced};
+use crate::identity::directory::write_synced;
+use crate::identity::staging::{RECOVERY, before_recovery, prepared_marker, prepared_recovery};
+use crate::identity::{Error, interrupted_recovery, read_identity};
 use crate::types::NodeId;
-
-pub(super) fn marker(data_dir: &Path) -> PathBuf {
-    data_dir.join(swap::STAGING).join("PREPARED")
-}
 
 fn list(nodes: impl Iterator<Item = NodeId>) -> String {
     BTreeSet::from_iter(nodes).iter().map(NodeId::to_string).collect::<Vec<_>>().join(", ")
@@ -26,17 +24,7 @@ fn sync_dir(path: &Path) -> Result<(), Error> {
 
 fn prepare(data_dir: &Path, nodes: &str) -> Result<(), Error> {
     sync_dir(data_dir)?;
-    write_synced(&marker(data_dir), nodes.as_bytes())
-}
-
-/// The new identity and the list of survivors, if the directory is prepared and its swap is not complete.
-pub(crate) fn prepared(data_dir: &Path) -> Result<Option<(Identity, String)>, Error> {
-    let staging = data_dir.join(swap::STAGING);
-    if !staging.is_dir() {
-        return Ok(None);
-    }
-    let Some(nodes) = read_if_there(&marker(data_dir))? else { return Ok(None) };
-    Ok(read_identity(&staging)?.map(|new| (new, nodes)))
+    write_synced(&prepared_marker(data_dir), nodes.as_bytes())
 }
 
 /// Like [`StagedCopy::commit`], for all survivors.
@@ -59,7 +47,7 @@ pub fn commit_all(copies: Vec<StagedCopy>) -> Result<Vec<PathBuf>, Error> {
 /// The directories are not those of the interrupted recovery, or a file cannot be read or moved.
 #[doc(hidden)]
 pub fn finish_all_interrupted(data_dirs: &[PathBuf]) -> Result<Vec<PathBuf>, Error> {
-    let states = data_dirs.iter().map(|dir| prepared(dir)).collect::<Result<Vec<_>, _>>()?;
+    let states = data_dirs.iter().map(|dir| prepared_recovery(dir)).collect::<Result<Vec<_>, _>>()?;
     let Some((first, (new, nodes))) = data_dirs.iter().zip(&states).find_map(|(dir, it)| Some((dir, it.as_ref()?)))
     else {
         let [only] = data_dirs else { return Ok(Vec::new()) };
@@ -79,11 +67,11 @@ pub fn finish_all_interrupted(data_dirs: &[PathBuf]) -> Result<Vec<PathBuf>, Err
             swap::begin(dir, new)?;
             swap::finish(dir, new)?;
         } else {
-            fs::remove_file(marker(dir)).map_err(|source| Error::Io { path: marker(dir), source })?;
-            sync_dir(&dir.join(swap::STAGING))?;
+            fs::remove_file(prepared_marker(dir)).map_err(|source| Error::Io { path: prepared_marker(dir), source })?;
+            sync_dir(&dir.join(RECOVERY))?;
         }
     }
-    Ok(data_dirs.iter().filter(|_| is_committed).map(|dir| swap::backup(dir, new)).collect())
+    Ok(data_dirs.iter().filter(|_| is_committed).map(|dir| before_recovery(dir, new)).collect())
 }
 
 /// True if all directories still belong to one cluster. This keeps a mistyped path from abandoning a recovery.
@@ -97,7 +85,7 @@ mod tests {
     use uuid::Uuid;
 
     use super::*;
-    use crate::identity::Storage;
+    use crate::identity::{Identity, Storage};
 
     #[test]
     fn crash_at_any_step_leaves_all_directories_old_or_all_new() {

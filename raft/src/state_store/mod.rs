@@ -18,6 +18,8 @@ mod barrier;
 mod durable;
 mod hash;
 pub mod key;
+#[cfg(test)]
+mod key_test;
 mod machine;
 pub mod part;
 pub mod read;

@@ -11,6 +11,7 @@
 //! An *offer* is a snapshot header without a body. An older node refuses an offer as an unknown image format, and is
 //! then sent the snapshot without a reservation.
 
+pub(super) mod pins;
 mod receive;
 mod send;
 

@@ -1,80 +1,58 @@
 //! A Raft node: many groups that share one log database, one state database and the peer links.
+//!
+//! - `options`: further arguments of its start;
+//! - `replica`: creates and deletes its replicas;
+//! - `heartbeat`: one timer for the heartbeats of all groups.
+
+mod heartbeat;
+pub(crate) mod options;
+mod replica;
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::future::Future;
 use std::marker::PhantomData;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError, Weak};
 use std::time::Duration;
 
-use openraft::{AsyncRuntime, ConfigError};
+use openraft::AsyncRuntime;
 use orbit_proto::peer::Hello;
 use tokio::sync::watch;
 
-use crate::clock::{Clock, GroupClock};
-use crate::consensus::{Runtime, log_id_in};
+use self::options::NodeOptions;
+use self::replica::ReplicaLocks;
+use crate::clock::GroupClock;
+use crate::clock::peers::PeerClocks;
+use crate::consensus::log_id_in;
 use crate::disk::{Disk, FatalHook, StateDisk};
+use crate::environment::Raft;
 use crate::format_gate::{FormatGate, FormatGateCell};
-use crate::group::{Group, Inner, Raft};
-use crate::group_watch;
-use crate::heartbeat::{self, Groups, LearnerThrottle};
+use crate::group::{Group, Inner, failure};
 use crate::identity::Identity;
-use crate::log_retention::{ArchivePin, LogRetention, SnapshotTransfers};
-use crate::log_store::{self, Inconsistent, Log, check};
+use crate::leadership::watch_leadership;
+use crate::log_retention::{ArchivePin, LogRetention};
+use crate::log_store::{Log, check};
 use crate::member::MemberId;
 use crate::network::{
-    AwaitedCommits, CallHandler, Caller, Clients, Handshake, NodeTransport, PROTOCOL, PeerIdentities, PeerServer,
-    Peers, SendPermits, ServedReplica, StoredPeerIdentities, Transport,
+    AwaitedCommits, CallHandler, Caller, Clients, Handshake, LearnerThrottle, MemberAddresses, NodeTransport, PROTOCOL,
+    PeerIdentities, PeerServer, Peers, SendPermits, ServedReplica, SnapshotTransfers, StoredPeerIdentities,
 };
-use crate::options::NodeOptions;
-use crate::peer_clocks::PeerClocks;
 use crate::propose::Proposer;
 use crate::read_index::Reads;
 use crate::registry::ReplicaRecord;
-use crate::replica::ReplicaLocks;
 use crate::settings::Settings;
 use crate::state_store::read::Reader;
 use crate::state_store::{self, StateMachine};
 use crate::telemetry::Instruments;
-use crate::types::GroupId;
+use crate::types::{GroupId, NodeId, PeerAddress};
+
+pub use crate::environment::Environment;
+pub use crate::error::Error;
 
 /// Time limit for closing the databases after the groups have stopped.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Interval between calls of [`Disk::reclaim_space`].
 const RECLAIM_INTERVAL: Duration = Duration::from_secs(30);
-
-/// A node's runtime, disks, transport and clock. Production uses tokio, RocksDB, gRPC and the system clocks.
-pub trait Environment: Sized + Send + Sync + 'static {
-    /// The async runtime.
-    type Runtime: Runtime;
-    /// The disk that stores the log.
-    type LogDisk: Disk;
-    /// The disk that stores the state.
-    type StateDisk: StateDisk;
-    /// The transport to the peers.
-    type Transport: Transport;
-    /// The source of time.
-    type Clock: Clock + Clone;
-
-    /// Runs the log writer, preferably on its own thread, because it blocks during syncs.
-    fn run_writer(writer: impl Future<Output = ()> + Send + 'static) -> std::io::Result<()>;
-
-    /// Runs blocking or CPU-heavy work outside the async runtime. Returns `None` if it panicked. A simulation runs it
-    /// inline, because threads are not deterministic.
-    #[allow(deprecated, reason = "existing implementations override `apart`")]
-    fn spawn_blocking<R: Send + 'static>(
-        job: impl FnOnce() -> R + Send + 'static,
-    ) -> impl Future<Output = Option<R>> + Send {
-        Self::apart(job)
-    }
-
-    #[deprecated(since = "0.5.0", note = "use `spawn_blocking`")]
-    #[doc(hidden)]
-    fn apart<R: Send + 'static>(job: impl FnOnce() -> R + Send + 'static) -> impl Future<Output = Option<R>> + Send {
-        async { tokio::task::spawn_blocking(job).await.ok() }
-    }
-}
 
 /// The components needed to start a node.
 #[derive(Debug)]
@@ -95,61 +73,35 @@ pub struct Parts<E: Environment> {
     pub fatal: FatalHook,
 }
 
-/// A node or a group failed to start.
-#[derive(Debug, thiserror::Error)]
-pub enum Error {
-    /// The settings are inconsistent.
-    #[error("inconsistent settings: {0}")]
-    Settings(#[from] ConfigError),
-    /// The disk failed.
-    #[error(transparent)]
-    Disk(#[from] crate::disk::Error),
-    /// The log cannot be used.
-    #[error(transparent)]
-    Log(#[from] log_store::Error),
-    /// The state cannot be used.
-    #[error(transparent)]
-    State(#[from] state_store::Error),
-    /// Durable data has been lost.
-    #[error(transparent)]
-    Inconsistent(#[from] Inconsistent),
-    /// The log writer failed to start.
-    #[error("the log writer failed to start: {0}")]
-    Writer(std::io::Error),
-    /// The group is open already.
-    #[error("group {0} is already open")]
-    AlreadyOpen(GroupId),
-    /// The group failed to start.
-    #[error("group {group} failed to start: {reason}")]
-    Group {
-        /// The group.
-        group: GroupId,
-        /// The cause.
-        reason: String,
-    },
-}
-
 /// The node has stopped, but its databases are still open.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("the node has stopped, but something still holds its databases open")]
 pub struct StillOpen;
 
+type Groups<E> = Mutex<BTreeMap<GroupId, Group<E>>>;
+
+impl<E: Environment> MemberAddresses for Groups<E> {
+    fn address_of(&self, node: NodeId) -> Option<PeerAddress> {
+        self.lock().unwrap_or_else(PoisonError::into_inner).values().find_map(|group| group.address_of(node))
+    }
+}
+
 /// A node: its groups share one log writer and the links to the peers.
 pub struct RaftNode<E: Environment> {
     identity: Identity,
     settings: Settings,
-    pub(crate) log: Log<E::LogDisk>,
-    pub(crate) state: E::StateDisk,
+    log: Log<E::LogDisk>,
+    state: E::StateDisk,
     peers: Arc<Peers<E::Transport>>,
     server: Arc<PeerServer<E>>,
     clocks: PeerClocks,
     gate: FormatGateCell,
     archive_pin: OnceLock<ArchivePin>,
-    pub(crate) metadata_group: OnceLock<GroupId>,
+    metadata_group: OnceLock<GroupId>,
     stale: watch::Sender<Option<String>>,
-    pub(crate) fatal: FatalHook,
-    groups: Arc<Mutex<BTreeMap<GroupId, Group<E>>>>,
-    pub(crate) locks: ReplicaLocks,
+    fatal: FatalHook,
+    groups: Arc<Groups<E>>,
+    locks: ReplicaLocks,
     permits: SendPermits,
     writer_ended: watch::Receiver<()>,
     instruments: Instruments,
@@ -291,7 +243,7 @@ impl<E: Environment> RaftNode<E> {
 
     /// A handle for calling other nodes.
     pub fn caller(&self) -> Caller<E> {
-        Caller { peers: Arc::downgrade(&self.peers), groups: Arc::downgrade(&self.groups) }
+        Caller { peers: Arc::downgrade(&self.peers), members: Arc::<Groups<E>>::downgrade(&self.groups) }
     }
 
     /// Measurements of the peers' clocks.
@@ -309,7 +261,7 @@ impl<E: Environment> RaftNode<E> {
     }
 
     /// Starts Raft for a registered replica. The caller holds the group's lock.
-    pub(crate) async fn start_group(&self, id: GroupId, member: MemberId, generation: u32) -> Result<Group<E>, Error> {
+    async fn start_group(&self, id: GroupId, member: MemberId, generation: u32) -> Result<Group<E>, Error> {
         let (log, is_metadata) = (self.log.group(id)?, self.metadata_group.get() == Some(&id));
         let log = if is_metadata { log } else { log.with_gate(self.gate.clone()) };
         let (record, installed) = self.state.read(|view| {
@@ -340,7 +292,7 @@ impl<E: Environment> RaftNode<E> {
         let raft = raft.map_err(|e| Error::Group { group: id, reason: e.to_string() })?;
         throttle.watch::<E>(&raft);
         self.server.add(ServedReplica { group: id, member, is_metadata, raft: raft.clone() });
-        let leadership = group_watch::watch_leadership::<E>(&raft, Arc::clone(&clock));
+        let leadership = watch_leadership::<E>(&raft, Arc::clone(&clock));
         let proposer = Proposer {
             raft: raft.clone(),
             clock: Arc::clone(&clock),
@@ -373,13 +325,13 @@ impl<E: Environment> RaftNode<E> {
             raft,
         });
         retention.start(&group);
-        group_watch::watch_failure(&group, self.fatal.clone());
+        failure::watch_failure(&group, self.fatal.clone());
         self.groups.lock().unwrap_or_else(PoisonError::into_inner).insert(id, group.clone());
         Ok(group)
     }
 
     /// Cuts an open replica off from peers, heartbeats and readers, so that it can be deleted.
-    pub(crate) fn detach(&self, id: GroupId) -> Option<Group<E>> {
+    fn detach(&self, id: GroupId) -> Option<Group<E>> {
         let group = self.groups.lock().unwrap_or_else(PoisonError::into_inner).remove(&id)?;
         group.inner().deleted.store(true, Ordering::SeqCst);
         self.server.remove(id);

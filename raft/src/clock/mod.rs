@@ -29,6 +29,10 @@
 //! [`LogClock`] is pure: each call passes in both clocks and the peers' verdict. [`ClockSkew`], which detects that the
 //! node's own clock is wrong, is also pure.
 
+#[cfg(test)]
+mod log_time_test;
+pub(crate) mod peers;
+
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -36,9 +40,9 @@ use std::time::{Duration, SystemTime};
 
 use rustix::time::{ClockId, clock_gettime};
 
+use self::peers::PeerClocks;
 use crate::failpoint::{self, Failpoint};
 use crate::member::MemberId;
-use crate::peer_clocks::PeerClocks;
 use crate::types::GroupId;
 
 #[allow(deprecated)]

@@ -13,8 +13,8 @@ use prost::Message;
 
 use crate::consensus::unreadable;
 use crate::disk::{Disk, StateDisk};
+use crate::error::Error;
 use crate::log_store::GroupLog;
-use crate::node::Error;
 use crate::state_store::read::Reader;
 use crate::state_store::{self, BarrierSnapshot, key};
 

@@ -16,11 +16,11 @@ use futures::future::select;
 use openraft::AsyncRuntime;
 use tokio::sync::{OwnedMutexGuard, watch};
 
+use super::{Environment, Error, RaftNode};
 use crate::disk::{self, Batch, Disk, StateDisk};
 use crate::group::Group;
 use crate::log_store::Log;
 use crate::member::MemberId;
-use crate::node::{Environment, Error, RaftNode};
 use crate::phase::{self, ReplicaStep};
 use crate::registry::{self, ReplicaRecord, Stage};
 use crate::state_store::key;
@@ -206,17 +206,4 @@ async fn compact<E: Environment>(
         log.save(registry::row(id, Stage::Deleted, generation)).await?;
     }
     Ok(())
-}
-
-/// The view of a deleted replica. It fails, because its key range is empty or belongs to a later generation.
-pub(crate) struct DeletedView;
-
-impl disk::View for DeletedView {
-    fn get(&self, _: &[u8]) -> Result<Option<bytes::Bytes>, disk::Error> {
-        Err(disk::Error::Closed)
-    }
-
-    fn scan(&self, _: &disk::KeyRange, _: &mut disk::Visit<'_>) -> Result<(), disk::Error> {
-        Err(disk::Error::Closed)
-    }
 }

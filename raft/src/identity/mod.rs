@@ -15,8 +15,11 @@
 //! Creation writes the file `CREATING`, then the databases, then `IDENTITY`, and finally removes `CREATING`. A
 //! directory with `CREATING` but no `IDENTITY` may be created again, because it holds no votes or entries yet.
 
-use std::fs::{self, File};
-use std::io::{self, Write};
+pub(crate) mod directory;
+pub(crate) mod staging;
+
+use std::fs;
+use std::io;
 use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
@@ -25,13 +28,14 @@ use prost::Message;
 use uuid::Uuid;
 use xxhash_rust::xxh3::xxh3_64;
 
+use self::directory::{is_empty, read_if_there, write_synced};
 use crate::advice::REPLACE_NODE;
-use crate::disk::{Batch, Disk, IfMissing, RocksDisk, RocksRole, View};
+use crate::disk::{Batch, Disk, IfMissing, RocksDisk, RocksRole, StorageOptions, View};
 use crate::log_store::key::{decode, encode};
-use crate::options::StorageOptions;
 use crate::state_store::key;
 use crate::types::NodeId;
-use crate::{quorum_recovery, restore_staging};
+
+pub use crate::start::Start;
 
 const MAGIC: &[u8; 8] = b"ORBITID\x01";
 
@@ -45,19 +49,6 @@ pub struct Identity {
     /// The incarnation. A node that lost its disk gets a new one and counts as a different node, even under the same
     /// name.
     pub incarnation: Uuid,
-}
-
-/// Identifies one start of a node. Peers use it to detect a stale copy of the data, or a second process on a copy.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Start {
-    /// The start count, including this start. 0 if starts are not counted.
-    pub number: u64,
-    /// The id of this process.
-    pub process: Uuid,
-    /// Ids of the processes that recently ran on this data, newest first. A stale copy of the data can reach the
-    /// original's start count by being restarted often. This list still exposes the copy, because it lacks the ids of
-    /// the original's latest processes.
-    pub before: Vec<Uuid>,
 }
 
 /// Maximum number of process ids that a node stores.
@@ -192,7 +183,7 @@ impl Storage {
 impl StorageOptions {
     /// See [`Storage::create`].
     pub fn create(self, path: &Path, identity: Identity) -> Result<Storage, Error> {
-        restore_staging::install(path)?;
+        staging::install_restore(path)?;
         if let Some(found) = read_identity(path)? {
             return Err(Error::Exists { path: path.to_owned(), found });
         }
@@ -201,8 +192,8 @@ impl StorageOptions {
             return Err(Error::NotEmpty { path: path.to_owned() });
         }
         let failed = |source| Error::Io { path: path.to_owned(), source };
-        crate::options::create_data_dir(path).map_err(failed)?;
-        restore_staging::discard(path)?;
+        directory::create_data_dir(path).map_err(failed)?;
+        staging::discard_restore(path)?;
         write_synced(&creating, b"")?;
         let open = |name: &str, role| {
             let path = path.join(name);
@@ -224,13 +215,13 @@ impl StorageOptions {
 
     /// See [`Storage::open`].
     pub fn open(self, path: &Path, cluster: Option<Uuid>) -> Result<Storage, Error> {
-        restore_staging::install(path)?;
-        if let Some((_, nodes)) = quorum_recovery::prepared(path)? {
+        staging::install_restore(path)?;
+        if let Some((_, nodes)) = staging::prepared_recovery(path)? {
             return Err(interrupted_recovery(path, Some(&nodes)));
         }
         let Some(identity) = read_identity(path)? else {
             let path = path.to_owned();
-            if quorum_recovery::interrupted(&path)?.is_some() {
+            if staging::interrupted_swap(&path)?.is_some() {
                 return Err(interrupted_recovery(&path, None));
             }
             let nothing = is_empty(&path)? || path.join("CREATING").exists();
@@ -300,14 +291,6 @@ pub fn mark_stale(path: &Path, why: &str) -> Result<(), Error> {
     write_synced(&path.join("STALE"), format!("{why}\n").as_bytes())
 }
 
-pub(crate) fn read_if_there(path: &Path) -> Result<Option<String>, Error> {
-    match fs::read_to_string(path) {
-        Ok(text) => Ok(Some(text)),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-        Err(source) => Err(Error::Io { path: path.to_owned(), source }),
-    }
-}
-
 pub(crate) fn record(identity: &Identity) -> store::Identity {
     store::Identity {
         cluster: identity.cluster.as_bytes().to_vec().into(),
@@ -358,39 +341,4 @@ fn parse(bytes: &[u8]) -> Result<Identity, &'static str> {
     }
     let record = store::Identity::decode(Bytes::copy_from_slice(body)).map_err(|_| "it cannot be decoded")?;
     identity_of(&record).ok_or("it is not complete")
-}
-
-/// Names that an otherwise empty directory may contain. The file system creates `lost+found`, and a node that is
-/// waiting to join a cluster writes the others.
-const IGNORED_ENTRIES: [&str; 6] = [
-    "lost+found",
-    "addresses.json",
-    "addresses.json.new",
-    "joining.json",
-    "joining.json.new",
-    restore_staging::INCOMPLETE,
-];
-
-pub(crate) fn is_empty(path: &Path) -> Result<bool, Error> {
-    match fs::read_dir(path) {
-        Ok(entries) => Ok(entries.flatten().all(|entry| IGNORED_ENTRIES.iter().any(|name| entry.file_name() == *name))),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(true),
-        Err(source) => Err(Error::Io { path: path.to_owned(), source }),
-    }
-}
-
-/// Writes a file atomically and durably.
-pub(crate) fn write_synced(path: &Path, bytes: &[u8]) -> Result<(), Error> {
-    let write = || {
-        let new = path.with_extension("new");
-        let mut file = File::create(&new)?;
-        file.write_all(bytes)?;
-        file.sync_all()?;
-        fs::rename(&new, path)?;
-        match path.parent() {
-            Some(parent) => File::open(parent)?.sync_all(),
-            None => Ok(()),
-        }
-    };
-    write().map_err(|source| Error::Io { path: path.to_owned(), source })
 }

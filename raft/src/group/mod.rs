@@ -1,4 +1,17 @@
 //! The handle to one Raft group on this node.
+//!
+//! - `membership`: reads and changes its members;
+//! - `read_index`: read indexes that need no heartbeats;
+//! - `log_reader` and `audit`: read the retained log, and compare it with the state;
+//! - `erasure`: removes deleted data from the files;
+//! - `failure`: ends the process if the group fails.
+
+pub(crate) mod audit;
+mod erasure;
+pub(crate) mod failure;
+pub(crate) mod log_reader;
+pub(crate) mod membership;
+pub(crate) mod read_index;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -14,47 +27,26 @@ use openraft::{AsyncRuntime as _, ServerState};
 use orbit_proto::store;
 use tokio::sync::watch;
 
-use crate::audit::{self, LostWrite};
+use self::audit::LostWrite;
+use self::log_reader::LogEntry;
 use crate::clock::GroupClock;
 use crate::consensus::{RaftVote, Types, log_id_public};
 use crate::disk::{self, StateDisk};
-use crate::heartbeat::LearnerThrottle;
-use crate::log_reader::{self, LogEntry};
-use crate::log_retention::SnapshotTransfers;
+use crate::environment::{Environment, Raft};
+use crate::error::Error;
 use crate::log_store::{self, GroupLog};
 use crate::member::MemberId;
-use crate::network::AwaitedCommits;
-use crate::node::{self, Environment};
+use crate::network::{AwaitedCommits, LearnerThrottle, SnapshotTransfers};
 use crate::propose::{Applied, Proposals, ProposeError};
 use crate::read_index::{ReadError, Reads};
-use crate::replica::DeletedView;
 use crate::state_store::read::Reader;
 use crate::state_store::{
-    self, BarrierSnapshot, BarrierWatch, Barriers, DurableIndex, LogBarrier, StateHash, StateMachine, TooManyBarriers,
+    self, BarrierSnapshot, BarrierWatch, Barriers, DurableIndex, LogBarrier, StateHash, TooManyBarriers,
 };
 use crate::telemetry::Instruments;
 use crate::types::{GroupId, LogId, NodeId, Term};
 
-pub(crate) type RaftOf<RT, D> = openraft::Raft<Types<RT>, StateMachine<D>>;
-pub(crate) type Raft<E> = RaftOf<<E as Environment>::Runtime, <E as Environment>::StateDisk>;
-
-/// This node's role in a group.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Leadership {
-    /// This node leads and has applied an entry of its term, so its state has every write that earlier leaders
-    /// acknowledged.
-    Leader {
-        /// The leader's term. Changes computed from the current state must be proposed in this term.
-        term: Term,
-    },
-    /// This node is not the leader, or is not ready to act as leader yet.
-    Follower {
-        /// The leader, if known. It can be this node, if it was elected but is not ready yet.
-        leader: Option<NodeId>,
-    },
-    /// The group has stopped on this node.
-    Stopped,
-}
+pub use crate::leadership::Leadership;
 
 /// The status of a group on this node, for display and tests. The log positions may lag slightly.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -239,7 +231,7 @@ impl<E: Environment> Group<E> {
     }
 
     /// Finds writes that are in the retained log but missing from the state snapshot `moment`.
-    pub async fn lost_writes(&self, moment: &BarrierSnapshot<E::StateDisk>) -> Result<Vec<LostWrite>, node::Error> {
+    pub async fn lost_writes(&self, moment: &BarrierSnapshot<E::StateDisk>) -> Result<Vec<LostWrite>, Error> {
         self.unless_deleted(audit::lost_writes(&self.0.log, moment).await)
     }
 
@@ -436,5 +428,18 @@ fn status<RT: crate::consensus::Runtime>(metrics: &openraft::RaftMetrics<Types<R
             .flatten()
             .filter_map(|(member, log_id)| Some((member.node(), log_id.as_ref()?.index)))
             .collect(),
+    }
+}
+
+/// The view of a deleted replica. It fails, because its key range is empty or belongs to a later generation.
+struct DeletedView;
+
+impl disk::View for DeletedView {
+    fn get(&self, _: &[u8]) -> Result<Option<bytes::Bytes>, disk::Error> {
+        Err(disk::Error::Closed)
+    }
+
+    fn scan(&self, _: &disk::KeyRange, _: &mut disk::Visit<'_>) -> Result<(), disk::Error> {
+        Err(disk::Error::Closed)
     }
 }

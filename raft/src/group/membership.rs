@@ -12,9 +12,9 @@ use openraft::{AsyncRuntime as _, ChangeMembers, Precondition, ServerState};
 use tokio::sync::oneshot;
 
 use crate::consensus::{Committed, RaftMembership, RaftStoredMembership, Types};
+use crate::environment::Environment;
 use crate::group::{Group, MembershipError};
 use crate::member::MemberId;
-use crate::node::Environment;
 use crate::read_index::ReadError;
 use crate::types::{NodeId, PeerAddress, Term};
 
@@ -78,7 +78,7 @@ impl<E: Environment> Group<E> {
     pub async fn set_addresses(&self, addresses: BTreeMap<NodeId, PeerAddress>) -> Result<(), MembershipError> {
         self.change(None, |members| {
             // Skip other nodes, which openraft would add as learners.
-            let known = addresses.into_iter().filter_map(|(node, to)| Some((MemberId::find(members, node)?, to)));
+            let known = addresses.into_iter().filter_map(|(node, to)| Some((find_member(members, node)?, to)));
             Ok(Change::SetNodes(known.collect()))
         })
         .await
@@ -151,7 +151,7 @@ impl<E: Environment> Group<E> {
 
     pub(crate) fn address_of(&self, node: NodeId) -> Option<PeerAddress> {
         let stored = self.published_membership();
-        stored.membership().get_node(&MemberId::find(stored.membership(), node)?).cloned()
+        stored.membership().get_node(&find_member(stored.membership(), node)?).cloned()
     }
 
     fn published_membership(&self) -> Arc<RaftStoredMembership> {
@@ -207,7 +207,7 @@ impl<E: Environment> Group<E> {
     /// Commits a membership change, provided that this replica leads in `term`.
     pub async fn change_membership_in(&self, term: Term, change: MembershipChange) -> Result<(), MembershipError> {
         self.change(Some(term), |members| match change {
-            MembershipChange::AddLearner { node, generation, address } => match MemberId::find(members, node) {
+            MembershipChange::AddLearner { node, generation, address } => match find_member(members, node) {
                 Some(_) => Err(MembershipError::Refused(format!("node {node} is already a member"))),
                 None => Ok(Change::AddNodes(BTreeMap::from([(member_id(node, generation)?, address)]))),
             },
@@ -242,9 +242,14 @@ fn member_id(node: NodeId, generation: u32) -> Result<MemberId, MembershipError>
     MemberId::new(node, generation).ok_or_else(refused)
 }
 
+/// The member that `node` is in a membership.
+fn find_member(members: &RaftMembership, node: NodeId) -> Option<MemberId> {
+    members.nodes().map(|(member, _)| *member).find(|member| member.node() == node)
+}
+
 /// The member id of a node. A node that is not a member has generation 0.
 fn resolve(members: &RaftMembership, node: NodeId) -> Result<MemberId, MembershipError> {
-    MemberId::find(members, node).map_or_else(|| member_id(node, 0), Ok)
+    find_member(members, node).map_or_else(|| member_id(node, 0), Ok)
 }
 
 fn resolve_all(members: &RaftMembership, nodes: BTreeSet<NodeId>) -> Result<BTreeSet<MemberId>, MembershipError> {

@@ -3,9 +3,9 @@
 use std::sync::mpsc;
 
 use crate::disk::Disk;
+use crate::environment::Environment;
 use crate::group::Group;
 use crate::log_store::key;
-use crate::node::Environment;
 
 impl<E: Environment> Group<E> {
     /// Takes the next step towards purging the log through an applied `index`. Returns true once the entries are

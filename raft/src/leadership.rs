@@ -1,34 +1,34 @@
-//! Tasks that follow a group's role and detect its failure.
+//! This node's role in a group, and the task that follows it.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::async_runtime::watch::WatchReceiver;
-use openraft::errors::Fatal;
 use openraft::{AsyncRuntime as _, ServerState};
 use tokio::sync::watch;
 
 use crate::clock::{ClockWait, GroupClock};
 use crate::consensus::Types;
-use crate::disk::FatalHook;
-use crate::group::{Group, Leadership, Raft};
+use crate::environment::{Environment, Raft};
 use crate::member::MemberId;
-use crate::node::Environment;
-use crate::types::Term;
+use crate::types::{NodeId, Term};
 
-/// Calls the fatal hook if the group fails internally. Otherwise the group would stay unresponsive on a node that looks
-/// alive. A restarted process recovers from disk.
-pub(crate) fn watch_failure<E: Environment>(group: &Group<E>, fatal: FatalHook) {
-    let (id, mut metrics, group) = (group.id(), group.raft().server_metrics(), group.downgrade());
-    drop(E::Runtime::spawn(async move {
-        while metrics.changed().await.is_ok() {}
-        // A group that was deleted, or whose handles have all been dropped, was stopped deliberately.
-        let Some(group) = group.upgrade().filter(|group| !group.is_deleted()) else { return };
-        match group.raft().is_initialized().await {
-            Ok(_) | Err(Fatal::Stopped) => {}
-            Err(error) => fatal.raise(format!("group {id} has failed: {error}")),
-        }
-    }));
+/// This node's role in a group.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Leadership {
+    /// This node leads and has applied an entry of its term, so its state has every write that earlier leaders
+    /// acknowledged.
+    Leader {
+        /// The leader's term. Changes computed from the current state must be proposed in this term.
+        term: Term,
+    },
+    /// This node is not the leader, or is not ready to act as leader yet.
+    Follower {
+        /// The leader, if known. It can be this node, if it was elected but is not ready yet.
+        leader: Option<NodeId>,
+    },
+    /// The group has stopped on this node.
+    Stopped,
 }
 
 fn leadership<RT: crate::consensus::Runtime>(metrics: &openraft::RaftMetrics<Types<RT>>) -> Leadership {

@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use proptest::prelude::*;
 
+use crate::clock::peers::PeerClocks;
 use crate::clock::{
     Clock, ClockSkew, ClockWait, GroupClock, JUMP_CONFIRM_AFTER, JUMP_MAX, LogClock, PeerClockVerdict, Reading,
 };
 use crate::member::MemberId;
-use crate::peer_clocks::PeerClocks;
 use crate::types::{GroupId, NodeId};
 
 /// A time in 2023, in milliseconds since 1970.
