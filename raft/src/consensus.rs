@@ -2,7 +2,7 @@
 //!
 //! No openraft type is used outside this crate, stored on disk or sent over the network.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fmt;
 use std::marker::PhantomData;
 
@@ -12,6 +12,7 @@ use openraft::vote::RaftLeaderId;
 use openraft::{AnyError, EntryPayload, RaftTypeConfig};
 use orbit_proto::store;
 
+use crate::btree;
 use crate::member::MemberId;
 use crate::part_outcome::PartOutcome;
 use crate::types::{LogId, PeerAddress};
@@ -158,9 +159,9 @@ pub(crate) fn membership_out(membership: &RaftMembership) -> store::Membership {
 }
 
 pub(crate) fn membership_in(membership: store::Membership) -> Result<RaftMembership, Unreadable> {
-    let set = |set: store::VoterSet| set.node_ids.into_iter().map(MemberId).collect::<BTreeSet<_>>();
+    let set = |set: store::VoterSet| btree::collect(set.node_ids.into_iter().map(MemberId));
     let members = membership.members.into_iter().map(|m| (MemberId(m.node_id), PeerAddress(m.address)));
-    let members: BTreeMap<_, _> = members.collect();
+    let members: BTreeMap<_, _> = btree::collect(members);
     if membership.voters.is_empty() && members.is_empty() {
         // An uninitialized group has an empty membership, which openraft can construct only through `default`.
         return Ok(RaftMembership::default());

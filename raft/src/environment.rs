@@ -38,6 +38,8 @@ pub trait Environment: Sized + Send + Sync + 'static {
     #[deprecated(since = "0.5.0", note = "use `spawn_blocking`")]
     #[doc(hidden)]
     fn apart<R: Send + 'static>(job: impl FnOnce() -> R + Send + 'static) -> impl Future<Output = Option<R>> + Send {
+        // Box the job, so that tokio's task code is compiled once per result type.
+        let job: Box<dyn FnOnce() -> R + Send> = Box::new(job);
         async { tokio::task::spawn_blocking(job).await.ok() }
     }
 }

@@ -11,6 +11,7 @@ use crate::clock::{ClockWait, GroupClock};
 use crate::consensus::Types;
 use crate::environment::{Environment, Raft};
 use crate::member::MemberId;
+use crate::runtime::spawn_boxed;
 use crate::types::{NodeId, Term};
 
 /// This node's role in a group.
@@ -51,7 +52,7 @@ pub(crate) fn watch_leadership<E: Environment>(raft: &Raft<E>, clock: Arc<GroupC
     let (mut metrics, mut settling) = (raft.metrics(), ClockWait::new(clock));
     let mut server = raft.server_metrics();
     let (sender, receiver) = watch::channel(Leadership::Follower { leader: None });
-    drop(E::Runtime::spawn(async move {
+    spawn_boxed::<E::Runtime>(async move {
         loop {
             let newest = server.borrow_and_update().clone();
             let (chosen, is_current) = {
@@ -77,6 +78,6 @@ pub(crate) fn watch_leadership<E: Environment>(raft: &Raft<E>, clock: Arc<GroupC
             }
         }
         sender.send_replace(Leadership::Stopped);
-    }));
+    });
     receiver
 }

@@ -7,7 +7,7 @@
 //! The modules are layers: each uses only those listed before it. Read them in this order:
 //!
 //! 1. Vocabulary
-//!    - [`types`]: ids, terms and addresses; `start`: the id of one start of a node;
+//!    - [`types`]: ids, terms and addresses; `start`: the id of one start of a node; `btree`: small trees;
 //!    - `part_kind` and `part_outcome`: the labels and the results of parts; `advice`: shared error texts;
 //!    - [`failpoint`]: deliberate bugs for testing the simulator; `telemetry`: metrics and span sampling;
 //!    - `member`: the ids of replicas; `consensus`: openraft's types; `runtime`: timer coalescing;
@@ -47,6 +47,7 @@
 
 mod advice;
 mod backup;
+mod btree;
 pub mod clock;
 mod consensus;
 mod deprecated;

@@ -24,6 +24,7 @@ use crate::environment::Environment;
 use crate::group::{Group, MembershipError};
 use crate::log_store::GroupLog;
 use crate::network::SnapshotTransfers;
+use crate::runtime::spawn_boxed;
 use crate::settings::Settings;
 
 /// Minimum pause between checks, so that the task does not wake for every entry.
@@ -64,7 +65,7 @@ impl<E: Environment> LogRetention<E> {
         // idle.
         let (mut applied, mut snapshot) = (group.raft().watch_apply_progress(), group.raft().watch_snapshot_progress());
         let group = group.downgrade();
-        drop(E::Runtime::spawn(async move {
+        spawn_boxed::<E::Runtime>(async move {
             loop {
                 let behind = |last: Option<RaftLogId>| last.map_or(0, |last| last.index + 1);
                 let Some(group) = group.upgrade() else { return };
@@ -81,7 +82,7 @@ impl<E: Environment> LogRetention<E> {
                     () = self.transfers.released() => {}
                 }
             }
-        }));
+        });
     }
 
     /// Triggers a snapshot or a purge if one is due. `applied` and `snapshot` are each one past the last included

@@ -15,6 +15,7 @@ use crate::disk::StateDisk;
 use crate::environment::RaftOf;
 use crate::failpoint::{self, Failpoint};
 use crate::member::MemberId;
+use crate::runtime::spawn_boxed;
 use crate::types::{LogId, NodeId};
 
 /// Maximum number of queued reads per group.
@@ -49,7 +50,7 @@ pub(crate) struct Reads(mpsc::Sender<oneshot::Sender<Outcome>>);
 impl Reads {
     pub(crate) fn start<RT: Runtime, D: StateDisk>(raft: RaftOf<RT, D>) -> Self {
         let (queue, waiting) = mpsc::channel(QUEUE);
-        drop(RT::spawn(serve(raft, waiting)));
+        spawn_boxed::<RT>(serve(raft, waiting));
         Reads(queue)
     }
 

@@ -1,4 +1,4 @@
-//! Tokio with timer coalescing.
+//! Tokio with timer coalescing, and the spawning of background tasks.
 //!
 //! Each group has timers for its commit notices and its log retention. With 64 groups the process could wake every
 //! millisecond. Rounding deadlines up to a common interval lets groups share wake-ups.
@@ -7,6 +7,7 @@ use std::future::Future;
 use std::sync::LazyLock;
 use std::time::Duration;
 
+use futures::FutureExt;
 use openraft::async_runtime::Instant;
 use openraft::{AsyncRuntime, OptionalSend, TokioRuntime};
 
@@ -20,6 +21,12 @@ pub type PlainRuntime = TokioRuntime;
 type TokioInstant = <TokioRuntime as AsyncRuntime>::Instant;
 
 static ORIGIN: LazyLock<TokioInstant> = LazyLock::new(TokioInstant::now);
+
+/// Spawns a detached task. Tokio's task code is compiled for each type of future, so tasks outside the write path share
+/// the boxed type.
+pub(crate) fn spawn_boxed<RT: AsyncRuntime>(task: impl Future<Output = ()> + Send + 'static) {
+    drop(RT::spawn(task.boxed()));
+}
 
 /// Rounds `deadline` up to the next boundary, unless it is less than one interval away.
 fn coalesce(deadline: TokioInstant, now: TokioInstant, first: TokioInstant) -> TokioInstant {

@@ -11,6 +11,7 @@ use openraft::raft::ClientWriteResponse;
 use openraft::{AsyncRuntime as _, ChangeMembers, Precondition, ServerState};
 use tokio::sync::oneshot;
 
+use crate::btree;
 use crate::consensus::{Committed, RaftMembership, RaftStoredMembership, Types};
 use crate::environment::Environment;
 use crate::group::{Group, MembershipError};
@@ -54,7 +55,7 @@ impl<E: Environment> Group<E> {
         let own = self.inner().member;
         let id = |node| if node == own.node() { Ok(own) } else { member_id(node, 0) };
         let members = members.into_iter().map(|(node, address)| id(node).map(|member| (member, address)));
-        let members = members.collect::<Result<BTreeMap<_, _>, _>>()?;
+        let members: BTreeMap<_, _> = btree::try_collect(members)?;
         match self.raft().initialize(members).await {
             Ok(()) => Ok(()),
             Err(RaftError::APIError(error)) => Err(MembershipError::Refused(error.to_string())),
@@ -79,7 +80,7 @@ impl<E: Environment> Group<E> {
         self.change(None, |members| {
             // Skip other nodes, which openraft would add as learners.
             let known = addresses.into_iter().filter_map(|(node, to)| Some((find_member(members, node)?, to)));
-            Ok(Change::SetNodes(known.collect()))
+            Ok(Change::SetNodes(btree::collect(known)))
         })
         .await
     }
@@ -146,7 +147,7 @@ impl<E: Environment> Group<E> {
     pub fn members(&self) -> BTreeMap<NodeId, PeerAddress> {
         let metrics = self.raft().metrics();
         let metrics = metrics.borrow_watched();
-        metrics.membership_config.nodes().map(|(member, address)| (member.node(), address.clone())).collect()
+        btree::collect(metrics.membership_config.nodes().map(|(member, address)| (member.node(), address.clone())))
     }
 
     pub(crate) fn address_of(&self, node: NodeId) -> Option<PeerAddress> {
@@ -234,7 +235,7 @@ impl<E: Environment> Group<E> {
 }
 
 fn generations(members: &RaftMembership) -> BTreeMap<NodeId, u32> {
-    members.nodes().map(|(member, _)| (member.node(), member.generation())).collect()
+    btree::collect(members.nodes().map(|(member, _)| (member.node(), member.generation())))
 }
 
 fn member_id(node: NodeId, generation: u32) -> Result<MemberId, MembershipError> {
@@ -253,7 +254,7 @@ fn resolve(members: &RaftMembership, node: NodeId) -> Result<MemberId, Membershi
 }
 
 fn resolve_all(members: &RaftMembership, nodes: BTreeSet<NodeId>) -> Result<BTreeSet<MemberId>, MembershipError> {
-    nodes.into_iter().map(|node| resolve(members, node)).collect()
+    btree::try_collect(nodes.into_iter().map(|node| resolve(members, node)))
 }
 
 fn membership_error<E: openraft::RaftTypeConfig<NodeId = MemberId>>(

@@ -29,6 +29,7 @@ use tokio::sync::watch;
 
 use self::audit::LostWrite;
 use self::log_reader::LogEntry;
+use crate::btree;
 use crate::clock::GroupClock;
 use crate::consensus::{RaftVote, Types, log_id_public};
 use crate::disk::{self, StateDisk};
@@ -411,6 +412,7 @@ impl<E: Environment> Group<E> {
 
 fn status<RT: crate::consensus::Runtime>(metrics: &openraft::RaftMetrics<Types<RT>>) -> GroupStatus {
     let membership = metrics.membership_config.membership();
+    let replication = metrics.replication.iter().flatten();
     GroupStatus {
         term: Term(metrics.current_term),
         leader: metrics.current_leader.map(MemberId::node),
@@ -419,15 +421,14 @@ fn status<RT: crate::consensus::Runtime>(metrics: &openraft::RaftMetrics<Types<R
         applied: metrics.last_applied.as_ref().map(log_id_public),
         snapshot: metrics.snapshot.as_ref().map(log_id_public),
         purged: metrics.purged.as_ref().map(log_id_public),
-        voters: membership.voter_ids().map(MemberId::node).collect(),
-        majorities: membership.get_joint_config().iter().map(|set| set.iter().map(|id| id.node()).collect()).collect(),
-        learners: membership.non_write_voter_ids().map(MemberId::node).collect(),
-        matched: metrics
-            .replication
+        voters: btree::collect(membership.voter_ids().map(MemberId::node)),
+        majorities: membership
+            .get_joint_config()
             .iter()
-            .flatten()
-            .filter_map(|(member, log_id)| Some((member.node(), log_id.as_ref()?.index)))
+            .map(|set| btree::collect(set.iter().map(|id| id.node())))
             .collect(),
+        learners: btree::collect(membership.non_write_voter_ids().map(MemberId::node)),
+        matched: btree::collect(replication.filter_map(|(member, id)| Some((member.node(), id.as_ref()?.index)))),
     }
 }
 

@@ -20,6 +20,7 @@ use crate::clock::peers::PeerClocks;
 use crate::environment::{Environment, Raft};
 use crate::format_gate::FormatGateCell;
 use crate::member::MemberId;
+use crate::runtime::spawn_boxed;
 use crate::types::{GroupId, NodeId};
 
 /// Maximum number of queued appends per group and connection.
@@ -327,7 +328,7 @@ impl<E: Environment> Session<E> {
         let permit = Arc::clone(&self.tasks).try_acquire_owned();
         let permit = permit.map_err(|_| Error::Refused("this node has too many pending requests".into()))?;
         let (me, replies) = (NodeId(self.server.hello.node_id), self.replies.clone());
-        drop(E::Runtime::spawn(async move {
+        spawn_boxed::<E::Runtime>(async move {
             let question = Frame { body: Bytes::new(), ..frame };
             let answer = match answer::<E>(me, &replica.raft, frame).await {
                 Ok(body) => replied(&question, body),
@@ -335,7 +336,7 @@ impl<E: Environment> Session<E> {
             };
             let _ = replies.send(answer).await;
             drop(permit);
-        }));
+        });
         Ok(())
     }
 }

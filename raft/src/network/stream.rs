@@ -26,6 +26,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use super::{Error, KEEP_ALIVE, MESSAGE_BYTES_MAX, PIPE_MESSAGES, PeerServer, Pipe, Transport, closing_on_drop};
 use crate::consensus::Runtime;
 use crate::environment::Environment;
+use crate::runtime::spawn_boxed;
 use crate::types::PeerAddress;
 
 const FRAMES: u8 = 1;
@@ -77,9 +78,9 @@ where
         let (reader, writer) = tokio::io::split(stream);
         let (outgoing, messages) = mpsc::channel(PIPE_MESSAGES);
         let (open, closed) = oneshot::channel();
-        drop(RT::spawn(async move {
+        spawn_boxed::<RT>(async move {
             tokio::select! { biased; _ = closed => {} () = write_all(messages, writer) => {} }
-        }));
+        });
         Ok(Pipe { outgoing, incoming: closing_on_drop(read_all(reader), open) })
     }
 
@@ -142,7 +143,7 @@ pub async fn serve_stream<E: Environment>(
         Ok(FRAMES) => {
             let (reader, writer) = tokio::io::split(stream);
             let (outgoing, messages) = mpsc::channel(PIPE_MESSAGES);
-            drop(<E::Runtime as openraft::AsyncRuntime>::spawn(write_all(messages, writer)));
+            spawn_boxed::<E::Runtime>(write_all(messages, writer));
             server.exchange(read_all(reader), outgoing).await;
         }
         Ok(SNAPSHOT) => {

@@ -40,6 +40,7 @@ use crate::network::{
 use crate::propose::Proposer;
 use crate::read_index::Reads;
 use crate::registry::ReplicaRecord;
+use crate::runtime::spawn_boxed;
 use crate::settings::Settings;
 use crate::state_store::read::Reader;
 use crate::state_store::{self, StateMachine};
@@ -165,8 +166,8 @@ impl<E: Environment> RaftNode<E> {
         // The server owns the peer identities, which keep the state database open. It drops them when the node stops.
         let server = Arc::new(PeerServer::new(hello, state.clone(), identities, gate.clone(), clocks.clone()));
         let groups = Arc::default();
-        drop(E::Runtime::spawn(heartbeat::beat::<E>(Arc::downgrade(&groups), settings.heartbeat)));
-        drop(E::Runtime::spawn(reclaim_space::<E>(Arc::downgrade(&groups))));
+        spawn_boxed::<E::Runtime>(heartbeat::beat::<E>(Arc::downgrade(&groups), settings.heartbeat));
+        spawn_boxed::<E::Runtime>(reclaim_space::<E>(Arc::downgrade(&groups)));
         let node = RaftNode {
             identity,
             settings,

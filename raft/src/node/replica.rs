@@ -23,6 +23,7 @@ use crate::log_store::Log;
 use crate::member::MemberId;
 use crate::phase::{self, ReplicaStep};
 use crate::registry::{self, ReplicaRecord, Stage};
+use crate::runtime::spawn_boxed;
 use crate::state_store::key;
 use crate::types::GroupId;
 
@@ -131,9 +132,9 @@ impl<E: Environment> RaftNode<E> {
                     tracing::warn!(group = %id, %error, "failed to mark a deleted replica as compacted");
                 }
             };
-            drop(E::Runtime::spawn(async move {
+            spawn_boxed::<E::Runtime>(async move {
                 select(pin!(running.changed()), pin!(compaction)).await;
-            }));
+            });
             Ok(())
         };
         self.run_to_end(id, guard, writes).await

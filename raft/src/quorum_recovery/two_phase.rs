@@ -9,13 +9,15 @@ use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 
 use super::{StagedCopy, swap};
+use crate::btree;
 use crate::identity::directory::write_synced;
 use crate::identity::staging::{RECOVERY, before_recovery, prepared_marker, prepared_recovery};
 use crate::identity::{Error, interrupted_recovery, read_identity};
 use crate::types::NodeId;
 
 fn list(nodes: impl Iterator<Item = NodeId>) -> String {
-    BTreeSet::from_iter(nodes).iter().map(NodeId::to_string).collect::<Vec<_>>().join(", ")
+    let nodes: BTreeSet<_> = btree::collect(nodes);
+    nodes.iter().map(NodeId::to_string).collect::<Vec<_>>().join(", ")
 }
 
 fn sync_dir(path: &Path) -> Result<(), Error> {
@@ -77,7 +79,7 @@ pub fn finish_all_interrupted(data_dirs: &[PathBuf]) -> Result<Vec<PathBuf>, Err
 /// True if all directories still belong to one cluster. This keeps a mistyped path from abandoning a recovery.
 fn is_unswapped(data_dirs: &[PathBuf]) -> Result<bool, Error> {
     let clusters = data_dirs.iter().map(|dir| Ok(read_identity(dir)?.map(|identity| identity.cluster)));
-    Ok(clusters.collect::<Result<BTreeSet<_>, Error>>()?.len() == 1)
+    Ok(btree::try_collect::<BTreeSet<_>, _, Error>(clusters)?.len() == 1)
 }
 
 #[cfg(test)]

@@ -16,6 +16,7 @@ use super::durable::DurableIndex;
 use super::part::ApplyBatch;
 use super::read::Reader;
 use super::{Error, key};
+use crate::btree;
 use crate::clock::GroupClock;
 use crate::consensus::{
     Committed, RaftEntry, RaftLogId, RaftMembership, RaftStoredMembership, Reply, Runtime, SnapshotMeta, Types,
@@ -224,7 +225,7 @@ impl<D: StateDisk> StateMachine<D> {
 /// Passes the current voters to the clock, which needs their number.
 fn note_voters(clock: &GroupClock, applied: &store::Applied) {
     let sets = applied.membership.iter().flat_map(|membership| &membership.voters);
-    clock.set_voters(&sets.flat_map(|set| &set.node_ids).copied().map(MemberId).collect());
+    clock.set_voters(&btree::collect(sets.flat_map(|set| &set.node_ids).copied().map(MemberId)));
 }
 
 fn stored_membership(applied: &store::Applied) -> Result<RaftStoredMembership, Error> {

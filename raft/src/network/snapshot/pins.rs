@@ -7,6 +7,7 @@ use std::time::Duration;
 use tokio::sync::Notify;
 
 use crate::consensus::Runtime;
+use crate::runtime::spawn_boxed;
 
 /// Time for a follower to resume replication after installing a snapshot.
 const CATCH_UP: Duration = Duration::from_secs(5);
@@ -62,10 +63,10 @@ pub(crate) struct LogPin {
 impl LogPin {
     /// Releases the pin after [`CATCH_UP`].
     pub(crate) fn catch_up<RT: Runtime>(self) {
-        drop(RT::spawn(async move {
+        spawn_boxed::<RT>(async move {
             RT::sleep(CATCH_UP).await;
             drop(self);
-        }));
+        });
     }
 }
 
