@@ -1,6 +1,9 @@
 //! The nested messages and enums of events.
 
-use workflow::event::*;
+use workflow::event::{
+    Child, CloseReason, Compensation, Failure, Parent, Queue, RedriveAction, ResultKind, SignalTarget, SkipReason,
+    TaskError, UncertainReason,
+};
 
 use super::error::{Fault, HistoryError};
 use super::field::{Field, Message, One, message};
