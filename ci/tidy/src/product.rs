@@ -10,7 +10,7 @@ pub(crate) const CRATES: &[&str] =
     &["actors", "node", "node/bench", "node/client", "node/server", "proto", "raft", "workflow"];
 
 /// The top-level modules that keep released items for other people's programs.
-const COMPATIBILITY_MODULES: [&str; 2] = ["deprecated", "released"];
+pub(crate) const COMPATIBILITY_MODULES: [&str; 2] = ["deprecated", "released"];
 
 /// One file in the `src/` of a crate.
 pub(crate) struct Source<'t> {

@@ -12,10 +12,10 @@ const INDEX: &str = "docs/errors/README.md";
 
 /// The location of each list of error codes: its file, the text that starts the list, and the text that ends it.
 const LISTS: &[(&str, &str, &str)] =
-    &[("node/src/error.rs", "\ncodes! {", "\n}"), ("workflow/src/task_error.rs", "pub const CODES", "];")];
+    &[("node/server/src/error.rs", "\ncodes! {", "\n}"), ("workflow/src/task_error.rs", "pub const CODES", "];")];
 
-/// The directory that defines the CLI's own errors.
-const PROGRAM: &str = "node/src/";
+/// The folder of the crates that define the CLI's own errors.
+const PROGRAM: &str = "node/";
 const PROGRAM_PAGE: &str = "docs/errors/command-line.md";
 
 static CODE: LazyLock<Option<Regex>> = LazyLock::new(|| Regex::new(r#""([A-Z][A-Z0-9_]*)""#).ok());
@@ -53,7 +53,7 @@ pub fn check(tree: &Tree) -> Vec<Finding> {
 fn unexplained(tree: &Tree) -> Vec<Finding> {
     let page = tree.text(PROGRAM_PAGE).unwrap_or_default();
     let mut found = Vec::new();
-    for (path, text) in tree.files().filter(|(path, _)| path.starts_with(PROGRAM)) {
+    for (path, text) in tree.files().filter(|(path, _)| path.starts_with(PROGRAM) && path.contains("/src/")) {
         let hits = PRINTED.iter().flat_map(|pattern| pattern.captures_iter(text));
         let unnamed =
             hits.filter(|hit| !page.contains(&format!("`{}`", &hit[1])) && tree.text(&self::page(&hit[1])).is_none());
@@ -105,7 +105,7 @@ mod tests {
     #[test]
     fn error_codes_that_have_pages_are_accepted() {
         let found = findings(&[
-            ("node/src/error.rs", API),
+            ("node/server/src/error.rs", API),
             ("workflow/src/task_error.rs", WORKFLOW),
             ("docs/errors/README.md", "[`GONE`](GONE.md) [TIMEOUT](TIMEOUT.md)"),
             ("docs/errors/GONE.md", "# GONE\n"),
@@ -119,7 +119,7 @@ mod tests {
     #[test]
     fn missing_and_orphaned_pages_are_reported() {
         let found = findings(&[
-            ("node/src/error.rs", API),
+            ("node/server/src/error.rs", API),
             ("workflow/src/task_error.rs", "moved elsewhere"),
             ("docs/errors/README.md", ""),
             ("docs/errors/OTHER.md", "# Another\n"),
@@ -127,7 +127,7 @@ mod tests {
         ]);
         let expected = [
             "workflow/src/task_error.rs: there is no code between `pub const CODES` and `];`",
-            "node/src/error.rs: GONE has no page docs/errors/GONE.md",
+            "node/server/src/error.rs: GONE has no page docs/errors/GONE.md",
             "docs/errors/OTHER.md: no list of codes has this one",
             "docs/errors/OTHER.md: its heading is not OTHER",
             "docs/errors/OTHER.md: docs/errors/README.md does not list it",

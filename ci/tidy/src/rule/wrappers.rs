@@ -83,6 +83,10 @@ fn wrappers(crate_name: &str, sources: &[Source<'_>]) -> Vec<Path> {
             found.extend(added_functions(crate_name, source));
             continue;
         }
+        // Most files need not be read.
+        if !product::COMPATIBILITY_MODULES.iter().any(|module| source.text.contains(&format!("{module}::"))) {
+            continue;
+        }
         for export in source.references().iter().filter(|found| found.context.is_export) {
             let Some(target) = export.in_own_crate().filter(|target| is_compatibility(target)) else { continue };
             let names = match target.split_last() {
