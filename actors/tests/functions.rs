@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use orbit_actors::api::{Registered, SendSignal, Task};
 use orbit_actors::internal::FunctionUpdate;
-use orbit_wire::api::{LimitSettings, SetLimitRequest};
+use orbit_wire::api::{LimitSettings, ListKeyedSignalsRequest, SetLimitRequest};
 use orbit_wire::worker::{self as pb, FunctionEntry, UpdateFunctionRequest, UpdateFunctionResponse};
 use tokio::time::sleep;
 
@@ -246,5 +246,25 @@ async fn resuming_a_repeat_reads_only_a_sample_of_its_finished_iterations() {
         code.update([entry("return", "main", "1")]).await;
     }
     assert!(costs[1].allocations <= costs[0].allocations * 3 / 2 || !is_paused(), "{costs:?}");
+    cluster.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn forced_cancel_withdraws_the_keyed_waits_of_a_function() {
+    let cluster = Cluster::start(1, settings(1)).await;
+    let node = cluster.node(1);
+    let until_waits_are = async |count: usize| {
+        let request = ListKeyedSignalsRequest { workflow: "w".into(), key: Some("k".into()), limit: None };
+        let has_count = async || (node.keyed_signals(&request).await.unwrap().waits.len() == count).then_some(());
+        eventually(&format!("{count} keyed waits"), has_count).await;
+    };
+    deploy(node, &WORKFLOW.replace("signals: [go]", "keyed_signals: [go]")).await;
+    begin(node, start("w", "e", "{}")).await;
+    let mut code = Activation::take(node).await;
+    code.update([add("main.a@1", r#"{"kind":"await","target":"go","key":"k"}"#)]).await;
+    until_waits_are(1).await;
+    node.cancel("e", "", true).await.unwrap();
+    until_waits_are(0).await;
+    drop(code);
     cluster.end().await;
 }

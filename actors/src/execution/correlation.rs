@@ -6,8 +6,8 @@ use orbit_raft::Write;
 use orbit_wire::engine::message::Body;
 use orbit_wire::engine::{KeyedSignalState, SignalOffer, SignalReceipt, Subscription};
 use prost::Message as _;
+use workflow::internal::DeliverByKey;
 use workflow::internal::working::{RowChange, RowKind, awaited_signal, function_of, is_keyed_step, keyed_waits};
-use workflow::internal::{DeliverByKey, has_keyed_waits};
 use workflow::key::Key;
 use workflow::state::RunStatus;
 
@@ -101,7 +101,7 @@ fn units_to_compare(loaded: &LoadedRun, changes: &[RowChange], receipts: &[Signa
     // although its unit has not changed.
     let is_resumed = loaded.stored_flags.0 && !head.paused;
     let ends_split_decision = loaded.stored_unfinished && !loaded.unfinished;
-    if (is_resumed || ends_split_decision) && !loaded.run.state().is_over() && has_keyed_waits(definition) {
+    if (is_resumed || ends_split_decision) && !loaded.run.state().is_over() && definition.extras.has_keyed_waits() {
         units.extend(keyed_waits(&loaded.run.facts(head.updated_at_ms)).into_iter().map(|(unit, _)| unit));
     }
     units
@@ -111,7 +111,7 @@ fn units_to_compare(loaded: &LoadedRun, changes: &[RowChange], receipts: &[Signa
 fn withdrawal_hint(loaded: &LoadedRun) -> Option<Write> {
     let (run, head) = (&loaded.run, &loaded.run.state().head);
     let is_cancelled_now = head.force && head.status == RunStatus::Cancelled && !loaded.stored_flags.1;
-    (is_cancelled_now && has_keyed_waits(run.definition())).then(|| {
+    (is_cancelled_now && run.definition().extras.has_keyed_waits()).then(|| {
         let subject = Subject::Subscriptions { prefix: stored::subscription_key(run.execution_id(), head, "") };
         expiry::hint(head.updated_at_ms, &subject, head.updated_at_ms)
     })
