@@ -6,7 +6,7 @@ use axum::response::Response;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use futures::stream::BoxStream;
-use futures::{FutureExt, StreamExt, TryFutureExt, TryStreamExt};
+use futures::{FutureExt, StreamExt, TryStreamExt};
 use orbit_actors::parse_within_budget;
 use prost::{DecodeError, Message};
 use serde::Serialize;
@@ -25,25 +25,15 @@ use crate::{encoding, parse_error};
 /// The response of a streaming method.
 pub(crate) type Replies<T> = tonic::Response<BoxStream<'static, Result<T, Status>>>;
 
-/// Serves a call of a unary method.
-pub(crate) async fn unary<Req, Resp, Fut>(
+/// The encoded response to a request, unless that cannot be decoded.
+pub(crate) type EncodedResponse = Result<BoxFuture<'static, Result<Vec<u8>>>, DecodeError>;
+
+/// Serves a call of a unary method. The handler decodes and encodes, so that tonic's server is compiled once.
+pub(crate) fn unary<'a>(
     request: Request,
     bytes_max: usize,
-    handler: impl Fn(Req) -> Fut + Sync,
-) -> Response
-where
-    Req: Message + Default + 'static,
-    Resp: Message + 'static,
-    Fut: Future<Output = Result<Resp>> + Send + 'static,
-{
-    let encoded = |bytes| Ok(handler(Req::decode(bytes)?).map_ok(|response| response.encode_to_vec()).boxed());
-    unary_encoded(request, bytes_max, &encoded).await
-}
-
-type EncodedHandler<'a> = dyn Fn(Bytes) -> Result<BoxFuture<'static, Result<Vec<u8>>>, DecodeError> + Sync + 'a;
-
-/// The part of [`unary`] that is the same for all methods, so that tonic's server is compiled once.
-fn unary_encoded<'a>(request: Request, bytes_max: usize, handler: &'a EncodedHandler<'a>) -> BoxFuture<'a, Response> {
+    handler: &'a (dyn Fn(Bytes) -> EncodedResponse + Sync),
+) -> BoxFuture<'a, Response> {
     let service = service_fn(move |request: tonic::Request<Bytes>| {
         // gRPC prescribes `INTERNAL` for a request that cannot be decoded.
         let call = handler(request.into_inner()).map_err(|error| Status::internal(error.to_string()));

@@ -14,7 +14,7 @@ mod json_text;
 mod reflection;
 mod router;
 
-pub(crate) use codec::{Replies, json, payload, server_streaming, streaming, unary, within_budget};
+pub(crate) use codec::{EncodedResponse, Replies, json, payload, server_streaming, streaming, unary, within_budget};
 pub(crate) use error::{from_transport, response as error_response, status};
 pub use reflection::DescriptorError;
 pub(crate) use reflection::reflection;

@@ -69,14 +69,27 @@ impl PayloadGuard {
     }
 
     pub(super) fn for_request(&self, request: &impl Name) -> Self {
-        let id = |_| Some(schema::reflect(request).ok()?.get_field_by_name("execution_id")?.as_str()?.to_owned());
+        self.for_reflected(&|| schema::reflect(request))
+    }
+
+    /// The part of [`Self::for_request`] that is compiled once for all messages.
+    fn for_reflected(&self, request: &dyn Fn() -> Result<DynamicMessage>) -> Self {
+        let id = |_| Some(request().ok()?.get_field_by_name("execution_id")?.as_str()?.to_owned());
         Self { execution_id: self.reader.as_ref().and_then(id), ..self.clone() }
     }
 
     /// Audits a read, and hides an error that may quote a payload.
     pub(super) fn outcome<T>(&self, result: Result<T>) -> Result<T> {
-        let reveals = result.as_ref().err().is_none_or(|error| !SHOWN_ERRORS.contains(&error.code));
-        let refusal = result.as_ref().err().map(|error| error.code).filter(|code| *code == Code::Forbidden);
+        match self.audit(result.as_ref().err()) {
+            Some(hidden) => Err(hidden),
+            None => result,
+        }
+    }
+
+    /// Audits a read that ended with `error`, or without one. Returns the replacement for an error that must be hidden.
+    fn audit(&self, error: Option<&Error>) -> Option<Error> {
+        let reveals = error.is_none_or(|error| !SHOWN_ERRORS.contains(&error.code));
+        let refusal = error.map(|error| error.code).filter(|code| *code == Code::Forbidden);
         if let Some(reader) = self.reader.as_ref().filter(|_| refusal.is_some() || (reveals && !self.hides)) {
             reader.record_read(
                 &Change { execution_id: self.execution_id.clone(), ..Change::of_read(self.spec) },
@@ -84,7 +97,7 @@ impl PayloadGuard {
             );
         }
         let hidden = "the message is hidden, because it may quote a payload";
-        result.map_err(|error| if self.hides && reveals { Error::new(error.code, hidden) } else { error })
+        error.filter(|_| self.hides && reveals).map(|error| Error::new(error.code, hidden))
     }
 
     pub(super) fn message<M: Name + Default>(&self, result: Result<M>) -> Result<M> {

@@ -7,18 +7,19 @@ use axum::Router;
 use axum::extract::Request;
 use axum::http::StatusCode;
 use axum::response::Response;
+use bytes::Bytes;
 use futures::future::{BoxFuture, ready};
 use futures::stream::BoxStream;
 use futures::{FutureExt, StreamExt};
 use prost::Name;
-use prost_reflect::MessageDescriptor;
+use prost_reflect::{DynamicMessage, MessageDescriptor};
 use tonic::{Status, Streaming};
 
 use super::redaction::PayloadGuard;
 use crate::access::{Access, Gateway};
 use crate::connection::streams::StreamSlot;
 use crate::error::{Error, Result};
-use crate::grpc::{self, Replies};
+use crate::grpc::{self, EncodedResponse, Replies};
 use crate::http::{self, BodyKind, Call, response, transcode};
 use crate::operation::{Payloads, Spec};
 use crate::schema;
@@ -26,6 +27,11 @@ use crate::schema;
 type HttpHandler<S> = Arc<dyn Fn(S, Call) -> BoxFuture<'static, Result<Response>> + Send + Sync>;
 /// The handler of a gRPC method. Its `usize` argument is the size limit of a request message.
 type GrpcHandler<S> = Arc<dyn Fn(S, Request, usize, PayloadGuard) -> BoxFuture<'static, Response> + Send + Sync>;
+/// The handler of a unary method, on encoded messages.
+type EncodedHandler<S> = Arc<dyn Fn(S, Bytes, &PayloadGuard) -> EncodedResponse + Send + Sync>;
+/// The handler of a derived HTTP operation. Its `bool` is true if the request created something.
+type ReflectedHandler<S> =
+    Arc<dyn Fn(S, DynamicMessage) -> Result<BoxFuture<'static, Result<(bool, DynamicMessage)>>> + Send + Sync>;
 type Descriptor = fn() -> Result<MessageDescriptor>;
 
 /// The operations that a node serves. `S` is the state that handlers get.
@@ -103,18 +109,38 @@ impl<S: Clone + Send + Sync + 'static> Registry<S> {
         Resp: Name + Default + 'static,
         Fut: Future<Output = Result<Resp>> + Send + 'static,
     {
-        let http = move |state, call| async move {
-            let request = transcode::request(&call, schema::descriptor::<Req>()?).await?;
-            let message = handler(state, request.transcode_to().map_err(schema::mismatch)?).await?;
-            let is_created = is_created.is_some_and(|is_created| is_created(&message));
-            let status = if is_created { StatusCode::CREATED } else { StatusCode::OK };
-            response::json(status, &transcode::Json(&schema::reflect(&message)?))
+        let reflected = move |state, request: DynamicMessage| {
+            let respond = move |result: Result<Resp>| {
+                let message = result?;
+                Ok((is_created.is_some_and(|is_created| is_created(&message)), schema::reflect(&message)?))
+            };
+            Ok(handler(state, request.transcode_to().map_err(schema::mismatch)?).map(respond).boxed())
         };
-        let entry = self.add_http(spec, http);
-        entry.shape.messages = Some((schema::descriptor::<Req>, schema::descriptor::<Resp>));
+        let entry =
+            self.add_reflected(spec, (schema::descriptor::<Req>, schema::descriptor::<Resp>), Arc::new(reflected));
         entry.shape.creates = is_created.is_some();
-        entry.shape.body_kind = (!["GET", "DELETE"].contains(&spec.method())).then_some(BodyKind::Json);
         entry.grpc(handler)
+    }
+
+    /// The part of [`Self::add_creating`] that is compiled once for all operations.
+    fn add_reflected(
+        &mut self,
+        spec: &'static Spec,
+        messages: (Descriptor, Descriptor),
+        handler: ReflectedHandler<S>,
+    ) -> &mut Entry<S> {
+        let entry = self.add_http(spec, move |state, call| {
+            let handler = Arc::clone(&handler);
+            async move {
+                let request = transcode::request(&call, messages.0()?).await?;
+                let (is_created, message) = handler(state, request)?.await?;
+                let status = if is_created { StatusCode::CREATED } else { StatusCode::OK };
+                response::json(status, &transcode::Json(&message))
+            }
+        });
+        entry.shape.messages = Some(messages);
+        entry.shape.body_kind = (!["GET", "DELETE"].contains(&spec.method())).then_some(BodyKind::Json);
+        entry
     }
 
     /// Adds an operation whose HTTP handler encodes its own response, which can be a stream or a file. Use the returned
@@ -212,13 +238,20 @@ impl<S: Clone + Send + Sync + 'static> Entry<S> {
         Resp: Name + Default + 'static,
         Fut: Future<Output = Result<Resp>> + Send + 'static,
     {
-        self.check_messages::<Req, Resp>();
+        self.check_messages(Req::full_name, Resp::full_name);
+        self.grpc_encoded(Arc::new(move |state, bytes, guard| {
+            let message = Req::decode(bytes)?;
+            let guard = guard.for_request(&message);
+            Ok(handler(state, message).map(move |result| Ok(guard.message(result)?.encode_to_vec())).boxed())
+        }))
+    }
+
+    /// The part of [`Self::grpc`] that is compiled once for all methods.
+    fn grpc_encoded(&mut self, handler: EncodedHandler<S>) -> &mut Self {
         self.grpc.push(Arc::new(move |state: S, request, bytes_max, guard| {
-            let handler = move |message| {
-                let guard = guard.for_request(&message);
-                handler(state.clone(), message).map(move |result| guard.message(result))
-            };
-            grpc::unary(request, bytes_max, handler).boxed()
+            let handler = Arc::clone(&handler);
+            let handler = move |bytes| handler(state.clone(), bytes, &guard);
+            async move { grpc::unary(request, bytes_max, &handler).await }.boxed()
         }));
         self
     }
@@ -230,7 +263,7 @@ impl<S: Clone + Send + Sync + 'static> Entry<S> {
         Resp: Name + Default + 'static,
         Fut: Future<Output = Result<Replies<Resp>, Status>> + Send + 'static,
     {
-        self.check_messages::<Req, Resp>();
+        self.check_messages(Req::full_name, Resp::full_name);
         debug_assert_ne!(self.spec.payloads, Payloads::Redacted, "this kind of handler cannot be redacted");
         self.grpc.push(Arc::new(move |state: S, request, bytes_max, _| {
             grpc::streaming(request, bytes_max, move |messages| handler(state.clone(), messages)).boxed()
@@ -245,7 +278,7 @@ impl<S: Clone + Send + Sync + 'static> Entry<S> {
         Resp: Name + Default + 'static,
         Fut: Future<Output = Result<BoxStream<'static, Result<Resp>>>> + Send + 'static,
     {
-        self.check_messages::<Req, Resp>();
+        self.check_messages(Req::full_name, Resp::full_name);
         self.grpc.push(Arc::new(move |state: S, request, bytes_max, guard| {
             let handler = move |message, slot| {
                 let guard = guard.for_request(&message);
@@ -269,10 +302,10 @@ impl<S: Clone + Send + Sync + 'static> Entry<S> {
     }
 
     /// Asserts in debug builds that a handler's types match its method in the `.proto` file.
-    fn check_messages<Req: Name, Resp: Name>(&self) {
+    fn check_messages(&self, request: fn() -> String, response: fn() -> String) {
         debug_assert_eq!(
             self.spec.grpc.get(self.grpc.len()).and_then(|path| schema::messages_of(path)),
-            Some((Req::full_name(), Resp::full_name())),
+            Some((request(), response())),
             "the gRPC handler of `{}` does not fit its method in the .proto file",
             self.spec.id
         );
