@@ -31,6 +31,7 @@ pub use crate::storage::batch::BatchDetails;
 pub use crate::storage::completions::completion_token_execution;
 pub use crate::storage::lanes::host_of_url;
 pub use crate::storage::search_index::SCHEDULE_ATTRIBUTE;
+pub use crate::task::spawn_boxed;
 pub use crate::webhook::Webhook;
 pub use crate::webhook::headers::is_hidden_header;
 pub use crate::webhook::mapping::WebhookRequest;

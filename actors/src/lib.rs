@@ -21,7 +21,7 @@
 //! - `correlation`: matches keyed signals with waits
 //! - `dispatch`: task queues and worker sessions
 //! - `definitions`: deployed workflows
-//! - `peer`: calls to other nodes; `detach`: writes that outlive their caller
+//! - `peer`: calls to other nodes; `detach`: writes that outlive their caller; `task`: spawns background tasks
 //! - `explain`: says what a run waits for, or why it failed
 //! - `storage`: keys, rows, indexes and queries; [`history`]: the encoding of events
 //! - `webhook`: the settings and expressions of webhooks
@@ -80,6 +80,7 @@ mod schedule;
 mod settings;
 mod shard;
 mod storage;
+mod task;
 #[doc(hidden)]
 pub mod telemetry;
 mod webhook;

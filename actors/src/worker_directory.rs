@@ -33,6 +33,7 @@ use crate::execution::Request;
 use crate::id::ShardId;
 use crate::peer::{PeerClient, RpcError};
 use crate::routing::{Router, wire};
+use crate::task::spawn_boxed;
 use crate::{api, format};
 use demand_schedule::DemandSchedule;
 
@@ -107,10 +108,10 @@ impl WorkerDirectory {
     /// Starts the directory's loops, which run until they are aborted.
     pub(crate) fn spawn(self: &Arc<Self>) -> Vec<JoinHandle<()>> {
         vec![
-            tokio::spawn(Arc::clone(self).send_liveness()),
-            tokio::spawn(Arc::clone(self).send_demand()),
-            tokio::spawn(Arc::clone(self).send_reports()),
-            tokio::spawn(Arc::clone(self).send_matches()),
+            spawn_boxed(Arc::clone(self).send_liveness()),
+            spawn_boxed(Arc::clone(self).send_demand()),
+            spawn_boxed(Arc::clone(self).send_reports()),
+            spawn_boxed(Arc::clone(self).send_matches()),
         ]
     }
 
@@ -211,12 +212,12 @@ impl fmt::Debug for DirectoryPeers {
 impl Peers for DirectoryPeers {
     fn fetch(&self, node: NodeId, session: Arc<str>, slots: Vec<Slot>) {
         let Some(workers) = self.0.upgrade() else { return };
-        tokio::spawn(async move { workers.fetch(node, session, slots).await });
+        spawn_boxed(async move { workers.fetch(node, session, slots).await });
     }
 
     fn requeue(&self, token: Token, reason: UncertainReason, claimant: Option<Arc<str>>) {
         let Some(router) = self.0.upgrade().and_then(|workers| workers.router()) else { return };
-        tokio::spawn(async move {
+        spawn_boxed(async move {
             let id = token.execution_id.clone();
             let shard = router.shard(&id);
             if claimant.is_some()
@@ -231,7 +232,7 @@ impl Peers for DirectoryPeers {
 
     fn stop(&self, home: NodeId, session: Arc<str>, token: Token) {
         let Some(workers) = self.0.upgrade() else { return };
-        tokio::spawn(async move {
+        spawn_boxed(async move {
             let stop = node::StopTask { worker_session_id: session.to_string(), token: token.to_string() };
             // Ignore a failure: heartbeat responses repeat the cancellation.
             let _ = workers.call(home, workers::What::StopTask(stop)).await;

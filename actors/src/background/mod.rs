@@ -22,6 +22,7 @@ use tokio::task::JoinHandle;
 use crate::routing::Router;
 use crate::settings::Settings;
 use crate::shard::Shard;
+use crate::task::spawn_boxed;
 
 pub(crate) mod activity_recorder;
 mod batch_action;
@@ -43,26 +44,26 @@ pub(crate) mod trace_exporter;
 /// Starts the loops of a replica. They run until they are aborted.
 pub(crate) fn spawn_for_replica(router: &Arc<Router>, shard: &Arc<Shard>, settings: &Settings) -> Vec<JoinHandle<()>> {
     let mut tasks = vec![
-        tokio::spawn(retention::run(Arc::clone(shard))),
-        tokio::spawn(outbox_sender::run(Arc::clone(router), Arc::clone(shard))),
-        tokio::spawn(batch_runner::run(Arc::clone(router), Arc::clone(shard), settings.batch_rate)),
-        tokio::spawn(scheduler::run(Arc::clone(router), Arc::clone(shard))),
-        tokio::spawn(permit_owner::run(Arc::clone(router), Arc::clone(shard))),
-        tokio::spawn(claim_reviewer::run(Arc::clone(shard))),
-        tokio::spawn(stall_detector::run(Arc::clone(shard))),
-        tokio::spawn(activity_recorder::run(Arc::clone(router), Arc::clone(shard))),
-        tokio::spawn(problem_indexer::run(Arc::clone(shard))),
+        spawn_boxed(retention::run(Arc::clone(shard))),
+        spawn_boxed(outbox_sender::run(Arc::clone(router), Arc::clone(shard))),
+        spawn_boxed(batch_runner::run(Arc::clone(router), Arc::clone(shard), settings.batch_rate)),
+        spawn_boxed(scheduler::run(Arc::clone(router), Arc::clone(shard))),
+        spawn_boxed(permit_owner::run(Arc::clone(router), Arc::clone(shard))),
+        spawn_boxed(claim_reviewer::run(Arc::clone(shard))),
+        spawn_boxed(stall_detector::run(Arc::clone(shard))),
+        spawn_boxed(activity_recorder::run(Arc::clone(router), Arc::clone(shard))),
+        spawn_boxed(problem_indexer::run(Arc::clone(shard))),
     ];
     let tracing = shard.context.telemetry.tracing.clone();
-    tasks.extend(tracing.map(|tracing| tokio::spawn(trace_exporter::run(Arc::clone(shard), tracing))));
+    tasks.extend(tracing.map(|tracing| spawn_boxed(trace_exporter::run(Arc::clone(shard), tracing))));
     tasks
 }
 
 /// Starts the loops of the metadata group. They run until they are aborted.
 pub(crate) fn spawn_for_metadata(router: &Arc<Router>) -> Vec<JoinHandle<()>> {
     vec![
-        tokio::spawn(registration_pruner::run(Arc::clone(router))),
-        tokio::spawn(clock_recorder::run(Arc::clone(router))),
-        tokio::spawn(resume_barrier::run(Arc::clone(router))),
+        spawn_boxed(registration_pruner::run(Arc::clone(router))),
+        spawn_boxed(clock_recorder::run(Arc::clone(router))),
+        spawn_boxed(resume_barrier::run(Arc::clone(router))),
     ]
 }

@@ -14,6 +14,7 @@ use super::store::BackupFault;
 use crate::error::{Code, Error, Result};
 use crate::failure::of_storage;
 use crate::peer::PeerClient;
+use crate::task::spawn_boxed;
 
 /// Approximate size of a file. It bounds the memory that a backup or a restore needs.
 pub(super) const FILE_BYTES_MAX: u64 = 8 << 20;
@@ -59,7 +60,7 @@ impl Uploader {
             let snapshot = group.hold_state().await.map_err(of_storage)?;
             let image = BackupImage { upload: request.upload, index: snapshot.at().index, ..BackupImage::default() };
             *current = Some(ImageUpload { snapshot, image, next_key: Vec::new(), used_at: Instant::now() });
-            tokio::spawn(release_when_idle(Arc::downgrade(&self.0), request.upload));
+            spawn_boxed(release_when_idle(Arc::downgrade(&self.0), request.upload));
         }
         let is_asked_for =
             |upload: &&mut ImageUpload| (upload.image.upload, upload.image.files) == (request.upload, request.file);

@@ -25,6 +25,7 @@ use crate::format::Formats;
 use crate::peer::PeerClient;
 use crate::routing::Router;
 use crate::settings::Settings;
+use crate::task::spawn_boxed;
 use crate::worker_directory::WorkerDirectory;
 use availability::Availability;
 
@@ -108,16 +109,16 @@ impl Cluster {
     /// Starts the control loops of the node and the metadata group, which run until they are aborted.
     pub(crate) fn spawn(self: &Arc<Self>, clocks: PeerClocks) -> Vec<JoinHandle<()>> {
         vec![
-            tokio::spawn(announce::run(Arc::clone(self), self.meta().clone())),
-            tokio::spawn(health_monitor::run(Arc::clone(self), self.settings.disk.clone(), clocks)),
-            tokio::spawn(placement::run(Arc::clone(self))),
+            spawn_boxed(announce::run(Arc::clone(self), self.meta().clone())),
+            spawn_boxed(health_monitor::run(Arc::clone(self), self.settings.disk.clone(), clocks)),
+            spawn_boxed(placement::run(Arc::clone(self))),
             self.spawn_for_replica(self.meta().clone()),
         ]
     }
 
     /// Starts the control loop of one replica, which runs until it is aborted.
     pub(crate) fn spawn_for_replica(self: &Arc<Self>, group: GroupHandle) -> JoinHandle<()> {
-        tokio::spawn(rebalancer::run(Arc::clone(self), group))
+        spawn_boxed(rebalancer::run(Arc::clone(self), group))
     }
 
     /// The Raft groups on this node, the metadata group first.

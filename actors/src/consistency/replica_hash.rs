@@ -15,6 +15,7 @@ use tokio::task::JoinHandle;
 
 use crate::error::{Code, Error, Result};
 use crate::failure::of_storage;
+use crate::task::spawn_boxed;
 
 /// Timeout for the barrier to be applied.
 pub(super) const BARRIER_WAIT: Duration = Duration::from_secs(60);
@@ -62,7 +63,7 @@ impl Replicas {
         }
         let watched = group.watch(&mark).map_err(|_| overloaded())?;
         let (sender, hashed) = watch::channel(HashProgress::default());
-        let task = tokio::spawn(hold_and_hash(watched, sender));
+        let task = spawn_boxed(hold_and_hash(watched, sender));
         known.insert(mark.to_bytes(), Replica { hashed, task });
         Ok(ReplicaAnswer { applied: applied(group), ..ReplicaAnswer::default() })
     }

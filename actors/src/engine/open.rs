@@ -35,6 +35,7 @@ use crate::routing::deletion_audit::DeletionAudit;
 use crate::routing::{self, Router};
 use crate::settings::Settings;
 use crate::storage::backup;
+use crate::task::spawn_boxed;
 use crate::telemetry::{Telemetry, Tracing};
 use crate::worker_directory::WorkerDirectory;
 
@@ -120,9 +121,9 @@ impl EngineCore {
         super::telemetry::observe_placement(telemetry.instruments.meter(), &cluster);
         super::backups::observe(telemetry.instruments.meter(), &backups);
         let mut tasks = vec![
-            tokio::spawn(router.dispatcher.clone().run_timers()),
-            tokio::spawn(become_ready(Arc::clone(&router), availability, ready.clone())),
-            tokio::spawn(coordinator::run(Arc::clone(&backups))),
+            spawn_boxed(router.dispatcher.clone().run_timers()),
+            spawn_boxed(become_ready(Arc::clone(&router), availability, ready.clone())),
+            spawn_boxed(coordinator::run(Arc::clone(&backups))),
         ];
         tasks.extend(background::spawn_for_metadata(&router));
         tasks.extend(workers.spawn());
@@ -133,9 +134,9 @@ impl EngineCore {
             manager.node().set_call_handler(Arc::new(PeerServer(engine.clone())));
             router.reruns.get_or_init(|| Box::new(BatchReruns(engine.clone())));
             let (replica_manager, meta) = (Arc::new(Mutex::new(Some(manager))), router.definitions.meta().clone());
-            tasks.push(tokio::spawn(ReplicaManager::run(Arc::clone(&replica_manager), meta)));
+            tasks.push(spawn_boxed(ReplicaManager::run(Arc::clone(&replica_manager), meta)));
             let (eraser, erasures) = Eraser::new(router.clone(), replica_manager.clone(), data_dir, erase_interval);
-            tasks.push(tokio::spawn(erasures));
+            tasks.push(spawn_boxed(erasures));
             let running = Running { router, workers, cluster, backups, eraser, replicas: Replicas::default(), tasks };
             let running = RwLock::new(Some(Arc::new(running)));
             Inner { replica_manager, running, random, checker, identity, pool, ready, incompatible, stale }

@@ -27,6 +27,7 @@ use crate::settings::Settings;
 use crate::shard::Shard;
 use crate::shard::supervisor::Supervisor;
 use crate::storage::placement;
+use crate::task::spawn_boxed;
 
 /// Minimum time between two rounds.
 const ROUND_INTERVAL: Duration = Duration::from_millis(25);
@@ -207,7 +208,7 @@ impl ReplicaManager {
         router.add_replica(Arc::clone(&shard));
         let mut tasks = background::spawn_for_replica(router, &shard, settings);
         tasks.push(cluster.spawn_for_replica(group));
-        tasks.push(tokio::spawn(router.local_replica(id)?.announce_elections()));
+        tasks.push(spawn_boxed(router.local_replica(id)?.announce_elections()));
         self.running.insert(id, RunningReplica { shard, supervisor, tasks });
         Ok(())
     }

@@ -15,6 +15,7 @@ use super::{LocalReplica, ReadRegistry, ShardClient, ShardRead};
 use crate::error::Result;
 use crate::failure::no_leader;
 use crate::storage::read::updates::{StreamCursor, UpdatePage, applied_index};
+use crate::task::spawn_boxed;
 use crate::wire_format::Proto;
 
 mod feed;
@@ -36,7 +37,7 @@ impl ShardClient {
         request: &pb::StreamExecutionRequest,
     ) -> Result<(StreamCursor, StreamListener)> {
         let cursor = self.read(OpenStream { request: Proto(request.clone()) }).await?;
-        let start_feed = || drop(tokio::spawn(self.clone().feed_streams()));
+        let start_feed = || drop(spawn_boxed(self.clone().feed_streams()));
         let listener = self.listeners().listen(&cursor.id, cursor.log_index, start_feed);
         Ok((cursor, listener))
     }

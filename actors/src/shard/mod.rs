@@ -18,6 +18,7 @@ use crate::dispatch::Refill;
 use crate::error::{Code, Error};
 use crate::execution::{Envelope, Eviction, ExecutionActor, ExecutionArgs, InputQueue, ShardMsg};
 use crate::failure::not_leader;
+use crate::task::spawn_boxed;
 use residents::Residents;
 
 mod containment;
@@ -96,7 +97,7 @@ impl Actor for ShardActor {
         let ShardArgs { context, leads, resident_max: alive_max, resident_bytes_max: alive_bytes_max } = args;
         let (mut leadership, prepared) = (context.group.leadership(), Arc::clone(&context));
         let shard = myself.clone();
-        let watcher = tokio::spawn(async move {
+        let watcher = spawn_boxed(async move {
             loop {
                 let now = *leadership.borrow_and_update();
                 if matches!(now, Leadership::Leader { .. }) {
@@ -234,7 +235,7 @@ impl ShardState {
     }
 
     fn start_timers(&self, myself: &ActorRef<ShardMsg>) -> JoinHandle<()> {
-        tokio::spawn(timer_loop::run(Arc::clone(&self.context), myself.clone()))
+        spawn_boxed(timer_loop::run(Arc::clone(&self.context), myself.clone()))
     }
 
     /// Recovers the previous leader's pending work. In a paused cluster, tasks and timers are recovered later, by

@@ -22,6 +22,7 @@ use crate::context::Context;
 use crate::error::Result;
 use crate::execution::{Envelope, Input, Request, ShardMsg};
 use crate::failure;
+use crate::task::spawn_boxed;
 
 /// Time for which a task result is held before it is rejected. Holding it slows down a worker's resends, whatever
 /// backoff the worker uses.
@@ -82,7 +83,7 @@ pub(super) fn apply_policy(
         ReadOnlyPolicy::Discard => {}
         policy @ (ReadOnlyPolicy::Hold | ReadOnlyPolicy::Defer) => {
             let (context, shard) = (Arc::clone(context), shard.clone());
-            tokio::spawn(async move {
+            spawn_boxed(async move {
                 let mut leadership = context.group.leadership();
                 tokio::select! {
                     writable = until_writable(&context, policy) => if let Err(error) = writable {

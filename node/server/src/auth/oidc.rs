@@ -9,6 +9,7 @@ use std::time::Duration;
 use jsonwebtoken::errors::ErrorKind;
 use jsonwebtoken::jwk::Jwk;
 use jsonwebtoken::{AlgorithmFamily, DecodingKey, Header, Validation};
+use orbit_actors::internal::spawn_boxed;
 use serde_json::Value;
 use tokio::sync::{Notify, Semaphore, watch};
 
@@ -105,7 +106,7 @@ impl Issuer {
         let source = KeySource::watch(options, reloader)?;
         let (state, refresh, checking) = (watch::Sender::default(), Notify::new(), Arc::new(Semaphore::new(1)));
         let issuer = Arc::new(Self { name, audience, state, refresh, checking, senders: Default::default() });
-        tokio::spawn(Arc::clone(&issuer).keep_keys_current(source, reloader.changes()));
+        spawn_boxed(Arc::clone(&issuer).keep_keys_current(source, reloader.changes()));
         Ok(issuer)
     }
 

@@ -15,6 +15,7 @@ use std::time::Duration;
 use orbit_actors::api::{Complete, Delivery, Task};
 use orbit_actors::engine::{Connection, EngineCore};
 use orbit_actors::error::{Code, Error};
+use orbit_actors::internal::spawn_boxed;
 use tokio::task::{AbortHandle, Id, JoinHandle, JoinSet};
 use tokio::time::{Instant, MissedTickBehavior};
 use tokio_util::sync::CancellationToken;
@@ -51,7 +52,7 @@ impl Worker {
         let connection = engine.connect_built_in(incarnation, &[])?;
         let (stop, adapter) = (CancellationToken::new(), Adapter::new(settings));
         let carrying = WorkerLoop { engine, incarnation, adapter, held: HashMap::new(), tasks: JoinSet::new() };
-        let carrying = tokio::spawn(carrying.run(connection, stop.clone()));
+        let carrying = spawn_boxed(carrying.run(connection, stop.clone()));
         Ok(Self { stop, carrying })
     }
 

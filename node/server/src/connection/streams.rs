@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use http::{Extensions, Version};
+use orbit_actors::internal::spawn_boxed;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio_util::sync::CancellationToken;
 
@@ -66,7 +67,7 @@ impl StreamSlot {
     /// Releases the slot of a failed stream, and later closes its connection, in case the client is not reading.
     pub(crate) fn disconnect_after(self, grace: Duration) {
         if let Some(close) = self.close {
-            tokio::spawn(async move {
+            spawn_boxed(async move {
                 tokio::time::sleep(grace).await;
                 close.cancel();
             });

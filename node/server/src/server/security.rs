@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use opentelemetry::metrics::Meter;
+use orbit_actors::internal::spawn_boxed;
 use orbit_raft::internal::GrpcConnector;
 
 use crate::access::AccessControl;
@@ -54,7 +55,7 @@ impl Security {
                 tracing::warn!("{key} is set, so this node is not secure; unset it when the migration is complete");
             }
         }
-        tokio::spawn(reloader.run());
+        spawn_boxed(reloader.run());
         Ok(Self { api, peer, connector, token_relay, access: Arc::new(AccessControl { authenticator, audit }) })
     }
 }

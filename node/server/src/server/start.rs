@@ -5,6 +5,7 @@ use futures::future::BoxFuture;
 use futures::future::join;
 use orbit_actors::engine::{self, EngineCore};
 use orbit_actors::format;
+use orbit_actors::internal::spawn_boxed;
 use orbit_actors::internal::{BackupSettings, EngineOptions, PlacementOptions, ProgressOptions};
 use orbit_raft::clock::SystemClock;
 use orbit_raft::disk::FatalHook;
@@ -163,7 +164,7 @@ impl<'a> Startup<'a> {
         listeners.grpc_switch.set(grpc);
         listeners.http_switch.set(addresses::advertise_grpc_port(http, listeners.addresses.grpc.port()));
         let publish = publish_readiness(engine.ready(), service.node().grpc_health.clone());
-        let readiness = tokio::spawn(join(listeners.caught_up.clone().watch(engine), publish).map(drop));
+        let readiness = spawn_boxed(join(listeners.caught_up.clone().watch(engine), publish).map(drop));
         // This cannot fail, because nothing else sets the cell.
         let _ = listeners.service_cell.set(service.clone());
         let (addresses, data_dir) = (listeners.addresses, config.data_dir.clone());

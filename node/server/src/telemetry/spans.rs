@@ -12,6 +12,7 @@ use opentelemetry::{Context, KeyValue};
 use opentelemetry_otlp::SpanExporter;
 use opentelemetry_sdk::error::OTelSdkResult;
 use opentelemetry_sdk::trace::{Span, SpanData, SpanProcessor};
+use orbit_actors::internal::spawn_boxed;
 use orbit_actors::telemetry::SpanSink;
 use tokio::runtime::Handle;
 use tokio::sync::mpsc;
@@ -72,7 +73,7 @@ impl SpanQueue {
         }
         let (node_spans, mut queue) = mpsc::channel(queue_max);
         let this = Self { sender: Arc::clone(&sender), node_spans, runtime: Handle::current() };
-        tokio::spawn(async move {
+        spawn_boxed(async move {
             let mut spans = Vec::new();
             while queue.recv_many(&mut spans, queue_max).await > 0 {
                 Arc::clone(&sender).send(std::mem::take(&mut spans)).await;

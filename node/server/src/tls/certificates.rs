@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use opentelemetry::KeyValue;
 use opentelemetry::metrics::Meter;
+use orbit_actors::internal::spawn_boxed;
 use rustls::client::danger::ServerCertVerifier;
 use rustls::client::{WebPkiServerVerifier, verify_server_name};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
@@ -165,7 +166,7 @@ pub(crate) fn watch_expiry(mut certificates: Watched<Certificates>, meter: &Mete
     };
     observe("orbit.tls.certificate.expiry_timestamp", "Expiry of a certificate, as Unix time.", |period| period.end);
     observe("orbit.tls.certificate.lifetime", "Total validity period of a certificate.", Validity::lifetime);
-    tokio::spawn(async move {
+    spawn_boxed(async move {
         loop {
             let mut next_check = DAY;
             for (certificate, validity) in &certificates.get().expiry {

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use orbit_actors::internal::spawn_boxed;
 use orbit_wire::api as pb;
 
 use crate::access::audit::Change;
@@ -44,7 +45,7 @@ async fn start(service: Service, _: pb::StartErasureRequest) -> Result<pb::Erasu
     let erasure = service.engine().start_erasure().await?;
     let requested_at_ms = erasure.requested_at_ms();
     service.access().record_outcome(&Change::of(&START), "STARTED");
-    tokio::spawn(async move {
+    spawn_boxed(async move {
         let outcome = tokio::select! {
             outcome = await_outcome(&service, requested_at_ms) => outcome,
             () = health::closing(service.node().lifecycle.clone()) => Code::OutcomeUnknown.as_str(),
