@@ -22,7 +22,7 @@ use workflow::definition::{Definition, Kind, UndoAction};
 use workflow::document::{Compiled, Format};
 use workflow::expression::Template;
 use workflow::internal::working::LoadedDefinition;
-use workflow::internal::{CompiledDocument, compile_documents};
+use workflow::internal::{CollectTree, CompiledDocument, compile_documents};
 
 use crate::api::{RegisteredWorkflow, StoredWorkflow};
 use crate::error::{Code, Error, Result};
@@ -335,7 +335,7 @@ pub(crate) fn not_compiled() -> Error {
 /// Every workflow that a definition may start, with the version that it pins.
 fn children(definition: &Definition) -> BTreeSet<(String, String)> {
     let mut children: BTreeSet<_> =
-        definition.workflows.iter().map(|(name, version)| (name.clone(), version.to_string())).collect();
+        definition.workflows.iter().map(|(name, version)| (name.clone(), version.to_string())).collect_tree();
     let mut pinned = |name: &Template, version: &Option<Version>| {
         let name = name.constant().and_then(|name| name.as_str().map(str::to_owned));
         children.extend(name.zip(version.as_ref().map(Version::to_string)));

@@ -16,6 +16,7 @@ use std::time::Duration;
 use orbit_raft::NodeId;
 use orbit_raft::clock::ClockSkew;
 use tokio::time::Instant;
+use workflow::internal::CollectTree;
 
 use crate::disk::{DiskLevel, DiskLimits, DiskSpace, Gauge};
 
@@ -229,7 +230,7 @@ impl ClusterHealth {
         now: Instant,
         wanted: impl Fn(Option<NodeHealth>) -> bool,
     ) -> BTreeSet<NodeId> {
-        self.with(|state| voters.iter().filter(|node| wanted(state.of(**node, self.me, now))).copied().collect())
+        self.with(|state| voters.iter().filter(|node| wanted(state.of(**node, self.me, now))).copied().collect_tree())
     }
 }
 

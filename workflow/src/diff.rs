@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Map, Value as Json};
 
+use crate::collect::CollectTree;
 use crate::definition::Definition;
 
 /// The `parent` of a top-level step. No step can have this id.
@@ -124,7 +125,7 @@ impl DefinitionDiff {
         }
         if let (Some(Json::Object(before)), Some(Json::Object(after))) = (before, after) {
             let length = field.len();
-            for name in before.keys().chain(after.keys()).collect::<BTreeSet<_>>() {
+            for name in before.keys().chain(after.keys()).collect_tree::<BTreeSet<_>>() {
                 field.extend([if length == 0 { "" } else { "." }, name.as_str()]);
                 self.compare(step, field, before.get(name), after.get(name));
                 field.truncate(length);

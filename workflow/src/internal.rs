@@ -10,6 +10,7 @@ pub use crate::calendar::{Cron, Zone};
 pub use crate::case::explore::{
     Exploration, ExploreError, ExploreOptions, ExploredCase, Finding, FindingLevel, RunBatch, explore,
 };
+pub use crate::collect::CollectTree;
 pub use crate::command::deliver_by_key::DeliverByKey;
 pub use crate::command::migration::{MigrationCheck, MigrationFinding};
 pub use crate::command::next_run::{check_creation, is_carrying_signals};

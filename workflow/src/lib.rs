@@ -8,6 +8,7 @@
 //!
 //! # Language
 //!
+//! - `collect`: builds B-trees without a sort
 //! - [`value`]: JSON values for expressions, and payloads that are kept byte for byte
 //! - `excerpt`, `suggestion`: parts of messages; `sparse`: JSON without absent fields; [`failpoint`]: deliberate bugs
 //! - `stop`: ends costly work early; `size_limit`: the size limits of a run
@@ -47,6 +48,7 @@
 mod backtest;
 mod calendar;
 pub mod case;
+mod collect;
 pub mod command;
 pub mod contract;
 pub mod decide;

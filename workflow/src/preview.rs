@@ -6,6 +6,7 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
+use crate::collect::CollectTree;
 use crate::command::run::{Batch, CommandError, Run, RunCommand};
 use crate::command::{Cancel, Command, CommandContext, Refusal, Resume, TimeoutDue, TimerDue};
 use crate::event::working::{Event, Recorded, StepAttemptFailed, StepAttemptUncertain, StepSucceeded};
@@ -143,7 +144,7 @@ impl Trial {
         let timers = state.timers.iter().filter_map(|(name, timer)| Some((timer.fire_at_ms?, name.clone())));
         let timers = timers.chain(state.head.timeout_at_ms.map(|due_ms| (due_ms, Key::root())));
         let due: BTreeSet<_> =
-            timers.filter(|(due_ms, name)| *due_ms <= self.overdue_ms && &**name != START_TIMER).collect();
+            timers.filter(|(due_ms, name)| *due_ms <= self.overdue_ms && &**name != START_TIMER).collect_tree();
         self.effects.begin_resume();
         self.assume(Resume, Stage::Resumed);
         for (_, timer) in due {

@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 
 use orbit_wire::api::Problem;
 use serde::{Deserialize, Serialize};
+use workflow::internal::CollectTree;
 
 use super::{ExecutionPage, ListExecutions, StatusWord, Summary};
 pub use comparison::Comparison;
@@ -128,7 +129,7 @@ impl ExecutionQuery {
 
     /// The statuses to filter by. Empty if the query has no status filter.
     pub(crate) fn distinct_statuses(&self) -> BTreeSet<StatusWord> {
-        self.given_statuses().iter().copied().collect()
+        self.given_statuses().iter().copied().collect_tree()
     }
 
     pub(crate) fn accepts_status(&self, status: StatusWord) -> bool {

@@ -15,6 +15,7 @@ use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use orbit_wire::engine::{BatchError, BatchRecord};
 use tokio::time::Instant;
+use workflow::internal::CollectTree;
 
 use super::batch_action::{ChunkResult, INITIAL_BACKOFF, apply_chunk};
 use crate::api::query::{ExecutionQuery, IdPage};
@@ -154,8 +155,13 @@ async fn run_batch(router: &Arc<Router>, shard: &Shard, rate: u32, id: &str) -> 
 fn answering_shards(router: &Router, record: &BatchRecord, errors: &[BatchError]) -> BTreeSet<u16> {
     let is_unavailable =
         |error: &&BatchError| [Code::NoLeader, Code::OutcomeUnknown].iter().any(|code| code.as_str() == error.code);
-    let unanswered: BTreeSet<_> = errors.iter().filter(is_unavailable).map(|error| &error.execution_id).collect();
-    record.under_way.iter().filter(|id| !unanswered.contains(id)).map(|id| shard_of(id, router.shard_count())).collect()
+    let unanswered: BTreeSet<_> = errors.iter().filter(is_unavailable).map(|error| &error.execution_id).collect_tree();
+    record
+        .under_way
+        .iter()
+        .filter(|id| !unanswered.contains(id))
+        .map(|id| shard_of(id, router.shard_count()))
+        .collect_tree()
 }
 
 /// Stores the counts of a batch that was stopped during a chunk.

@@ -11,6 +11,7 @@ use futures::future::join_all;
 use orbit_wire::engine::LimitKey;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
+use workflow::internal::CollectTree;
 
 use crate::context::Context;
 use crate::error::Result;
@@ -53,7 +54,7 @@ impl Barrier {
     /// Takes the keys for one commit.
     pub(super) fn take_ordered(&self) -> NewestWaiters {
         let mut ordered = lock(&self.ordered);
-        let taken = std::iter::from_fn(|| ordered.pop_first()).take(KEYS_MAX).collect();
+        let taken = std::iter::from_fn(|| ordered.pop_first()).take(KEYS_MAX).collect_tree();
         if !ordered.is_empty() {
             self.passed.notify_one();
         }
@@ -65,7 +66,8 @@ impl Barrier {
         loop {
             self.requested.notified().await;
             let (keys, began) = (std::mem::take(&mut *lock(&self.unordered)), Instant::now());
-            let addresses = &keys.keys().cloned().map(|(limit_id, key)| address(&LimitKey { limit_id, key })).collect();
+            let addresses =
+                &keys.keys().cloned().map(|(limit_id, key)| address(&LimitKey { limit_id, key })).collect_tree();
             let waits = (0..router.shard_count()).zip(timeouts).map(|(source, wait)| async move {
                 let received = async {
                     while await_requests(owner, &router.shard_at(source), addresses).await.is_err() {

@@ -4,6 +4,7 @@ use futures::{StreamExt, TryStreamExt, stream};
 use orbit_wire::api as pb;
 use orbit_wire::engine::{BackupManifest, RestorePoint};
 use uuid::Uuid;
+use workflow::internal::CollectTree;
 
 use super::layout::{Folder, Segment, backup_id, is_backup_id};
 use super::store::{BackupFault, BackupStore};
@@ -154,7 +155,7 @@ impl<'a> Catalog<'a> {
 
     async fn folders_of_one_cluster(self, cluster: Option<&str>) -> Result<Vec<Folder<'a>>> {
         let folders = self.folders(cluster).await?;
-        let clusters: std::collections::BTreeSet<_> = folders.iter().map(|folder| &folder.cluster).collect();
+        let clusters: std::collections::BTreeSet<_> = folders.iter().map(|folder| &folder.cluster).collect_tree();
         if clusters.len() > 1 {
             let message = format!("the target has backups of the clusters {clusters:?}; name a cluster or a backup");
             return Err(Error::new(Code::InvalidRequest, message));

@@ -20,6 +20,7 @@ use orbit_raft::{NodeId, PeerAddress, SupportedFormats};
 use orbit_wire::engine::NodeRecord;
 use orbit_wire::node::{Join, Membership, answer, membership, question};
 use tokio::time::Instant;
+use workflow::internal::CollectTree;
 
 use super::members::{self, Nodes};
 use super::{Cluster, bootstrap};
@@ -81,7 +82,7 @@ impl Cluster {
             self.router.pause.update(meta.read(crate::storage::backup::restore)?.value);
         }
         if let Ok(drained) = meta.read(crate::storage::drained_workers::read) {
-            self.router.dispatcher.set_drained_workers(drained.value.ids.into_iter().collect());
+            self.router.dispatcher.set_drained_workers(drained.value.ids.into_iter().collect_tree());
         }
         if self.formats.allows(format::CLUSTERS).is_err() {
             return Ok(());
@@ -89,7 +90,7 @@ impl Cluster {
         let nodes = members::nodes(meta)?;
         let addresses = nodes.iter().filter(|(node, _)| **node != self.peers.me);
         self.peers
-            .set_addresses(addresses.map(|(node, record)| (*node, PeerAddress(record.address.clone()))).collect());
+            .set_addresses(addresses.map(|(node, record)| (*node, PeerAddress(record.address.clone()))).collect_tree());
         let stored_zone = meta.read(|reader| placement::zone(reader, self.peers.me))?;
         match self.announcement(&nodes, stored_zone.as_ref(), confirmed) {
             Some(join) => self.announce(&nodes, join).await,

@@ -16,6 +16,7 @@ use std::time::Duration;
 
 use orbit_raft::{GroupId, NodeId};
 use tokio::time::Instant;
+use workflow::internal::CollectTree;
 
 use crate::id::ShardId;
 
@@ -112,7 +113,7 @@ impl Availability {
         }
         self.is_total_outage = outage.shards.len() + 1 == groups.len();
         let stalled = lost_since.iter().filter(|(_, since)| !self.is_total_outage && now - **since >= STALL_TIME);
-        self.stalled = stalled.map(|(group, _)| *group).collect();
+        self.stalled = stalled.map(|(group, _)| *group).collect_tree();
         self.lost_since = lost_since;
         self.outage = Some(outage).filter(|outage| *outage != Outage::default());
     }
@@ -120,7 +121,7 @@ impl Availability {
     /// Corrects the outage in a partial partition, where the nodes in `running` are behind broken links. `is_served`
     /// says whether this node reaches a group's leader, and that leader a quorum.
     pub(super) fn allow_for_broken_links(&mut self, running: &BTreeSet<NodeId>, is_served: impl Fn(u16) -> bool) {
-        self.broken_links = running.iter().map(|node| node.0).collect();
+        self.broken_links = running.iter().map(|node| node.0).collect_tree();
         let Some(outage) = self.outage.as_mut().filter(|_| !running.is_empty()) else { return };
         outage.running = &self.broken_links & &outage.nodes;
         // A node that reaches no quorum itself stays cut off, so that its workers move to better nodes.

@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use orbit_raft::NodeId;
+use workflow::internal::CollectTree;
 
 /// Consecutive rounds after which a link counts as broken. They outlast a health report, so that neither a crash nor a
 /// single response of an overloaded node looks like a partition.
@@ -53,7 +54,7 @@ impl Connectivity {
     /// Records a peer's own verdict on its links. Nodes count rounds separately, so they can disagree about an
     /// intermittent link. Without this, they would pass a leadership back and forth.
     pub(super) fn declare(&mut self, peer: NodeId, broken_links: &[u64]) {
-        self.0.entry(peer).or_default().declared = broken_links.iter().copied().map(NodeId).collect();
+        self.0.entry(peer).or_default().declared = broken_links.iter().copied().map(NodeId).collect_tree();
     }
 
     /// Ends a round of health polls. A live node that has missed it keeps its last report.
@@ -64,7 +65,7 @@ impl Connectivity {
         let running: Vec<_> = members.iter().copied().filter(is_running).collect();
         for (id, Node { reaches, links, .. }) in &mut self.0 {
             let failed: BTreeSet<_> =
-                running.iter().copied().filter(|peer| peer != id && !has(reaches, *peer)).collect();
+                running.iter().copied().filter(|peer| peer != id && !has(reaches, *peer)).collect_tree();
             for peer in &failed {
                 links.entry(*peer).or_default();
             }
@@ -74,7 +75,7 @@ impl Connectivity {
         }
         // Nodes report one event in different rounds. Their links change together, so that none looks better meanwhile.
         let links = self.0.values().flat_map(|node| node.links.values());
-        let ending_states: BTreeSet<_> = links.filter(|link| link.is_due()).map(|link| link.is_broken).collect();
+        let ending_states: BTreeSet<_> = links.filter(|link| link.is_due()).map(|link| link.is_broken).collect_tree();
         for node in self.0.values_mut() {
             node.links.retain(|_, link| {
                 if link.streak > 0 && ending_states.contains(&link.is_broken) {
@@ -88,7 +89,7 @@ impl Connectivity {
     /// The running peers that a node cannot reach.
     pub(super) fn broken_links(&self, node: NodeId) -> BTreeSet<NodeId> {
         let Some(Node { links, declared, .. }) = self.0.get(&node) else { return BTreeSet::new() };
-        links.iter().filter(|(_, link)| link.is_broken).map(|(peer, _)| peer).chain(declared).copied().collect()
+        links.iter().filter(|(_, link)| link.is_broken).map(|(peer, _)| peer).chain(declared).copied().collect_tree()
     }
 }
 

@@ -10,6 +10,7 @@ use orbit_raft::internal::BlockingPool;
 use orbit_raft::{GroupId, Leadership, NodeId, PeerClocks, Term};
 use orbit_wire::node::{self, LedGroup, StandingAnswer, answer, question};
 use tokio::time::Instant;
+use workflow::internal::CollectTree;
 
 use super::Cluster;
 use super::availability::{Availability, has_quorum};
@@ -134,7 +135,7 @@ fn update_dead_nodes(cluster: &Cluster, heard: &[StandingAnswer]) {
         *votes.entry(NodeId(*node)).or_default() += 1;
     }
     votes.retain(|_, count| 2 * *count > voters.len());
-    cluster.dead_nodes.send_replace(votes.into_keys().collect());
+    cluster.dead_nodes.send_replace(votes.into_keys().collect_tree());
 }
 
 /// True if the peer that sent `standing` can reach `node`. The list `reaches` is sorted.
@@ -145,7 +146,7 @@ fn reaches(standing: &StandingAnswer, node: NodeId) -> bool {
 /// True if the peer that sent `standing` leads the group and reaches a quorum of it.
 fn serves(standing: &StandingAnswer, group: u16) -> bool {
     standing.leads.iter().filter(|led| led.group == u32::from(group)).any(|led| {
-        let reached = standing.reaches.iter().copied().chain([standing.node_id]).map(NodeId).collect();
+        let reached = standing.reaches.iter().copied().chain([standing.node_id]).map(NodeId).collect_tree();
         let majorities = decode_majorities(&led.majorities);
         !majorities.is_empty() && majorities.iter().all(|voters| has_quorum(voters, &reached))
     })
@@ -199,7 +200,7 @@ async fn learn_leaders(cluster: &Cluster, heard: &[StandingAnswer]) {
 /// Determines which groups have a quorum and which moves have failed. Logs each change of a partial outage.
 fn update_availability(cluster: &Cluster, topology: &Topology, heard: &[StandingAnswer]) {
     let now = Instant::now();
-    let live: BTreeSet<_> = cluster.peers.health.live_peers(now).into_iter().chain([cluster.peers.me]).collect();
+    let live: BTreeSet<_> = cluster.peers.health.live_peers(now).into_iter().chain([cluster.peers.me]).collect_tree();
     let voter_sets = |group: GroupId| {
         let mut sets = cluster.majorities(topology, group.get());
         // If a remote shard has no leader, assume that it needs each of its silent replicas.
@@ -208,12 +209,12 @@ fn update_availability(cluster: &Cluster, topology: &Topology, heard: &[Standing
         );
         (group, sets)
     };
-    let groups = (0..=cluster.router.shard_count()).filter_map(GroupId::new).map(voter_sets).collect();
+    let groups = (0..=cluster.router.shard_count()).filter_map(GroupId::new).map(voter_sets).collect_tree();
     let disk = |node| cluster.health_of(node).map(|health| health.disk);
     cluster.move_backoff.send_modify(|backoff| backoff.update(&topology.rows, &groups, disk, now));
     let silent = topology.nodes.keys().copied().filter(|node| !live.contains(node));
     let reached_by_peers: BTreeSet<_> =
-        silent.filter(|node| heard.iter().any(|standing| reaches(standing, *node))).collect();
+        silent.filter(|node| heard.iter().any(|standing| reaches(standing, *node))).collect_tree();
     let running = &cluster.connectivity.borrow().broken_links(cluster.peers.me) & &reached_by_peers;
     cluster.availability.send_modify(|availability| {
         let partial = |known: &Availability| known.outage.clone().filter(|_| !known.is_total_outage);

@@ -9,6 +9,7 @@ use orbit_raft::{NodeId, Part, SupportedFormats};
 use orbit_wire::engine::NodeRecord;
 use orbit_wire::store::precondition::Check;
 use orbit_wire::store::{Precondition, RowEquals};
+use workflow::internal::CollectTree;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::bootstrap;
@@ -71,7 +72,7 @@ pub(super) fn read_nodes(reader: &Reader<'_>) -> Result<Nodes> {
 /// Nodes that have joined and not left.
 pub(crate) fn present(nodes: &Nodes) -> BTreeMap<NodeId, NodeRecord> {
     let present = nodes.iter().filter(|(_, record)| record.left_at_ms.is_none());
-    present.map(|(node, record)| (*node, record.clone())).collect()
+    present.map(|(node, record)| (*node, record.clone())).collect_tree()
 }
 
 /// Chooses the target voters of a group by rendezvous hashing. The choice is deterministic, and a join or leave affects
@@ -80,7 +81,7 @@ pub(crate) fn voters(group: u16, present: &BTreeSet<NodeId>) -> BTreeSet<NodeId>
     let count = if group == 0 { META_VOTERS } else { SHARD_VOTERS };
     let mut ranked: Vec<_> = present.iter().map(|node| (rank(group, *node), *node)).collect();
     ranked.sort_unstable();
-    ranked.into_iter().take(count).map(|(_, node)| node).collect()
+    ranked.into_iter().take(count).map(|(_, node)| node).collect_tree()
 }
 
 fn rank(group: u16, node: NodeId) -> u64 {

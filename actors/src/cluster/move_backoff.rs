@@ -9,6 +9,7 @@ use std::time::Duration;
 use orbit_raft::{GroupId, NodeId};
 use orbit_wire::engine::ShardPlacement;
 use tokio::time::Instant;
+use workflow::internal::CollectTree;
 
 use super::availability::Voters;
 use crate::disk::DiskLevel;
@@ -38,7 +39,7 @@ impl MoveBackoff {
         let is_unfinished = |(group, node): &(GroupId, NodeId)| !voters[group].iter().any(|set| set.contains(node));
         let is_full = |node| disk(node).map(|level| level >= DiskLevel::Full);
         self.failures.retain(|_, (at, _)| now < *at + FAILURE_TTL);
-        let targets: BTreeSet<_> = self.copies.drain(..).filter(is_unfinished).map(|(_, node)| node).collect();
+        let targets: BTreeSet<_> = self.copies.drain(..).filter(is_unfinished).map(|(_, node)| node).collect_tree();
         for node in targets.into_iter().filter(|node| is_full(*node) == Some(true)) {
             let delay = self.failures.get(&node).map_or(DELAY_MIN, |(_, last)| DELAY_MAX.min(*last * 2));
             tracing::warn!(%node, ?delay, "a node's disk filled during a move; delaying further moves to it");

@@ -11,6 +11,7 @@ use orbit_raft::{Leadership, NodeId, Part};
 use orbit_wire::engine::PlacementPolicy;
 use orbit_wire::store::Precondition;
 use tokio::time::Instant;
+use workflow::internal::CollectTree;
 
 use super::availability::has_quorum;
 use super::placer::{self, Candidate, GroupState, Input, NodeState};
@@ -144,10 +145,10 @@ impl Cluster {
             Candidate { id, zone: topology.zone(id).cloned(), state }
         });
         let live = topology.nodes.keys().copied().filter(|node| !self.peers.health.is_silent(*node));
-        let live = live.chain(answered.iter().copied()).collect();
+        let live = live.chain(answered.iter().copied()).collect_tree();
         let groups = (0..=self.router.shard_count()).map(majorities).map(|sets| GroupState {
             has_quorum: sets.iter().all(|voters| has_quorum(voters, &live)),
-            voters: sets.into_iter().flatten().collect(),
+            voters: sets.into_iter().flatten().collect_tree(),
         });
         Some(Input { nodes: nodes.collect(), groups: groups.collect(), policy, rows: topology.rows.clone() })
     }

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use orbit_raft::NodeId;
 use orbit_wire::api::{ClusterPlacement, NodePlacement, ShardReplica, ShardReplicas};
 use tokio::time::Instant;
+use workflow::internal::CollectTree;
 
 use super::placer::{GENERATION_MAX, NodeState, ZONES_MIN};
 use super::planner::{self, GroupView};
@@ -111,9 +112,9 @@ impl Cluster {
         let is_live = |node: &&NodeId| health.of(**node, Instant::now()).is_some() || !health.is_silent(**node);
         let mut counts = ShardCounts { local: self.router.local_shards().len() as u64, ..ShardCounts::default() };
         for group in (1..=self.router.shard_count()).filter(|_| !topology.present.is_empty()) {
-            let voters: BTreeSet<_> = self.majorities(&topology, group).into_iter().flatten().collect();
+            let voters: BTreeSet<_> = self.majorities(&topology, group).into_iter().flatten().collect_tree();
             let wanted = match topology.target(group) {
-                Some(target) => target.voters.into_keys().collect(),
+                Some(target) => target.voters.into_keys().collect_tree(),
                 None => members::voters(group, &topology.present),
             };
             let is_retiring = topology.row(group).is_some_and(|row| !row.retiring.is_empty());
@@ -177,7 +178,7 @@ fn layout_warnings(topology: &Topology, views: &[GroupView]) -> Vec<String> {
     if nodes < policy.replicas as usize {
         warnings.push(format!("{0} replicas per shard need {0} nodes, but the cluster has {nodes}", policy.replicas));
     }
-    let zones = topology.present.iter().filter_map(|node| topology.zone(*node)).collect::<BTreeSet<_>>().len();
+    let zones = topology.present.iter().filter_map(|node| topology.zone(*node)).collect_tree::<BTreeSet<_>>().len();
     let unnamed = topology.present.iter().filter(|node| topology.zones.get(node).is_some_and(String::is_empty));
     let unnamed: Vec<_> = unnamed.map(|node| node.0).collect();
     if zones > 0 && !unnamed.is_empty() {
@@ -189,7 +190,7 @@ fn layout_warnings(topology: &Topology, views: &[GroupView]) -> Vec<String> {
     }
     let mut dependent = BTreeMap::<&String, usize>::new();
     for target in views.iter().filter_map(|view| view.target.as_ref()) {
-        if let Some(zone) = critical_zone(topology, &target.voters.keys().copied().collect()) {
+        if let Some(zone) = critical_zone(topology, &target.voters.keys().copied().collect_tree()) {
             *dependent.entry(zone).or_default() += 1;
         }
     }

@@ -7,6 +7,7 @@ use futures::future::join_all;
 use orbit_raft::{Leadership, NodeId};
 use orbit_wire::node::{self, GroupMembers, GroupsAnswer, answer, question};
 use tokio::time::Instant;
+use workflow::internal::CollectTree;
 
 use super::members::{self, Nodes};
 use super::membership::MOVE_WAIT;
@@ -108,7 +109,7 @@ impl Cluster {
                 last_index: status.last_index.unwrap_or(0),
                 matched,
                 held_ms: self.holds.remaining(number, Instant::now()).map(millis),
-                generations: generations.map(|(node, generation)| (node.0, generation)).collect(),
+                generations: generations.map(|(node, generation)| (node.0, generation)).collect_tree(),
             });
         }
         GroupsAnswer { groups }
@@ -158,7 +159,7 @@ impl Cluster {
         if let Some(local) = self.local_group(group).filter(|local| row.is_none() || local.is_voter()) {
             return GroupView { leader: None, ..GroupView::of(&local) };
         }
-        let generations = row.into_iter().flat_map(listed).map(|one| (NodeId(one.node), one.generation)).collect();
+        let generations = row.into_iter().flat_map(listed).map(|one| (NodeId(one.node), one.generation)).collect_tree();
         GroupView { group, majorities: self.majorities(topology, group), generations, ..GroupView::default() }
     }
 
@@ -186,7 +187,7 @@ impl Cluster {
             let lives = node == self.peers.me || matches!(tokio::time::timeout(timeout, asked).await, Ok(Ok(_)));
             lives.then_some(node)
         });
-        join_all(asked).await.into_iter().flatten().collect()
+        join_all(asked).await.into_iter().flatten().collect_tree()
     }
 
     /// Checks that the cluster keeps its quorums without the node, and that no other node is leaving.
@@ -219,7 +220,7 @@ impl Cluster {
         if !lives && !lost {
             return refused(format!("node {node} is unreachable; if it is permanently lost, use --lost"));
         }
-        let present = present.into_keys().collect();
+        let present = present.into_keys().collect_tree();
         let node_sets = NodeSets { present, live: gathered.answered.clone(), ..NodeSets::default() };
         if let Some(reason) = planner::leave_blocker(&gathered.views, &node_sets, node) {
             return refused(reason);
@@ -243,11 +244,11 @@ fn view(leader: NodeId, group: GroupMembers) -> GroupView {
         group: group.group as u16,
         leader: Some(leader),
         majorities: decode_majorities(&group.majorities),
-        learners: group.learners.into_iter().map(NodeId).collect(),
+        learners: group.learners.into_iter().map(NodeId).collect_tree(),
         last_index: group.last_index,
-        matched: group.matched.into_iter().map(|one| (NodeId(one.node), one.index)).collect(),
+        matched: group.matched.into_iter().map(|one| (NodeId(one.node), one.index)).collect_tree(),
         held: group.held_ms.is_some(),
-        generations: group.generations.into_iter().map(|(node, generation)| (NodeId(node), generation)).collect(),
+        generations: group.generations.into_iter().map(|(node, generation)| (NodeId(node), generation)).collect_tree(),
         ..GroupView::default()
     }
 }

@@ -14,6 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use orbit_raft::NodeId;
 use orbit_raft::failpoint::named;
 use orbit_raft::internal::GroupHandle;
+use workflow::internal::CollectTree;
 
 use super::availability::has_quorum;
 use super::members::{self, preferred_leader};
@@ -138,7 +139,7 @@ impl GroupView {
             self.generations.get(node).copied().unwrap_or(0) == target.voters[node]
                 || named::is_active(named::MEMBER_ID_REUSED)
         };
-        target.voters.keys().copied().filter(|node| !self.is_member(*node) || is_current(node)).collect()
+        target.voters.keys().copied().filter(|node| !self.is_member(*node) || is_current(node)).collect_tree()
     }
 
     /// The one of `voters` that should lead: the leader in the placement row if possible.
@@ -150,7 +151,7 @@ impl GroupView {
 
     /// All voters; during joint consensus, both old and new.
     pub(crate) fn voters(&self) -> BTreeSet<NodeId> {
-        self.majorities.iter().flatten().copied().collect()
+        self.majorities.iter().flatten().copied().collect_tree()
     }
 
     pub(crate) fn is_member(&self, node: NodeId) -> bool {
@@ -184,7 +185,8 @@ impl GroupView {
     /// Updates this view as if the move had succeeded.
     fn apply(&mut self, what: &Move) {
         if let Some(after) = self.voters_after(what) {
-            self.learners = self.voters().union(&self.learners).filter(|node| !after.contains(node)).copied().collect();
+            self.learners =
+                self.voters().union(&self.learners).filter(|node| !after.contains(node)).copied().collect_tree();
             self.leader = self.leader.filter(|leader| after.contains(leader));
             self.majorities = vec![after];
         }
@@ -324,7 +326,7 @@ fn quorum_margin(node_sets: &NodeSets, voters: &BTreeSet<NodeId>) -> isize {
 /// The next promotion or demotion towards the target voters.
 fn change_of_voters(view: &GroupView, node_sets: &NodeSets, wanted: &BTreeSet<NodeId>) -> Option<Step> {
     let voters = view.voters();
-    let missing: BTreeSet<_> = wanted.difference(&voters).copied().collect();
+    let missing: BTreeSet<_> = wanted.difference(&voters).copied().collect_tree();
     let ready = |node: &&NodeId| view.learners.contains(node) && view.has_caught_up(**node);
     let mut more: Vec<_> = missing.iter().filter(ready).copied().collect();
     more.sort_by_key(|node| (!node_sets.live.contains(node), node_sets.full.contains(node)));
@@ -384,7 +386,8 @@ fn transfer_first(view: &GroupView, node_sets: &NodeSets, step: Step) -> Step {
 
 /// Picks the voter that should take over the leadership, among those in `of` that are live and have caught up.
 fn successor(view: &GroupView, node_sets: &NodeSets, of: &BTreeSet<NodeId>) -> Option<NodeId> {
-    let able = of.iter().filter(|node| node_sets.live.contains(node) && view.has_caught_up(**node)).copied().collect();
+    let able =
+        of.iter().filter(|node| node_sets.live.contains(node) && view.has_caught_up(**node)).copied().collect_tree();
     view.best_leader(&able, &node_sets.unhealthy)
 }
 
@@ -397,7 +400,11 @@ fn better_connected(view: &GroupView, node_sets: &NodeSets, wanted: &BTreeSet<No
             |broken: &BTreeSet<NodeId>| broken.len() == count && has_quorum(&voters, &(&node_sets.live - broken));
         let nodes = voters.intersection(wanted).filter(|node| node_sets.broken_links.get(node).is_some_and(fits));
         // Just after a repair, the far side responds, but its broken links are unknown here.
-        successor(view, node_sets, &nodes.copied().filter(|node| !node_sets.is_link_broken(leader, *node)).collect())
+        successor(
+            view,
+            node_sets,
+            &nodes.copied().filter(|node| !node_sets.is_link_broken(leader, *node)).collect_tree(),
+        )
     })
 }
 
@@ -427,7 +434,7 @@ fn leadership(view: &GroupView, node_sets: &NodeSets) -> Option<Step> {
 /// unhealthy node therefore changes the result only for the groups whose preferred leader it is.
 fn target_leader(group: u16, voters: &BTreeSet<NodeId>, unhealthy: &BTreeSet<NodeId>) -> Option<NodeId> {
     let first = preferred_leader(group, voters).filter(|node| !unhealthy.contains(node));
-    first.or_else(|| preferred_leader(group, &voters.difference(unhealthy).copied().collect()))
+    first.or_else(|| preferred_leader(group, &voters.difference(unhealthy).copied().collect_tree()))
 }
 
 /// Finds a live node that should be a voter but is not one yet. Until that node is promoted, one more failure may cost
@@ -441,10 +448,10 @@ pub(crate) fn missing_voter(view: &GroupView, node_sets: &NodeSets) -> Option<No
 /// afterwards.
 pub(crate) fn leave_blocker(views: &[GroupView], node_sets: &NodeSets, node: NodeId) -> Option<String> {
     for view in views {
-        let after = |voters: &BTreeSet<NodeId>| voters.iter().filter(|other| **other != node).copied().collect();
+        let after = |voters: &BTreeSet<NodeId>| voters.iter().filter(|other| **other != node).copied().collect_tree();
         let too_few = |voters: &BTreeSet<NodeId>| !voters.is_empty() && quorum_margin(node_sets, voters) < 0;
         if view.majorities.iter().any(|voters| too_few(voters) || too_few(&after(voters))) {
-            let all: BTreeSet<_> = view.voters().union(&node_sets.present).copied().collect();
+            let all: BTreeSet<_> = view.voters().union(&node_sets.present).copied().collect_tree();
             let silent: Vec<_> =
                 all.difference(&node_sets.live).filter(|other| **other != node).map(|other| other.0).collect();
             let first = match silent.is_empty() {

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use futures::future::try_join_all;
 use orbit_raft::NodeId;
+use workflow::internal::CollectTree;
 
 use super::topology::Topology;
 use super::{Cluster, placement};
@@ -32,10 +33,10 @@ impl Cluster {
 
     async fn required_groups(&self) -> Result<BTreeSet<u16>> {
         let topology = self.topology()?;
-        let stalled: BTreeSet<_> = self.availability.borrow().stalled.iter().map(|group| group.get()).collect();
+        let stalled: BTreeSet<_> = self.availability.borrow().stalled.iter().map(|group| group.get()).collect_tree();
         let mut groups = self.groups();
         groups.retain(|group| group.is_voter() || topology.row(group.id().get()).is_none());
-        let mut required: BTreeSet<_> = groups.into_iter().map(|group| group.id().get()).collect();
+        let mut required: BTreeSet<_> = groups.into_iter().map(|group| group.id().get()).collect_tree();
         let live = topology.present.iter().filter(|node| self.health_of(**node).is_some()).count();
         let is_needed = topology.policy.as_ref().is_some_and(|policy| live <= policy.replicas as usize);
         // No replica arrives on a full disk, or without a metadata quorum.

@@ -17,6 +17,7 @@ use orbit_raft::{Leadership, MembershipError, NodeId, Part, PeerAddress, Term};
 use orbit_wire::engine::{Replica, ShardPlacement};
 use orbit_wire::node::{self, answer, question};
 use tokio::time::Instant;
+use workflow::internal::CollectTree;
 
 use super::planner::{self, GroupView, Move, NodeSets};
 use super::topology::Topology;
@@ -235,7 +236,7 @@ impl Rebalancer {
             let record = topology.nodes.get(&node)?;
             (record.address != known.0).then(|| (node, PeerAddress(record.address.clone())))
         });
-        let moved: BTreeMap<_, _> = moved.collect();
+        let moved: BTreeMap<_, _> = moved.collect_tree();
         if moved.is_empty() {
             return false;
         }

@@ -8,6 +8,7 @@ use orbit_raft::internal::GroupHandle;
 use orbit_raft::state_store::read::{AppliedState, Reader};
 use orbit_wire::engine::{PlacementPolicy, ShardPlacement};
 use orbit_wire::node::Voters;
+use workflow::internal::CollectTree;
 
 use super::Cluster;
 use super::members::{self, Nodes};
@@ -36,11 +37,11 @@ impl Topology {
         let (nodes, rows) = (members::read_nodes(reader)?, placement::rows(reader)?);
         Ok(Self {
             applied,
-            present: members::present(&nodes).into_keys().collect(),
+            present: members::present(&nodes).into_keys().collect_tree(),
             nodes,
             zones: placement::zones(reader)?,
             policy: placement::policy(reader)?,
-            listed: rows.iter().flat_map(placement::listed).map(|one| NodeId(one.node)).collect(),
+            listed: rows.iter().flat_map(placement::listed).map(|one| NodeId(one.node)).collect_tree(),
             rows,
         })
     }
@@ -58,8 +59,8 @@ impl Topology {
     pub(super) fn target(&self, group: u16) -> Option<Target> {
         let (policy, row) = (self.policy.as_ref()?, self.row(group));
         let voters = match row {
-            Some(row) => row.members.iter().map(|one| (NodeId(one.node), one.generation)).collect(),
-            None => policy.metadata_voters.iter().map(|node| (NodeId(*node), 0)).collect(),
+            Some(row) => row.members.iter().map(|one| (NodeId(one.node), one.generation)).collect_tree(),
+            None => policy.metadata_voters.iter().map(|node| (NodeId(*node), 0)).collect_tree(),
         };
         Some(Target { voters, leader: row.map(|row| NodeId(row.leader)) })
     }
@@ -102,7 +103,7 @@ impl Cluster {
         // During a move, the oldest replicas are the likeliest voters.
         let mut replicas: Vec<_> = placement::listed(row).collect();
         replicas.sort_by_key(|one| one.generation);
-        vec![replicas.iter().take(row.members.len()).map(|one| NodeId(one.node)).collect()]
+        vec![replicas.iter().take(row.members.len()).map(|one| NodeId(one.node)).collect_tree()]
     }
 
     /// The replicas of a shard whose voters [`Self::majorities`] can only guess. Any of them may be essential.
@@ -112,7 +113,7 @@ impl Cluster {
                 || self.router.leaders.get(group - 1).is_some()
         };
         let row = topology.row(group).filter(|_| !is_known());
-        row.into_iter().flat_map(placement::listed).map(|one| NodeId(one.node)).collect()
+        row.into_iter().flat_map(placement::listed).map(|one| NodeId(one.node)).collect_tree()
     }
 
     /// The nodes that are present or may still be a member of some group.
@@ -130,5 +131,5 @@ pub(super) fn encode_majorities(majorities: &[BTreeSet<NodeId>]) -> Vec<Voters> 
 }
 
 pub(super) fn decode_majorities(majorities: &[Voters]) -> Vec<BTreeSet<NodeId>> {
-    majorities.iter().map(|voters| voters.nodes.iter().copied().map(NodeId).collect()).collect()
+    majorities.iter().map(|voters| voters.nodes.iter().copied().map(NodeId).collect_tree()).collect()
 }

@@ -7,6 +7,7 @@ use orbit_wire::engine::ClusterRecord;
 use orbit_wire::node::{Standing, StandingAnswer, answer, question};
 use orbit_wire::store::precondition::Check;
 use orbit_wire::store::{Precondition, RowEquals};
+use workflow::internal::CollectTree;
 
 use super::members::{self, Nodes};
 use super::membership::MOVE_WAIT;
@@ -77,7 +78,7 @@ impl Cluster {
     /// Fails unless every member responds and supports the new format.
     async fn check_all_support(&self, nodes: &Nodes, next: &ClusterRecord) -> Result<()> {
         let names = nodes.iter().map(|(node, record)| (*node, record.name.as_str()));
-        let names: std::collections::BTreeMap<_, _> = names.collect();
+        let names: std::collections::BTreeMap<_, _> = names.collect_tree();
         let all = self.involved_nodes(&*self.topology()?);
         let asked = all.iter().filter(|node| **node != self.peers.me).map(|node| async {
             let asked = self.peers.call(*node, question::What::Standing(Standing::default()));

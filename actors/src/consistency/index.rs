@@ -11,7 +11,7 @@ use orbit_raft::disk::KeyRange;
 use orbit_raft::state_store::read::Reader;
 use orbit_wire::engine::{HeldRow, ListRow, ReadyRow, RunRecord};
 use workflow::internal::working::{ReadRows, RowKind, RunState};
-use workflow::internal::{RowDetail, START_TIMER};
+use workflow::internal::{CollectTree, RowDetail, START_TIMER};
 use workflow::key::{Key, ROOT};
 
 use super::{Findings, Rule, Scope};
@@ -231,7 +231,7 @@ fn expected_keys(reader: &Reader<'_>, id: &str) -> Result<BTreeSet<Vec<u8>>> {
     let Some(state) = stored_state(reader, id, position.run, Lanes::of_rules(record.rules))? else {
         return Ok(BTreeSet::new());
     };
-    Ok(expected_rows(reader, &Arc::from(id), &state, &record, true)?.into_iter().map(|row| row.key).collect())
+    Ok(expected_rows(reader, &Arc::from(id), &state, &record, true)?.into_iter().map(|row| row.key).collect_tree())
 }
 
 fn stored_state(reader: &Reader<'_>, id: &str, run: u32, lanes: Lanes) -> Result<Option<RunState>> {
@@ -258,7 +258,7 @@ fn allow_pending(
 ) -> Result<()> {
     let Some(mut state) = stored_state(reader, id, run, lanes)? else { return Ok(()) };
     let pending: BTreeSet<_> =
-        index::status_changes(id, lanes, &mut state).iter().filter_map(index::Change::row_key).collect();
+        index::status_changes(id, lanes, &mut state).iter().filter_map(index::Change::row_key).collect_tree();
     rows.retain(|row| !pending.contains(&row.key));
     for key in pending {
         if reader.get(&key).map_err(of_storage)?.is_some() {

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use orbit_raft::NodeId;
 use tokio::time::Instant;
+use workflow::internal::CollectTree;
 
 use super::waiters::Waiters;
 
@@ -32,7 +33,7 @@ impl Streams {
         let (mut leases, now) = (self.lock(), Instant::now());
         ids.iter().for_each(|id| self.unstreamed.wake(id));
         leases.retain(|_, (expires, _)| *expires > now);
-        leases.insert(node, (now + STREAM_LEASE, ids.into_iter().collect()));
+        leases.insert(node, (now + STREAM_LEASE, ids.into_iter().collect_tree()));
     }
 
     fn is_streamed(&self, id: &str) -> bool {

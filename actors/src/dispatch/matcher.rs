@@ -16,6 +16,7 @@ use std::time::Duration;
 use orbit_raft::NodeId;
 use tokio::time::Instant;
 use workflow::event::Queue;
+use workflow::internal::CollectTree;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::Demand;
@@ -115,7 +116,7 @@ impl Matcher {
     /// Replaces a node's report and finds tasks for its slots. Call [`Self::match_idle`] soon, to serve its tasks.
     pub(crate) fn report(&mut self, node: NodeId, report: Report, now: Instant) -> Matches {
         let Report { demand, pools, unreachable } = report;
-        let queues: BTreeSet<_> = demand.into_iter().map(|demand| self.update_backlog(node, demand)).collect();
+        let queues: BTreeSet<_> = demand.into_iter().map(|demand| self.update_backlog(node, demand)).collect_tree();
         let before = self.nodes.remove(&node).map(|before| before.queues).unwrap_or_default();
         self.remove_backlogs(node, before.difference(&queues));
         self.nodes.insert(node, Reporter { reported_at: now, queues, pools, unreachable, backlogged: BTreeSet::new() });
@@ -215,7 +216,7 @@ impl Matcher {
                 }
             }
             let keyed = candidates.iter().filter(|(_, rank, ..)| rank.lane > 0);
-            let keyed: BTreeSet<_> = keyed.map(|(_, rank, ..)| rank.priority).collect();
+            let keyed: BTreeSet<_> = keyed.map(|(_, rank, ..)| rank.priority).collect_tree();
             candidates.sort_unstable_by_key(|&(has_penalty, rank, turn, leader, key)| {
                 (
                     has_penalty,
@@ -251,6 +252,6 @@ impl Matcher {
         let waits = |(leader, backlog): (&NodeId, &Backlog)| backlog.available() > 0 && !unreachable.contains(leader);
         let has_backlog = |key: &QueueKey| self.backlogs.get(key).is_some_and(|all| all.iter().any(waits));
         let served = pools.keys().flat_map(|queues| queues.iter().copied());
-        served.filter(|key| has_backlog(key) && backlogged.insert(*key)).collect()
+        served.filter(|key| has_backlog(key) && backlogged.insert(*key)).collect_tree()
     }
 }

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use orbit_raft::NodeId;
 use tokio::time::Instant;
+use workflow::internal::CollectTree;
 
 use super::matcher::{Matches, QueueKey, REPORT_INTERVAL, Report, queue_key};
 use super::session::{Session, SessionNo};
@@ -97,7 +98,7 @@ impl Dispatcher {
         let report = Report { unreachable, ..state.report(now) };
         let matching = state.matching.as_mut().filter(|matching| matching.is_due(&report, now))?;
         matching.pending.append(&mut matching.held);
-        matching.pending_queues = report.pools.keys().flat_map(|queues| queues.iter().copied()).collect();
+        matching.pending_queues = report.pools.keys().flat_map(|queues| queues.iter().copied()).collect_tree();
         matching.view = Some((report.clone(), now));
         Some(report)
     }

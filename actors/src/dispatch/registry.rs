@@ -7,6 +7,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 use workflow::command::Token;
 use workflow::event::{Queue, UncertainReason};
+use workflow::internal::CollectTree;
 
 use super::in_flight::{Phase, Unlisted};
 use super::matcher::queue_key;
@@ -120,9 +121,9 @@ impl State {
                     language,
                 })
             })
-            .collect();
+            .collect_tree();
         session.contracts = contracts;
-        session.queue_keys = queues.iter().map(queue_key).collect::<BTreeSet<_>>().into_iter().collect();
+        session.queue_keys = queues.iter().map(queue_key).collect_tree::<BTreeSet<_>>().into_iter().collect();
         let mut task_queues = Vec::with_capacity(queues.len());
         for queue in &queues {
             let id = self.queues.open(queue);
@@ -140,7 +141,7 @@ impl State {
     }
 
     fn stop_serving(&mut self, no: SessionNo, queues: &[QueueId], kept: &[QueueId]) {
-        let kept: BTreeSet<_> = kept.iter().collect();
+        let kept: BTreeSet<_> = kept.iter().collect_tree();
         for id in queues {
             if let Some(queue) = self.queues.get_mut(*id) {
                 queue.sessions -= 1;

@@ -8,6 +8,7 @@ use orbit_raft::NodeId;
 use tokio::sync::{Notify, mpsc};
 use tokio::time::Instant;
 use workflow::command::Token;
+use workflow::internal::CollectTree;
 
 use super::failures::RecentResults;
 use super::matcher::QueueKey;
@@ -169,7 +170,7 @@ impl Sessions {
 
     /// The numbers of some sessions, in ascending order.
     pub(super) fn numbers(&self, is_wanted: impl Fn(&Session) -> bool) -> BTreeSet<SessionNo> {
-        self.by_no.iter().filter(|(_, session)| is_wanted(session)).map(|(no, _)| *no).collect()
+        self.by_no.iter().filter(|(_, session)| is_wanted(session)).map(|(no, _)| *no).collect_tree()
     }
 
     pub(super) fn len(&self) -> usize {

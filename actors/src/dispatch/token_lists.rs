@@ -9,6 +9,7 @@ use orbit_raft::NodeId;
 use tokio::time::Instant;
 use workflow::command::Token;
 use workflow::event::UncertainReason;
+use workflow::internal::CollectTree;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::Dispatcher;
@@ -107,7 +108,7 @@ impl Dispatcher {
                 callers.insert(session_key(&session.name));
             }
         }
-        let shards = state.shards.keys().copied().collect();
+        let shards = state.shards.keys().copied().collect_tree();
         TokenInterest { shards, holders: Vec::from_iter(holders), callers: Vec::from_iter(callers) }
     }
 

@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use orbit_wire::api as pb;
+use workflow::internal::CollectTree;
 
 use super::EngineCore;
 use super::batches::{MigrationTarget, distinct_ids};
@@ -99,7 +100,7 @@ struct FindingGroups(BTreeMap<(String, Option<String>), pb::FindingGroup>);
 
 impl FindingGroups {
     fn add(&mut self, id: &str, findings: Vec<pb::MigrationFinding>) {
-        for key in findings.into_iter().map(|finding| (finding.message, finding.step)).collect::<BTreeSet<_>>() {
+        for key in findings.into_iter().map(|finding| (finding.message, finding.step)).collect_tree::<BTreeSet<_>>() {
             let group = self.0.entry(key).or_default();
             group.count += 1;
             if group.execution_ids.len() < EXAMPLES_MAX {

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use orbit_wire::api as pb;
+use workflow::internal::CollectTree;
 
 use super::EngineCore;
 use super::update::update_with_retry;
@@ -25,7 +26,7 @@ impl EngineCore {
         let router = self.router()?;
         let directory = self.worker_directory()?;
         let (workers, results) = futures::future::join(self.workers(), directory.recent_results()).await;
-        let mut all: BTreeMap<_, _> = workers?.into_iter().map(|it| (it.worker_id.clone(), message(it))).collect();
+        let mut all: BTreeMap<_, _> = workers?.into_iter().map(|it| (it.worker_id.clone(), message(it))).collect_tree();
         for id in router.dispatcher.drained_workers() {
             all.entry(id.clone())
                 .or_insert_with(|| pb::WorkerSummary { worker_id: id, ..Default::default() })
@@ -71,7 +72,7 @@ async fn store(router: &Router, request: &pb::DrainWorkerRequest) -> Result<Opti
         meta.read(|reader| reader.get(&table::cluster())).map_err(of_storage)?.as_deref(),
     )?;
     let mut row = meta.read(drained_workers::read)?;
-    let mut ids: BTreeSet<_> = row.value.ids.drain(..).collect();
+    let mut ids: BTreeSet<_> = row.value.ids.drain(..).collect_tree();
     let is_changed = if request.undo { ids.remove(&request.worker_id) } else { ids.insert(request.worker_id.clone()) };
     if ids.len() > DRAINED_MAX {
         let message = format!("{DRAINED_MAX} workers are drained; undo that for those that no longer exist");

@@ -6,8 +6,8 @@ use orbit_raft::Write;
 use orbit_wire::engine::message::Body;
 use orbit_wire::engine::{KeyedSignalState, SignalOffer, SignalReceipt, Subscription};
 use prost::Message as _;
-use workflow::internal::DeliverByKey;
 use workflow::internal::working::{RowChange, RowKind, awaited_signal, function_of, is_keyed_step, keyed_waits};
+use workflow::internal::{CollectTree, DeliverByKey};
 use workflow::key::Key;
 use workflow::state::RunStatus;
 
@@ -96,7 +96,7 @@ fn units_to_compare(loaded: &LoadedRun, changes: &[RowChange], receipts: &[Signa
     let keyed =
         changed.filter(|unit| loaded.notes.is_changed || is_keyed_step(definition, unit) || is_added_wait(unit));
     let offered = receipts.iter().filter_map(|receipt| Some(&*receipt.subscription.as_ref()?.unit));
-    let mut units: BTreeSet<_> = keyed.chain(offered).map(Key::from).collect();
+    let mut units: BTreeSet<_> = keyed.chain(offered).map(Key::from).collect_tree();
     // Compare the waits again after a resume. An `until` condition that was true during the pause may be false now,
     // although its unit has not changed.
     let is_resumed = loaded.stored_flags.0 && !head.paused;

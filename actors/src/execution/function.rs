@@ -6,6 +6,7 @@ use bytes::Bytes;
 use orbit_wire::worker as pb;
 use prost::Message;
 use workflow::command::{BATCH_EVENTS_MAX, Complete, DispatchTask, Token};
+use workflow::internal::CollectTree;
 use workflow::internal::working::{
     Event, FunctionEntry, Recorded, Run, RunState, UpdateFunction, function_of, is_activation, is_inline,
 };
@@ -131,7 +132,7 @@ impl ExecutionActorState {
             return Vec::new();
         };
         let pb::UpdateFunctionRequest { only, free_slots, .. } = &update.request;
-        let only: BTreeSet<&str> = only.iter().map(String::as_str).collect();
+        let only: BTreeSet<&str> = only.iter().map(String::as_str).collect_tree();
         let ready = run.state().tables.ready_inline_steps(function).filter(|step| {
             (only.is_empty() || only.contains(&***step))
                 && run.state().is_ready_inline(step)

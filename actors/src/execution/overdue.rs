@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use workflow::internal::CollectTree;
 use workflow::internal::working::{Event, Recorded};
 use workflow::key::{Key, ROOT};
 
@@ -30,7 +31,7 @@ impl ExecutionActorState {
         let root = UnitRef { execution_id: Arc::clone(&self.id), run: loaded.number, unit: Key::root() };
         let timers = index::timers_of_run(loaded.run.state(), &root).into_iter();
         let timers = timers.map(|timer| (self.extended_due_ms(&timer), timer));
-        for (_, timer) in timers.filter(|(due_ms, _)| *due_ms <= now_ms).collect::<BTreeSet<_>>() {
+        for (_, timer) in timers.filter(|(due_ms, _)| *due_ms <= now_ms).collect_tree::<BTreeSet<_>>() {
             if self.must_proceed() || !commit.has_room() || commit.claims.is_full() {
                 break;
             }

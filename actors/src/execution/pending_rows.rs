@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use orbit_raft::Write;
 use orbit_wire::engine::HeldRow;
+use workflow::internal::CollectTree;
 use workflow::internal::working::{RowChange, RowKind, RunState, WorkflowCancelled};
 use workflow::state::RunStatus;
 
@@ -73,11 +74,11 @@ impl LoadedRun {
         }
         if is_forced {
             let later = self.read_stored(context, stop_timers)?;
-            let later: BTreeSet<_> = later.iter().map(|row| (&row.key, &row.value)).collect();
+            let later: BTreeSet<_> = later.iter().map(|row| (&row.key, &row.value)).collect_tree();
             changes.retain(|row| row.kind != RowKind::Timer || !later.contains(&(&row.key, &row.value)));
         }
         // The former entries of a changed unit or timer could not be derived later.
-        let changed: BTreeSet<_> = changes.iter().map(|row| &row.key[..]).collect();
+        let changed: BTreeSet<_> = changes.iter().map(|row| &row.key[..]).collect_tree();
         entries.retain(|entry| match entry {
             Change::Ready(ready) => changed.contains(ready.unit.unit.as_bytes()),
             Change::NotReady(_, _, unit) => changed.contains(unit.unit.as_bytes()),
@@ -146,7 +147,7 @@ impl ExecutionActorState {
         // An earlier leader may have written an entry that a claim now withholds, so remove every withheld entry.
         let mut removals: Vec<_> = changes.iter().cloned().map(removal).collect();
         let mut changes = self.close_claims(commit, changes, &mut writes)?;
-        let written: BTreeSet<_> = changes.iter().map(Change::row_key).collect();
+        let written: BTreeSet<_> = changes.iter().map(Change::row_key).collect_tree();
         removals.retain(|removal| !written.contains(&removal.row_key()));
         changes.extend(removals);
         writes.extend(changes.iter().map(|change| index_write(&self.id, number, change, |_| HeldRow::default())));

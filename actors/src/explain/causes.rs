@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use workflow::event::{CloseReason, Seq, TaskError};
+use workflow::internal::CollectTree;
 use workflow::key::{self, Key};
 use workflow::state::{Closing, RunStatus, Status, Unit};
 
@@ -82,7 +83,7 @@ impl<'a> Candidates<'a> {
     /// The units whose outcome propagated to the root, excluding the enclosing units that only propagated it.
     fn innermost_ended(&self) -> Vec<Key> {
         let mut units: Vec<_> = self.ended.iter().filter(|(key, _)| self.reached_root(key)).collect();
-        let containers: BTreeSet<_> = units.iter().flat_map(|(key, _)| key::chain(key).skip(1)).collect();
+        let containers: BTreeSet<_> = units.iter().flat_map(|(key, _)| key::chain(key).skip(1)).collect_tree();
         units.retain(|(key, _)| !containers.contains(&key[..]));
         units.sort_by_key(|(_, unit)| unit.order);
         units.into_iter().map(|(key, _)| key.clone()).collect()

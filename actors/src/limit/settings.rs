@@ -6,6 +6,7 @@ use orbit_wire::api as pb;
 use orbit_wire::engine::{Capacity, LimitRecord, WhenFull};
 use workflow::expression::Expression;
 use workflow::expression::text::parse_duration_ms;
+use workflow::internal::CollectTree;
 
 pub(crate) use super::rate::rate_text;
 use super::rate::{duration_text, parse_rate};
@@ -119,7 +120,7 @@ pub(crate) fn view(limit: &Limit) -> pb::Limit {
         rate,
         burst,
         when_full: POLICIES.iter().find(|(_, policy)| *policy == record.when_full()).map(|(name, _)| (*name).into()),
-        overrides: record.overrides.iter().map(|(key, capacity)| (key.clone(), values(capacity))).collect(),
+        overrides: record.overrides.iter().map(|(key, capacity)| (key.clone(), values(capacity))).collect_tree(),
     };
     pb::Limit {
         name: limit.name.clone(),

@@ -13,6 +13,7 @@ use orbit_wire::engine::message::Body;
 use orbit_wire::engine::{
     LimitKey, LimitKeyState, Message, PermitAction, PermitRequest, PermitResponse, PermitRow, WhenFull,
 };
+use workflow::internal::CollectTree;
 
 use super::bucket::Bucket;
 use crate::error::Result;
@@ -296,7 +297,7 @@ impl<'a> OpenKey<'a> {
             rows.extend(first.into_iter().filter(|row| !row.is_cancelled).map(|row| (role, row)));
         }
         let is_by_age = !failpoints::is_active(failpoints::ORDER_BY_ARRIVAL);
-        let ranks: BTreeMap<&[u8], usize> = new.iter().map(|position| &position[..]).zip(0..).collect();
+        let ranks: BTreeMap<&[u8], usize> = new.iter().map(|position| &position[..]).zip(0..).collect_tree();
         rows.sort_by_cached_key(|(_, row)| {
             (is_by_age.then(|| since_ms(row)), row.arrival, ranks.get(&position(row)[..]).copied())
         });

@@ -10,6 +10,7 @@ use futures::{StreamExt, TryStreamExt, stream};
 use orbit_raft::disk::KeyRange;
 use orbit_raft::state_store::read::Reader;
 use serde::{Deserialize, Serialize};
+use workflow::internal::CollectTree;
 
 use crate::error::{Code, Error, Result};
 use crate::execution::Request;
@@ -48,7 +49,7 @@ impl Router {
         let mut candidates = self.all_candidates(id).await?;
         // Shards are read at different times, so a concurrent deletion can make a child look like an orphan.
         if orphans(id, &candidates).next().is_some() {
-            let suspects: BTreeSet<_> = orphans(id, &candidates).map(|one| one.id.clone()).collect();
+            let suspects: BTreeSet<_> = orphans(id, &candidates).map(|one| one.id.clone()).collect_tree();
             candidates = self.all_candidates(id).await?;
             let problem = "these may be descendants, but their parents are gone; check and delete them first";
             refuse(Code::InvalidRequest, problem, orphans(id, &candidates).filter(|one| suspects.contains(&one.id)))?;
@@ -96,7 +97,7 @@ impl Router {
 
 /// The candidates whose parent is gone, and may have descended from `id`. Only that parent could tell.
 fn orphans<'a>(id: &str, candidates: &'a [Relative]) -> impl Iterator<Item = &'a Relative> {
-    let present: BTreeSet<_> = candidates.iter().map(|one| (one.id.as_str(), one.created_at_ms)).collect();
+    let present: BTreeSet<_> = candidates.iter().map(|one| (one.id.as_str(), one.created_at_ms)).collect_tree();
     let (prefix, exists) = (format!("{id}."), candidates.iter().any(|one| one.id == id));
     candidates.iter().filter(move |one| {
         let is_gone = |(parent, at): &(String, u64)| parent.starts_with(&prefix) && !present.contains(&(parent, *at));
@@ -120,7 +121,7 @@ fn generations(id: &str, candidates: Vec<Relative>) -> Vec<Vec<Relative>> {
 }
 
 fn refuse<'a>(code: Code, problem: &str, obstacles: impl Iterator<Item = &'a Relative>) -> Result<()> {
-    let ids: BTreeSet<_> = obstacles.map(|one| one.id.as_str()).collect();
+    let ids: BTreeSet<_> = obstacles.map(|one| one.id.as_str()).collect_tree();
     if ids.is_empty() {
         return Ok(());
     }

@@ -11,6 +11,7 @@ use orbit_wire::api as pb;
 use orbit_wire::engine::LimitKey;
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
+use workflow::internal::CollectTree;
 
 use crate::error::{Code, Result};
 use crate::id::ShardId;
@@ -81,14 +82,14 @@ impl Router {
     /// are skipped.
     pub(crate) async fn add_holders(self: &Arc<Self>, mut waits: Vec<&mut pb::LimitWait>) {
         waits.truncate(WAITS_MAX);
-        let keys: BTreeSet<_> = waits.iter().map(|wait| (wait.name.clone(), wait.key.clone())).collect();
+        let keys: BTreeSet<_> = waits.iter().map(|wait| (wait.name.clone(), wait.key.clone())).collect_tree();
         let reads = keys.into_iter().map(|(name, key)| async move {
             let catalog = self.definitions.limits().ok()?;
             let limit = catalog.limits.iter().find(|limit| limit.name == name)?;
             let usage = timeout(SHARD_TIMEOUT, self.limit_key(limit, &key, LISTED_MAX)).await.ok()?.ok()?;
             Some(((name, key), pb::LimitKey { waiters: Vec::new(), ..usage }))
         });
-        let found: BTreeMap<_, _> = join_all(reads).await.into_iter().flatten().collect();
+        let found: BTreeMap<_, _> = join_all(reads).await.into_iter().flatten().collect_tree();
         for wait in waits {
             wait.usage = found.get(&(wait.name.clone(), wait.key.clone())).cloned();
         }

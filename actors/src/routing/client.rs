@@ -10,6 +10,7 @@ use orbit_wire::engine::BatchRecord;
 use orbit_wire::node::{answer, question};
 use tokio::sync::watch;
 use tokio::time::Instant;
+use workflow::internal::CollectTree;
 
 use super::forward::{Route, forward_to_leader};
 use super::{LocalReplica, Router, wire};
@@ -103,7 +104,7 @@ impl ShardClient {
             return replica.local.context.is_read_only();
         }
         self.router.leaders.get(self.shard).is_some_and(|(_, report)| {
-            let voters = report.majorities.iter().flat_map(|set| &set.nodes).copied().map(NodeId).collect();
+            let voters = report.majorities.iter().flat_map(|set| &set.nodes).copied().map(NodeId).collect_tree();
             self.router.peers.health.is_read_only(&voters, Instant::now())
         })
     }
@@ -125,8 +126,8 @@ impl ShardClient {
     pub(crate) fn replica_nodes(&self) -> BTreeSet<NodeId> {
         let meta = self.router.definitions.meta();
         match meta.read(|reader| placement::row(reader, self.shard)) {
-            Ok(Some(row)) => row.members.iter().chain(&row.retiring).map(|one| NodeId(one.node)).collect(),
-            _ => meta.members().into_keys().collect(),
+            Ok(Some(row)) => row.members.iter().chain(&row.retiring).map(|one| NodeId(one.node)).collect_tree(),
+            _ => meta.members().into_keys().collect_tree(),
         }
     }
 

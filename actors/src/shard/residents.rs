@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ractor::{ActorId, ActorRef};
+use workflow::internal::CollectTree;
 
 use crate::execution::{Envelope, Eviction, Input, InputQueue, Msg};
 use crate::failure::not_leader;
@@ -86,7 +87,7 @@ impl Residents {
     /// The executions that have made no progress for at least `time`, ordered by id.
     pub(crate) fn stuck_for(&self, time: Duration) -> BTreeMap<Arc<str>, Arc<InputQueue>> {
         let slow = self.by_id.iter().filter(|(_, awake)| awake.queue.stuck_for(time).is_some());
-        slow.map(|(id, awake)| (Arc::clone(id), Arc::clone(&awake.queue))).collect()
+        slow.map(|(id, awake)| (Arc::clone(id), Arc::clone(&awake.queue))).collect_tree()
     }
 
     /// Forgets an abandoned actor. The actor stops by itself if its decision ever ends.

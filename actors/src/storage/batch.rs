@@ -18,6 +18,7 @@ use orbit_wire::engine::{
     BatchSignal,
 };
 use sha2::{Digest, Sha256};
+use workflow::internal::CollectTree;
 
 use super::read::parse_status;
 use super::{expiry, table};
@@ -271,7 +272,7 @@ pub(crate) fn stored_filter(query: &ExecutionQuery, created_at_ms: u64) -> Batch
         parent,
         id_prefix,
         without_attention,
-        comparisons: comparisons.iter().map(Comparison::to_pair).collect(),
+        comparisons: comparisons.iter().map(Comparison::to_pair).collect_tree(),
         step,
         finished_since_ms,
     }

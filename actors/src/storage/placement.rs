@@ -16,6 +16,7 @@ use orbit_raft::state_store::read::Reader;
 use orbit_raft::{NodeId, Write};
 use orbit_wire::engine::{NodeZone, PlacementPolicy, Replica, ShardPlacement};
 use orbit_wire::store::Precondition;
+use workflow::internal::CollectTree;
 
 use super::table::{self, put, table};
 use crate::error::Result;
@@ -149,7 +150,7 @@ pub(crate) fn generation_on(row: &ShardPlacement, node: NodeId) -> Option<u32> {
 /// Describes each broken invariant of the placement data.
 pub(crate) fn violations(reader: &Reader<'_>) -> Result<Vec<String>> {
     let nodes = reader.range(&table::nodes(), usize::MAX).map_err(of_storage)?;
-    let nodes = nodes.iter().filter_map(|(key, _)| table::node_number(key)).collect();
+    let nodes = nodes.iter().filter_map(|(key, _)| table::node_number(key)).collect_tree();
     Ok(check(policy(reader)?.as_ref(), &rows(reader)?, &nodes))
 }
 
@@ -165,7 +166,7 @@ fn check(policy: Option<&PlacementPolicy>, rows: &[ShardPlacement], nodes: &BTre
         found.push(format!("the placement has the invalid metadata voters {metadata_voters:?}"));
     }
     for (shard, row) in rows.iter().enumerate() {
-        let distinct: BTreeSet<_> = listed(row).map(|replica| replica.node).collect();
+        let distinct: BTreeSet<_> = listed(row).map(|replica| replica.node).collect_tree();
         let rules = [
             (row.first_slot == next_slot && row.end_slot > next_slot, "does not continue the slot ranges"),
             (distinct.len() == listed(row).count(), "lists a node twice"),

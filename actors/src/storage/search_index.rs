@@ -20,6 +20,7 @@ use orbit_raft::state_store::key::ordered;
 use orbit_wire::engine::{ListRow, Status};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
+use workflow::internal::CollectTree;
 use workflow::value::Value;
 
 use super::table::{self, SEARCH};
@@ -175,7 +176,7 @@ pub(crate) fn key(prefix: &[u8], place: &ListPosition) -> Vec<u8> {
 pub(crate) fn rows(listed: &ListRow, place: &ListPosition) -> BTreeSet<Vec<u8>> {
     let standing = by_status(listed.status(), &listed.workflow, &listed.version);
     let attention = (listed.attention > 0).then(attention);
-    std::iter::once(standing).chain(attention).map(|prefix| key(&prefix, place)).collect()
+    std::iter::once(standing).chain(attention).map(|prefix| key(&prefix, place)).collect_tree()
 }
 
 /// The index keys of an execution's attributes and schedule.
@@ -186,7 +187,7 @@ pub(crate) fn attribute_rows(
 ) -> BTreeSet<Vec<u8>> {
     let prefixes = attributes.iter().filter_map(|(name, value)| attribute(name, value));
     let schedule = schedule_id.map(|id| attribute_of(SCHEDULE_ATTRIBUTE, b's', id));
-    prefixes.chain(schedule).map(|prefix| key(&prefix, place)).collect()
+    prefixes.chain(schedule).map(|prefix| key(&prefix, place)).collect_tree()
 }
 
 /// The index key of an execution that has the [`UNCERTAIN_ATTRIBUTE`].

@@ -19,6 +19,7 @@ use orbit_raft::state_store::read::Reader;
 use orbit_raft::{NodeId, Part, Write};
 use orbit_wire::api::WebhookDelivery;
 use orbit_wire::engine::{WebhookDeliveryRecord, WebhookRecord};
+use workflow::internal::CollectTree;
 
 use super::catalog::MetadataCatalog;
 use super::expiry::{self, Subject};
@@ -42,7 +43,7 @@ impl MetadataCatalog for Catalog {
 
     fn from_records(revision: u64, records: Vec<(String, WebhookRecord)>) -> Self {
         let webhooks = records.into_iter().map(|(name, record)| (name.clone(), Arc::new(Webhook::new(name, record))));
-        Self { revision, webhooks: webhooks.collect() }
+        Self { revision, webhooks: webhooks.collect_tree() }
     }
 }
 

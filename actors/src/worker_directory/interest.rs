@@ -11,6 +11,7 @@ use std::time::Duration;
 use orbit_raft::NodeId;
 use orbit_wire::node;
 use tokio::time::Instant;
+use workflow::internal::CollectTree;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::{WorkerDirectory, lock};
@@ -79,7 +80,7 @@ pub(super) fn hash_of_sessions(ids: &[String]) -> u64 {
 }
 
 pub(super) fn decode_shards(shards: &[u32]) -> BTreeSet<ShardId> {
-    shards.iter().filter_map(|shard| ShardId::try_from(*shard).ok()).collect()
+    shards.iter().filter_map(|shard| ShardId::try_from(*shard).ok()).collect_tree()
 }
 
 impl WorkerDirectory {

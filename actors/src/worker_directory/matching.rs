@@ -11,6 +11,7 @@ use orbit_raft::{Leadership, NodeId};
 use orbit_wire::node::{self, workers};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
+use workflow::internal::CollectTree;
 
 use super::demand::{decode_demand, encode_demand};
 use super::{WorkerDirectory, lock};
@@ -68,7 +69,8 @@ impl WorkerDirectory {
     async fn report_until(&self, matcher: NodeId, until: Instant) -> Option<()> {
         let peers = self.peer_ids();
         let interval = INTERVAL_PER_NODE * (peers.len() + 1) as u32;
-        let unreachable: BTreeSet<_> = peers.into_iter().filter(|node| self.peers.health.is_silent(*node)).collect();
+        let unreachable: BTreeSet<_> =
+            peers.into_iter().filter(|node| self.peers.health.is_silent(*node)).collect_tree();
         while Instant::now() < until {
             let began = Instant::now();
             self.matcher_node().filter(|node| *node == matcher)?;
@@ -149,8 +151,8 @@ fn encode_report(Report { demand, pools, unreachable }: Report) -> node::MatchRe
 fn decode_report(node::MatchReport { demand, pools, unreachable }: node::MatchReport) -> Report {
     Report {
         demand: demand.into_iter().map(decode_demand).collect(),
-        pools: pools.into_iter().map(|pool| (Arc::from(pool.queues), pool.slots)).collect(),
-        unreachable: unreachable.into_iter().map(NodeId).collect(),
+        pools: pools.into_iter().map(|pool| (Arc::from(pool.queues), pool.slots)).collect_tree(),
+        unreachable: unreachable.into_iter().map(NodeId).collect_tree(),
     }
 }
 

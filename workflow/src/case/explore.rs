@@ -35,6 +35,7 @@ use serde_json::{Value as Json, json};
 use super::file::{Case, is_payload, parse_cases};
 use super::names::Names;
 use crate::case::function_worker::FunctionWorker;
+use crate::collect::CollectTree;
 use crate::definition::extras::LoadedDefinition;
 use crate::document::{Data, Faults, Format};
 use crate::value::Payload;
@@ -101,7 +102,7 @@ pub fn explore(
     }
     let mut cases = test_file.map_or(Ok(Vec::new()), |text| read(text, definitions)).map_err(ExploreError::TestFile)?;
     let harmless = cases.iter().flat_map(|(case, _)| &case.harmless).chain(&options.harmless);
-    let harmless: Arc<BTreeSet<_>> = Arc::new(harmless.cloned().collect());
+    let harmless: Arc<BTreeSet<_>> = Arc::new(harmless.cloned().collect_tree());
     let default_case = (test_file.is_none() || options.input.is_some()).then(|| default_case(options));
     if let Some(text) = &default_case {
         cases = read(text, definitions).map_err(|faults| ExploreError::Options(format!("--input: {faults}")))?;

@@ -12,6 +12,7 @@ use super::names::Names;
 use super::scalar::{Moments, Ms, OneOrMany, Output, Sent, Times, When, present};
 use super::trigger::Trigger;
 use super::wording;
+use crate::collect::CollectTree;
 use crate::definition::extras::LoadedDefinition;
 use crate::document::invisible::naming_invisible;
 use crate::document::{Data, Fault, FaultCollector, Faults, Format};
@@ -381,7 +382,7 @@ fn read(source: &str, names: Option<&Names<'_>>) -> Result<Vec<Case>, Faults> {
             }
         }
     }
-    let harmless = Arc::new(cases.iter().flat_map(|case| case.harmless.iter().cloned()).collect());
+    let harmless = Arc::new(cases.iter().flat_map(|case| case.harmless.iter().cloned()).collect_tree());
     cases.iter_mut().for_each(|case| case.harmless_in_file = Arc::clone(&harmless));
     let mut seen = HashSet::new();
     for case in &cases {

@@ -8,6 +8,7 @@ use super::function_worker::{CodeResult, Coroutine, FunctionWorker};
 use super::report::Difference;
 use super::simulated_run::{Cause, Offer, RunIndex};
 use super::world::{Action, World};
+use crate::collect::CollectTree;
 use crate::command::update_function::UpdateFunction;
 use crate::command::{DispatchTask, Fail, Token};
 use crate::definition::function::ACTIVATION_SUFFIX;
@@ -107,7 +108,7 @@ impl World<'_> {
             let function = task.rsplit_once('.').map_or("", |(function, _)| function);
             self.definitions.iter().any(|it| it.extras.functions.contains_key(function) && !it.tasks.contains_key(task))
         };
-        let named: BTreeSet<_> = self.case.mocks.keys().chain(self.case.expect.calls.keys()).collect();
+        let named: BTreeSet<_> = self.case.mocks.keys().chain(self.case.expect.calls.keys()).collect_tree();
         named.into_iter().filter(move |task| is_inline(task) && !self.calls.contains_key(*task)).filter_map(|task| {
             match nearest(task, self.calls.keys().map(String::as_str)) {
                 Some(meant) => Some(format!("no step {task} ran; did you mean {meant}?")),

@@ -8,6 +8,7 @@ use super::compare::default_execution;
 use super::file::Case;
 use super::ledger::{Effect, HTTP_TASK};
 use super::world::World;
+use crate::collect::CollectTree;
 use crate::command::run::Run;
 use crate::expression::Expression;
 use crate::value::{Payload, Value};
@@ -105,7 +106,7 @@ impl Invariant {
             .chain(self.tasks.iter().flatten().map(String::as_str))
             .chain([HTTP_TASK])
             .map(|task| (task, Vec::new()))
-            .collect();
+            .collect_tree();
         effects.for_each(|(task, effect)| by_task.entry(task).or_default().push(effect));
         let head = &run.state().head;
         let variables = [

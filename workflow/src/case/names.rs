@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::file::{Case, Expect};
+use crate::collect::CollectTree;
 use crate::definition::extras::LoadedDefinition;
 use crate::document::{BUILT_IN_TASKS, Data, FAULTS_MAX, FaultCollector, is_step_id};
 use crate::event::working::Event;
@@ -206,7 +207,7 @@ impl<'d> Names<'d> {
         let mut words = line.split(' ');
         let kind = words.next().unwrap_or_default();
         let name_error = if !Event::TYPES.contains(&kind) {
-            let types = Event::TYPES.iter().copied().collect();
+            let types = Event::TYPES.iter().copied().collect_tree();
             (kind, self.unknown(kind, &types, |kind| format!("there is no event of the type {kind:?}")))
         } else if kind == "SignalReceived" {
             words.next().map(|name| (name, self.signal(name)))?

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 
+use crate::collect::CollectTree;
 use crate::event::working::{Event, StepScheduled};
 use crate::key::{self, Key};
 use crate::state::{Execution, Table, Work};
@@ -28,7 +29,7 @@ impl DispatchedUnits {
     /// The idempotency key of a task that no worker has received.
     pub(crate) fn unused_key<'a>(&mut self, step: &Key, state: &'a Execution) -> Option<&'a String> {
         let unit = state.unit(step).filter(|unit| matches!(unit.work, Some(Work::Task(_))))?;
-        let all = self.0.get_or_insert_with(|| state.hand_overs.iter().map(|(_, it)| it.unit.clone()).collect());
+        let all = self.0.get_or_insert_with(|| state.hand_overs.iter().map(|(_, it)| it.unit.clone()).collect_tree());
         unit.idempotency_key.as_ref().filter(|_| !all.contains(step))
     }
 }

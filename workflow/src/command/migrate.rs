@@ -7,6 +7,7 @@ use super::recovery::{AffectedWork, Recovery, unnamed_units};
 use super::redrive::unsafe_retry;
 use super::redrive_options::RedriveOptions;
 use super::{Command, CommandContext, Refusal};
+use crate::collect::CollectTree;
 use crate::command::migration::{Checker, MigrationCheck};
 use crate::command::run::Run;
 use crate::decide::Corrections;
@@ -112,6 +113,6 @@ impl Run {
     /// Restores the revised steps of all migrations of a stored run.
     #[must_use]
     pub fn with_revised_steps(self, steps: impl IntoIterator<Item = String>) -> Self {
-        Self { work_queue: self.work_queue.with_revised_steps(steps.into_iter().collect()), ..self }
+        Self { work_queue: self.work_queue.with_revised_steps(steps.into_iter().collect_tree()), ..self }
     }
 }

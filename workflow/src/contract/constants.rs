@@ -10,6 +10,7 @@ use serde_json::Value as Json;
 use super::budget::text_steps;
 use super::graph::{Keyword, NodeId};
 use super::unique::compare;
+use crate::collect::CollectTree;
 
 /// Maximum branches that are tried one by one.
 pub(super) const SCANNED_BRANCHES_MAX: usize = 8;
@@ -30,7 +31,7 @@ impl Constants {
             }
             _ => None,
         };
-        nodes.iter().flatten().filter_map(index).collect()
+        nodes.iter().flatten().filter_map(index).collect_tree()
     }
 
     fn of(nodes: &[Box<[Keyword]>], branches: &[NodeId]) -> Option<Self> {

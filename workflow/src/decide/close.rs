@@ -14,6 +14,7 @@ use std::collections::{BTreeMap, HashMap, VecDeque};
 
 use super::events::timer;
 use super::{Outcome, Role, Walk, WalkResult, next};
+use crate::collect::CollectTree;
 use crate::decide::facts::Facts;
 use crate::event::working::{StepAttemptUncertain, StepCancelled};
 use crate::event::{Seq, UncertainReason};
@@ -168,7 +169,7 @@ impl Walk<'_> {
         let state: &Execution = self.facts.state;
         let rest = settling.rest.get_or_insert_with(|| {
             let open = state.units.unresolved_under(top).filter(|(key, _)| &***key != top);
-            let by_first_event: BTreeMap<Seq, Key> = open.map(|(key, unit)| (unit.since, key.clone())).collect();
+            let by_first_event: BTreeMap<Seq, Key> = open.map(|(key, unit)| (unit.since, key.clone())).collect_tree();
             by_first_event.into_values().collect()
         });
         while let Some(key) = rest.front() {

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::{Role, Walk, step_name};
+use crate::collect::CollectTree;
 use crate::decide::facts::Facts;
 use crate::definition::Kind;
 use crate::event::TaskError;
@@ -29,7 +30,10 @@ impl<'a> Facts<'a> {
     /// The steps that a redrive evaluates again, given those that migrations have changed.
     pub(crate) fn revised_steps(&self, migrated: &BTreeSet<String>) -> BTreeSet<String> {
         let steps = self.is_corrected().then_some(&self.definition.steps).into_iter().flatten();
-        steps.flat_map(|step| [step.id.clone(), format!("{COMPENSATE}{}", step.id)]).chain(migrated.clone()).collect()
+        steps
+            .flat_map(|step| [step.id.clone(), format!("{COMPENSATE}{}", step.id)])
+            .chain(migrated.clone())
+            .collect_tree()
     }
 
     fn changes<T: PartialEq>(&self, evaluate: impl Fn(&Walk<'_>) -> T) -> bool {

@@ -8,6 +8,7 @@ use super::close::CloseProgress;
 use super::events::succeeded;
 use super::scope::StepScope;
 use super::{CHUNK_BYTES_MAX, Corrections, Walk, WalkResult, next, stored_size};
+use crate::collect::CollectTree;
 use crate::decide::facts::Facts;
 use crate::definition::Compensate;
 use crate::event::TaskError;
@@ -62,7 +63,7 @@ impl UndoProgress {
             .enumerate()
             .filter(|(_, key)| !facts.is_undone(key))
             .map(|(place, key)| (place, Item { key: key.clone(), lane: lane(key, top) }))
-            .collect();
+            .collect_tree();
         let place = left.iter().map(|(place, item)| (item.key.clone(), *place)).collect();
         let (changed, window, elements, due) = Default::default();
         Self { left, place, changed, window, elements, due }

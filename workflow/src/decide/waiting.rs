@@ -16,6 +16,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 use super::scope::StepScope;
 use super::{Corrections, Role};
+use crate::collect::CollectTree;
 use crate::decide::facts::Facts;
 use crate::definition::extras::StepRef;
 use crate::definition::{Await, Kind};
@@ -104,7 +105,7 @@ impl SignalMatcher {
         if self.unknown && self.waits.is_none() {
             self.unknown = false;
             let waits: BTreeMap<Seq, Key> =
-                self.waits(facts).since.iter().map(|(key, since)| (*since, key.clone())).collect();
+                self.waits(facts).since.iter().map(|(key, since)| (*since, key.clone())).collect_tree();
             waits.values().for_each(|wait| self.look(facts, wait, 0));
         }
         if !self.waits(facts).looked.contains(key) {

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::ops::Bound;
 
 use super::Role;
+use crate::collect::CollectTree;
 use crate::decide::facts::Facts;
 use crate::definition::extras::StepRef;
 use crate::definition::{Definition, StepIndex, Watch};
@@ -80,7 +81,7 @@ fn open_watchers(facts: &Facts<'_>) -> BTreeSet<Key> {
     let watches = |StepRef { step, .. }| {
         facts.definition.watchers.iter().any(|watch| facts.definition.step(watch.step).id == step.id)
     };
-    facts.open_units_of(watches).into_iter().collect()
+    facts.open_units_of(watches).into_iter().collect_tree()
 }
 
 /// The steps to find, and the steps that may contain them.

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use crate::collect::CollectTree;
+
 const COMMENT: &str = "# orbit: allow";
 
 /// The numbers of the lines whose warnings are suppressed. The comment applies to its own line, or to the next line if
@@ -11,5 +13,5 @@ pub(super) fn lines(source: &str) -> BTreeSet<u32> {
         let (before, _reason) = line.split_once(COMMENT)?;
         Some(if before.trim().is_empty() { number + 1 } else { number })
     };
-    (1..).zip(source.lines()).filter_map(silenced).collect()
+    (1..).zip(source.lines()).filter_map(silenced).collect_tree()
 }

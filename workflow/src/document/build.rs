@@ -12,6 +12,7 @@ use std::sync::Arc;
 use serde_json::{Map, Value as Json};
 
 use super::hash::definition_hash;
+use crate::collect::CollectTree;
 use crate::contract::{Contract, Formats};
 use crate::definition::extras::{DefinitionExtras, LoadedDefinition};
 use crate::definition::function::{ACTIVATION_SUFFIX, FunctionContract};
@@ -282,7 +283,7 @@ fn functions(node: Option<&Json>, formats: Formats) -> Result<BTreeMap<String, F
     })?;
     let contract =
         |name: &str, (signature, uses)| FunctionContract { task: [name, ACTIVATION_SUFFIX].concat(), signature, uses };
-    Ok(read.into_iter().map(|(name, parts)| (name.clone(), contract(&name, parts))).collect())
+    Ok(read.into_iter().map(|(name, parts)| (name.clone(), contract(&name, parts))).collect_tree())
 }
 
 fn signals(node: Option<&Json>, formats: Formats) -> Result<BTreeMap<String, Contract>> {

@@ -8,6 +8,7 @@ use serde_json::value::RawValue;
 use sha2::{Digest, Sha256};
 
 use super::BUILT_IN_TASKS;
+use crate::collect::CollectTree;
 use crate::definition::function::{ACTIVATION_SUFFIX, FunctionUses};
 
 /// The facts about a definition that lists and warnings need.
@@ -43,7 +44,7 @@ impl DefinitionSummary {
             steps.iter().any(|step| step.task == *task || step.compensate.task == *task)
                 || uses().any(|uses| uses.tasks.contains(*task))
         };
-        let mut keyed: BTreeSet<_> = steps.iter().flat_map(|step| step.keyed_signals()).collect();
+        let mut keyed: BTreeSet<_> = steps.iter().flat_map(|step| step.keyed_signals()).collect_tree();
         keyed.extend(uses().flat_map(|uses| &uses.keyed_signals).map(String::as_str));
         let keyed = document.signals.iter().filter(|(name, _)| keyed.contains(name.as_str()));
         let digest = |schema: &RawValue| Sha256::digest(format!("{} {schema}", document.check_formats)).into();
@@ -53,7 +54,8 @@ impl DefinitionSummary {
         let written = steps.iter().filter_map(|step| step.written_child());
         let written = written.filter(|(name, _)| !document.workflows.contains_key(*name));
         let pinned = document.workflows.iter().map(|(name, child)| (name.as_str(), child.version.as_str()));
-        let children: BTreeSet<_> = pinned.chain(written).map(|(name, version)| format!("{name}@{version}")).collect();
+        let children: BTreeSet<_> =
+            pinned.chain(written).map(|(name, version)| format!("{name}@{version}")).collect_tree();
         Ok(Self {
             children: Vec::from_iter(children).join(" "),
             description: document.description,

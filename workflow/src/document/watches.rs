@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use crate::collect::CollectTree;
 use crate::definition::extras::DefinitionExtras;
 use crate::definition::{Definition, Kind, Step, StepIndex, Watch};
 use crate::expression::Expression;
@@ -9,7 +10,7 @@ use crate::expression::Expression;
 /// Fills in [`Definition::watches_elsewhere`] and the related fields.
 pub(super) fn find(definition: &mut Definition, extras: &DefinitionExtras) {
     let root_ids = definition.root.steps.iter().map(|&index| definition.step(index).id.as_str());
-    let watcher = Watcher { definition, root_ids: root_ids.collect() };
+    let watcher = Watcher { definition, root_ids: root_ids.collect_tree() };
     let mut found: Vec<Watch> =
         (0..).zip(&definition.steps).map(|(n, step)| watcher.step(StepIndex(n), step)).collect();
     let waits = definition.steps.iter().any(|step| match &step.kind {
@@ -76,7 +77,8 @@ impl Watcher<'_> {
         }
         let done_when = step.block().and_then(|block| block.done_when.as_ref());
         see(done_when);
-        let own: BTreeSet<&str> = step.block().iter().flat_map(|block| &block.steps).map(|&own| self.id(own)).collect();
+        let own: BTreeSet<&str> =
+            step.block().iter().flat_map(|block| &block.steps).map(|&own| self.id(own)).collect_tree();
         watch.steps.extend(outer_references(done_when, |id| own.contains(id)).cloned());
         watch.steps.extend(outer_references(elements_done, |_| false).cloned());
         watch
@@ -101,7 +103,7 @@ impl Watcher<'_> {
         let of_the_root = |id: &&String| side == Side::Handler && self.root_ids.contains(id.as_str());
         Dependencies {
             counts: whole || names.execution_fields.contains("history_events"),
-            steps: names.steps.keys().filter(of_the_root).cloned().collect(),
+            steps: names.steps.keys().filter(of_the_root).cloned().collect_tree(),
         }
     }
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::EvalError;
 use super::meter::{BYTES_MAX, too_big};
+use crate::collect::CollectTree;
 use crate::value::text::{BLOCK_BYTES, is_plain};
 use crate::value::{DEPTH_MAX, Value, whole};
 
@@ -98,7 +99,7 @@ fn normal(value: &Value) -> Option<Value> {
         }
         Value::Map(entries) => {
             let changed = entries.iter().filter_map(|(key, value)| Some((Arc::clone(key), normal(value)?)));
-            let changed = changed.collect::<BTreeMap<_, _>>();
+            let changed = changed.collect_tree::<BTreeMap<_, _>>();
             if changed.is_empty() {
                 return None;
             }

@@ -10,6 +10,7 @@ use regex_automata::PatternID;
 
 use super::nfa::{Goal, Scan, Scratch};
 use super::{OverBudget, Pattern, charge};
+use crate::collect::CollectTree;
 
 /// The cost of allocating the memory of a scan, besides one unit per state.
 const SCRATCH_COST: u64 = 200;
@@ -41,7 +42,7 @@ impl GuardedPattern {
     pub(crate) fn new(outer: Pattern, guards: Vec<(String, Guard<Self>)>) -> Self {
         let groups = outer.0.forward.group_info();
         let slot = |name: &str| groups.slot(PatternID::ZERO, groups.to_index(PatternID::ZERO, name)?);
-        let guards = guards.into_iter().filter_map(|(name, guard)| Some((slot(&name)?, guard))).collect();
+        let guards = guards.into_iter().filter_map(|(name, guard)| Some((slot(&name)?, guard))).collect_tree();
         Self { outer, guards }
     }
 

@@ -1,6 +1,7 @@
 //! Decides the events of a history again.
 
 use super::{Error, Replayed};
+use crate::collect::CollectTree;
 use crate::command::child;
 use crate::command::migration::Migration;
 use crate::command::redrive_options::is_ended_attempt;
@@ -163,7 +164,7 @@ impl<'a> Replayer<'a> {
     fn migrate(&mut self, state: &RunState, migration: &'a Migration) {
         self.definition = &migration.definition;
         self.extras = &migration.definition.extras;
-        let revised = self.work_queue.revised_steps().iter().chain(&migration.revised_steps).cloned().collect();
+        let revised = self.work_queue.revised_steps().iter().chain(&migration.revised_steps).cloned().collect_tree();
         let facts = self.facts(state, state.head.updated_at_ms);
         self.work_queue = WorkQueue::of_everything(&facts, Corrections::Applied).with_revised_steps(revised);
         self.earlier = [None, None];

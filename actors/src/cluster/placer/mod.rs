@@ -14,6 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use orbit_raft::NodeId;
 use orbit_wire::engine::{PlacementPolicy, Replica, ShardPlacement};
+use workflow::internal::CollectTree;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::members::{META_VOTERS, preferred_leader};
@@ -75,7 +76,7 @@ pub(super) fn place(Input { nodes, groups, policy, rows }: &Input) -> (Placement
     let Some((metadata, shards)) = groups.split_first().filter(|_| !nodes.is_empty()) else {
         return (policy.clone(), rows.clone());
     };
-    let ids = |indexes: &[usize]| indexes.iter().map(|index| nodes[*index].id).collect::<BTreeSet<_>>();
+    let ids = |indexes: &[usize]| indexes.iter().map(|index| nodes[*index].id).collect_tree::<BTreeSet<_>>();
     let members = indexes(nodes, policy.metadata_voters.iter().copied());
     let metadata = Group::new(nodes, metadata, members.clone(), members);
     let voters = Placer::new(nodes, vec![metadata], metadata_voter_count(nodes)).run();

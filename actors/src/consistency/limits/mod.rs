@@ -14,6 +14,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use orbit_raft::disk::KeyRange;
 use orbit_raft::state_store::read::Reader;
+use workflow::internal::CollectTree;
 
 use super::{Findings, Rule, Scope};
 use crate::error::Result;
@@ -82,7 +83,7 @@ impl LimitCheck {
                 if used > catalog.revision {
                     report(format!("revision {}", catalog.revision), &format!("at least {used}, which is in use"));
                 }
-                if records().map(|record| record.id).collect::<BTreeSet<_>>().len() < catalog.limits.len() {
+                if records().map(|record| record.id).collect_tree::<BTreeSet<_>>().len() < catalog.limits.len() {
                     report("two limits with the same id".to_owned(), "distinct ids");
                 }
             }

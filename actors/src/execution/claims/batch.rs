@@ -8,6 +8,7 @@ use std::sync::atomic::Ordering;
 use orbit_raft::Write;
 use orbit_wire::engine::{Claim, LimitKey};
 use workflow::command::Token;
+use workflow::internal::CollectTree;
 
 use crate::context::Context;
 use crate::error::{Code, Error, Result};
@@ -154,7 +155,7 @@ impl ClaimBatch {
     pub(super) fn toggled(&self) -> BTreeMap<UnitRef, bool> {
         let edits = self.edits.iter().map(|(key, edit)| (key, edit.waiting()));
         let toggled = edits.filter(|(_, (waited, waits))| waited != waits);
-        toggled.filter_map(|(key, (_, waits))| Some((claims::claim_unit(key)?, waits))).collect()
+        toggled.filter_map(|(key, (_, waits))| Some((claims::claim_unit(key)?, waits))).collect_tree()
     }
 
     /// Turns the changes into writes. From then on they count as stored.

@@ -17,8 +17,8 @@ use std::sync::Arc;
 use orbit_raft::Write;
 use orbit_wire::engine::{Claim, Claimant, PermitResponse};
 use workflow::command::Cancel;
-use workflow::internal::START_TIMER;
 use workflow::internal::working::Run;
+use workflow::internal::{CollectTree, START_TIMER};
 use workflow::key::Key;
 
 use super::commit_batch::CommitBatch;
@@ -107,7 +107,7 @@ impl ExecutionActorState {
         let is_ended = |change: &Change| matches!(change, Change::NotInFlight(..));
         let units = changes.iter().filter_map(|change| Some((Reverse(is_ended(change)), self.claimant_of(change)?)));
         let inline = commit.inline_claims.drain(..).filter_map(|unit| Some((Reverse(false), self.unit_ref(&unit)?)));
-        for (Reverse(is_ended), unit) in units.chain(inline).collect::<BTreeSet<_>>() {
+        for (Reverse(is_ended), unit) in units.chain(inline).collect_tree::<BTreeSet<_>>() {
             if commit.claims.is_full() && (!is_ended || commit.claims.is_full_for_ended_dispatches()) {
                 // Leave the remaining claims to the claim reviewer, because the changes for a pause or cancel of a
                 // large fan-out would not fit in one log entry.

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use orbit_wire::engine::BatchRecord;
 use serde::{Deserialize, Serialize};
+use workflow::internal::CollectTree;
 
 use super::scan::{Scan, ScanRequest};
 use crate::api::query::ExecutionQuery;
@@ -107,7 +108,7 @@ impl Scan for ListBatches {
     fn run(&self, shards: &ShardSet, query: &ExecutionQuery) -> Result<Self::Output> {
         let (before, scope) = (self.before.as_deref(), query.workflows.as_deref());
         let newest = batch::newest(shards.groups.values(), before, self.limit, scope)?;
-        Ok(newest.into_iter().map(|(id, record)| (id, Proto(record))).collect())
+        Ok(newest.into_iter().map(|(id, record)| (id, Proto(record))).collect_tree())
     }
 }
 

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use futures::future::try_join_all;
 use serde::{Deserialize, Serialize};
 use workflow::event::Parent;
+use workflow::internal::CollectTree;
 
 use super::scan::{PreparedQuery, Scan, ScanRequest};
 use crate::api::query::ExecutionQuery;
@@ -37,7 +38,7 @@ impl Router {
         let prepared = PreparedQuery::plain(query.clone());
         let mut level = bounded(match ids {
             Some(ids) => self.scan_ids(&prepared, ids, |ids| FindParents { ids: Some(ids) }).await?,
-            None => self.scan(&prepared, FindParents { ids: None }).await?.into_iter().flatten().collect(),
+            None => self.scan(&prepared, FindParents { ids: None }).await?.into_iter().flatten().collect_tree(),
         });
         let children: Vec<_> = level.keys().cloned().collect();
         let (mut asked, mut replaced) = (Parents::new(), BTreeSet::new());
@@ -57,7 +58,7 @@ impl Router {
         let is_replaced = |child: &String| {
             std::iter::successors(Some(child), |id| Some(&asked.get(*id)?.execution_id)).any(|id| replaced.contains(id))
         };
-        Ok(children.into_iter().filter(is_replaced).collect())
+        Ok(children.into_iter().filter(is_replaced).collect_tree())
     }
 
     async fn ask_parents(
@@ -68,7 +69,7 @@ impl Router {
         let shard = |(_, parent): &(String, Parent)| shard_of(&parent.execution_id, self.shard_count());
         let mut reads = Vec::new();
         for links in self.group_by_node(parents, shard) {
-            let shards: BTreeSet<_> = links.iter().map(shard).collect();
+            let shards: BTreeSet<_> = links.iter().map(shard).collect_tree();
             let request = ScanRequest { prepared: Arc::clone(prepared), scan: AskParents { links } };
             reads.push(self.scatter_to(shards, request));
         }

@@ -7,6 +7,7 @@ use futures::future::try_join_all;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use workflow::event::Queue;
+use workflow::internal::CollectTree;
 
 use super::query::EncodedQuery;
 use crate::api::query::{ExecutionQuery, ProblemKind};
@@ -82,12 +83,12 @@ async fn current_shards(replicas: &[LocalReplica], prepared: &PreparedQuery) -> 
     let mut leaders = try_join_all(leaders).await?;
     let stalls = leaders.iter_mut().flat_map(|leader| leader.stalls.drain(..));
     let stalls = stalls.chain(replicas.iter().flat_map(|one| one.local.context.stalls.all()));
-    let stalls = stalls.map(|stall| (stall.execution_id.clone(), stall)).collect();
+    let stalls = stalls.map(|stall| (stall.execution_id.clone(), stall)).collect_tree();
     let remote = leaders.into_iter().flat_map(|leader| leader.set_aside_ids).map(Arc::from);
-    let set_aside = remote.chain(replicas.iter().flat_map(|one| one.local.context.set_aside.ids())).collect();
+    let set_aside = remote.chain(replicas.iter().flat_map(|one| one.local.context.set_aside.ids())).collect_tree();
     let now_ms = replicas.iter().map(LocalReplica::now_ms).min().unwrap_or(0);
     Ok(ShardSet {
-        groups: replicas.iter().map(|one| (one.id(), one.group().clone())).collect(),
+        groups: replicas.iter().map(|one| (one.id(), one.group().clone())).collect_tree(),
         context: ProblemContext { now_ms, shards: router.shard_count(), set_aside, stalls, served, replaced },
         // The limits only give names to stalls, so a list must not fail with them.
         limits: router.definitions.limits().unwrap_or_default(),
@@ -138,10 +139,10 @@ impl Router {
     ) -> Result<BTreeMap<String, T>> {
         let (shard, mut reads) = (|id: &String| shard_of(id, self.shard_count()), Vec::new());
         for ids in self.group_by_node(ids.iter().cloned(), shard) {
-            let shards: BTreeSet<_> = ids.iter().map(shard).collect();
+            let shards: BTreeSet<_> = ids.iter().map(shard).collect_tree();
             reads.push(self.scatter_to(shards, ScanRequest { prepared: Arc::clone(prepared), scan: scan(ids) }));
         }
-        Ok(try_join_all(reads).await?.into_iter().flatten().flatten().collect())
+        Ok(try_join_all(reads).await?.into_iter().flatten().flatten().collect_tree())
     }
 }
 

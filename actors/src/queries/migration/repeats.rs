@@ -9,6 +9,7 @@ use orbit_wire::api as pb;
 use orbit_wire::engine::{RunRecord, Successor};
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, timeout_at};
+use workflow::internal::CollectTree;
 use workflow::internal::working::{AffectedChild, AffectedWork, Migrate, Recovery, RedriveOptions, Run, is_child_of};
 use workflow::key::{Key, ROOT};
 use workflow::state::RunStatus;
@@ -99,7 +100,7 @@ impl Repeats {
             units: repeated.iter().take(LISTED_MAX).map(ToString::to_string).collect(),
             units_omitted: repeated.len().saturating_sub(LISTED_MAX) as u64,
             children,
-            inherited: inherited.map(|(key, _)| key.clone()).collect(),
+            inherited: inherited.map(|(key, _)| key.clone()).collect_tree(),
             ..Self::default()
         }
     }

@@ -12,6 +12,7 @@ use orbit_raft::{Leadership, Part};
 use orbit_wire::node::{Streamed, question};
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
+use workflow::internal::CollectTree;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::context::STREAM_LEASE;
@@ -82,7 +83,7 @@ impl ShardClient {
 
     async fn wake_from_leader(&self) -> Result<()> {
         let listeners = self.listeners();
-        let watched: BTreeSet<_> = listeners.ids().iter().map(|id| hash(id)).collect();
+        let watched: BTreeSet<_> = listeners.ids().iter().map(|id| hash(id)).collect_tree();
         let poll = PollChanges { after: listeners.feed_index(), watched: watched.clone() };
         let Changes { index, changed } = self.read(poll).await?;
         // Only the executions that the poll watched are known to be unchanged. Streams opened during the poll must be

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::io;
 
 use serde::Serialize;
+use workflow::internal::CollectTree;
 
 use super::ANSWER_BYTES_MAX;
 use crate::api::{ExecutionState, RunPage, UnitState};
@@ -76,7 +77,7 @@ pub(super) fn fit_state(state: &mut ExecutionState) -> usize {
     let total = units.len();
     let (finished, unfinished): (BTreeMap<String, UnitState>, _) =
         units.into_iter().partition(|(_, unit)| unit.finished_at_ms.is_some());
-    state.units = unfinished.into_iter().chain(finished).filter(|unit| budget.take(unit)).collect();
+    state.units = unfinished.into_iter().chain(finished).filter(|unit| budget.take(unit)).collect_tree();
     let keeps_output = output.as_ref().is_none_or(|output| budget.take_bytes(output.len()));
     let keeps_input = input.as_ref().is_none_or(|input| budget.take_bytes(input.len()));
     state.omitted.extend((!keeps_input).then_some("input"));

@@ -9,8 +9,8 @@ use orbit_raft::disk::KeyRange;
 use orbit_raft::internal::GroupHandle;
 use orbit_raft::state_store::read::Reader;
 use orbit_wire::engine::{self, RunRecord, Status as StoredStatus};
-use workflow::internal::RowDetail;
 use workflow::internal::working::{LoadedDefinition, ReadRows, RowKind, RunState, awaits};
+use workflow::internal::{CollectTree, RowDetail};
 use workflow::key;
 use workflow::state::{Head, RunStatus, Status, Timer, Unit};
 use workflow::value::{Payload, Value};
@@ -243,7 +243,7 @@ pub(crate) fn attributes(object: &[u8]) -> Result<BTreeMap<String, Value>> {
     let text = std::str::from_utf8(object).map_err(of_storage)?;
     let value = Value::from_json(text).map_err(of_storage)?;
     let entries = value.as_map().into_iter().flatten();
-    Ok(entries.map(|(name, value)| (name.to_string(), value.clone())).collect())
+    Ok(entries.map(|(name, value)| (name.to_string(), value.clone())).collect_tree())
 }
 
 fn error_of(state: &RunState) -> Option<&workflow::event::TaskError> {
@@ -290,14 +290,14 @@ fn waiting_for(units: &BTreeMap<String, UnitState>) -> Vec<String> {
 pub(crate) fn units(seen: &RunView) -> UnitPage {
     let all = unit_states(seen);
     let (total, fitting) = (all.len(), Budget::leading(&all));
-    let units: BTreeMap<_, _> = all.into_iter().take(fitting).collect();
+    let units: BTreeMap<_, _> = all.into_iter().take(fitting).collect_tree();
     let next_cursor = units.keys().next_back().cloned().filter(|_| seen.more || fitting < total);
     UnitPage { units, next_cursor }
 }
 
 fn unit_states(seen: &RunView<impl Borrow<RunState>>) -> BTreeMap<String, UnitState> {
     let units = seen.state.borrow().units.iter();
-    units.map(|(key, unit)| (key.to_string(), unit_state(seen, key, unit))).collect()
+    units.map(|(key, unit)| (key.to_string(), unit_state(seen, key, unit))).collect_tree()
 }
 
 fn unit_state(seen: &RunView<impl Borrow<RunState>>, key: &str, unit: &Unit) -> UnitState {

@@ -8,6 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use tokio::sync::{OnceCell, Semaphore};
 use url::Url;
+use workflow::internal::CollectTree;
 
 use super::key_source::secure_url;
 use crate::config::NodeConfig;
@@ -60,7 +61,7 @@ impl TokenRelay {
 
     /// Sends the grant in a form to the token endpoint, and returns the issuer's response.
     pub(crate) async fn exchange(&self, form: &[u8]) -> Result<http::Response<Bytes>> {
-        let given: BTreeMap<_, _> = url::form_urlencoded::parse(form).collect();
+        let given: BTreeMap<_, _> = url::form_urlencoded::parse(form).collect_tree();
         let names: &[&str] = match given.get("grant_type").map(|grant| &**grant) {
             Some("authorization_code") => &["grant_type", "code", "code_verifier", "redirect_uri"],
             Some("refresh_token") => &["grant_type", "refresh_token"],

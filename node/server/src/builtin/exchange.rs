@@ -20,6 +20,7 @@ use hyper_util::client::legacy::{self, Client};
 use hyper_util::rt::{TokioExecutor, TokioTimer};
 use tokio::time::Instant;
 use url::Url;
+use workflow::internal::CollectTree;
 
 use super::allow::Rules;
 use super::connect::{self, Connector, TimeoutConnector};
@@ -181,7 +182,7 @@ impl HttpClient {
 /// Joins the values of repeated headers with commas.
 fn joined(headers: &HeaderMap) -> BTreeMap<String, String> {
     let values = |name| headers.get_all(name).iter().map(|value| String::from_utf8_lossy(value.as_bytes()));
-    headers.keys().map(|name| (name.to_string(), values(name).collect::<Vec<_>>().join(", "))).collect()
+    headers.keys().map(|name| (name.to_string(), values(name).collect::<Vec<_>>().join(", "))).collect_tree()
 }
 
 /// Reads a response body. Returns `None` if the body exceeds `bytes_max`.

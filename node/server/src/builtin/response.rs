@@ -9,6 +9,7 @@ use http::StatusCode;
 use serde::Serialize;
 use serde_json::value::{RawValue, to_raw_value};
 use workflow::event::TaskError;
+use workflow::internal::CollectTree;
 use workflow::value::Payload;
 
 use super::exchange::HttpResponse;
@@ -54,7 +55,7 @@ pub(super) fn outcome(
     }
     let retryable = failed && (is_retryable(answer.status) || may_be_in_progress(answer, call));
     let retry_after_ms = if retryable { retry_after_ms(&answer.headers, now) } else { None };
-    let headers = answer.headers.iter().map(|(name, value)| (name.clone(), redactor.text(value))).collect();
+    let headers = answer.headers.iter().map(|(name, value)| (name.clone(), redactor.text(value))).collect_tree();
     let recorded = encode_body(body.as_deref().unwrap_or_default(), is_json(&answer.headers), redactor);
     let recorded = recorded.and_then(|Body { value, encoding, json_error }| {
         let (status, body_omitted) = (answer.status.as_u16(), answer.body.is_none());

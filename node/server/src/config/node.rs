@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use orbit_actors::disk::DiskLimits;
+use workflow::internal::CollectTree;
 
 use super::{BackupOptions, Error, Flags, LogFormat, Otlp, SecurityOptions, file, keys, ui};
 use crate::builtin::allow::Rules;
@@ -168,5 +169,5 @@ pub fn environment() -> BTreeMap<String, String> {
     std::env::vars_os()
         .filter_map(text)
         .filter(|(name, _)| name.starts_with("ORBIT_") || name.starts_with("OTEL_"))
-        .collect()
+        .collect_tree()
 }

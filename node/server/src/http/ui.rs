@@ -11,6 +11,7 @@ use axum::routing::{any, get, post};
 use bytes::Bytes;
 use serde_json::json;
 use tower::ServiceExt;
+use workflow::internal::CollectTree;
 
 use super::compression::Encoding;
 use super::response::{self, error_response};
@@ -55,7 +56,7 @@ pub(crate) fn mount(api: Router, config: &NodeConfig, relay: Option<Watched<Toke
     let site = Arc::new(Site {
         names: Names::new(config.http_names.clone()),
         policy: policy.try_into().unwrap_or(HeaderValue::from_static(POLICY)),
-        files: files.map(|(name, plain)| (name, File { plain, gzipped: OnceLock::new() })).collect(),
+        files: files.map(|(name, plain)| (name, File { plain, gzipped: OnceLock::new() })).collect_tree(),
     });
     let mut router = api.clone().route("/", any(move |request| root(api, request)));
     if let Some(relay) = relay {

@@ -17,6 +17,7 @@ use crate::case::scalar::Ms;
 use crate::case::trace::{Detail, Trace};
 use crate::case::world::World;
 use crate::case::{Checks, duration};
+use crate::collect::CollectTree;
 use crate::definition::extras::LoadedDefinition;
 
 /// Maximum events and fan-out items of a case. A search runs it thousands of times.
@@ -81,7 +82,7 @@ impl<'d> Base<'d> {
         if let Some(start) = world.differences.first().filter(|_| world.start_refused && case.starts.is_empty()) {
             return Err(format!("its start is {}; give a valid input in the case or with --input", start.came).into());
         }
-        let unmocked: BTreeSet<_> = default_outputs(&world).map(|dispatch| dispatch.task.clone()).collect();
+        let unmocked: BTreeSet<_> = default_outputs(&world).map(|dispatch| dispatch.task.clone()).collect_tree();
         let (size, failed_compensations) = (world.size, compensation::failures(&world));
         let differences = compare(case, world).differences;
         if let Some(first) = differences.first() {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use serde_json::Value as Json;
 
+use crate::collect::CollectTree;
 use crate::definition::Kind;
 use crate::definition::extras::LoadedDefinition;
 use crate::event::is_own_code;
@@ -23,7 +24,7 @@ impl Codes {
 
     pub(super) fn of_step(&self, id: &str) -> BTreeSet<&str> {
         let named = self.0.iter().filter(|(_, step)| step.as_ref().is_none_or(|step| step == id));
-        named.map(|(code, _)| code.as_str()).collect()
+        named.map(|(code, _)| code.as_str()).collect_tree()
     }
 
     fn collect(&mut self, definition: &LoadedDefinition, value: &Json, field: &str, owner: Option<&str>) {

@@ -6,6 +6,7 @@ use serde::Serialize;
 
 use crate::case::parse;
 use crate::case::report::Difference;
+use crate::collect::CollectTree;
 
 /// The result for one document.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -168,7 +169,7 @@ impl Exploration {
     #[must_use]
     pub fn appendix(&self, test_file: &str) -> Option<(String, usize)> {
         let names = |text: &str| parse(text).unwrap_or_default().into_iter().map(|case| case.name);
-        let mut known: BTreeSet<_> = names(test_file).collect();
+        let mut known: BTreeSet<_> = names(test_file).collect_tree();
         let found = self.errors().filter_map(|finding| finding.test_case.as_deref());
         let base = self.default_case.as_deref().filter(|_| self.errors().next().is_some());
         let new: Vec<_> = base.into_iter().chain(found).filter(|text| names(text).all(|it| known.insert(it))).collect();

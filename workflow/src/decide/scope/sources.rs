@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::{Extra, StepScope, progress};
+use crate::collect::CollectTree;
 use crate::decide::facts::Facts;
 use crate::expression::{Budget, EvalError, Expression, Host};
 use crate::key::{self, Key, iteration_key};
@@ -69,8 +70,8 @@ impl StepScope<'_> {
     /// Every payload that `expressions` can read.
     pub(in crate::decide) fn sources(&self, expressions: &[&Expression]) -> Vec<Source> {
         let references = || expressions.iter().map(|expression| expression.references());
-        let variables: BTreeSet<_> = references().flat_map(|names| names.variables.keys()).collect();
-        let steps: BTreeSet<_> = references().flat_map(|names| names.steps.keys()).collect();
+        let variables: BTreeSet<_> = references().flat_map(|names| names.variables.keys()).collect_tree();
+        let steps: BTreeSet<_> = references().flat_map(|names| names.steps.keys()).collect_tree();
         let source = |name: &String| Some(Source { payload: self.payload_of(name)?.clone(), name: name.clone() });
         let mut sources: Vec<_> = variables.into_iter().filter_map(source).collect();
         for id in steps {

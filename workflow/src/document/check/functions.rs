@@ -1,6 +1,7 @@
 //! A function that a step calls must be declared, and so must everything that it uses (L17).
 
 use super::{Report, correlation, signals};
+use crate::collect::CollectTree;
 use crate::document::grammar::BUILT_IN_TASKS;
 use crate::document::marked::Marked;
 use crate::document::outline::Outline;
@@ -26,7 +27,7 @@ pub(super) fn check(outline: &Outline<'_>, report: &mut Report) {
         let waits = outline.steps.iter().filter_map(|step| step.node.get("await"));
         let waits = waits.filter(|wait| wait.get("key").is_some() == (other == "keyed_signals"));
         let mut others: std::collections::BTreeSet<_> =
-            waits.flat_map(correlation::signals).map(|(name, _)| name).collect();
+            waits.flat_map(correlation::signals).map(|(name, _)| name).collect_tree();
         others.extend(used(document, other).filter_map(|(node, _)| node.text()));
         for (node, path) in used(document, list) {
             signals::awaited(node, &path, document.get("signals"), handled, report);

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 
 use super::Report;
 use super::uses::{Orders, Use, Uses};
+use crate::collect::CollectTree;
 use crate::document::marked::Marked;
 use crate::document::outline::{BlockOwner, Kind, Outline};
 use crate::value::pointer::join;
@@ -89,7 +90,7 @@ fn waits(outline: &Outline<'_>, named: &Use) -> Option<(usize, usize)> {
 
 fn order(outline: &Outline<'_>, steps: &[usize], depends_on: &[BTreeSet<usize>], report: &mut Report) -> Vec<usize> {
     let mut left: Vec<usize> = steps.to_vec();
-    let mut waiting: BTreeSet<usize> = steps.iter().copied().collect();
+    let mut waiting: BTreeSet<usize> = steps.iter().copied().collect_tree();
     let mut order = Vec::with_capacity(steps.len());
     while let Some(at) = left.iter().position(|&step| depends_on[step].is_disjoint(&waiting)) {
         let step = left.remove(at);

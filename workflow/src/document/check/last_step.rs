@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 
 use super::Report;
 use super::graph::Graph;
+use crate::collect::CollectTree;
 use crate::document::marked::{Marked, Tree};
 use crate::document::outline::{BlockOwner, Kind, Outline, StepNode};
 
@@ -13,7 +14,7 @@ pub(super) fn check(outline: &Outline<'_>, graph: &Graph, report: &mut Report) {
         return;
     }
     let acting = outline.steps.iter().zip(&graph.depends_on).filter(|(step, _)| step.kind != Some(Kind::Compute));
-    let followed: BTreeSet<_> = acting.flat_map(|(_, earlier)| earlier).collect();
+    let followed: BTreeSet<_> = acting.flat_map(|(_, earlier)| earlier).collect_tree();
     // For each step, a step with a compensation that it depends on, directly or not.
     let mut compensated_before: Vec<Option<&str>> = vec![None; outline.steps.len()];
     for &index in graph.order.iter().flatten() {

@@ -5,6 +5,7 @@ use std::rc::Rc;
 
 use serde_json::Value as Json;
 
+use crate::collect::CollectTree;
 use crate::contract::Shape;
 use crate::value::Value;
 
@@ -56,7 +57,7 @@ impl<'a> Type<'a> {
     }
 
     pub(crate) fn map<K: Into<String>>(members: impl IntoIterator<Item = (K, Self)>) -> Self {
-        Type::Map(Rc::new(members.into_iter().map(|(name, member)| (name.into(), member)).collect())).bounded()
+        Type::Map(Rc::new(members.into_iter().map(|(name, member)| (name.into(), member)).collect_tree())).bounded()
     }
 
     fn bounded(self) -> Self {

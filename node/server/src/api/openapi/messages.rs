@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use prost_reflect::{FieldDescriptor, Kind, MessageDescriptor};
 use serde_json::{Map, Value, json};
+use workflow::internal::CollectTree;
 
 use super::{json_content, reference};
 use crate::api::registry::Shape;
@@ -46,7 +47,7 @@ pub(super) struct Schemas {
 impl Schemas {
     pub(super) fn new(components: &Value) -> Self {
         Self {
-            taken: components.as_object().into_iter().flat_map(Map::keys).cloned().collect(),
+            taken: components.as_object().into_iter().flat_map(Map::keys).cloned().collect_tree(),
             derived: BTreeMap::new(),
             sources: BTreeMap::new(),
         }

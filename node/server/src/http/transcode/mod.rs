@@ -24,6 +24,7 @@ use prost_reflect::{DynamicMessage, FieldDescriptor, Kind, MapKey, MessageDescri
 use serde::de::{self, Deserialize, Deserializer, MapAccess, Visitor};
 use serde::ser::{self, Serialize, Serializer};
 use serde_json::value::RawValue;
+use workflow::internal::CollectTree;
 
 mod location;
 
@@ -282,7 +283,8 @@ impl Serialize for Json<'_, Value> {
             Value::Message(message) => Json(message).serialize(serializer),
             Value::List(items) => serializer.collect_seq(items.iter().map(Json)),
             Value::Map(entries) => {
-                let sorted: BTreeMap<_, _> = entries.iter().map(|(key, value)| (key.as_str(), Json(value))).collect();
+                let sorted: BTreeMap<_, _> =
+                    entries.iter().map(|(key, value)| (key.as_str(), Json(value))).collect_tree();
                 sorted.serialize(serializer)
             }
             Value::I32(_) | Value::F32(_) | Value::EnumNumber(_) => Err(ser::Error::custom("unsupported field type")),

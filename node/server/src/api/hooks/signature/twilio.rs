@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use ring::digest::{SHA256, SHA256_OUTPUT_LEN, digest};
 use ring::hmac;
 use url::{Position, Url, form_urlencoded};
+use workflow::internal::CollectTree;
 
 use super::{SignedRequest, from_base64};
 
@@ -22,7 +23,7 @@ pub(in crate::api::hooks) fn body_hash(target: &str) -> Option<Cow<'_, str>> {
 pub(in crate::api::hooks) fn signed_text(request: &SignedRequest<'_>) -> String {
     let mut text = request.target.to_owned();
     if body_hash(request.target).is_none() {
-        let fields: BTreeSet<_> = form_urlencoded::parse(request.body).collect();
+        let fields: BTreeSet<_> = form_urlencoded::parse(request.body).collect_tree();
         text.extend(fields.into_iter().flat_map(|(name, value)| [name, value]));
     }
     text
