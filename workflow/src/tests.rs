@@ -4,7 +4,5 @@ mod extensions;
 mod function;
 mod stop;
 
-/// Tests allocate many small values, for which jemalloc is faster than the system allocator.
-#[cfg(target_os = "linux")]
-#[global_allocator]
-static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
+// Tests allocate many small values, for which jemalloc is faster than the system allocator.
+use orbit_allocator as _;

@@ -32,7 +32,5 @@ mod tool_schemas;
 mod untrusted_input;
 mod warnings;
 
-/// Tests allocate many small values, for which jemalloc is faster than the system allocator.
-#[cfg(target_os = "linux")]
-#[global_allocator]
-static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
+// Tests allocate many small values, for which jemalloc is faster than the system allocator.
+use orbit_allocator as _;
