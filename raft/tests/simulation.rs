@@ -152,7 +152,8 @@ impl Run {
     fn crash(&mut self, index: usize) {
         self.world.lock().unwrap().groups.remove(&index);
         self.sim.crash(NODES[index]);
-        let (log, state) = (&self.disks[index].log.rows, &self.disks[index].state.rows);
+        let log = &self.disks[index].log.rows;
+        let state = &self.disks[index].state.rows;
         let (unsynced, applied) = (log.unsynced_batches(), state.unsynced_batches());
         log.cut_power(self.rng.random_range(0..=unsynced));
         state.cut_power(self.rng.random_range(0..=applied));

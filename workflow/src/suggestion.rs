@@ -34,7 +34,8 @@ fn distance(a: &str, b: &str) -> usize {
     let b: Vec<char> = b.to_lowercase().chars().collect();
     let far = EDITS_MAX + 1;
     let mut last: Vec<usize> = (0..=b.len()).collect();
-    let (mut before, mut row) = (last.clone(), last.clone());
+    let mut before = last.clone();
+    let mut row = last.clone();
     for i in 1..=a.len() {
         let first = i.saturating_sub(far).min(b.len());
         row[first] = if first == 0 { i } else { far };

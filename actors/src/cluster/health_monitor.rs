@@ -100,7 +100,8 @@ fn peers(cluster: &Cluster, topology: &Topology) -> BTreeSet<NodeId> {
 
 /// Records and returns the status of each peer that responds.
 async fn poll_peers(cluster: &Cluster, topology: &Topology) -> Vec<StandingAnswer> {
-    let (others, sessions) = (peers(cluster, topology), cluster.workers.live_sessions_hash());
+    let others = peers(cluster, topology);
+    let sessions = cluster.workers.live_sessions_hash();
     cluster.peers.health.prune(&others, Instant::now());
     let asked = others.into_iter().map(|node| async move {
         let standing = poll_peer(cluster, node, sessions).await;

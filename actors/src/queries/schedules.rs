@@ -61,7 +61,8 @@ impl ScatterRead for ListSchedules {
             let records = schedule::list(reader, matches, &self.after, self.limit)?;
             Ok(records.into_iter().map(|(id, record)| (id, Some(Proto(record)))).collect())
         });
-        let (mut items, mut bytes) = (items.await?, 0);
+        let mut items = items.await?;
+        let mut bytes = 0;
         for (_, record) in &mut items {
             record.take_if(|_| bytes >= LIST_BYTES_MAX);
             bytes += record.as_ref().map_or(0, |record| record.0.encoded_len());

@@ -19,7 +19,8 @@ static REAL_RUNTIME: LazyLock<Option<Runtime>> =
 
 #[allow(clippy::disallowed_methods, reason = "it compares the clock of the runtime with the real one")]
 fn starts_paused() -> bool {
-    let (before, real) = (Instant::now(), std::time::Instant::now());
+    let before = Instant::now();
+    let real = std::time::Instant::now();
     while real.elapsed().is_zero() {}
     let is_paused = before.elapsed().is_zero();
     if is_paused && REAL_RUNTIME.is_some() {

@@ -66,7 +66,9 @@ pub fn routers(
     limits: Limits,
     lifecycle: watch::Receiver<Lifecycle>,
 ) -> (Router, Router) {
-    let (drain, counters, grpc_health) = (watch::Sender::new(false), Arc::default(), HealthPublisher::new());
+    let drain = watch::Sender::new(false);
+    let counters = Arc::default();
+    let grpc_health = HealthPublisher::new();
     let service = Service::of(Node {
         engine,
         limits,

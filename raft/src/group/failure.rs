@@ -11,7 +11,9 @@ use crate::runtime::spawn_boxed;
 /// Calls the fatal hook if the group fails internally. Otherwise the group would stay unresponsive on a node that looks
 /// alive. A restarted process recovers from disk.
 pub(crate) fn watch_failure<E: Environment>(group: &Group<E>, fatal: FatalHook) {
-    let (id, mut metrics, group) = (group.id(), group.raft().server_metrics(), group.downgrade());
+    let id = group.id();
+    let mut metrics = group.raft().server_metrics();
+    let group = group.downgrade();
     spawn_boxed::<E::Runtime>(async move {
         while metrics.changed().await.is_ok() {}
         // A group that was deleted, or whose handles have all been dropped, was stopped deliberately.

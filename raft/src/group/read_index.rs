@@ -48,7 +48,8 @@ impl<E: Environment> Group<E> {
     /// The commit index, if this node leads in `term`, has committed an entry in that term, and forms a quorum with
     /// `follower`.
     async fn committed_if_quorum_with(&self, follower: NodeId, term: Option<Term>) -> Option<u64> {
-        let (Term(term), (reply, index)) = (term?, oneshot::channel());
+        let Term(term) = term?;
+        let (reply, index) = oneshot::channel();
         let asked = self.raft().external_request(move |state| {
             let leader = state.vote_ref().leader_id;
             let is_majority = |voters: &BTreeSet<MemberId>| {

@@ -15,7 +15,8 @@ pub(super) fn begin(data_dir: &Path, new: &Identity) -> Result<(), Error> {
 }
 
 pub(super) fn finish(data_dir: &Path, new: &Identity) -> Result<PathBuf, Error> {
-    let (staging, backup) = (data_dir.join(RECOVERY), before_recovery(data_dir, new));
+    let staging = data_dir.join(RECOVERY);
+    let backup = before_recovery(data_dir, new);
     for name in ["STARTS", "STALE"] {
         move_entry(name, data_dir, &backup)?;
     }
@@ -58,7 +59,8 @@ mod tests {
             drop(Storage::create(data, old).unwrap());
             let copy = StagedCopy::create(data, new.cluster).unwrap();
             assert_eq!(finish_interrupted(data).unwrap(), None, "it is not confirmed yet");
-            let (staging, backup) = (copy.path(), before_recovery(data, &new));
+            let staging = copy.path();
+            let backup = before_recovery(data, &new);
             begin(data, &new).unwrap();
             drop(copy);
             let moves = ["log", "state"].into_iter().flat_map(|name| [(name, data, &*backup), (name, &*staging, data)]);

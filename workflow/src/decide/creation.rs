@@ -92,7 +92,8 @@ pub(crate) fn accept_input(definition: &Definition, rules: u32, input: Payload) 
 
 /// Evaluates the searchable attributes. Those that are null or faulty are omitted.
 pub(crate) fn attributes(scope: &StartScope<'_>, input: &Payload) -> Attributes {
-    let (mut values, mut faults) = (BTreeMap::new(), Vec::new());
+    let mut values = BTreeMap::new();
+    let mut faults = Vec::new();
     let host = Standalone::new(scope, Some(input));
     for (name, attribute) in &scope.definition.attributes {
         let value = attribute.value.evaluate_in(&host).map_err(|error| error.to_string());
@@ -118,7 +119,8 @@ pub(crate) fn restore_digits(result: Payload, input: &Payload) -> Result<Payload
     if !has_large_double(result.as_str()) {
         return Ok(result);
     }
-    let (results, sources) = ([result], [Source { name: "input".to_owned(), payload: input.clone() }]);
+    let results = [result];
+    let sources = [Source { name: "input".to_owned(), payload: input.clone() }];
     Digits::find(&results, &sources, Strings::Parsed).restore(&results[0])
 }
 

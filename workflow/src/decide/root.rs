@@ -91,6 +91,7 @@ impl Walk<'_> {
 
 /// The next event of a waiting run. A cancel skips the end handlers, because there is nothing to clean up.
 pub(super) fn next_event_before_start(state: &Execution) -> Option<Event> {
-    let (compensation, unconsumed_signals) = (state.compensation(), state.head.unconsumed_signals);
+    let compensation = state.compensation();
+    let unconsumed_signals = state.head.unconsumed_signals;
     state.head.cancel.is_some().then(|| WorkflowCancelled { compensation, unconsumed_signals }.into())
 }

@@ -26,7 +26,8 @@ pub(super) fn with_migrations(
     execution_id: &str,
     history: &[Recorded],
 ) -> Result<Replayed, Error> {
-    let (extras, history) = (DefinitionExtras::rebuild(definition), working_history(history));
+    let extras = DefinitionExtras::rebuild(definition);
+    let history = working_history(history);
     replayer::replay(definition, &extras, migrations, execution_id, &history).map_err(|error| match error {
         ReplayError::History(error) => error,
         ReplayError::Difference(found) => Error::Difference(Box::new(Difference {

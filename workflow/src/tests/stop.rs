@@ -14,7 +14,8 @@ const BODY: &str =
 
 #[test]
 fn stopped_backtest_reports_no_differences() {
-    let (candidate, history) = (definition(BODY), TestRun::start(BODY).history);
+    let candidate = definition(BODY);
+    let history = TestRun::start(BODY).history;
     assert!(stopped(|| backtest(&candidate, "x", &history)).unwrap_err().contains("takes too long"));
     assert_eq!(backtest(&candidate, "x", &history), Ok(vec![]));
 }
