@@ -10,7 +10,7 @@ from typing import Literal, NotRequired, TypedDict
 
 import pydantic
 import pytest
-from orbit_sdk import Tls, Worker, testing
+from orbit_sdk import Context, Tls, Worker, testing
 from support import failure
 
 
@@ -141,3 +141,32 @@ async def test_heartbeats_are_recorded():
 def test_configuration_errors_are_immediate(mistake, message):
     with pytest.raises((TypeError, ValueError), match=message):
         mistake()
+
+
+def defaulted(cents, dry_run=False):
+    return dry_run
+
+
+def annotated(cents, attempt: "Context | None" = None):
+    return attempt.attempt
+
+
+def third(cents, dry_run=False, ctx=None):
+    return [dry_run, ctx.attempt]
+
+
+@pytest.mark.parametrize(
+    ("handler", "output"),
+    [
+        (defaulted, False),
+        (lambda cents, number=7: number, 7),
+        (round, 1),
+        (annotated, 3),
+        (lambda cents, context=None: context.attempt, 3),
+        (lambda cents, anything: anything.attempt, 3),
+        (lambda *arguments: arguments[1].attempt, 3),
+        (third, [False, 3]),
+    ],
+)
+async def test_parameter_with_a_default_gets_the_context_only_if_it_asks(handler, output):
+    assert await testing.run(handler, 1, attempt=3) == output

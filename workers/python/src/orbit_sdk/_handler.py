@@ -5,12 +5,13 @@ import concurrent.futures
 import contextvars
 import inspect
 import logging
+import re
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 from types import SimpleNamespace
-from typing import Any, NamedTuple, get_type_hints
+from typing import Any, NamedTuple, get_args, get_type_hints
 
 from . import _failures, _json
 from ._blobs.transfer import RETRYABLE_CODES, Blobs
@@ -56,9 +57,9 @@ class Handler:
         self.is_async = inspect.iscoroutinefunction(function) or inspect.iscoroutinefunction(target)
         self.needs_loop = self.is_async or bool(options.interceptors or options.blobs)
         signature = inspect.signature(function)
-        self._takes_context = _accepts(signature, 2)
-        if not self._takes_context and not _accepts(signature, 1):
+        if not _accepts(signature, 2) and not _accepts(signature, 1):
             raise TypeError(f"a handler takes (input) or (input, ctx), but {function!r} takes {signature}")
+        self._context_parameter = _context_parameter(signature, getattr(target, "__globals__", {}))
         annotation = next(iter(signature.parameters.values())).annotation
         # Only the input is resolved: other annotations may name types that exist for the type checker alone.
         holder = SimpleNamespace(__annotations__={"input": Any if annotation is signature.empty else annotation})
@@ -109,7 +110,11 @@ class Handler:
             value = self._decode(input, "input")
         except (ValueError, RecursionError) as error:
             raise Failure("INVALID_INPUT", str(error), retryable=False) from error
-        return self._function(value, context) if self._takes_context else self._function(value)
+        if (parameter := self._context_parameter) is None:
+            return self._function(value)
+        if parameter.kind is parameter.KEYWORD_ONLY:
+            return self._function(value, **{parameter.name: context})
+        return self._function(value, context)
 
     def _failure(self, error: BaseException, context: Context) -> Failure:
         # The properties and methods of a user's exception can raise anything.
@@ -204,6 +209,32 @@ def _accepts(signature: inspect.Signature, count: int) -> bool:
     except TypeError:
         return False
     return True
+
+
+def _context_parameter(signature: inspect.Signature, names: dict[str, Any]) -> inspect.Parameter | None:
+    """The parameter that receives the context. One with a default must ask for it, by its name or annotation."""
+    parameters = list(signature.parameters.values())
+    if parameters[0].kind is inspect.Parameter.VAR_POSITIONAL:
+        return parameters[0]
+    for position, parameter in enumerate(parameters[1:], start=1):
+        is_second = position == 1 and parameter.kind < parameter.KEYWORD_ONLY
+        if is_second and (parameter.default is parameter.empty or _asks_for_context(parameter, names)):
+            return parameter
+        has_keyword = parameter.kind in (parameter.POSITIONAL_OR_KEYWORD, parameter.KEYWORD_ONLY)
+        # A later parameter keeps any other default, such as a value that `functools.partial` has bound.
+        if has_keyword and parameter.default is None and _asks_for_context(parameter, names):
+            return parameter.replace(kind=parameter.KEYWORD_ONLY)
+    return None
+
+
+def _asks_for_context(parameter: inspect.Parameter, names: dict[str, Any]) -> bool:
+    if parameter.name.strip("_") in ("ctx", "context"):
+        return True
+    try:
+        hint = get_type_hints(SimpleNamespace(__annotations__={"value": parameter.annotation}), names)["value"]
+    except Exception:  # noqa: BLE001 - the type may exist for the type checker alone
+        return re.search(r"\bContext\b", str(parameter.annotation)) is not None
+    return Context in (hint, *get_args(hint))
 
 
 def _output(value: Any, context: Context, blobs: Blobs | None = None) -> Output:
