@@ -6,6 +6,7 @@ import { ExecutionError, OrbitError } from "./errors.js";
 import type { Failover } from "./failover.js";
 import type { Fixed } from "./functions/context.js";
 import type { SignalRef } from "./functions/definition.js";
+import { stepId } from "./functions/names.js";
 import { type GetHistoryResponse, OrbitService, PayloadService } from "./gen/orbit/api/v1/orbit_pb.js";
 import { decode } from "./json.js";
 import { runSummary, type RunSummary } from "./listing.js";
@@ -107,7 +108,7 @@ export class Execution {
   /** Evaluates a query, waiting up to `waitMs` for a non-null value. */
   async query<T>(name: string, schema?: Schema<T>, options: CallOptions & { waitMs?: number } = {}): Promise<T> {
     const waitMs = BigInt(checkInteger("waitMs", options.waitMs ?? 0, 0, 300_000));
-    const request = { executionId: this.id, query: name, waitMs };
+    const request = { executionId: this.id, query: name && stepId(name), waitMs };
     const { value, omitted } = await this.#nodes.call(api.queryExecution, request, options, { waitMs: options.waitMs });
     if (omitted.length > 0) throw new OrbitError("PAYLOAD_TOO_LARGE", `query ${name} must return less data`);
     return validate(schema, await this.#payloads.load(decode(value), name, options.signal), name);

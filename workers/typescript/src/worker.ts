@@ -11,7 +11,7 @@ import { contractsOf, type FunctionDefinition, type FunctionOptions } from "./fu
 import { installGuards, noteCodeFile } from "./functions/guards.js";
 import { FunctionHost } from "./functions/host.js";
 import { inspection } from "./functions/inspection.js";
-import { checkName } from "./functions/spec.js";
+import { stepId } from "./functions/names.js";
 import { applicationFrame } from "./functions/source-line.js";
 import { WorkerService } from "./gen/orbit/worker/v1/worker_pb.js";
 import { checkInteger, connectionOptions, MAX_TIMER_MS, parseAddresses } from "./options.js";
@@ -144,10 +144,10 @@ export class Worker {
     if (options.uses?.some((used) => typeof used !== "object" || !used?.name)) {
       throw new TypeError("uses takes definitions and references, such as the results of worker.task and signalRef");
     }
-    options.retired?.forEach(checkName);
+    const retired = options.retired?.map(stepId);
     if (this.#options.guardGlobals !== false) installGuards();
     noteCodeFile();
-    const definition = { ...options, kind: "function", name, handler } as const;
+    const definition = { ...options, retired, kind: "function", name, handler } as const;
     const keys = contractsOf(definition).map(({ taskName, contractVersion }) => `${taskName}@${contractVersion}`);
     const taken = keys.find((key) => this.#functions.has(key));
     if (taken) throw new Error(`function ${taken} already has a handler`);

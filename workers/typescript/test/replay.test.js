@@ -109,7 +109,7 @@ for (const [message, code] of [
   [/its input is not JSON/, (ctx) => ctx.step("a", body, new Map())],
   [/its result is not JSON/, () => NaN],
   [/its result has 1002 bytes/, (ctx) => ctx.scope("a", () => "x".repeat(1_000))],
-  [/the name "fetchPrice" must match/, (ctx) => ctx.step("fetchPrice", body)],
+  [/name must be a text/, (ctx) => ctx.step("", body)],
   [/the body must be a function/, (ctx) => ctx.step("a", Promise.resolve())],
   [/unknown option "attempts"/, (ctx) => ctx.step("a", body, null, { retry: { attempts: 1 } })],
   [/the duration must be/, (ctx) => ctx.sleep("a", "3 days")],

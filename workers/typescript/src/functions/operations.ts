@@ -9,10 +9,11 @@ import type { Duration, FunctionContext, IdentityOptions, Iteration, StepOptions
 import type { SignalRef, Target } from "./definition.js";
 import { noteRequest } from "./guards.js";
 import { nameOf as stepNameOf } from "./journal.js";
+import { stepId } from "./names.js";
 import { opaque } from "./opaque-references.js";
 import type { Replay, StepRequest } from "./replay.js";
 import { sourceLine } from "./source-line.js";
-import { checkName, digestOf, durationMs, excerptOf, hash, oneOf, settingsOf, type Spec, targetSpec } from "./spec.js";
+import { digestOf, durationMs, excerptOf, hash, oneOf, settingsOf, type Spec, targetSpec } from "./spec.js";
 import { type Convert, type Step, StepHandle } from "./step.js";
 
 const MAX_OPEN_STEPS = 10_000;
@@ -120,14 +121,21 @@ export class Operations implements FunctionContext {
       if (Object.keys(branches).length === 0) throw new TypeError("a race needs at least one branch");
       replay.open.enter(race);
       for (const [branch, body] of Object.entries(branches)) {
-        this.#checkName(branch);
         checkBody(body);
-        const step = replay.request(race, branch, { spec: { kind: "scope" } });
+        const step = replay.request(race, this.#idOf(branch), { spec: { kind: "scope" } });
         step.onResult = () => replay.open.leave(race);
         replay.enter(step, body);
       }
     };
-    return this.#add(name, options, () => ({ spec: { kind: "race" }, enter }));
+    return this.#add(name, options, () => {
+      const names = new Map(Object.keys(branches).map((branch) => [stepId(branch), branch]));
+      if (names.size < Object.keys(branches).length) throw new TypeError("two branches have the same step id");
+      const convert: Convert = (output) => {
+        const { winner, value } = output as { winner: string; value: unknown };
+        return { value: opaque(value), winner: names.get(winner) ?? winner };
+      };
+      return { spec: { kind: "race" }, enter, convert };
+    });
   }
 
   repeat(name: string, state: unknown, body: RepeatBody, options?: IdentityOptions): Handle {
@@ -180,16 +188,16 @@ export class Operations implements FunctionContext {
       return new StepHandle();
     }
     try {
-      this.#checkName(name);
-      noteRequest(replay, name);
+      const id = this.#idOf(name);
+      noteRequest(replay, id);
       if (parent.block.open.size >= MAX_OPEN_STEPS) {
         throw new RangeError(`a scope has at most ${MAX_OPEN_STEPS} open steps; await some before you add more`);
       }
       const operation = describe(parent);
       if (options !== undefined) Object.assign(operation.spec, settingsOf(options));
       if (options?.late !== undefined) oneOf(options.late, "late", ["run", "skip"]);
-      if (options?.was !== undefined) this.#checkName(options.was);
-      const step = replay.request(parent, name, operation, options);
+      const identity = options?.was === undefined ? options : { ...options, was: this.#idOf(options.was) };
+      const step = replay.request(parent, id, operation, identity);
       if (step.spec.kind !== "publish") parent.block.unawaited.add(step);
       if (replay.mayEnter(step)) operation.enter?.(step);
       return new StepHandle(step, operation.convert, () => replay.cancel(step));
@@ -209,9 +217,10 @@ export class Operations implements FunctionContext {
     }));
   }
 
-  #checkName(name: string): void {
-    checkName(name);
-    if (this.#replay.definition.retired?.includes(name)) throw new Error(`the name "${name}" is listed in "retired"`);
+  #idOf(name: string): string {
+    const id = stepId(name);
+    if (this.#replay.definition.retired?.includes(id)) throw new Error(`the name "${name}" is listed in "retired"`);
+    return id;
   }
 
   #withInput(spec: Spec, input: unknown): StepRequest {

@@ -73,7 +73,8 @@ function compensationSpec(value: Target | Compensation): Spec {
 }
 
 export function durationMs(value: unknown, option: string): number {
-  if (typeof value === "number" && Number.isFinite(value) && value >= 0) return Math.ceil(value);
+  // A computed duration, such as `due - now`, is negative once it is overdue.
+  if (typeof value === "number" && Number.isFinite(value)) return Math.max(0, Math.ceil(value));
   if (typeof value !== "string" || !value || value.replace(DURATION_PART, "")) {
     throw new TypeError(`${option} must be milliseconds or a text such as "1h30m", but is ${String(value)}`);
   }
@@ -89,11 +90,6 @@ export function keyText(value: unknown, option: string): string {
 export function oneOf(value: unknown, option: string, choices: unknown[]): unknown {
   if (choices.includes(value)) return value;
   throw new TypeError(`${option} must be "${choices.join('" or "')}"`);
-}
-
-export function checkName(name: unknown): void {
-  if (typeof name === "string" && /^[a-z_][a-z0-9_]{0,63}$/.test(name)) return;
-  throw new TypeError(`the name "${String(name)}" must match [a-z_][a-z0-9_]{0,63}; put variable text into "key"`);
 }
 
 /** The first 32 hex digits of the SHA-256. */
