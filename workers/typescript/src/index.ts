@@ -14,9 +14,11 @@ export type { BlockOptions, CallStepOptions, Compensation, CompensationInput, Du
 export type { FunctionContext, IdentityOptions, Iteration, Late, RaceResult } from "./functions/context.js";
 export type { RetryOptions, ScopeOptions, SendOptions, StepOptions } from "./functions/context.js";
 export type { ReceivedSignal, StepPromise, WaitOptions } from "./functions/context.js";
+export type { BodyOptions, ErrorClass, InlineStepOptions, StartStepOptions } from "./functions/context.js";
 export { httpTask, sends, signalRef, taskRef, workflowRef } from "./functions/definition.js";
 export type { Contract, Dependency, FunctionDefinition, FunctionOptions } from "./functions/definition.js";
 export type { HttpRequest, HttpResponse, SignalRef, Target, TargetRef } from "./functions/definition.js";
+export type { Json } from "./functions/json-type.js";
 export type { Call, Interceptor } from "./interceptor.js";
 export type { Count, ExecutionSummary, Filter, Page, RunSummary } from "./listing.js";
 export type { CallOptions, ConnectionOptions, FunctionReplayed, Logger, Metric, TlsOptions } from "./options.js";

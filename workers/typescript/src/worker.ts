@@ -65,7 +65,7 @@ export interface RunOptions {
   exitAfterMs?: number;
 }
 
-const COMPLETION_TOKEN_RETRY_MS = 30_000;
+const CALL_RETRY_MS = 30_000;
 
 const STDERR_LOGGER: Logger = {
   info: (message) => console.error(`INFO orbit: ${message}`),
@@ -185,6 +185,7 @@ export class Worker {
     const thread = new Thread(join(__dirname, "session/thread.js"), { workerData, execArgv: [] });
     const send = (command: Command | Command[]): void => thread.postMessage(command);
     let nodes: Failover | undefined;
+    const connect = (): Failover => (nodes ??= new Failover(workerData.addresses, this.#options, CALL_RETRY_MS, []));
     const { interceptors, blobs, stackTraces, guardGlobals } = this.#options;
     const guards = guardGlobals ? "strict" : guardGlobals === false ? "off" : "default";
     const shared = { slots: workerData.slots, stackTraces, logger: this.#logger, record: this.#record.bind(this) };
@@ -196,12 +197,12 @@ export class Worker {
       blobs,
       requestToken: async (token, signal) => {
         signal.throwIfAborted();
-        nodes ??= new Failover(workerData.addresses, this.#options, COMPLETION_TOKEN_RETRY_MS, []);
-        return (await nodes.call(WorkerService.method.createCompletionToken, { token }, { signal })).completionToken;
+        return (await connect().call(WorkerService.method.createCompletionToken, { token }, { signal }))
+          .completionToken;
       },
       send,
     });
-    const code = { functions: this.#functions, buildId: buildId(this.#codeDigests) };
+    const code = { functions: this.#functions, buildId: buildId(this.#codeDigests), nodes: connect };
     const onReplay = this.#onReplay.bind(this);
     const host = new FunctionHost({ ...limits, ...shared, ...code, guards, onReplay, runner, post: send });
     const stop = (): void => {

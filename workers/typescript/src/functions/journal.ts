@@ -55,6 +55,10 @@ export class Journal {
     return this.#required.size === 0;
   }
 
+  get(key: string): StepRecord | undefined {
+    return this.#records.get(key);
+  }
+
   has(key: string): boolean {
     return this.#records.has(key);
   }

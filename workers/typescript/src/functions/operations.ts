@@ -1,20 +1,24 @@
 // Turns the calls of a function's code into steps. Callers see the types of `FunctionContext`.
-import { messageOf } from "../errors.js";
-import { parse } from "../json.js";
+import { attempt, messageOf } from "../errors.js";
+import { parse, stringify } from "../json.js";
 import type { Logger } from "../options.js";
 import { type Schema, validate } from "../schema.js";
 import { scope } from "../scope.js";
 import { checkInput, type Handler } from "../task.js";
-import type { Duration, FunctionContext, IdentityOptions, Iteration, StepOptions, WaitOptions } from "./context.js";
+import { startBody, startedId } from "./api-calls.js";
+import type { BodyOptions, Duration, FunctionContext, IdentityOptions, InlineStepOptions } from "./context.js";
+import type { Iteration, ScopeOptions, StartStepOptions, StepOptions, WaitOptions } from "./context.js";
 import type { SignalRef, Target } from "./definition.js";
 import { noteRequest } from "./guards.js";
-import { nameOf as stepNameOf } from "./journal.js";
+import { nameOf as stepNameOf, specOf } from "./journal.js";
 import { stepId } from "./names.js";
 import { opaque } from "./opaque-references.js";
 import type { Replay, StepRequest } from "./replay.js";
+import { HAS_ATTEMPTS, runAttempts, scopePolicy, splitRetry, withFinalErrors } from "./retries.js";
 import { sourceLine } from "./source-line.js";
 import { digestOf, durationMs, excerptOf, hash, oneOf, settingsOf, type Spec, targetSpec } from "./spec.js";
 import { type Convert, type Step, StepHandle } from "./step.js";
+import { areOptions } from "./step-arguments.js";
 
 const MAX_OPEN_STEPS = 10_000;
 
@@ -47,19 +51,29 @@ export class Operations implements FunctionContext {
     return { info: writer("info"), warn: writer("warn") };
   }
 
-  step(name: string, body: Handler<never, unknown>, value?: unknown, options?: StepOptions): Handle {
-    return this.#add(name, options, () => {
+  step(name: string, body: Handler<never, unknown>, value?: unknown, given?: InlineStepOptions): Handle {
+    if (given === undefined && areOptions(body, value) && !this.#wasInput(name, value)) {
+      return this.step(name, body, undefined, value);
+    }
+    const { output, ...options } = given ?? {};
+    const [retry, classes] = splitRetry(options.retry);
+    return this.#add(name, { ...options, retry } as StepOptions, () => {
       checkBody(body);
-      // Only a compensation needs the input outside this process.
-      const isStored = options?.compensate !== undefined;
+      const handler = withFinalErrors(body as Handler<unknown, unknown>, classes, this.#replay.options);
       const input = this.#replay.payload("input", value, Infinity);
-      const digest = digestOf(input);
-      const spec = { kind: "inline", digest, excerpt: digest && excerptOf(input) };
-      return {
-        spec,
-        payload: isStored || this.#replay.options.sendsInlineInputs ? input : undefined,
-        inline: { body: body as Handler<unknown, unknown>, input },
-      };
+      return { ...this.#inline(handler, input, options), convert: outputValidator(output) };
+    });
+  }
+
+  start(name: string, target: Target, input: unknown, { id, ...options }: StartStepOptions = {}): Handle {
+    const replay = this.#replay;
+    return this.#add(name, options, () => {
+      if (targetSpec(target).kind !== "workflow") throw new TypeError("only a workflow or function can be started");
+      const json = replay.payload("input", input);
+      const { spec, payload } = this.#inline(() => {}, stringify({ workflow: target.name, id, input }), options);
+      // The mock of a test may return null.
+      const convert: Convert = (started, { step }) => started ?? id ?? startedId(replay, step);
+      return { spec, payload, inline: { body: startBody(replay, target, json, id), input: "null" }, convert };
     });
   }
 
@@ -108,10 +122,14 @@ export class Operations implements FunctionContext {
     });
   }
 
-  scope(name: string, body: () => unknown, options?: IdentityOptions): Handle {
+  scope(name: string, body: () => unknown, { retry, output, ...options }: ScopeOptions & BodyOptions = {}): Handle {
     return this.#add(name, options, () => {
       checkBody(body);
-      return { spec: { kind: "scope" }, enter: (step) => this.#replay.enter(step, body) };
+      const policy = scopePolicy(retry);
+      // A recorded scope keeps its excerpt, and so its structure.
+      const enter = (step: Step): void =>
+        this.#replay.enter(step, step.spec.excerpt === HAS_ATTEMPTS ? () => runAttempts(this, body, policy) : body);
+      return { spec: { kind: "scope", excerpt: retry && HAS_ATTEMPTS }, enter, convert: outputValidator(output) };
     });
   }
 
@@ -223,6 +241,22 @@ export class Operations implements FunctionContext {
     return id;
   }
 
+  #inline(body: Handler<unknown, unknown>, input: string, { compensate }: ScopeOptions): StepRequest {
+    // Only a compensation needs the input outside this process.
+    const isSent = compensate !== undefined || this.#replay.options.sendsInlineInputs;
+    const digest = digestOf(input);
+    const spec = { kind: "inline", digest, excerpt: digest && excerptOf(input) };
+    return { spec, payload: isSent ? input : undefined, inline: { body, input } };
+  }
+
+  /** Releases up to 0.9.0 took options in this place for the input. A step that they recorded stays as it is. */
+  #wasInput(name: string, options: unknown): boolean {
+    const parent = this.#replay.currentScope();
+    const record = parent && this.#replay.journal.get(parent.nextKey(name));
+    const digest = record && specOf(record).digest;
+    return !!digest && digest === attempt(() => digestOf(stringify(options)));
+  }
+
   #withInput(spec: Spec, input: unknown): StepRequest {
     const payload = this.#replay.payload("input", input, Infinity);
     return { spec: { ...spec, digest: digestOf(payload) }, payload };
@@ -272,4 +306,10 @@ function nameOf(signal: SignalRef): string {
 
 function validator(schema: Schema<unknown> | undefined, root: string): Convert | undefined {
   return schema && ((value) => checkInput(() => validate(schema, value, root)));
+}
+
+/** A result that does not fit its schema is a bug in the code, so the error is no `Failure`. */
+function outputValidator(schema: Schema<unknown> | undefined): Convert | undefined {
+  if (schema !== undefined && !schema?.["~standard"]) throw new TypeError("output must be a Standard Schema validator");
+  return schema && ((value) => validate(schema, value, "output"));
 }

@@ -3,6 +3,7 @@
 // A turn starts the code or delivers one result, and lasts until the code blocks. Results are delivered in history
 // order, both live and in a replay. Entries are withheld until the code has requested every recorded step.
 import { messageOf } from "../errors.js";
+import type { Failover } from "../failover.js";
 import { parse, stringify } from "../json.js";
 import type { Logger } from "../options.js";
 import type { FailureReport } from "../outcome.js";
@@ -15,7 +16,7 @@ import { BlockTrial } from "./block-trial.js";
 import { type IdentityOptions, StepFailed } from "./context.js";
 import type { FunctionDefinition } from "./definition.js";
 import { lostSignal, mismatch, omission, omittedEffect, repeatedEffect } from "./divergence.js";
-import { Journal, specOf } from "./journal.js";
+import { BLOCKS, Journal, specOf } from "./journal.js";
 import { opaque } from "./opaque-references.js";
 import { OpenSteps } from "./open-steps.js";
 import { Operations } from "./operations.js";
@@ -23,7 +24,7 @@ import type { Entry, Invocation, StepRecord } from "./protocol.js";
 import { ResultQueue } from "./result-queue.js";
 import { blocksWithoutWaits, EFFECTS, namePath, splitJournal, UnverifiedEffects } from "./finished-blocks.js";
 import { cachedSourceLine, sourceLine } from "./source-line.js";
-import { hash, keyText, type Spec } from "./spec.js";
+import { hash, keyText, matchesWithoutNulls, type Spec } from "./spec.js";
 import { Step } from "./step.js";
 import { Trials } from "./trials.js";
 
@@ -43,6 +44,8 @@ export interface ReplayOptions {
   /** The records have only a sample of the finished blocks. */
   isSampled?: boolean;
   buildId?: string;
+  /** Connects to the nodes with the worker's credentials. Without it, no body runs. */
+  nodes?: () => Failover;
   isTrial?: boolean;
   /** The trial of finished blocks that this replay belongs to. */
   blockTrial?: BlockTrial;
@@ -185,6 +188,10 @@ export class Replay {
     const recorded = record && specOf(record);
     if (recorded) {
       spec.source = recorded.source;
+      if (BLOCKS.includes(spec.kind)) spec.excerpt = recorded.excerpt;
+      if (spec.digest !== recorded.digest && isHarmlessChange(spec, inline?.input ?? payload, recorded)) {
+        spec.digest = recorded.digest;
+      }
       step.isSkipped = recorded.digest === SKIPPED && options.late !== undefined;
       const difference =
         !step.isSkipped && mismatch(key, isFormer ? { ...spec, digest: recorded.digest } : spec, recorded);
@@ -315,7 +322,7 @@ export class Replay {
     const key = `${parent.key}.${name}@${hashed ?? parent.count(name)}`;
     if (was === undefined || was === name || this.journal.has(key)) return { key, isFormer: was === name };
     // Other steps may still have the former name, so it is counted only if it matches.
-    const former = `${parent.key}.${was}@${hashed ?? (parent.block?.counts.get(was) ?? 0) + 1}`;
+    const former = hashed ? `${parent.key}.${was}@${hashed}` : parent.nextKey(was);
     if (!this.journal.has(former)) return { key, isFormer: false };
     parent.count(hashed ? `${was}@${hashed}` : was);
     return { key: former, isFormer: true };
@@ -420,4 +427,9 @@ export class Replay {
     this.failure ??= { errorCode, errorMessage, retryable: false, unknown: false };
     this.onFailure();
   }
+}
+
+/** A published value has no effect, and a property that is null says no more than an absent one. */
+function isHarmlessChange({ kind }: Spec, input: string | undefined, recorded: Spec): boolean {
+  return kind === "publish" || (!!input?.includes("null") && matchesWithoutNulls(input, recorded.digest));
 }

@@ -8,7 +8,7 @@ const DEEP_FRAMES = 32;
 const LIBRARY = /^node:|node_modules/;
 const FRAME = /^\s*at (?:async )?(?:[^/\\\n]*? \()?(.+):(\d+):\d+\)?$/gm;
 const SDK = dirname(__dirname) + sep;
-const ENTERING_FILES = ["replay.js", "operations.js"].map((name) => join(__dirname, name));
+const ENTERING_FILES = ["replay.js", "operations.js", "retries.js"].map((name) => join(__dirname, name));
 const caches = new WeakMap<object, Map<string, string>>();
 
 interface Frame {

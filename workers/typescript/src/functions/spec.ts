@@ -21,14 +21,16 @@ type Conversion = [field: string, convert?: (value: unknown, option: string) => 
 const UNIT_MS: Record<string, number> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 };
 const DURATION_PART = /(\d+(?:\.\d+)?)(ms|s|m|h|d)/g;
 const EXCERPT_CHARS = 100;
+/** Each further name doubles the digests to try. */
+const MAX_NULL_NAMES = 10;
 
-const RETRY: Record<string, Conversion> = {
+export const RETRY: Record<string, Conversion> = {
   maxAttempts: ["max_attempts"],
   initialDelay: ["initial_delay_ms", durationMs],
   multiplier: ["multiplier"],
   maxDelay: ["max_delay_ms", durationMs],
   jitter: ["jitter"],
-  nonRetryable: ["non_retryable"],
+  nonRetryable: ["non_retryable", errorCodes],
 };
 
 /** Null marks an option that only the SDK reads. The engine checks which kinds of step allow the others. */
@@ -82,6 +84,11 @@ export function durationMs(value: unknown, option: string): number {
   return Math.round(parts.reduce((sum, [, count, unit]) => sum + Number(count) * UNIT_MS[unit!]!, 0));
 }
 
+function errorCodes(value: unknown, option: string): unknown {
+  if (Array.isArray(value) && value.every((code) => typeof code === "string")) return value;
+  throw new TypeError(`${option} must list error codes; only ctx.step and ctx.scope also take error classes`);
+}
+
 export function keyText(value: unknown, option: string): string {
   if (typeof value === "string" || typeof value === "bigint" || Number.isSafeInteger(value)) return String(value);
   throw new TypeError(`${option} must be a string or an integer`);
@@ -102,6 +109,27 @@ export function hash(text: string): string {
 export function digestOf(json: string): string | undefined {
   if (json === "null") return undefined;
   return hash(json.includes("{") && json.includes(",") ? canonical(parse(json)) : json);
+}
+
+/** True if the input had this digest before its type gained properties that are null. */
+export function matchesWithoutNulls(json: string, digest: string | undefined): boolean {
+  const value = parse(json);
+  const found = new Set<string>();
+  withoutNulls(value, (name) => !!found.add(name));
+  const names = [...found];
+  const matches = (omits: (name: string) => boolean): boolean => hash(canonical(withoutNulls(value, omits))) === digest;
+  if (names.length > MAX_NULL_NAMES) return matches(() => true) || names.some((one) => matches((name) => name === one));
+  for (let subset = 1; subset < 1 << names.length; subset++) {
+    if (matches((name) => (subset & (1 << names.indexOf(name))) > 0)) return true;
+  }
+  return false;
+}
+
+function withoutNulls(value: unknown, omits: (name: string) => boolean): unknown {
+  if (typeof value !== "object" || value === null) return value;
+  if (Array.isArray(value)) return value.map((item) => withoutNulls(item, omits));
+  const kept = Object.entries(value).filter(([name, member]) => member !== null || !omits(name));
+  return Object.fromEntries(kept.map(([name, member]) => [name, withoutNulls(member, omits)]));
 }
 
 export function excerptOf(json: string): string {

@@ -51,6 +51,11 @@ export class Step {
     return count;
   }
 
+  /** The key of the next use of a name in this scope. */
+  nextKey(name: string): string {
+    return `${this.key}.${name}@${(this.block?.counts.get(name) ?? 0) + 1}`;
+  }
+
   toString(): string {
     return this.spec.source ? `${this.key} at ${this.spec.source}` : this.key;
   }
