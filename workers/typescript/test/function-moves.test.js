@@ -92,7 +92,7 @@ const MOVES = {
 const HARMLESS = {
   "unchanged code": (pay) => pay("charge", 1),
   "a declared rename": (pay) => pay("bill", 1, { was: "charge" }),
-  "a new step": (pay) => pay("fee", 7).then(() => pay("charge", 1)),
+  "a declared new step": (pay) => pay("fee", 7, { late: "skip" }).then(() => pay("charge", 1)),
 };
 
 for (const kind of Object.keys(BLOCKS)) {
@@ -109,6 +109,17 @@ for (const kind of Object.keys(BLOCKS)) {
       assert.deepEqual([error, calls, status], [undefined, [1, 1], "compatible"]);
     });
   }
+}
+
+for (const kind of ["scope", "loop"]) {
+  test(`${kind}: a pending step that moves into the finished block suspends the run`, async (t) => {
+    const reserve = (pay) => pay("reserve", 1);
+    const original = { inside: reserve, after: (pay) => pay("charge", 2).then(() => pay("ship", 3)) };
+    const moved = { inside: (pay) => reserve(pay).then(() => pay("charge", 2)), after: (pay) => pay("ship", 3) };
+    const { calls, status, error } = await change(t, kind, moved, { original, repair: original });
+    assert.deepEqual([calls, status], [[1, 2, 3], "incompatible"]);
+    assert.match(error.message, /new step \S+charge@1 at function-moves.test.js:\d+ in the finished block main.block/);
+  });
 }
 
 test("a block that throws before its effect is a divergence", async (t) => {

@@ -135,21 +135,23 @@ for (const maxIdleFunctions of [0, 10]) {
   });
 }
 
-test("a repeat resumes at its open iteration", async (t) => {
+test("a long repeat resumes at its open iteration", async (t) => {
   const [worker, bank, entered] = [node.worker({ parkAfterMs: 0 }), new Bank(), []];
+  const note = (iteration) => entered.push(iteration);
   const loop = worker.function("loop", { version, uses: [go] }, (_, ctx) =>
     ctx.repeat("round", 0, async (sum, iteration) => {
-      entered.push(iteration);
+      note(iteration);
       const value = sum + (await ctx.step("pay", bank.charge, iteration));
-      if (iteration === 4) await ctx.waitForSignal("wait", go);
-      return { done: iteration === 5, value };
+      if (iteration === 20) await Promise.all(range(30).map(() => ctx.now()));
+      if (iteration === 20) await ctx.waitForSignal("wait", go);
+      return { done: iteration === 21, value };
     }),
   );
   const execution = await node.start(t, worker, loop);
   await eventOf(execution, "StepSucceeded", "main.@1");
   await execution.signal("go");
-  assert.equal(await execution.result(), 15);
-  assert.deepEqual([entered.join(""), bank.calls.join("")], ["123445", "12345"]);
+  assert.equal(await execution.result(), 231);
+  assert.deepEqual([entered.slice(18), bank.calls], [[19, 20, 20, 21], range(22).slice(1)]);
 });
 
 test("a pause holds the next step back, and a cancel stops the body and compensates", async (t) => {

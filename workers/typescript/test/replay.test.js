@@ -103,7 +103,7 @@ function addForever(ctx) {
 }
 
 for (const [message, code] of [
-  [/waits for something that is not a step/, () => setImmediate()],
+  [/for something that is not a step/, () => setImmediate()],
   [/main.a@1 at replay.test.js:\d+ was never awaited/, (ctx) => void ctx.step("a", body)],
   [/the key "7" is repeated/, (ctx) => Promise.all([7, "7"].map((key) => ctx.sleep("a", 1, { key })))],
   [/its input is not JSON/, (ctx) => ctx.step("a", body, new Map())],

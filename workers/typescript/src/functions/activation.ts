@@ -8,6 +8,7 @@ import type { FunctionDefinition } from "./definition.js";
 import type { FunctionHost } from "./host.js";
 import { entryBytes, MAX_ENTRIES } from "./protocol.js";
 import type { ActivationTask, Entry, StepRecord, UpdateRequest, UpdateResponse } from "./protocol.js";
+import { omittedSteps } from "./reentry.js";
 import { Replay } from "./replay.js";
 import type { Runnable } from "./scheduler.js";
 import type { Step } from "./step.js";
@@ -18,6 +19,8 @@ const RESEND_WAIT_MS = 100;
 const MAX_DISPATCHES = 100;
 const MAX_UPDATE_BYTES = 1 << 20;
 const LONG_REPLAY_STEPS = 1_000;
+/** Up to this size, a journal is read in full, so that the replay can enter all finished blocks. */
+const SHORT_JOURNAL_STEPS = 500;
 
 export class Activation implements Runnable {
   readonly id: number;
@@ -117,7 +120,9 @@ export class Activation implements Runnable {
   #start(isSampled = false): void {
     const { host, definition, task } = this;
     const records = this.#journal.splice(0);
-    const options = isSampled ? { ...host.options, isSampled } : host.options;
+    const omitted = isSampled ? omittedSteps(task.path, records) : 0;
+    if (omitted > 0 && omitted <= SHORT_JOURNAL_STEPS) return void this.#request({ journalAfter: "" });
+    const options = omitted > 0 ? { ...host.options, isSampled } : host.options;
     this.#replay = new Replay(definition, task, records, options, () => host.wake(this));
     this.#state = "running";
     if (records.length > 0) host.options.onReplay({ function: definition.name, steps: records.length });

@@ -3,8 +3,12 @@ import type { StandardJSONSchemaV1 } from "@standard-schema/spec";
 import { attempt } from "../errors.js";
 import type { Schema } from "../schema.js";
 import { type FunctionDefinition, httpTask, type TargetRef } from "./definition.js";
+import { generatedPaths, type Path, valueAt, withShiftedClock } from "./generated-values.js";
 
-type Section = Record<string, unknown>;
+export type Section = Record<string, unknown>;
+
+/** The keywords of JSON Schema whose values map names to schemas. */
+export const NAMED_SCHEMAS = ["properties", "patternProperties", "dependentSchemas", "$defs", "definitions"];
 
 /** The documents of these functions and of those that they call, children first, as one YAML source. */
 export function sourceOf(definitions: Iterable<FunctionDefinition>): string {
@@ -65,5 +69,22 @@ function dependenciesOf(definition: FunctionDefinition): Record<List, Section> {
 /** Undefined unless the validator implements Standard JSON Schema and can express this type. */
 function jsonSchema(schema: Schema<unknown> | undefined, side: "input" | "output" = "input"): Section | undefined {
   const converter = (schema as StandardJSONSchemaV1 | undefined)?.["~standard"].jsonSchema;
-  return attempt(() => converter?.[side]({ target: "draft-2020-12" }));
+  if (!converter) return undefined;
+  const convert = (): Section | undefined => attempt(() => converter[side]({ target: "draft-2020-12" }));
+  const startMs = Date.now();
+  const section = convert();
+  // The node would give one generated default to all executions, and the next process would export another.
+  for (const path of generatedPaths(section, withShiftedClock(convert), startMs)) {
+    const end = defaultIndex(path);
+    if (end >= 0) delete (valueAt(section, path.slice(0, end)) as Section).default;
+  }
+  return section;
+}
+
+/** The position of the keyword `default` in a path through a schema, or -1. A property can have that name too. */
+function defaultIndex(path: Path): number {
+  for (let index = 0; index < path.length; index += NAMED_SCHEMAS.includes(String(path[index])) ? 2 : 1) {
+    if (path[index] === "default") return index;
+  }
+  return -1;
 }

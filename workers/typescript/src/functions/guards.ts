@@ -12,6 +12,7 @@ import net from "node:net";
 import timers from "node:timers/promises";
 import tls from "node:tls";
 import { scope } from "../scope.js";
+import { trackNativeRaces } from "./native-races.js";
 import type { Replay } from "./replay.js";
 import {
   applicationFrame,
@@ -63,6 +64,7 @@ export function installGuards(): void {
     },
   });
   if (Reflect.set(Date.prototype, "constructor", guardedDate)) globalThis.Date = guardedDate;
+  trackNativeRaces();
   syncBuiltinESMExports();
 }
 

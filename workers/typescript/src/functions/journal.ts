@@ -7,6 +7,11 @@ export function nameOf(key: string): string {
   return key.slice(key.lastIndexOf(".") + 1, key.lastIndexOf("@"));
 }
 
+/** True for a step that the SDK has added for itself. Its instance is neither a count nor the hash of a user's key. */
+export function isOwnStep(key: string): boolean {
+  return /@[gu][\da-f]+$/.test(key);
+}
+
 export function specOf(record: StepRecord): Spec {
   return JSON.parse(record.spec ?? "{}") as Spec;
 }
@@ -23,17 +28,22 @@ export class Journal {
   readonly retiredWaits = new Map<string, Spec>();
   /** Stopping such a block would compensate the steps that it has finished. */
   readonly openRetiredBlock?: string;
+  /** The code does not request these. */
+  readonly ownSteps = new Map<string, StepRecord>();
   readonly #records = new Map<string, StepRecord>();
   /** The keys that the code must request before anything new starts. */
   readonly #required = new Set<string>();
   readonly #children = new Map<string, Set<string>>();
   readonly #lastIterations = new Map<string, number>();
 
-  constructor(path: string, records: readonly StepRecord[], retired: readonly string[] = []) {
-    const isRetired = (segment: string): boolean => retired.includes(segment.slice(0, segment.indexOf("@")));
+  constructor(
+    private readonly path: string,
+    records: readonly StepRecord[],
+    private readonly retired: readonly string[] = [],
+  ) {
     for (const record of records) {
       const { step } = record;
-      if (retired.length > 0 && step.slice(path.length).split(".").some(isRetired)) {
+      if (this.#isRetired(step)) {
         const spec = specOf(record);
         if (!record.seq && ["inline", "await"].includes(spec.kind)) this.orphans.push(step);
         if (!record.seq && BLOCKS.includes(spec.kind)) this.openRetiredBlock ??= step;
@@ -42,13 +52,14 @@ export class Journal {
         if (mayWait && !record.error) this.retiredWaits.set(step, spec);
         continue;
       }
-      this.#records.set(step, record);
-      this.#required.add(step);
+      if (this.#add(record)) this.#require(step);
       if (iterationOf(step)) this.#lastIterations.set(parentOf(step), iterationOf(step));
-      for (let key = step, parent; (parent = parentOf(key)).length > path.length; key = parent) {
-        this.#children.set(parent, (this.#children.get(parent) ?? new Set<string>()).add(key));
-      }
     }
+  }
+
+  /** Adds the steps inside finished blocks. The code may request them, but need not. */
+  addPast(records: readonly StepRecord[]): void {
+    for (const record of records) if (!this.#isRetired(record.step)) this.#add(record);
   }
 
   get isReplayed(): boolean {
@@ -104,6 +115,25 @@ export class Journal {
     const inside = block ? keys.filter((key) => key.startsWith(`${block}.`) || key.startsWith(`${block}#`)) : [];
     const records = (inside.length > 0 ? inside : keys).map((key) => this.#records.get(key)!);
     return records.reduce((first, next) => ((next.seq || Infinity) < (first.seq || Infinity) ? next : first));
+  }
+
+  #isRetired(key: string): boolean {
+    const isRetired = (segment: string): boolean => this.retired.includes(segment.slice(0, segment.indexOf("@")));
+    return this.retired.length > 0 && key.slice(this.path.length).split(".").some(isRetired);
+  }
+
+  /** Returns true if the code has added the step. */
+  #add(record: StepRecord): boolean {
+    const isOwn = isOwnStep(record.step);
+    (isOwn ? this.ownSteps : this.#records).set(record.step, record);
+    return !isOwn;
+  }
+
+  #require(step: string): void {
+    this.#required.add(step);
+    for (let key = step, parent; (parent = parentOf(key)).length > this.path.length; key = parent) {
+      this.#children.set(parent, (this.#children.get(parent) ?? new Set<string>()).add(key));
+    }
   }
 
   #waiveChildren(scope: string): void {

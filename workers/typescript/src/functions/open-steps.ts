@@ -11,6 +11,8 @@ export class OpenSteps {
   #longSleeps = 0;
   #timed = 0;
 
+  constructor(private readonly onDrop: (step: Step) => void) {}
+
   /** The number of steps that can get a result without further code. */
   get waiting(): number {
     return this.#steps.size - this.#entered;
@@ -31,6 +33,11 @@ export class OpenSteps {
 
   get(key: string): Step | undefined {
     return this.#steps.get(key);
+  }
+
+  some(predicate: (step: Step) => boolean): boolean {
+    for (const step of this.#steps.values()) if (predicate(step)) return true;
+    return false;
   }
 
   /** True if only this step and the scopes around it are open. */
@@ -60,7 +67,7 @@ export class OpenSteps {
   }
 
   enter(step: Step): void {
-    step.block = { open: new Set(), counts: new Map(), unawaited: new Set() };
+    step.block = { open: new Set(), counts: new Map() };
     this.late.delete(step);
     if (step.parent) this.#entered++;
   }
@@ -68,7 +75,10 @@ export class OpenSteps {
   /** Drops the steps inside a block, so that its code never continues. */
   leave(step: Step): void {
     if (!step.block) return;
-    for (const child of step.block.open) this.delete(child);
+    for (const child of step.block.open) {
+      this.delete(child);
+      this.onDrop(child);
+    }
     step.block = undefined;
     if (step.lateRoot) this.late.add(step);
     if (step.parent) this.#entered--;

@@ -2,17 +2,19 @@
 import { attempt, messageOf } from "../errors.js";
 import { parse, stringify } from "../json.js";
 import type { Logger } from "../options.js";
-import { type Schema, validate } from "../schema.js";
+import type { Schema } from "../schema.js";
 import { scope } from "../scope.js";
 import { checkInput, type Handler } from "../task.js";
 import { startBody, startedId } from "./api-calls.js";
 import type { BodyOptions, Duration, FunctionContext, IdentityOptions, InlineStepOptions } from "./context.js";
 import type { Iteration, ScopeOptions, StartStepOptions, StepOptions, WaitOptions } from "./context.js";
+import { decode, decodeSignal, type Source } from "./decoding.js";
 import type { SignalRef, Target } from "./definition.js";
 import { noteRequest } from "./guards.js";
 import { nameOf as stepNameOf, specOf } from "./journal.js";
 import { stepId } from "./names.js";
 import { opaque } from "./opaque-references.js";
+import { type Branches, enterRace, raceResult } from "./race.js";
 import type { Replay, StepRequest } from "./replay.js";
 import { HAS_ATTEMPTS, runAttempts, scopePolicy, splitRetry, withFinalErrors } from "./retries.js";
 import { sourceLine } from "./source-line.js";
@@ -24,6 +26,7 @@ const MAX_OPEN_STEPS = 10_000;
 
 interface Operation extends StepRequest {
   convert?: Convert;
+  signal?: SignalRef;
   /** Runs the code of a block that has no result. */
   enter?: (step: Step) => void;
 }
@@ -61,7 +64,7 @@ export class Operations implements FunctionContext {
       checkBody(body);
       const handler = withFinalErrors(body as Handler<unknown, unknown>, classes, this.#replay.options);
       const input = this.#replay.payload("input", value, Infinity);
-      return { ...this.#inline(handler, input, options), convert: outputValidator(output) };
+      return { ...this.#inline(handler, input, options), convert: this.#decoder(output) };
     });
   }
 
@@ -78,10 +81,11 @@ export class Operations implements FunctionContext {
   }
 
   call(name: string, target: Target, input: unknown, options?: IdentityOptions): Handle {
-    return this.#add(name, options, () => ({
-      ...this.#withInput(targetSpec(target), input),
-      convert: "handler" in target ? undefined : validator(target.output, "output"),
-    }));
+    return this.#add(name, options, () => {
+      const request = this.#withInput(targetSpec(target), input);
+      const decoder = "handler" in target ? undefined : this.#decoder(target.output);
+      return { ...request, convert: decoder && ((...result) => checkInput(() => decoder(...result))) };
+    });
   }
 
   sleep(name: string, duration: Duration, options?: IdentityOptions): Handle {
@@ -96,21 +100,24 @@ export class Operations implements FunctionContext {
   }
 
   waitForSignal(name: string, signal: SignalRef, options?: WaitOptions): Handle {
-    return this.#add(name, options, () => waitFor(signal, options));
+    return this.#add(name, options, () => {
+      const convert: Convert = (payload, _, step) => decodeSignal(this.#sourceOf(step), signal, payload);
+      return { spec: waitSpec(signal, options), signal, convert: signal.payload && convert };
+    });
   }
 
   receiveSignal(name: string, signal: SignalRef, options?: WaitOptions): Handle {
     return this.#add(name, options, () => {
       if (signal?.keyed) throw new TypeError("a keyed signal has no reply; use waitForSignal");
-      const [wait, key] = [waitFor(signal, options), options?.key];
-      const convert: Convert = async (value, result) => ({
-        payload: wait.convert ? await wait.convert(value, result) : opaque(value),
-        reply: (reply: unknown, identity?: IdentityOptions) => this.#reply(result.step, reply, { key, ...identity }),
+      const key = options?.key;
+      const convert: Convert = async (value, _, wait) => ({
+        payload: await decodeSignal(this.#sourceOf(wait), signal, value),
+        reply: (reply: unknown, identity?: IdentityOptions) => this.#reply(wait.key, reply, { key, ...identity }),
         toJSON() {
           throw new TypeError("a received signal cannot leave its scope; reply there, and pass on its payload");
         },
       });
-      return { ...wait, convert };
+      return { spec: waitSpec(signal, options), convert };
     });
   }
 
@@ -128,31 +135,27 @@ export class Operations implements FunctionContext {
       const policy = scopePolicy(retry);
       // A recorded scope keeps its excerpt, and so its structure.
       const enter = (step: Step): void =>
-        this.#replay.enter(step, step.spec.excerpt === HAS_ATTEMPTS ? () => runAttempts(this, body, policy) : body);
-      return { spec: { kind: "scope", excerpt: retry && HAS_ATTEMPTS }, enter, convert: outputValidator(output) };
+        this.#replay.enter(
+          step,
+          step.spec.excerpt === HAS_ATTEMPTS ? () => runAttempts(this, body, policy) : body,
+          body,
+        );
+      return { spec: { kind: "scope", excerpt: retry && HAS_ATTEMPTS }, enter, convert: this.#decoder(output) };
     });
   }
 
-  race(name: string, branches: Record<string, () => unknown>, options?: IdentityOptions): Handle {
+  race(name: string, bodies: Record<string, () => unknown>, options?: IdentityOptions): Handle {
     const replay = this.#replay;
-    const enter = (race: Step): void => {
-      if (Object.keys(branches).length === 0) throw new TypeError("a race needs at least one branch");
-      replay.open.enter(race);
-      for (const [branch, body] of Object.entries(branches)) {
+    return this.#add(name, options, (parent) => {
+      const branches: Branches = new Map();
+      for (const [name, body] of Object.entries(bodies)) {
         checkBody(body);
-        const step = replay.request(race, this.#idOf(branch), { spec: { kind: "scope" } });
-        step.onResult = () => replay.open.leave(race);
-        replay.enter(step, body);
+        if (branches.has(this.#idOf(name))) throw new TypeError(`two branches have the step id "${stepId(name)}"`);
+        branches.set(stepId(name), { name, body });
       }
-    };
-    return this.#add(name, options, () => {
-      const names = new Map(Object.keys(branches).map((branch) => [stepId(branch), branch]));
-      if (names.size < Object.keys(branches).length) throw new TypeError("two branches have the same step id");
-      const convert: Convert = (output) => {
-        const { winner, value } = output as { winner: string; value: unknown };
-        return { value: opaque(value), winner: names.get(winner) ?? winner };
-      };
-      return { spec: { kind: "race" }, enter, convert };
+      if (branches.size === 0) throw new TypeError("a race needs at least one branch");
+      const enter = (race: Step): void => enterRace(replay, race, branches);
+      return { spec: { kind: "race" }, enter, convert: raceResult(replay, parent, branches) };
     });
   }
 
@@ -191,7 +194,7 @@ export class Operations implements FunctionContext {
     const replay = this.#replay;
     return this.#add("continue_as_new", undefined, (parent) => {
       if (parent !== replay.root) throw new Error("only the function itself can continue as new, not a scope");
-      replay.checkAwaited(parent);
+      replay.looseEnds.onReturn(parent);
       return { ...this.#withInput({ kind: "continue_as_new" }, input), enter: () => replay.open.leave(parent) };
     });
   }
@@ -201,6 +204,7 @@ export class Operations implements FunctionContext {
     const replay = this.#replay;
     const parent = replay.currentScope();
     if (!parent?.block) {
+      replay.looseEnds.onIgnoredRequest(String(name), (block) => attempt(() => describe(block).spec.kind));
       // Only an exception ends a loop that awaits nothing.
       if (replay.failure && ++this.#ignoredCalls > MAX_OPEN_STEPS) throw new Error(replay.failure.errorMessage);
       return new StepHandle();
@@ -216,13 +220,13 @@ export class Operations implements FunctionContext {
       if (options?.late !== undefined) oneOf(options.late, "late", ["run", "skip"]);
       const identity = options?.was === undefined ? options : { ...options, was: this.#idOf(options.was) };
       const step = replay.request(parent, id, operation, identity);
-      if (step.spec.kind !== "publish") parent.block.unawaited.add(step);
+      step.signal = operation.signal;
       if (replay.mayEnter(step)) operation.enter?.(step);
       return new StepHandle(step, operation.convert, () => replay.cancel(step));
     } catch (error) {
       replay.invalid(`${parent.key}.${String(name)} at ${sourceLine()}: ${messageOf(error)}`);
-      // A trial of finished blocks records no failure, so nothing else would end such a loop.
-      if (replay.options.blockTrial && ++this.#ignoredCalls > MAX_OPEN_STEPS) throw error;
+      // A trial and a finished block record no failure, so nothing else would end such a loop.
+      if (!replay.failure && ++this.#ignoredCalls > MAX_OPEN_STEPS) throw error;
       return new StepHandle();
     }
   }
@@ -233,6 +237,16 @@ export class Operations implements FunctionContext {
       ...this.#withInput({ kind: "reply", target: wait }, value),
       convert: () => null,
     }));
+  }
+
+  #sourceOf({ key, parent }: Step): Source {
+    return { replay: this.#replay, block: parent!, step: key };
+  }
+
+  #decoder(schema: Schema<unknown> | undefined): Convert | undefined {
+    if (schema !== undefined && !schema?.["~standard"])
+      throw new TypeError("output must be a Standard Schema validator");
+    return schema && ((value, _, step) => decode(this.#sourceOf(step), schema, value, "output"));
   }
 
   #idOf(name: string): string {
@@ -270,13 +284,15 @@ export class Operations implements FunctionContext {
       if (result?.done === false) this.#iterate(repeat, replay.nextIteration(repeat, number), result.value, body);
       else replay.open.leave(repeat);
     };
-    replay.enter(step, async () => {
+    if (!replay.mayEnter(step)) return;
+    const iteration = async (): Promise<unknown> => {
       const { done, value = null } = ((await body(opaque(state) as never, number)) ?? {}) as Partial<
         Iteration<unknown>
       >;
       if (typeof done !== "boolean") replay.invalid(`${step.toString()} must return { done: boolean, value }`);
       return { done, value };
-    });
+    };
+    replay.enter(step, iteration, body);
   }
 
   /** Open runs depend on these values, so the formula must never change. */
@@ -290,26 +306,16 @@ function checkBody(body: unknown): void {
   if (typeof body !== "function") throw new TypeError("the body must be a function, not the result of calling one");
 }
 
-function waitFor(signal: SignalRef, options?: WaitOptions): Operation {
+function waitSpec(signal: SignalRef, options?: WaitOptions): Spec {
   const key = options?.correlationKey;
   const spec = { kind: "await", target: nameOf(signal), digest: key === undefined ? undefined : hash(String(key)) };
   if (Boolean(signal.keyed) !== (key !== undefined)) {
     throw new TypeError('"correlationKey" on the wait and "keyed" on the signal must be set together');
   }
-  return { spec, convert: validator(signal.payload, signal.name) };
+  return spec;
 }
 
 function nameOf(signal: SignalRef): string {
   if (signal?.kind !== "signal") throw new TypeError("the signal must come from signalRef");
   return signal.name;
-}
-
-function validator(schema: Schema<unknown> | undefined, root: string): Convert | undefined {
-  return schema && ((value) => checkInput(() => validate(schema, value, root)));
-}
-
-/** A result that does not fit its schema is a bug in the code, so the error is no `Failure`. */
-function outputValidator(schema: Schema<unknown> | undefined): Convert | undefined {
-  if (schema !== undefined && !schema?.["~standard"]) throw new TypeError("output must be a Standard Schema validator");
-  return schema && ((value) => validate(schema, value, "output"));
 }

@@ -7,29 +7,34 @@ import type { Failover } from "../failover.js";
 import { parse, stringify } from "../json.js";
 import type { Logger } from "../options.js";
 import type { FailureReport } from "../outcome.js";
-import { validate } from "../schema.js";
 import { scope } from "../scope.js";
-import { MAX_ERROR_CHARS } from "../session/batch.js";
 import { checkInput, report } from "../task.js";
 import { declaredFailure, describe } from "../thrown.js";
+import { failEntry, returnEntry } from "./block-end.js";
 import { BlockTrial } from "./block-trial.js";
-import { type IdentityOptions, StepFailed } from "./context.js";
+import type { IdentityOptions } from "./context.js";
+import { decode } from "./decoding.js";
 import type { FunctionDefinition } from "./definition.js";
-import { lostSignal, mismatch, omission, omittedEffect, repeatedEffect } from "./divergence.js";
+import { mismatch, omittedEffect, passedStep } from "./divergence.js";
+import { blocksWithoutWaits, EFFECTS, namePath, splitJournal, UnverifiedEffects } from "./finished-blocks.js";
 import { BLOCKS, Journal, specOf } from "./journal.js";
+import { isInFinally, Lookahead } from "./lookahead.js";
+import { LooseEnds } from "./loose-ends.js";
+import { LostSignals } from "./lost-signals.js";
 import { opaque } from "./opaque-references.js";
 import { OpenSteps } from "./open-steps.js";
 import { Operations } from "./operations.js";
+import { Outbox, SKIPPED } from "./outbox.js";
 import type { Entry, Invocation, StepRecord } from "./protocol.js";
+import { Reentry } from "./reentry.js";
+import { followRejectionListeners } from "./rejections.js";
 import { ResultQueue } from "./result-queue.js";
-import { blocksWithoutWaits, EFFECTS, namePath, splitJournal, UnverifiedEffects } from "./finished-blocks.js";
 import { cachedSourceLine, sourceLine } from "./source-line.js";
-import { hash, keyText, matchesWithoutNulls, type Spec } from "./spec.js";
+import { writesOuterVariable } from "./source-text.js";
+import { hash, keyText, matchesWithoutNulls, type Spec, withinLimit } from "./spec.js";
 import { Step } from "./step.js";
-import { Trials } from "./trials.js";
+import { maxRounds, Trials } from "./trials.js";
 
-/** The digest of the `value` step that records a skip. */
-const SKIPPED = "skipped";
 const USE_A_STEP = "something that is not a step, such as a timer, a file or a socket; move that into ctx.step";
 const NEVER_ABORTED = new AbortController().signal;
 
@@ -46,7 +51,11 @@ export interface ReplayOptions {
   buildId?: string;
   /** Connects to the nodes with the worker's credentials. Without it, no body runs. */
   nodes?: () => Failover;
+  /** A test compares two runs of each case, so both get the same generated defaults. */
+  generatedValues?: Map<string, string>;
   isTrial?: boolean;
+  /** The finished blocks to enter. Without it, a trial decides that. */
+  reentry?: Reentry;
   /** The trial of finished blocks that this replay belongs to. */
   blockTrial?: BlockTrial;
 }
@@ -60,25 +69,36 @@ export interface StepRequest {
 export class Replay {
   /** Entries to send. The caller removes those that are applied. */
   readonly entries: Entry[] = [];
-  readonly open = new OpenSteps();
+  readonly open: OpenSteps = new OpenSteps((step) => this.#lostSignals.onDrop(step));
+  readonly outbox = new Outbox(this);
+  readonly looseEnds = new LooseEnds(this);
   readonly journal: Journal;
   readonly root: Step;
   /** The number of recorded steps that the code must request. */
   readonly requiredSteps: number;
   /** Fails the activation. The code cannot catch it, and gets no further result. */
   failure?: FailureReport;
+  /** The unexpected error behind `failure`. */
+  bug?: unknown;
+  turn = 0;
   /** The current turn has run before. */
   isRepeatedTurn = false;
+  /** The caller must let Node.js report unhandled rejections, and then call `settle`. */
+  isSettling = false;
   unverified?: UnverifiedEffects;
   /** The sample has left a doubt, perhaps because of an outer variable. The code does not start. */
   needsFullJournal = false;
+  lookahead?: Lookahead;
   readonly #results = new ResultQueue();
-  #withheld: { entry: Entry; step: Step }[];
+  readonly #lostSignals = new LostSignals(this);
+  #reentry?: Reentry;
+  #nullsLeft = 0;
   /** Set only during the replay, because it holds the whole journal. */
   #trials?: Trials;
   /** It takes all turns before the code starts. */
   #pendingTrial?: BlockTrial;
-  #turn = 0;
+  /** A block changes an outer variable, so a sample of the finished blocks is not enough for later replays. */
+  #hasOuterWrites = false;
   #inTurn = false;
 
   constructor(
@@ -89,23 +109,32 @@ export class Replay {
     private readonly onFailure: () => void = () => {},
   ) {
     this.root = new Step(invocation.path, { kind: "function" });
-    const [required, inner] = options.isTrial || records.length === 0 ? [records, []] : splitJournal(records);
+    const [required, inner] = splitJournal(records);
     this.requiredSteps = required.length;
     this.journal = new Journal(invocation.path, required, definition.retired);
-    this.#withheld = this.journal.orphans.map((step) => ({ entry: { action: "cancel", step }, step: this.root }));
-    if (records.length === 0 || options.isTrial) return;
+    for (const step of this.journal.orphans) this.outbox.push(this.root, { action: "cancel", step });
+    if (options.reentry) this.#reenter(options.reentry);
+    if (options.isTrial) return;
+    const isSampled = !!options.isSampled;
+    const createTrial = (all: readonly StepRecord[], fields: Partial<ReplayOptions>): Replay =>
+      new Replay(definition, invocation, all, { ...options, ...fields, isTrial: true });
+    if (!isSampled) {
+      const reentryOf = (all: readonly StepRecord[]): Reentry =>
+        new Reentry(all, splitJournal(all)[1], { isSampled: true });
+      this.lookahead = new Lookahead(records, (all) => createTrial(all, { reentry: reentryOf(all) }));
+    }
+    if (records.length === 0) return;
     const { retiredWaits } = this.journal;
     const harmless = blocksWithoutWaits(retiredWaits.size > 0 ? inner : []);
     for (const key of retiredWaits.keys()) if (harmless.has(namePath(key))) retiredWaits.delete(key);
-    const createTrial = (all: readonly StepRecord[], blockTrial?: BlockTrial): Replay =>
-      new Replay(definition, invocation, all, { ...options, isTrial: true, blockTrial });
-    this.#trials = new Trials(required, createTrial);
-    const trial = inner.length > 0 ? new BlockTrial(records, inner, (it) => createTrial(records, it)) : undefined;
-    if (trial?.hasTurn) this.#pendingTrial = trial;
+    this.#trials = new Trials(required, (all) => createTrial(all, { reentry: this.#reentry }));
+    if (inner.length === 0 || options.reentry) return;
+    const reentry = new Reentry(records, inner, { isSampled });
+    this.#pendingTrial = new BlockTrial(reentry, (blockTrial) => createTrial(records, { reentry, blockTrial }));
   }
 
   get hasEnded(): boolean {
-    return this.#turn > 0 && !this.root.block;
+    return this.turn > 0 && !this.root.block;
   }
 
   get isInTurn(): boolean {
@@ -113,23 +142,30 @@ export class Replay {
   }
 
   get hasTurn(): boolean {
-    if (this.needsFullJournal) return false;
-    return !this.failure && !this.hasEnded && (this.#turn === 0 || this.#results.size > 0 || !!this.#trials?.current);
+    if (this.needsFullJournal || this.failure) return false;
+    if (this.lookahead?.current) return true;
+    return !this.hasEnded && (this.turn === 0 || this.#results.size > 0 || !!this.#trials?.current);
   }
 
   /** The caller must call `endTurn` when the microtask queue is empty. */
   beginTurn(): void {
     if (this.#pendingTrial) return this.#pendingTrial.beginTurn();
     if (this.#trials?.current) return this.#trials.current.replay.beginTurn();
+    if (this.lookahead?.current) return this.lookahead.beginTurn();
+    followRejectionListeners();
     this.#inTurn = true;
     this.isRepeatedTurn = !this.journal.isReplayed;
-    if (this.#turn++ === 0) return this.enter(this.root, () => this.#main());
+    if (this.turn++ === 0) return this.enter(this.root, () => this.#main());
     const result = this.#results.pop();
-    const step = result && this.open.get(result.step);
-    if (!step) return;
+    if (!result) return;
+    this.lookahead?.onResult(result);
+    const step = this.open.get(result.step);
+    if (!step) return this.#lostSignals.onDroppedResult(result);
     this.open.delete(step);
-    if (!result.error) step.parent?.block?.unawaited.delete(step);
     if (step.lateRoot === step && !step.isSkipped) this.#trials?.results.set(step.key, result);
+    this.options.blockTrial?.onDelivery(step);
+    this.#lostSignals.onDelivery(step, result);
+    this.looseEnds.onDelivery(step, result);
     step.onResult?.(result);
   }
 
@@ -137,30 +173,40 @@ export class Replay {
     this.#inTurn = false;
     if (this.options.blockTrial) return;
     if (this.#pendingTrial) return this.#endTrialTurn(this.#pendingTrial);
+    const bug = this.lookahead?.current && this.lookahead.endTurn();
+    if (bug) this.onBug(bug);
     const duplication = this.#trials?.endTurn();
-    if (duplication) this.#stop("FUNCTION_DIVERGED", duplication);
+    if (duplication) this.diverged(duplication);
     const block = this.journal.openRetiredBlock;
-    if (block) this.#stop("FUNCTION_DIVERGED", `the retired step ${block} is still open; keep its code until it ends`);
+    if (block) this.diverged(`the retired step ${block} is still open; keep its code until it ends`);
     if (this.failure || this.hasTurn) return;
-    if (!this.journal.isReplayed) return this.#releaseLateSteps();
-    if (this.options.isTrial) return;
-    this.#trials = undefined;
-    for (const { entry, step } of this.#withheld.splice(0)) this.#release(step, entry);
-    if (!this.hasEnded && this.open.waiting === 0) this.invalid(`the code waits for ${USE_A_STEP}`);
+    if (!this.journal.isReplayed) this.outbox.releaseLateSteps(this.#trials);
+    else if (!this.options.isTrial) {
+      this.#trials = undefined;
+      this.isSettling = true;
+      if (this.outbox.keepsBusy) this.settle();
+    }
+  }
+
+  /** Releases the entries of code that is blocked or has ended, unless it has left something behind. */
+  settle(): void {
+    if (!this.failure && !this.hasTurn) this.looseEnds.review();
+    if (!this.failure && !this.hasTurn && !this.lookahead?.begin(this.outbox.added())) {
+      while (this.#results.size > 0) this.#lostSignals.onDroppedResult(this.#results.pop()!);
+      this.outbox.release();
+      if (!this.hasEnded && this.open.waiting === 0) this.invalid(`the code waits for ${USE_A_STEP}`);
+    }
+    this.isSettling = false;
   }
 
   receive(result: StepRecord): void {
     if (!this.journal.isReplayed) this.journal.update(result);
     if (result.error) this.journal.retiredWaits.delete(result.step);
     const step = this.open.get(result.step);
-    if (!step || step.hasResult) return;
+    if (!step) return this.#lostSignals.onDroppedResult(result);
+    if (step.hasResult) return;
     step.hasResult = true;
     this.#results.push(result);
-  }
-
-  /** The late steps and blocks that the code waits for, and that may continue. */
-  awaitedLateRoots(): Step[] {
-    return [...this.open.late].filter((step) => this.#mayRunLate(step)).map((step) => step.lateRoot!);
   }
 
   /** The scope of the calling code, or undefined if that code must not continue. */
@@ -179,44 +225,45 @@ export class Replay {
   }
 
   /** Matches a step with its record, or adds it. */
-  request(parent: Step, name: string, { spec, payload, inline }: StepRequest, options: IdentityOptions = {}): Step {
+  request(parent: Step, name: string, request: StepRequest, options: IdentityOptions = {}): Step {
     const { key, isFormer } = this.#identify(parent, name, options);
-    const step = new Step(key, spec, parent);
-    step.was = options.was;
-    step.name = name;
+    const { spec, payload, inline } = request;
+    const step = Object.assign(new Step(key, spec, parent), { was: options.was, name, inline });
     const record = this.journal.take(key);
     const recorded = record && specOf(record);
     if (recorded) {
-      spec.source = recorded.source;
-      if (BLOCKS.includes(spec.kind)) spec.excerpt = recorded.excerpt;
-      if (spec.digest !== recorded.digest && isHarmlessChange(spec, inline?.input ?? payload, recorded)) {
-        spec.digest = recorded.digest;
-      }
       step.isSkipped = recorded.digest === SKIPPED && options.late !== undefined;
-      const difference =
-        !step.isSkipped && mismatch(key, isFormer ? { ...spec, digest: recorded.digest } : spec, recorded);
-      if (difference) this.#stop("FUNCTION_DIVERGED", difference);
-      else if (isFormer && EFFECTS.includes(recorded.kind) && spec.digest !== recorded.digest) {
-        // The recorded call may now be elsewhere.
-        this.unverified ??= new UnverifiedEffects([], new Set());
-        this.unverified.add({ key, spec: recorded, isInRetiredBlock: false, change: "input or target", newName: name });
-      }
+      this.#compare(step, recorded, { input: inline?.input ?? payload, isFormer });
     } else {
-      spec.source = this.journal.isReplayed ? cachedSourceLine(this.definition, name) : sourceLine();
-      if (!this.unverified) spec.build_id = this.options.buildId;
+      spec.source ??= this.journal.isReplayed ? cachedSourceLine(this.definition, name) : sourceLine();
+      if (!this.unverified && !this.#hasOuterWrites) spec.build_id = this.options.buildId;
       // The limit may have been higher when a step was recorded.
-      if (payload) this.#withinLimit("input", payload);
+      if (payload) withinLimit("input", payload, this.invocation.maxPayloadBytes);
       step.isNew = true;
       step.maySkip = options.late === "skip";
+      step.isCleanup = !step.isPast && (this.lookahead?.isUsable ?? !!this.options.isTrial) && isInFinally(this, name);
       if (spec.kind === "await" && !options.was) step.retiredConsumer = this.journal.retiredConsumerOf(spec);
-      this.#emit(step, { action: "add", step: key, spec: JSON.stringify(spec), payload });
+      this.outbox.push(step, { action: "add", step: key, spec: JSON.stringify(spec), payload });
     }
     const { kind, ms, timeout_ms, heartbeat_timeout_ms } = recorded ?? spec;
     step.isTimed = kind === "inline" && (timeout_ms ?? heartbeat_timeout_ms) !== undefined;
     step.isLongSleep = ms !== undefined && ms - (kind === "sleep" ? 0 : Date.now()) > this.options.parkAfterMs;
     // A step in a new block cannot start before that block.
     if (options.late !== undefined && !parent.isNew) step.lateRoot = step;
-    step.inline = inline;
+    parent.lastWait = undefined;
+    this.#track(step, record);
+    if (EFFECTS.includes(kind) || (BLOCKS.includes(kind) && !this.mayEnter(step))) {
+      for (let block: Step | undefined = parent; block && !block.hasEffects; block = block.parent)
+        block.hasEffects = true;
+    }
+    return step;
+  }
+
+  /** Like `request`, for a step that the SDK adds to the function for itself. */
+  requestOwn(key: string, { spec, inline }: StepRequest): Step {
+    const step = Object.assign(new Step(key, { ...spec, source: "orbit-sdk" }, this.root), { inline });
+    const record = this.journal.ownSteps.get(key);
+    if (!record) this.outbox.push(step, { action: "add", step: key, spec: JSON.stringify(step.spec) });
     return this.#track(step, record);
   }
 
@@ -228,49 +275,43 @@ export class Replay {
 
   /** The iteration after `previous`, which is 0 at first. */
   nextIteration({ key }: Step, previous: number): number {
-    if (this.options.blockTrial) return this.options.blockTrial.nextIteration(key, previous);
-    return previous ? previous + 1 : this.journal.firstIteration(key);
+    return this.#reentry?.nextIteration(key, previous) ?? (previous ? previous + 1 : this.journal.firstIteration(key));
   }
 
-  /** Only a trial enters a block that has a result. */
   mayEnter(step: Step): boolean {
-    return this.options.blockTrial?.enters(step) ?? (!step.hasResult && !step.isSkipped);
+    return !!this.#reentry?.enters(step.key) || !(step.hasResult || step.isSkipped || step.isPast);
   }
 
-  /** Runs the code of a block. */
-  enter(step: Step, body: () => unknown): void {
-    if (!this.mayEnter(step) || this.failure) return;
+  /** Runs the code of a block. `source` is the application's function that `body` calls. */
+  enter(step: Step, body: () => unknown, source: unknown = body): void {
+    if (this.failure) return;
     this.open.enter(step);
+    this.#hasOuterWrites ||= !!step.parent && writesOuterVariable(source);
     const onUncaught = (error: unknown): void => {
-      // The code may await the rejected promise in a later turn.
-      if (declaredFailure(error)) return;
-      this.warn(`the code left an error uncaught: ${describe(error)}`);
-      if (!this.hasEnded) this.#onBug(error);
+      if (declaredFailure(error)) return this.looseEnds.onRejection(step, error as object);
+      if (!step.isPast) this.warn(`the code left an error uncaught: ${describe(error)}`);
+      if (!this.hasEnded || this.isSettling) this.onBug(error);
     };
     scope.run({ code: { replay: this, step }, onUncaught }, () => {
       new Promise((resolve) => resolve(body())).then(
-        (value) => this.#end(step, () => this.#returnEntry(step, value)),
-        (error) => this.#end(step, () => this.#failEntry(step, error)),
+        (value) => this.#end(step, () => returnEntry(this, step, value)),
+        (error) => this.#end(step, () => failEntry(this, step, error)),
       );
     });
   }
 
+  /** Cancels a step for the code. */
   cancel(step: Step): void {
     if (!this.currentScope()) return;
-    step.parent?.block?.unawaited.delete(step);
+    step.isAwaited = true;
+    this.stop(step);
+  }
+
+  stop(step: Step): void {
     if (step.isCancelled || !this.open.get(step.key)) return;
     step.isCancelled = true;
     this.open.leave(step);
-    if (!step.hasResult) this.#emit(step, { action: "cancel", step: step.key });
-  }
-
-  /** A step from the block's last turn would be stopped before it starts, so that is an error. */
-  checkAwaited({ block }: Step): void {
-    for (const step of block?.unawaited ?? []) {
-      const message = `${step.toString()} was never awaited`;
-      if (step.turn === this.#turn) return this.invalid(`${message}, so it would not run; await or cancel it`);
-      if (!this.isRepeatedTurn) this.warn(`${message}, and has failed or is being stopped`);
-    }
+    if (!step.hasResult) this.outbox.push(step, { action: "cancel", step: step.key });
   }
 
   /** Serialises a value that the engine will store. */
@@ -281,22 +322,25 @@ export class Replay {
     } catch (cause) {
       throw new TypeError(`its ${what} is not JSON: ${messageOf(cause)}`, { cause });
     }
-    return this.#withinLimit(what, json, limit);
+    return withinLimit(what, json, limit);
   }
 
-  #withinLimit(what: string, json: string, limit = this.invocation.maxPayloadBytes): string {
-    const bytes = Buffer.byteLength(json);
-    if (bytes <= limit) return json;
-    const advice = "create it in a step, with the option blobs";
-    throw new RangeError(`its ${what} has ${bytes} bytes and the limit is ${limit}; ${advice}`);
+  invalid(errorMessage: string): void {
+    this.#fail({ errorCode: "FUNCTION_INVALID", errorMessage, retryable: false, unknown: false });
   }
 
-  invalid(message: string): void {
-    this.#stop("FUNCTION_INVALID", message);
+  diverged(errorMessage: string): void {
+    if (this.options.blockTrial) this.options.blockTrial.hasMismatch = true;
+    this.#fail({ errorCode: "FUNCTION_DIVERGED", errorMessage, retryable: false, unknown: false });
+  }
+
+  onBug(error: unknown): void {
+    if (!this.failure) this.bug = error;
+    this.#fail({ ...report(error, NEVER_ABORTED, this.options), unknown: false });
   }
 
   log(level: keyof Logger, message: string): void {
-    if (this.options.isTrial) return;
+    if (this.options.isTrial || this.isInPast) return;
     const line = `function ${this.definition.name} of ${this.invocation.executionId}: ${message}`;
     // The logger is not function code, so it may read the clock.
     scope.run({ ...scope.getStore(), code: undefined }, () => this.options.logger[level](line));
@@ -306,10 +350,17 @@ export class Replay {
     this.log("warn", message);
   }
 
+  /** True in the code of a finished block, where an error stops only that code. */
+  get isInPast(): boolean {
+    const code = scope.getStore()?.code;
+    return code?.replay === this && code.step.isPast;
+  }
+
   async #main(): Promise<unknown> {
-    const { definition } = this;
-    const value = parse(this.invocation.input);
-    const input = definition.input ? await checkInput(() => validate(definition.input, value, "input")) : opaque(value);
+    const { definition, root: block } = this;
+    const [schema, value] = [definition.input, parse(this.invocation.input)];
+    const source = { replay: this, block, step: block.key };
+    const input = schema ? await checkInput(() => decode(source, schema, value, "input")) : opaque(value);
     return definition.handler(input, new Operations(this));
   }
 
@@ -328,15 +379,40 @@ export class Replay {
     return { key: former, isFormer: true };
   }
 
+  #compare(step: Step, recorded: Spec, { input, isFormer }: { input?: string; isFormer: boolean }): void {
+    const { key, spec, name } = step;
+    spec.source = recorded.source;
+    if (BLOCKS.includes(spec.kind)) spec.excerpt = recorded.excerpt;
+    if (spec.digest !== recorded.digest && isHarmlessChange(spec, input, recorded)) spec.digest = recorded.digest;
+    if (step.isSkipped || step.isPast) return;
+    const difference = mismatch(key, isFormer ? { ...spec, digest: recorded.digest } : spec, recorded);
+    if (difference) this.diverged(difference);
+    else if (isFormer && EFFECTS.includes(recorded.kind) && spec.digest !== recorded.digest) {
+      // The recorded call may now be elsewhere.
+      this.unverified ??= new UnverifiedEffects([], new Set());
+      this.unverified.add({ key, spec: recorded, isInRetiredBlock: false, change: "input or target", newName: name });
+    }
+  }
+
   #track(step: Step, record?: StepRecord): Step {
-    step.turn = this.#turn;
+    step.turn = this.turn;
     this.open.add(step);
     if (record?.seq) {
       step.hasResult = true;
+      step.isPast ||= !!this.#reentry;
       this.#results.push(record);
+    } else if (step.isPast && step.isNew && this.#nullsLeft-- > 0) {
+      step.isSkipped = true;
+      this.receive(this.#reentry!.nullResult(step.key));
     }
     this.options.blockTrial?.onRequest(step);
     return step;
+  }
+
+  #reenter(reentry: Reentry): void {
+    this.#reentry = reentry;
+    this.#nullsLeft = maxRounds(reentry.records.size);
+    this.journal.addPast(reentry.inner);
   }
 
   #endTrialTurn(trial: BlockTrial): void {
@@ -344,48 +420,12 @@ export class Replay {
     if (trial.hasTurn) return;
     this.#pendingTrial = undefined;
     this.unverified = trial.unverified();
-    this.needsFullJournal = !!this.options.isSampled && !!this.unverified;
-    const omitted = !this.needsFullJournal && trial.omitted();
-    if (omitted) this.#stop("FUNCTION_DIVERGED", omittedEffect(omitted));
-  }
-
-  #emit(step: Step, entry: Entry): void {
-    this.#withheld.push({ entry, step });
-  }
-
-  #release(step: Step, entry: Entry): void {
-    const effect = entry.spec && this.unverified?.conflictWith(step, { isLate: !this.journal.isReplayed });
-    if (effect) this.#stop("FUNCTION_DIVERGED", repeatedEffect(step, effect));
-    else if (step.retiredConsumer) this.#stop("FUNCTION_DIVERGED", lostSignal(step, step.retiredConsumer));
-    else this.entries.push(entry);
-  }
-
-  /** A late block must first replay its own steps, or a renamed one would run again. */
-  #mayRunLate({ lateRoot }: Step): boolean {
-    return !!lateRoot && this.journal.isReplayedBelow(lateRoot.key);
-  }
-
-  /** The code is blocked before the end of the journal. Only a late step can explain that. */
-  #releaseLateSteps(): void {
-    if (this.awaitedLateRoots().length === 0) {
-      const added = this.#withheld.find(({ entry, step }) => entry.action === "add" && !step.lateRoot?.hasResult)?.step;
-      return this.#stop("FUNCTION_DIVERGED", omission(this.journal.firstMissing(added?.lateRoot?.key), added));
-    }
-    if (this.options.isTrial) return;
-    const late = this.#withheld.filter(({ step }) => this.#mayRunLate(step));
-    const roots = late.filter(({ entry }) => entry.action === "add").map(({ step }) => step.lateRoot!);
-    if (this.#trials?.begin(roots.filter((root) => !root.maySkip))) return;
-    this.#withheld = this.#withheld.filter(({ step }) => !this.#mayRunLate(step));
-    for (const { entry, step } of late) {
-      step.isSkipped ||= step.parent!.isSkipped || step.parent!.parent?.isSkipped === true;
-      if (step.isSkipped) continue;
-      if (entry.action === "add" && step.maySkip) {
-        step.isSkipped = true;
-        this.open.leave(step);
-        const spec = JSON.stringify({ kind: "value", digest: SKIPPED, source: step.spec.source });
-        this.entries.push({ action: "add", step: step.key, spec });
-      } else this.#release(step, entry);
-    }
+    const [omitted, passed] = [trial.omitted(), trial.passed()];
+    if (this.options.isSampled) this.needsFullJournal = !!(this.unverified ?? passed);
+    else if (omitted) this.diverged(omittedEffect(omitted));
+    else if (passed) this.diverged(passedStep(passed));
+    else if (trial.matchesJournal) this.#reenter(trial.reentry);
+    else this.lookahead = undefined;
   }
 
   #end(step: Step, toEntry: () => Entry | undefined): void {
@@ -394,37 +434,17 @@ export class Replay {
     try {
       const entry = toEntry();
       if (!entry || this.failure) return;
-      this.#emit(step, entry);
+      this.outbox.push(step, entry);
       this.open.leave(step);
     } catch (error) {
       this.invalid(`${step.toString()}: ${messageOf(error)}`);
     }
   }
 
-  #returnEntry(step: Step, value: unknown): Entry {
-    this.checkAwaited(step);
-    return { action: "return", step: step.key, payload: this.payload("result", value) };
-  }
-
-  #failEntry({ key: step }: Step, error: unknown): Entry | undefined {
-    if (error instanceof StepFailed) return { action: "fail", step, cause: error.step };
-    const failure = declaredFailure(error);
-    if (!failure) return void this.#onBug(error);
-    const [errorCode, errorMessage] = [failure.code.slice(0, 200), failure.message.slice(0, MAX_ERROR_CHARS)];
-    const payload = failure.details === undefined ? undefined : this.payload("failure", failure.details);
-    return { action: "fail", step, errorCode, errorMessage, payload };
-  }
-
-  #onBug(error: unknown): void {
-    if (this.options.blockTrial) return;
-    this.failure ??= { ...report(error, NEVER_ABORTED, this.options), unknown: false };
-    this.onFailure();
-  }
-
-  #stop(errorCode: string, errorMessage: string): void {
+  #fail(failure: FailureReport): void {
     // Only the real replay judges the code.
-    if (this.options.blockTrial) return;
-    this.failure ??= { errorCode, errorMessage, retryable: false, unknown: false };
+    if (this.options.blockTrial || this.isInPast) return;
+    this.failure ??= failure;
     this.onFailure();
   }
 }

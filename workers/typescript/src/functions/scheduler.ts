@@ -15,11 +15,17 @@ export interface Runnable {
  * Runs the code until it blocks. A tick that a microtask queues runs after all other microtasks, and before any timer
  * or I/O. Code that waits for those therefore always continues outside its turn, where it is detected.
  */
-export function runTurn(replay: Replay, onBlocked: () => void): void {
+export function runTurn(replay: Replay, onBlocked: () => void, onYield?: () => void): void {
   replay.beginTurn();
   const end = (): void => {
     replay.endTurn();
-    onBlocked();
+    if (!replay.isSettling) return onBlocked();
+    onYield?.();
+    // Node.js reports unhandled rejections only when no tick is left.
+    setImmediate(() => {
+      replay.settle();
+      onBlocked();
+    });
   };
   void RESOLVED.then(() => process.nextTick(end));
 }
@@ -53,7 +59,11 @@ export class Scheduler {
       this.#due.add(runnable);
       Atomics.add(this.progress, TURN_CELL, 1);
       Atomics.store(this.progress, ACTIVATION_CELL, runnable.id);
-      return runTurn(replay, () => this.#run(due, turns - 1));
+      return runTurn(
+        replay,
+        () => this.#run(due, turns - 1),
+        () => Atomics.store(this.progress, ACTIVATION_CELL, 0),
+      );
     }
     this.#isScheduled = false;
     this.afterSlice();

@@ -8,13 +8,14 @@ const DEEP_FRAMES = 32;
 const LIBRARY = /^node:|node_modules/;
 const FRAME = /^\s*at (?:async )?(?:[^/\\\n]*? \()?(.+):(\d+):\d+\)?$/gm;
 const SDK = dirname(__dirname) + sep;
-const ENTERING_FILES = ["replay.js", "operations.js", "retries.js"].map((name) => join(__dirname, name));
+const ENTERING_FILES = ["replay.js", "operations.js", "retries.js", "race.js"].map((name) => join(__dirname, name));
 const caches = new WeakMap<object, Map<string, string>>();
 
 interface Frame {
   file: string;
   /** Such as `order.js:12`. */
   line: string;
+  number: number;
 }
 
 export interface Caller {
@@ -33,7 +34,7 @@ export function stackFrames(callee: (...args: never[]) => unknown, count: number
   Error.captureStackTrace(trace, callee);
   Reflect.set(Error, "stackTraceLimit", limit);
   return [...String(trace.stack).matchAll(FRAME)].map(([, file = "", number]) => {
-    return { file, line: `${[...basename(file)].slice(-MAX_NAME_CHARS).join("")}:${number}` };
+    return { file, line: `${[...basename(file)].slice(-MAX_NAME_CHARS).join("")}:${number}`, number: Number(number) };
   });
 }
 
@@ -48,8 +49,12 @@ export function applicationFrame(): Frame | undefined {
 
 /** The nearest line of the application, even below a library. */
 export function lineOutsideLibraries(): string {
-  const isOwn = ({ file }: Frame): boolean => !isSdkFile(file) && !LIBRARY.test(file);
-  return stackFrames(lineOutsideLibraries, DEEP_FRAMES).find(isOwn)?.line ?? sourceLine();
+  return applicationFrames()[0]?.line ?? sourceLine();
+}
+
+/** The callers outside the SDK and other libraries, nearest first. */
+export function applicationFrames(): Frame[] {
+  return stackFrames(applicationFrames, DEEP_FRAMES).filter(({ file }) => !isSdkFile(file) && !LIBRARY.test(file));
 }
 
 /** The calling JavaScript functions, nearest first, without those of the SDK. */

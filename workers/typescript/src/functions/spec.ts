@@ -34,7 +34,7 @@ export const RETRY: Record<string, Conversion> = {
 };
 
 /** Null marks an option that only the SDK reads. The engine checks which kinds of step allow the others. */
-const OPTIONS: Record<string, Conversion | null> = {
+export const OPTIONS: Record<string, Conversion | null> = {
   key: null,
   late: null,
   was: null,
@@ -135,4 +135,11 @@ function withoutNulls(value: unknown, omits: (name: string) => boolean): unknown
 export function excerptOf(json: string): string {
   // The node refuses half of a surrogate pair.
   return json.length <= EXCERPT_CHARS ? json : `${json.slice(0, EXCERPT_CHARS).replace(/[\ud800-\udbff]$/, "")}…`;
+}
+
+export function withinLimit(what: string, json: string, limit: number): string {
+  const bytes = Buffer.byteLength(json);
+  if (bytes <= limit) return json;
+  const advice = "create it in a step, with the option blobs";
+  throw new RangeError(`its ${what} has ${bytes} bytes and the limit is ${limit}; ${advice}`);
 }

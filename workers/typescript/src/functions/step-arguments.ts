@@ -2,20 +2,23 @@
 import { attempt } from "../errors.js";
 import type { Compensation, InlineStepOptions } from "./context.js";
 import type { Target } from "./definition.js";
-import { settingsOf } from "./spec.js";
+import { OPTIONS, settingsOf } from "./spec.js";
 
+/** Options that an inline step does not have. */
+const OTHERS = ["language", "correlationKey", "always"];
 /** Captures a first parameter that is a plain name. It does not match patterns, defaults and rest parameters. */
 const FIRST_PARAMETER = /^(?:async\b\s*)?(?:([\w$]+)\s*=>|(?:function\b)?\s*[\w$]*\s*\(\s*([\w$]*)\s*[,)])/;
 
 /** True if the value names a compensation, or if it looks like options and the body never reads its input. */
 export function areOptions(body: unknown, value: unknown): value is InlineStepOptions {
-  if (typeof body !== "function" || typeof value !== "object" || !value) return false;
+  if (typeof body !== "function" || typeof value !== "object" || !value || Array.isArray(value)) return false;
   const { compensate, retry } = value as InlineStepOptions;
   if (isTarget(compensate) || isTarget((compensate as Compensation | undefined)?.target)) return true;
-  if (Object.keys(value).length === 0 || "language" in value || "correlationKey" in value) return false;
-  const { output, ...others } = value as InlineStepOptions;
-  const hasPolicy = (typeof retry === "object" && retry !== null) || Boolean(output?.["~standard"]);
-  return (hasPolicy || (output === undefined && !!attempt(() => settingsOf(others)))) && ignoresInput(String(body));
+  const { output } = value as InlineStepOptions;
+  if ((typeof retry === "object" && retry !== null) || output?.["~standard"]) return ignoresInput(String(body));
+  const names = Object.keys(value);
+  const areKnown = names.length > 0 && names.every((name) => Object.hasOwn(OPTIONS, name) && !OTHERS.includes(name));
+  return areKnown && ignoresInput(String(body)) && !!attempt(() => settingsOf(value));
 }
 
 function isTarget(value: unknown): boolean {

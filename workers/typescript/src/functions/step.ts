@@ -1,6 +1,7 @@
 import { parse } from "../json.js";
 import type { Handler } from "../task.js";
 import { StepFailed, type StepPromise } from "./context.js";
+import type { SignalRef } from "./definition.js";
 import { opaque } from "./opaque-references.js";
 import type { StepRecord } from "./protocol.js";
 import type { Spec } from "./spec.js";
@@ -10,7 +11,7 @@ export class Step {
   /** The number of steps from the function down to this one. */
   readonly depth: number;
   /** Set while the code inside it runs: its open steps, and the uses of each name. */
-  block?: { open: Set<Step>; counts: Map<string, number>; unawaited: Set<Step> };
+  block?: { open: Set<Step>; counts: Map<string, number> };
   inline?: { body: Handler<unknown, unknown>; input: string };
   /** The innermost step that is declared late: this one, or a block around it. */
   lateRoot?: Step;
@@ -32,6 +33,24 @@ export class Step {
   hasResult = false;
   /** The turn in which the code requested it. */
   turn = 0;
+  /** The turn in which its code has returned, or 0. */
+  returnTurn = 0;
+  /** It is a finished block that the replay enters, or a step in one. Nothing is sent or reported for it. */
+  isPast: boolean;
+  /** It is a block whose failure may compensate something. */
+  hasEffects = false;
+  /** It is new, and the code has requested it in a `finally`. */
+  isCleanup = false;
+  /** The code has awaited or cancelled it. */
+  isAwaited = true;
+  /** It has lost a native race. */
+  isLoser = false;
+  /** For a block: the promises that have lost a native race, and are still pending. */
+  losingPromises = 0;
+  /** For a block: the wait that has returned since it last requested a step. */
+  lastWait?: Step;
+  /** For a wait that returns only the payload: its signal. */
+  signal?: SignalRef;
   onResult?: (result: StepRecord) => void;
 
   constructor(
@@ -41,6 +60,7 @@ export class Step {
   ) {
     this.depth = parent ? parent.depth + 1 : 0;
     this.lateRoot = parent?.lateRoot;
+    this.isPast = parent?.isPast ?? false;
     this.isNew = parent?.isNew ?? false;
   }
 
@@ -61,7 +81,7 @@ export class Step {
   }
 }
 
-export type Convert = (value: unknown, result: StepRecord) => unknown;
+export type Convert = (value: unknown, result: StepRecord, step: Step) => unknown;
 
 /** Not a native promise, because `await` does not call the `then` of those. Without a step, it never settles. */
 export class StepHandle<T> implements StepPromise<T> {
@@ -75,6 +95,7 @@ export class StepHandle<T> implements StepPromise<T> {
     readonly cancel: () => void = () => {},
   ) {
     this.#step = step;
+    if (step) step.isAwaited = false;
     this.#promise = new Promise((resolve, reject) => {
       if (!step) return;
       step.onResult = (result) => {
@@ -83,16 +104,25 @@ export class StepHandle<T> implements StepPromise<T> {
         // The code may await the step only later.
         if (error || convert) this.#promise.catch(() => {});
         if (error) reject(new StepFailed(step.key, error.code, { ...error, details: value }));
-        else resolve((convert && !step.isSkipped ? convert(value ?? null, result) : opaque(value ?? null)) as T);
+        else resolve((convert && !step.isSkipped ? convert(value ?? null, result, step) : opaque(value ?? null)) as T);
       };
     });
+  }
+
+  static stepOf(value: unknown): Step | undefined {
+    return value instanceof StepHandle ? value.#step : undefined;
+  }
+
+  /** Lets the SDK observe a step without awaiting it. */
+  static promiseOf<T>(handle: StepHandle<T>): Promise<T> {
+    return handle.#promise;
   }
 
   then<A = T, B = never>(
     onValue?: ((value: T) => A | PromiseLike<A>) | null,
     onError?: ((error: unknown) => B | PromiseLike<B>) | null,
   ): Promise<A | B> {
-    this.#step?.parent?.block?.unawaited.delete(this.#step);
+    if (this.#step) this.#step.isAwaited = true;
     return this.#promise.then(onValue, onError);
   }
 

@@ -39,7 +39,12 @@ type Message = { id: unknown; steps?: TestStep[] } & ({ type: "start"; task: Tes
 
 /** Serves these functions, which are keyed by `name()@version`, until the input ends. */
 export async function serveTests(functions: Functions, print: (text: string) => void): Promise<void> {
-  const options = { logger: distinctLines(), parkAfterMs: Infinity, sendsInlineInputs: true };
+  const options = {
+    logger: distinctLines(),
+    parkAfterMs: Infinity,
+    sendsInlineInputs: true,
+    generatedValues: new Map(),
+  };
   const activations = new Map<unknown, Replay>();
   const send = (message: object): void => print(`${JSON.stringify(message)}\n`);
   const served = [...new Set(functions.values())].flatMap((definition) =>

@@ -10,8 +10,8 @@ import type { Step } from "./step.js";
 const BASE_ROUNDS = 1_000;
 const ROUNDS_PER_STEP = 10;
 
-export function maxRounds(records: readonly StepRecord[]): number {
-  return BASE_ROUNDS + ROUNDS_PER_STEP * records.length;
+export function maxRounds(recordedSteps: number): number {
+  return BASE_ROUNDS + ROUNDS_PER_STEP * recordedSteps;
 }
 
 export class Trials {
@@ -32,7 +32,7 @@ export class Trials {
     const late = steps.find(({ key }) => !this.#covered.has(key));
     if (!late) return false;
     this.#covered.add(late.key);
-    const roundsLeft = maxRounds(this.records);
+    const roundsLeft = maxRounds(this.records.length);
     this.current = { replay: this.createReplay(this.records), late, roundsLeft };
     return true;
   }
@@ -46,7 +46,7 @@ export class Trials {
     if (replay.journal.isReplayed) return (this.current = undefined);
     if (replay.hasTurn) return undefined;
     if (this.current.roundsLeft-- === 0) return duplication(late, "the code keeps requesting late steps");
-    for (const step of replay.awaitedLateRoots()) {
+    for (const step of replay.outbox.awaitedLateRoots()) {
       this.#covered.add(step.key);
       step.isSkipped = !this.results.has(step.key);
       replay.receive(this.results.get(step.key) ?? { step: step.key, seq: 0 });

@@ -1,0 +1,57 @@
+// Finds the losers of `Promise.race` and `Promise.any`, and the promises that a rejected `Promise.all` leaves behind.
+import { scope } from "../scope.js";
+import { type Step, StepHandle } from "./step.js";
+
+type Outcome = "fulfilled" | "rejected";
+type Combinator = (members: unknown) => unknown;
+
+/** The outcomes of a member that decide the result. */
+const DECISIVE: Record<string, Outcome[]> = { race: ["fulfilled", "rejected"], any: ["fulfilled"], all: ["rejected"] };
+let isInstalled = false;
+
+export function areLosersKnown(): boolean {
+  return isInstalled;
+}
+
+/** Wraps those functions for the rest of the process. Calls from outside function code pass unchanged. */
+export function trackNativeRaces(): void {
+  isInstalled = true;
+  for (const [name, decisive] of Object.entries(DECISIVE)) {
+    const apply = (target: Combinator, self: unknown, args: unknown[]): unknown => {
+      const block = scope.getStore()?.code?.step;
+      const iterable = args[0] as Iterable<unknown> | undefined;
+      if (!block || !iterable?.[Symbol.iterator]) return Reflect.apply(target, self, args);
+      const members = [...iterable];
+      const result: unknown = Reflect.apply(target, self, [members]);
+      track(block, members, decisive);
+      return result;
+    };
+    Reflect.set(Promise, name, new Proxy(Reflect.get(Promise, name) as Combinator, { apply }));
+  }
+}
+
+/** It observes the members, because a callback on the result would hide an unhandled rejection. */
+function track(block: Step, members: unknown[], decisive: Outcome[]): void {
+  const pending = new Set(members);
+  let isDecided = false;
+  const onSettled = (member: unknown, outcome: Outcome): void => {
+    if (!pending.delete(member)) return;
+    if (isDecided && member instanceof Promise) block.losingPromises--;
+    if (isDecided || !decisive.includes(outcome)) return;
+    isDecided = true;
+    for (const loser of pending) {
+      const step = StepHandle.stepOf(loser);
+      if (step) step.isLoser = true;
+      // Any step of the block may belong to a promise.
+      else if (loser instanceof Promise) block.losingPromises++;
+    }
+  };
+  for (const member of pending) {
+    // The `then` of another thenable may start its work again.
+    const promise = member instanceof StepHandle ? StepHandle.promiseOf(member) : member;
+    void (promise instanceof Promise ? promise : Promise.resolve()).then(
+      () => onSettled(member, "fulfilled"),
+      () => onSettled(member, "rejected"),
+    );
+  }
+}

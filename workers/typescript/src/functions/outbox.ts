@@ -1,0 +1,106 @@
+// The entries that the code has caused, until they may be sent.
+//
+// They are withheld until the code is blocked and has requested every recorded step. Late steps are the exception.
+import { lostSignal, omission, repeatedEffect } from "./divergence.js";
+import { EFFECTS } from "./finished-blocks.js";
+import type { Entry } from "./protocol.js";
+import type { Replay } from "./replay.js";
+import type { Step } from "./step.js";
+import type { Trials } from "./trials.js";
+
+/** The digest of the `value` step that records a skip. */
+export const SKIPPED = "skipped";
+
+interface Item {
+  entry: Entry;
+  step: Step;
+}
+
+export class Outbox {
+  #withheld: Item[] = [];
+
+  constructor(private readonly replay: Replay) {}
+
+  /** True if the entries start an effect and end no block, so that the function has more to do in any case. */
+  get keepsBusy(): boolean {
+    const ends = ({ entry, step }: Item): boolean => entry.action === "return" || step.spec.kind === "continue_as_new";
+    return this.added().some(({ spec }) => EFFECTS.includes(spec.kind)) && !this.#withheld.some(ends);
+  }
+
+  added(): Step[] {
+    return this.#withheld
+      .filter(({ entry, step }) => entry.action === "add" && entry.step === step.key)
+      .map((it) => it.step);
+  }
+
+  push(step: Step, entry: Entry): void {
+    if (!step.isPast) this.#withheld.push({ entry, step });
+  }
+
+  /** Removes the entries of steps that are not recorded yet. */
+  retract(steps: Step[]): void {
+    this.#withheld = this.#withheld.filter(({ step }) => !steps.includes(step));
+  }
+
+  /** Takes over a change in the spec of a step that is not recorded yet. */
+  amend(step: Step): void {
+    const item = this.#withheld.findLast(({ entry }) => entry.action === "add" && entry.step === step.key);
+    if (item) item.entry.spec = JSON.stringify(step.spec);
+  }
+
+  release(): void {
+    const items = this.#withheld.splice(0);
+    // A wait that the code has already left would only consume a signal.
+    const isLeft = ({ entry, step }: Item): boolean =>
+      entry.action === "add" && step.spec.kind === "await" && !this.replay.open.get(step.key);
+    const left = new Set(items.filter(isLeft).map(({ step }) => step));
+    for (const { entry, step } of items) if (!left.has(step)) this.#release(step, entry);
+  }
+
+  /** The late steps and blocks that the code waits for, and that may continue. */
+  awaitedLateRoots(): Step[] {
+    return [...this.replay.open.late].filter((step) => this.#mayRunLate(step)).map((step) => step.lateRoot!);
+  }
+
+  /** The code is blocked before the end of the journal. Only a late step can explain that. */
+  releaseLateSteps(trials?: Trials): void {
+    const { replay } = this;
+    if (this.awaitedLateRoots().length === 0) {
+      const added = this.added().find(({ lateRoot }) => !lateRoot?.hasResult);
+      return replay.diverged(omission(replay.journal.firstMissing(added?.lateRoot?.key), added));
+    }
+    if (replay.options.isTrial) return;
+    const late = this.#withheld.filter(({ step }) => this.#mayRunLate(step));
+    const roots = late.filter(({ entry }) => entry.action === "add").map(({ step }) => step.lateRoot!);
+    if (trials?.begin(roots.filter((root) => !root.maySkip))) return;
+    this.#withheld = this.#withheld.filter(({ step }) => !this.#mayRunLate(step));
+    for (const { entry, step } of late) {
+      step.isSkipped ||= step.parent!.isSkipped || step.parent!.parent?.isSkipped === true;
+      if (step.isSkipped) continue;
+      if (entry.action === "add" && step.maySkip) {
+        step.isSkipped = true;
+        replay.open.leave(step);
+        const spec = JSON.stringify({ kind: "value", digest: SKIPPED, source: step.spec.source });
+        this.#send({ action: "add", step: step.key, spec });
+      } else this.#release(step, entry);
+    }
+  }
+
+  #release(step: Step, entry: Entry): void {
+    const { replay } = this;
+    const effect = entry.spec && replay.unverified?.conflictWith(step, { isLate: !replay.journal.isReplayed });
+    if (effect) replay.diverged(repeatedEffect(step, effect));
+    else if (step.retiredConsumer) replay.diverged(lostSignal(step, step.retiredConsumer));
+    else this.#send(entry);
+  }
+
+  #send(entry: Entry): void {
+    this.replay.entries.push(entry);
+    this.replay.lookahead?.onEntry(entry);
+  }
+
+  /** A late block must first replay its own steps, or a renamed one would run again. */
+  #mayRunLate({ lateRoot }: Step): boolean {
+    return !!lateRoot && this.replay.journal.isReplayedBelow(lateRoot.key);
+  }
+}
