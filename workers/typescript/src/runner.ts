@@ -6,6 +6,9 @@ import { type Outcome, sdkFailure } from "./outcome.js";
 import type { Command } from "./session/messages.js";
 import type { CancelReason, ExecuteOptions, TaskDefinition } from "./task.js";
 
+/** Time after its cancellation at which a handler that still runs is taken to be stuck. */
+export const OVERDUE_MS = 10_000;
+
 interface RunnerOptions extends ExecuteOptions {
   /** Keyed by `name@version`. */
   tasks: ReadonlyMap<string, TaskDefinition>;
@@ -21,9 +24,13 @@ interface RunnerOptions extends ExecuteOptions {
 /** Runs handlers on the application's thread, one at a time for each idempotency key. */
 export class Runner {
   onSlotFree?: () => void;
+  onOverdue?: (token: string) => void;
   readonly #running = new Map<string, Attempt>();
   /** Attempts that wait for a slot. Tasks and inline steps are dispatched separately, so both can claim the last. */
   readonly #queued = new Map<string, () => void>();
+  /** The timers after which cancelled attempts are overdue. */
+  readonly #cancelled = new Map<string, NodeJS.Timeout>();
+  readonly #overdue = new Set<string>();
   readonly #monitor = new BlockMonitor(
     () => [...this.#running.values()].map(({ ctx }) => ctx.task ?? ctx.stepId),
     (message) => this.options.logger.warn(message),
@@ -38,6 +45,11 @@ export class Runner {
 
   get freeSlots(): number {
     return this.options.slots - this.#running.size;
+  }
+
+  /** True if every slot is held by a handler that should have ended long ago. Node.js cannot stop one. */
+  get isStalled(): boolean {
+    return this.#overdue.size >= this.options.slots;
   }
 
   /** An inline step brings its own definition, and its function reports the outcome. */
@@ -74,7 +86,11 @@ export class Runner {
   }
 
   cancel(token: string, reason: CancelReason): void {
-    this.#running.get(token)?.cancel(reason);
+    const attempt = this.#running.get(token);
+    if (!attempt) return;
+    attempt.cancel(reason);
+    if (this.#cancelled.has(token)) return;
+    this.#cancelled.set(token, setTimeout(() => this.#onOverdue(token, attempt), OVERDUE_MS).unref());
   }
 
   announceShutdown(): void {
@@ -87,8 +103,19 @@ export class Runner {
     for (const attempt of this.#running.values()) attempt.cancel("shutdown");
   }
 
+  #onOverdue(token: string, { ctx }: Attempt): void {
+    const { logger, slots } = this.options;
+    this.#overdue.add(token);
+    const held = `such handlers hold ${this.#overdue.size} of ${slots} slots`;
+    logger.warn(`${ctx.task} of ${ctx.executionId} ignores its timeout or cancellation; ${held}`);
+    this.onOverdue?.(token);
+  }
+
   #freeSlot(token: string): void {
     this.#running.delete(token);
+    clearTimeout(this.#cancelled.get(token));
+    this.#cancelled.delete(token);
+    this.#overdue.delete(token);
     // An attempt that was cancelled in the queue has no slot to pass on.
     const [next] = this.#queued.has(token) ? [token] : this.#queued.keys();
     if (next === undefined) return this.onSlotFree?.();

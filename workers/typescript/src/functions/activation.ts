@@ -5,6 +5,7 @@ import type { Task } from "../gen/orbit/worker/v1/worker_pb.js";
 import { textOf } from "../json.js";
 import { type FailureReport, type Outcome, sdkFailure } from "../outcome.js";
 import type { FunctionDefinition } from "./definition.js";
+import { HANDOVER_DELAY_MS, hasOtherBuilds } from "./handover.js";
 import type { FunctionHost } from "./host.js";
 import { entryBytes, MAX_ENTRIES } from "./protocol.js";
 import type { ActivationTask, Entry, StepRecord, UpdateRequest, UpdateResponse } from "./protocol.js";
@@ -21,13 +22,26 @@ const MAX_UPDATE_BYTES = 1 << 20;
 const LONG_REPLAY_STEPS = 1_000;
 /** Up to this size, a journal is read in full, so that the replay can enter all finished blocks. */
 const SHORT_JOURNAL_STEPS = 500;
+/** The node lists the retries as a problem, and may give them to another worker. */
+const STALLED: FailureReport = {
+  errorCode: "WORKER_STALLED",
+  errorMessage:
+    "all slots of the worker are held by handlers that ignore their timeout or cancellation; " +
+    "make them obey their `signal`, and restart the worker",
+  retryable: true,
+  unknown: false,
+  retryAfterMs: 10_000,
+};
 
 export class Activation implements Runnable {
   readonly id: number;
   slowestBodyMs?: number;
-  #state: "loading" | "running" | "leaving" | "ended" = "loading";
+  #state: "loading" | "running" | "passing" | "leaving" | "ended" = "loading";
   #replay?: Replay;
   readonly #journal: StepRecord[] = [];
+  /** This build has added the newest step, so no other code can know the run better. */
+  #isNewestBuild = false;
+  #hasOtherBuilds = false;
   #cursor = 0;
   /** The request in flight that has entries or has reserved slots. */
   #update?: UpdateRequest;
@@ -58,7 +72,10 @@ export class Activation implements Runnable {
   advance(): Replay | undefined {
     const replay = this.#replay;
     if (!replay) return undefined;
-    if (replay.failure) this.#fail(replay.failure);
+    if (replay.failure) this.#onFailure(replay.failure);
+    else if (this.host.isStalled && this.#state === "running" && !replay.hasTurn && this.#demand(replay).count > 0) {
+      this.#fail(STALLED);
+    }
     const isRunning = this.#state === "running";
     if (isRunning && replay.needsFullJournal) {
       [this.#state, this.#replay] = ["loading", undefined];
@@ -105,6 +122,12 @@ export class Activation implements Runnable {
     this.host.wake(this);
   }
 
+  /** A body that ignores its cancellation must not keep the function in this worker. */
+  onOverdue(token: string): void {
+    this.#bodies.delete(token);
+    this.host.wake(this);
+  }
+
   /** Ends the activation without the node, because the session is over. */
   abandon(): void {
     if (this.#state !== "ended") this.host.send({ type: "release", token: this.task.token });
@@ -120,6 +143,8 @@ export class Activation implements Runnable {
   #start(isSampled = false): void {
     const { host, definition, task } = this;
     const records = this.#journal.splice(0);
+    this.#isNewestBuild ||= isSampled;
+    this.#hasOtherBuilds = !this.#isNewestBuild && hasOtherBuilds(records, host.options.buildId);
     const omitted = isSampled ? omittedSteps(task.path, records) : 0;
     if (omitted > 0 && omitted <= SHORT_JOURNAL_STEPS) return void this.#request({ journalAfter: "" });
     const options = omitted > 0 ? { ...host.options, isSampled } : host.options;
@@ -243,6 +268,15 @@ export class Activation implements Runnable {
     this.#state = "leaving";
     this.host.markBusy(this);
     this.#request({ entries: [{ action }] });
+  }
+
+  #onFailure(failure: FailureReport): void {
+    if (failure.errorCode !== "FUNCTION_DIVERGED" || !this.#hasOtherBuilds) return this.#fail(failure);
+    if (this.#state !== "running") return;
+    if (!this.host.handovers.take(this.task)) return this.#fail({ ...failure, retryable: true });
+    this.#state = "passing";
+    this.host.markBusy(this);
+    setTimeout(() => this.onCancel(this.task.token), HANDOVER_DELAY_MS).unref();
   }
 
   #fail(outcome: FailureReport): void {

@@ -8,6 +8,7 @@ import type { CancelReason } from "../task.js";
 import { Activation } from "./activation.js";
 import { BodyTimes } from "./body-times.js";
 import type { FunctionDefinition } from "./definition.js";
+import { Handovers } from "./handover.js";
 import type { ActivationTask, UpdateRequest, UpdateResponse } from "./protocol.js";
 import type { ReplayOptions } from "./replay.js";
 import { Scheduler } from "./scheduler.js";
@@ -39,6 +40,7 @@ interface HostOptions extends ReplayOptions {
 export class FunctionHost {
   isStopping = false;
   readonly lastOutput: LastOutput;
+  readonly handovers = new Handovers();
   /** Keyed by the tokens of activations and of running inline steps. */
   readonly #owners = new Map<string, Activation>();
   readonly #requests = new Map<number, [Activation, UpdateRequest]>();
@@ -59,6 +61,10 @@ export class FunctionHost {
   constructor(readonly options: HostOptions) {
     this.lastOutput = new LastOutput(options.lastOutput);
     options.runner.onSlotFree = () => this.#wakeSlotWaiters();
+    options.runner.onOverdue = (token) => {
+      this.#owners.get(token)?.onOverdue(token);
+      if (this.isStalled) for (const activation of this.#slotWaiters) this.wake(activation);
+    };
     this.#scheduler = new Scheduler(options.progress, () => {
       this.#updateOffer();
       if (this.#commands.length > 0) options.post(this.#commands.splice(0));
@@ -70,6 +76,10 @@ export class FunctionHost {
   /** If true, waiting functions that cannot park keep their slots, so that no more arrive. */
   get isFull(): boolean {
     return this.#owners.size > MAX_HELD;
+  }
+
+  get isStalled(): boolean {
+    return this.options.runner.isStalled;
   }
 
   receive(activations: ActivationTask[], responses: UpdateResponse[]): void {

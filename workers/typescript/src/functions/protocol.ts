@@ -72,6 +72,7 @@ export interface ActivationTask extends Invocation {
   token: string;
   /** `name()@version`. */
   contract: string;
+  attempt: number;
   hasJournal: boolean;
 }
 

@@ -43,6 +43,7 @@ export class FunctionUpdates {
       path: parentOf(task.stepId),
       input: textOf(task.input),
       seed: task.idempotencyKey,
+      attempt: task.attempt,
       hasJournal: task.redelivery || task.attempt > 1 || !task.stepId.endsWith(".@1"),
       maxPayloadBytes: Math.min(payloadBytes, Math.max(messageBytes >> 1, messageBytes - OVERHEAD_BYTES)),
     });
