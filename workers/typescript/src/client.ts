@@ -1,11 +1,12 @@
 import { randomUUID } from "node:crypto";
 import { type Blobs, type Payloads, payloadsOf } from "./blobs/transfer.js";
-import type { Failure } from "./errors.js";
+import { type Failure, OrbitError } from "./errors.js";
 import { Execution } from "./execution.js";
 import { Failover } from "./failover.js";
 import type { FunctionDefinition } from "./functions/definition.js";
-import { sourceOf } from "./functions/document.js";
+import { DOCUMENT_SEPARATOR, sourceOf } from "./functions/document.js";
 import { inspection } from "./functions/inspection.js";
+import { isEquivalent } from "./functions/redeploy.js";
 import { OrbitService } from "./gen/orbit/api/v1/orbit_pb.js";
 import type { Interceptor } from "./interceptor.js";
 import { encode } from "./json.js";
@@ -111,11 +112,21 @@ export class Client {
     this.stub = createStub(this.#nodes);
   }
 
-  /** Registers the workflows of a YAML source, or a function and those that it calls. Returns the node's warnings. */
+  /**
+   * Registers the workflows of a YAML source, or a function and those that it calls. Returns the node's warnings.
+   * A function keeps its registered document if the new one changes no contract, as with a new description.
+   */
   async deploy(source: string | FunctionDefinition, options: CallOptions = {}): Promise<string[]> {
-    if (typeof source !== "string") source = sourceOf([source]);
-    const { workflows } = await this.#nodes.call(api.registerWorkflows, { source, format: "yaml" }, options);
-    return workflows.flatMap((workflow) => workflow.warnings);
+    const text = typeof source === "string" ? source : sourceOf([source]);
+    try {
+      return await this.#register(text, options);
+    } catch (error) {
+      if (typeof source === "string" || !isConflict(error)) throw error;
+    }
+    const warnings = [];
+    for (const document of text.split(DOCUMENT_SEPARATOR))
+      warnings.push(...(await this.#registerOrKeep(document, options)));
+    return warnings;
   }
 
   /** Starts an execution. Repeating the call with the same id and input returns the same execution. */
@@ -232,9 +243,33 @@ export class Client {
   close(): void {
     this.#nodes.close();
   }
+
+  async #register(source: string, options: CallOptions): Promise<string[]> {
+    const { workflows } = await this.#nodes.call(api.registerWorkflows, { source, format: "yaml" }, options);
+    return workflows.flatMap((workflow) => workflow.warnings);
+  }
+
+  async #registerOrKeep(source: string, options: CallOptions): Promise<string[]> {
+    try {
+      return await this.#register(source, options);
+    } catch (error) {
+      if (!isConflict(error)) throw error;
+      const document = JSON.parse(source) as { name: string; version: string };
+      const { name, version } = document;
+      const registered = await this.#nodes.call(api.getWorkflow, { name, version, source: true }, options);
+      if (!isEquivalent(document, registered.document)) throw error;
+      return [
+        `${name} ${version} keeps its registered document; new descriptions and properties show in a new version`,
+      ];
+    }
+  }
 }
 
 function milliseconds(name: string, value: number | undefined): bigint | undefined {
   if (value === undefined) return undefined;
   return BigInt(checkInteger(name, Math.max(0, Math.ceil(value)), 0, Number.MAX_SAFE_INTEGER));
+}
+
+function isConflict(error: unknown): boolean {
+  return error instanceof OrbitError && error.code === "DEFINITION_CONFLICT";
 }

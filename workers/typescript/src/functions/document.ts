@@ -7,6 +7,7 @@ import { generatedPaths, type Path, valueAt, withShiftedClock } from "./generate
 
 export type Section = Record<string, unknown>;
 
+export const DOCUMENT_SEPARATOR = "\n---\n";
 /** The keywords of JSON Schema whose values map names to schemas. */
 export const NAMED_SCHEMAS = ["properties", "patternProperties", "dependentSchemas", "$defs", "definitions"];
 
@@ -20,7 +21,9 @@ export function sourceOf(definitions: Iterable<FunctionDefinition>): string {
     ordered.add(definition);
   };
   for (const definition of definitions) visit(definition);
-  return [...ordered].map((definition) => `${JSON.stringify(documentOf(definition), null, 2)}\n`).join("---\n");
+  return (
+    [...ordered].map((definition) => JSON.stringify(documentOf(definition), null, 2)).join(DOCUMENT_SEPARATOR) + "\n"
+  );
 }
 
 function documentOf(definition: FunctionDefinition): Section {
