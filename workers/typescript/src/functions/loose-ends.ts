@@ -42,7 +42,7 @@ export class LooseEnds {
     const { replay } = this;
     block.returnTurn = replay.turn;
     for (const step of block.isPast ? [] : (block.block?.open ?? [])) {
-      if (!step.isAwaited && step.turn === replay.turn && step.spec.kind !== "publish") {
+      if (!step.isAwaited && step.turn === replay.turn && [...EFFECTS, "reply"].includes(step.spec.kind)) {
         return replay.invalid(`${step.toString()} was never awaited, so it would not run; await or cancel it`);
       }
       const lost = block.losingPromises > 0 && step.isAwaited ? undefined : this.#unfinished(step, step);
