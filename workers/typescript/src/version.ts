@@ -1,3 +1,3 @@
-import { createRequire } from "node:module";
-
-export const { version } = createRequire(__filename)("../../package.json") as { version: string };
+// A bundler follows a plain `require`. The path is that of the compiled file.
+// eslint-disable-next-line @typescript-eslint/no-require-imports
+export const { version } = require("../../package.json") as { version: string };

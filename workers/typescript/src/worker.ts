@@ -1,7 +1,6 @@
 import { on } from "node:events";
 import { hostname } from "node:os";
-import { join } from "node:path";
-import { Worker as Thread } from "node:worker_threads";
+import type { Worker as Thread } from "node:worker_threads";
 import { payloadsOf } from "./blobs/transfer.js";
 import { attempt, messageOf, OrbitError } from "./errors.js";
 import { Failover } from "./failover.js";
@@ -19,8 +18,10 @@ import type { ConnectionOptions, FunctionReplayed, Logger, Metric } from "./opti
 import { Runner } from "./runner.js";
 import type { Schema } from "./schema.js";
 import { containUncaughtErrors } from "./scope.js";
+import { isBundled } from "./sdk-location.js";
 import { LAST_OUTPUT_BYTES } from "./session/last-output.js";
 import type { Command, SessionConfig, SessionEvent, TokenReply } from "./session/messages.js";
+import { type SessionPort, startSession } from "./session/start.js";
 import type { ExecuteOptions, Handler, TaskDefinition } from "./task.js";
 import { checkToken } from "./token.js";
 import { describe } from "./thrown.js";
@@ -66,6 +67,9 @@ export interface RunOptions {
 }
 
 const CALL_RETRY_MS = 30_000;
+const BUNDLE_NOTICE =
+  "orbit-sdk is bundled, so the connection shares the application's thread; " +
+  "keep the package external if handlers block the event loop";
 
 const STDERR_LOGGER: Logger = {
   info: (message) => console.error(`INFO orbit: ${message}`),
@@ -182,7 +186,8 @@ export class Worker {
     const lastOutput = new SharedArrayBuffer(LAST_OUTPUT_BYTES);
     const limits = { ...this.#functionLimits, lastOutput, progress: new Int32Array(new SharedArrayBuffer(8)) };
     const workerData: SessionConfig = { ...this.#config, contracts, watchdog: limits };
-    const thread = new Thread(join(__dirname, "session/thread.js"), { workerData, execArgv: [] });
+    const thread = startSession(workerData);
+    if (isBundled) this.#logger.info(BUNDLE_NOTICE);
     const send = (command: Command | Command[]): void => thread.postMessage(command);
     let nodes: Failover | undefined;
     const connect = (): Failover => (nodes ??= new Failover(workerData.addresses, this.#options, CALL_RETRY_MS, []));
@@ -246,8 +251,8 @@ export class Worker {
     }
   }
 
-  async #serve(thread: Thread, runner: Runner, host: FunctionHost): Promise<void> {
-    for await (const [event] of on(thread, "message") as AsyncIterable<[SessionEvent]>) {
+  async #serve(thread: SessionPort, runner: Runner, host: FunctionHost): Promise<void> {
+    for await (const [event] of on(thread as Thread, "message") as AsyncIterable<[SessionEvent]>) {
       switch (event.type) {
         case "task":
           void runner.run(event.task);

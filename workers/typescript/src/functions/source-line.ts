@@ -1,5 +1,7 @@
 // Finds the line of the application's code that requests a step.
+import { findSourceMap } from "node:module";
 import { basename, dirname, join, sep } from "node:path";
+import { isBundled } from "../sdk-location.js";
 
 const MAX_CACHED_NAMES = 1_000;
 const MAX_NAME_CHARS = 120;
@@ -7,8 +9,12 @@ const FRAMES = 16;
 const DEEP_FRAMES = 32;
 const LIBRARY = /^node:|node_modules/;
 const FRAME = /^\s*at (?:async )?(?:[^/\\\n]*? \()?(.+):(\d+):\d+\)?$/gm;
-const SDK = dirname(__dirname) + sep;
-const ENTERING_FILES = ["replay.js", "operations.js", "retries.js", "race.js"].map((name) => join(__dirname, name));
+/** In a bundle without a source map, this is the bundle. All its frames then count as those of the SDK. */
+const OWN_FILE = isBundled ? (ownFrame()?.file ?? "") : __filename;
+const SDK = basename(OWN_FILE) === "source-line.js" ? dirname(dirname(OWN_FILE)) + sep : OWN_FILE;
+const ENTERING_FILES = ["replay.js", "operations.js", "retries.js", "race.js"].map((name) =>
+  join(dirname(OWN_FILE), name),
+);
 const caches = new WeakMap<object, Map<string, string>>();
 
 interface Frame {
@@ -36,6 +42,18 @@ export function stackFrames(callee: (...args: never[]) => unknown, count: number
   return [...String(trace.stack).matchAll(FRAME)].map(([, file = "", number]) => {
     return { file, line: `${[...basename(file)].slice(-MAX_NAME_CHARS).join("")}:${number}`, number: Number(number) };
   });
+}
+
+function ownFrame(): Frame | undefined {
+  return stackFrames(stackFrames, 1)[0];
+}
+
+/** Node.js applies a source map only to the text of a stack. */
+function fileOf(site: NodeJS.CallSite | undefined): string {
+  const file = site?.getFileName() ?? "";
+  const map = isBundled && file ? findSourceMap(file) : undefined;
+  const entry = map?.findEntry(site!.getLineNumber()! - 1, site!.getColumnNumber()! - 1);
+  return entry && "originalSource" in entry ? entry.originalSource : file;
 }
 
 export function isSdkFile(file: string): boolean {
@@ -68,11 +86,11 @@ export function callingFunctions(callee: (...args: never[]) => unknown, count = 
   Reflect.set(Error, "prepareStackTrace", prepare);
   Reflect.set(Error, "stackTraceLimit", limit);
   return sites.flatMap((site, index) => {
-    const [file, next] = [site.getFileName(), sites[index + 1]];
+    const [file, next] = [fileOf(site), sites[index + 1]];
     if (!file || isSdkFile(file)) return [];
     return {
       place: `${file}:${site.getEnclosingLineNumber()}:${site.getEnclosingColumnNumber()}`,
-      isEntry: !LIBRARY.test(file) && ENTERING_FILES.includes(next?.getFileName() ?? ""),
+      isEntry: !LIBRARY.test(file) && ENTERING_FILES.some((it) => fileOf(next).endsWith(it)),
       isCallback: !LIBRARY.test(file) && !site.getFunctionName() && !!next && !next.getFileName() && !next.isAsync(),
     };
   });

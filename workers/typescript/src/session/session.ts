@@ -50,6 +50,7 @@ export class Session implements StreamListener {
   /** A connection attempt is waiting for its backoff or its token. */
   #connecting = true;
   #reconnectTimer?: NodeJS.Timeout;
+  #graceTimer?: NodeJS.Timeout;
   #flushRequested = false;
   #extraOffers = 0;
   /** The reason for a shutdown that the watchdog has started. */
@@ -83,10 +84,17 @@ export class Session implements StreamListener {
     else if (this.#state === "running") {
       this.#state = "stopping";
       this.#log("info", `stopping; unfinished tasks: ${this.#held.size}`);
-      setTimeout(() => void this.#shutDown(), command.graceMs);
+      this.#graceTimer = setTimeout(() => void this.#shutDown(), command.graceMs);
       this.#requestFlush();
     }
     if (this.#state === "stopped" && this.#held.running === 0) this.#idle.resolve();
+  }
+
+  /** Clears the timers that would keep the process alive. A thread is terminated instead. */
+  close(): void {
+    this.#disconnect();
+    clearTimeout(this.#graceTimer);
+    for (const token of this.tokens()) this.#held.release(token);
   }
 
   tokens(): string[] {
