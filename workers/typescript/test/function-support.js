@@ -17,9 +17,11 @@ export function sharedNode(args) {
     },
   };
   let node;
-  before(async () => Object.assign(shared, (node = await DevNode.start({ args }))));
+  const start = async () => Object.assign(shared, (node = await DevNode.start({ args })));
+  before(() => (shared.ready = start()));
   after(async () => {
     try {
+      await shared.beforeStop?.();
       execFileSync(orbit, ["admin", "check", "--address", `http://${node.httpAddress}`], { encoding: "utf8" });
     } finally {
       await node.stop();
@@ -61,4 +63,38 @@ export async function eventsOf(execution, type) {
   const events = [];
   for await (const event of execution.history()) if (event.type === type) events.push(event);
   return events;
+}
+
+/**
+ * One worker for all tests of a file, which replays the code after each wait. `effects` has the names of the steps
+ * that have run, by execution.
+ */
+export function sharedWorker(node, uses, programs) {
+  const [effects, warnings, shutdown] = [new Map(), [], new AbortController()];
+  const note = (name, { executionId }) => void effects.get(executionId).push(name);
+  const definitions = {};
+  let running;
+  let count = 0;
+  before(async () => {
+    await node.ready;
+    const worker = node.worker({ maxIdleFunctions: 0, logger: { info() {}, warn: (line) => warnings.push(line) } });
+    const refund = worker.task("refund", { version }, (_, task) => note("refund", task));
+    for (const [name, program] of Object.entries(programs)) {
+      const { code = program, ...options } = program;
+      const handler = (input, ctx) => {
+        const act = (effect, more) => ctx.step(effect, note, effect, more);
+        return code({ ctx, input, act, note, refund, definitions });
+      };
+      definitions[name] = worker.function(name, { version, uses: [refund, ...uses], ...options }, handler);
+    }
+    running = worker.run({ signal: shutdown.signal, graceMs: 0 });
+  });
+  async function start(name, input = null) {
+    const id = `${name}-${count++}`;
+    effects.set(id, []);
+    await node.client.deploy(definitions[name]);
+    return Object.assign(await node.client.start(name, input, { id }), { effects: effects.get(id) });
+  }
+  node.beforeStop = () => (shutdown.abort(), running);
+  return { start, warnings };
 }

@@ -2,9 +2,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { FunctionHistory } from "../dist/src/functions/history.js";
+import { stepId } from "../dist/src/functions/names.js";
 import { parentOf } from "../dist/src/functions/protocol.js";
 import { Replay } from "../dist/src/functions/replay.js";
 import { runTurn } from "../dist/src/functions/scheduler.js";
+import { writesOuterVariable } from "../dist/src/functions/source-text.js";
 import { digestOf, hash } from "../dist/src/functions/spec.js";
 import { signalRef } from "../dist/src/index.js";
 import { deferred, logger } from "./support.js";
@@ -312,4 +314,44 @@ test("a lowered payload limit applies only to new steps", async () => {
   const run = (records) => settle(new Replay({ name: "f", handler }, lowered, records, { logger }));
   assert.ifError((await run(await record(handler))).failure);
   assert.match((await run([])).failure.errorMessage, /its input has 502 bytes/);
+});
+
+test("a run of release 0.9.0 keeps its race of scopes, and the options that were a step's input", async () => {
+  const [go, options] = [signalRef("go"), { key: "a", retry: { maxAttempts: 2 } }];
+  const handler = async (_, ctx) => {
+    await ctx.step("pay", () => 1, options);
+    return ctx.race("next", { go: () => ctx.waitForSignal("wait", go) });
+  };
+  const records = [
+    ["main.pay@1", { kind: "inline", digest: digestOf(JSON.stringify(options)) }, 1],
+    ["main.next@1", { kind: "race" }, 0],
+    ["main.next@1.go@1", { kind: "scope" }, 0],
+    ["main.next@1.go@1.wait@1", { kind: "await", target: "go" }, 2],
+  ].map(([step, spec, seq]) => ({ step, spec: JSON.stringify(spec), seq, payload: "7" }));
+  const { failure, entries } = await replay(handler, records);
+  assert.deepEqual([failure, entries], [undefined, [{ action: "return", step: "main.next@1.go@1", payload: "7" }]]);
+});
+
+test("step ids are stable, because open runs depend on them", () => {
+  const names = ["sendEmail", "getHTTPUrl", "send-email", "3ds.check", "größe", "x".repeat(65)];
+  const hashed = [`gr__e_${hash("größe").slice(0, 8)}`, `${"x".repeat(55)}_${hash(names[5]).slice(0, 8)}`];
+  assert.deepEqual(names.map(stepId), ["send_email", "get_http_url", "send_email", "_3ds_check", ...hashed]);
+});
+
+test("the text of a block shows whether it writes an outer variable", () => {
+  for (const source of [
+    "() => { paid = true }",
+    "async()=>{n+=await f()}",
+    "(x) => void all.items.push(x)",
+    "() => ++n",
+  ]) {
+    assert.ok(writesOuterVariable(source), source);
+  }
+  for (const source of [
+    "async ({ items }, n) => { const [a] = f(); let { b } = g(); b += a; items.push(n++); return a >= b }",
+    "() => ctx.step('a', () => { calls++ }) // total = 1",
+    "() => { for (let i = 0; i <= 3; i++) log(`n=${i}`) }",
+  ]) {
+    assert.ok(!writesOuterVariable(source), source);
+  }
 });

@@ -1,0 +1,209 @@
+// Ordinary programs that could lose a signal, a step or a failure.
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { test } from "node:test";
+import { z } from "zod";
+import { Failure, signalRef, StepFailed } from "../dist/src/index.js";
+import { eventOf, eventsOf, sharedNode, sharedWorker } from "./function-support.js";
+
+const node = sharedNode();
+const [go, add] = [signalRef("go"), signalRef("add")];
+const due = signalRef("due", { payload: z.object({ on: z.coerce.date(), days: z.int().default(3) }) });
+const refuse = () => Promise.reject(new Failure("REFUSED", { retryable: false }));
+const hang = (_, { signal }) => once(signal, "abort");
+let isFixed = false;
+
+const { start, warnings } = sharedWorker(node, [go, add, due], {
+  async alternate({ ctx }) {
+    await ctx.waitForSignal("ready", go);
+    const seen = [];
+    const branches = { onAdd: () => ctx.waitForSignal("wait", add), onDue: () => ctx.waitForSignal("wait", due) };
+    while (seen.length < 6) seen.push(await ctx.race("next", { ...branches, idle: () => ctx.sleep("wait", "1d") }));
+    return seen;
+  },
+  async scoped({ ctx }) {
+    await ctx.waitForSignal("ready", go);
+    const branch = async () => [await ctx.waitForSignal("wait", add)];
+    await ctx.race("next", { first: branch, second: branch });
+  },
+  async listener({ ctx }) {
+    if (ctx.run > 1) return ctx.waitForSignal("wait", add);
+    await ctx.waitForSignal("ready", go);
+    await new Promise((resolve) => {
+      void (async () => {
+        for (;;) resolve(await ctx.waitForSignal("wait", add));
+      })();
+    });
+    return ctx.continueAsNew({});
+  },
+  async options({ ctx, note, refund: compensate }) {
+    const flaky = (task) => (task.attempt < 5 ? Promise.reject(new Failure("BUSY")) : note("hold", task));
+    await ctx.step("pay", () => 1, { compensate });
+    await ctx.step("hold", (_, task) => flaky(task), { retry: { maxAttempts: 5, initialDelay: 0 } });
+    await ctx.step("read", (input, task) => note(input.key, task), { key: "input" });
+    await ctx.step("wrapped", (...args) => note(args[0].timeout, args[1]), { timeout: 0 });
+    await refuse();
+  },
+  async forgets({ ctx, input, act }) {
+    const send = {
+      now: async () => await act("mail"),
+      deferred: async () => (await null, await null, await null, await act("mail")),
+      sleeping: async () => (await ctx.sleep("pause", 1), await act("mail")),
+      running: async () => await ctx.step("mail", hang),
+      scoped: async () => await ctx.scope("each", () => ctx.step("mail", hang)),
+    }[input];
+    [1, 2].forEach(send);
+    if (input === "running" || input === "scoped") await act("ship");
+  },
+  async abandons({ ctx }) {
+    const helper = async () => await ctx.step("slow", hang);
+    void ctx.waitForSignal("listen", add).then(helper);
+    await ctx.scope("timer", () => Promise.race([helper(), ctx.sleep("limit", 1)]));
+    await ctx.scope("sibling", () => Promise.all([helper(), ctx.step("check", refuse)]).catch(() => {}));
+    await Promise.any([ctx.step("slow", hang), ctx.now()]);
+    ctx.step("cancelled", hang).cancel();
+    return "done";
+  },
+  async background({ ctx, input: isCaught }) {
+    const listening = ctx.waitForSignal("listen", add).then(() => ctx.step("apply", refuse));
+    await ctx.waitForSignal("wait", go);
+    if (isCaught) await listening.catch(() => {});
+    await ctx.waitForSignal("wait", go);
+  },
+  async undecodable({ ctx, input: isCaught, act, refund: compensate }) {
+    await act("pay", { compensate });
+    const waits = [
+      () => ctx.waitForSignal("wait", due),
+      () => ctx.scope("inner", () => ctx.waitForSignal("wait", due)),
+      () => ctx.race("first", { due: () => ctx.waitForSignal("wait", due) }),
+    ];
+    const codes = [];
+    for (const wait of waits) {
+      codes.push(
+        await wait().catch((error) => (isCaught && error instanceof StepFailed ? error.code : Promise.reject(error))),
+      );
+    }
+    return codes;
+  },
+  async cleanup({ ctx, input, act }) {
+    await act("lock");
+    try {
+      if (input.fails) await ctx.step("check", refuse);
+      await act(isFixed ? "work" : input.missing.field);
+    } finally {
+      await act("unlock");
+      await act("log");
+    }
+  },
+  async careful({ ctx }) {
+    let receipt;
+    try {
+      await ctx.sleep("pause", 0);
+    } finally {
+      receipt = await ctx.step("receipt", () => ({ id: 7 }));
+    }
+    return receipt.id;
+  },
+});
+
+/** The test runner would fail the test for the rejections that the SDK follows. */
+function allowRejections(t) {
+  const listeners = process.listeners("unhandledRejection");
+  process.removeAllListeners("unhandledRejection").on("unhandledRejection", () => {});
+  t.after(() =>
+    listeners.reduce((it, next) => it.on("unhandledRejection", next), process.removeAllListeners("unhandledRejection")),
+  );
+}
+
+test("a loop of races gets every signal, decoded, in its order", async () => {
+  const execution = await start("alternate");
+  for (const day of [1, 2, 3]) {
+    await execution.signal("add", day);
+    await execution.signal("due", { on: `2030-01-0${day}` });
+  }
+  await execution.signal("go");
+  await eventOf(execution, "WorkflowCompleted");
+  assert.deepEqual(await execution.result(), [
+    ...[1, 2, 3].map((value) => ({ winner: "onAdd", value })),
+    ...[1, 2, 3].map((day) => ({ winner: "onDue", value: { on: `2030-01-0${day}T00:00:00.000Z`, days: 3 } })),
+  ]);
+});
+
+test("a signal that a losing scope has consumed is logged", async () => {
+  const execution = await start("scoped");
+  for (const name of ["add", "add", "go"]) await execution.signal(name);
+  await execution.result();
+  assert.match(warnings.join(), /main.next@1.second@1.wait@1 has consumed a signal add, but was stopped/);
+});
+
+test("a listener's next wait takes no signal from the next run", async () => {
+  const execution = await start("listener");
+  for (const number of [1, 2]) await execution.signal("add", number);
+  await execution.signal("go");
+  assert.equal(await execution.result(), 2);
+});
+
+test("options in the place of an unused input apply, and a used input stays one", async () => {
+  const execution = await start("options");
+  await assert.rejects(execution.result(), { code: "REFUSED" });
+  assert.deepEqual(execution.effects, ["hold", "input", 0, "refund"]);
+});
+
+for (const input of ["now", "deferred", "sleeping", "running", "scoped"]) {
+  test(`a return suspends the function if work is not awaited: ${input}`, async () => {
+    const execution = await start("forgets", input);
+    const { error } = await eventOf(execution, "StepSuspended");
+    assert.match(error.message, /(mail|pause)\S* at function-[a-z.]+:\d+ is not awaited/);
+    await execution.cancel();
+  });
+}
+
+test("listeners, losers and cancelled steps may be open at a return", async () => {
+  const execution = await start("abandons");
+  await eventOf(execution, "WorkflowCompleted");
+});
+
+for (const isCaught of [false, true]) {
+  test(`a failed background promise is listed, and ${isCaught ? "cleared when caught" : "keeps the function from completing"}`, async (t) => {
+    allowRejections(t);
+    const execution = await start("background", isCaught);
+    await execution.signal("add");
+    const listed = await eventOf(execution, "StepSuspended");
+    assert.match(listed.error.message, /never handles the failure REFUSED of main.apply@1/);
+    await execution.signal("go");
+    if (isCaught) await eventOf(execution, "StepFailed", listed.step);
+    await execution.signal("go");
+    if (isCaught) return void (await execution.result());
+    for await (const { event } of execution.stream()) {
+      assert.notEqual(event?.type, "WorkflowCompleted");
+      if (event?.type === "StepSuspended" && event.step !== listed.step)
+        return assert.match(event.error.message, /REFUSED/);
+    }
+  });
+}
+
+test("the code can catch an undecodable signal, which otherwise refunds nothing", async () => {
+  const [caught, uncaught] = [await start("undecodable", true), await start("undecodable", false)];
+  for (const execution of [caught, caught, caught, uncaught]) await execution.signal("due", { on: "tomorrow" });
+  assert.deepEqual(await caught.result(), Array(3).fill("INVALID_INPUT"));
+  assert.match((await eventOf(uncaught, "StepSuspended")).error.message, /does not match its schema: due.on/);
+  assert.deepEqual(uncaught.effects, ["pay"]);
+});
+
+test("a bug in a try runs no step of its finally, so that a fix can be redriven", async () => {
+  const execution = await start("cleanup", {});
+  await eventOf(execution, "StepAttemptFailed");
+  assert.deepEqual(execution.effects, ["lock"]);
+  assert.match((await eventOf(execution, "StepSuspended")).error.message, /TypeError.*'field'/);
+  isFixed = true;
+  await execution.redrive();
+  await execution.result();
+  assert.deepEqual(execution.effects, ["lock", "work", "unlock", "log"]);
+});
+
+test("a finally runs after a failure, and its result can be used", async () => {
+  const [failed, careful] = [await start("cleanup", { fails: true }), await start("careful")];
+  await assert.rejects(failed.result(), { code: "REFUSED" });
+  assert.deepEqual([failed.effects, await careful.result()], [["lock", "unlock", "log"], 7]);
+  assert.deepEqual(await eventsOf(careful, "StepAttemptFailed"), []);
+});

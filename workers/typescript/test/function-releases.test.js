@@ -1,0 +1,97 @@
+// Releases that must need no redrive: overlapping workers, harmless edits and bundles.
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { test } from "node:test";
+import { join } from "node:path";
+import { buildSync } from "esbuild";
+import { z } from "zod";
+import { signalRef, taskRef } from "../dist/src/index.js";
+import { Bank, eventOf, eventsOf, sharedNode } from "./function-support.js";
+import { deferred, serve, tempDir, version } from "./support.js";
+
+const node = sharedNode();
+const go = signalRef("go");
+
+test("an old worker passes on the runs that have a new step", async (t) => {
+  const bank = new Bank();
+  const [old, current] = [node.worker({ maxIdleFunctions: 0 }), node.worker({ maxIdleFunctions: 0 })];
+  const connected = deferred();
+  const options = { version, uses: [go] };
+  const rest = (ctx) => ctx.waitForSignal("wait", go).then(() => ctx.step("pay", bank.charge, 2));
+  old.function("overlap", options, (_, ctx) => (connected.resolve(), rest(ctx)));
+  const added = current.function("overlap", options, (_, ctx) =>
+    ctx.step("fraud", bank.charge, 1, { late: "skip" }).then(() => rest(ctx)),
+  );
+  const execution = await node.start(t, current, added);
+  await eventOf(execution, "StepSucceeded", "main.@1");
+  await execution.stopWorker();
+  serve(t, old);
+  await execution.signal("go");
+  await connected.promise;
+  await eventOf(execution, "StepAttemptUncertain", "main.@2");
+  serve(t, current);
+  await eventOf(execution, "WorkflowCompleted");
+  assert.deepEqual(bank.calls, [1, 2]);
+});
+
+test("a new null property, another published text and new descriptions need no declaration", async (t) => {
+  const bank = new Bank();
+  const release = (worker, text, extra) => {
+    const Item = z.object({ sku: z.string().describe(text), gift: z.null(), ...extra });
+    const uses = [go, taskRef("pack", { version, input: Item })];
+    const input = z.object({ description: z.string().describe(text) }).describe(text);
+    return worker.function("edited", { version, input, uses }, async (_, ctx) => {
+      await ctx.step("pay", bank.charge, [Item.parse({ sku: "a", gift: null })]);
+      await ctx.publish("status", text);
+      await ctx.waitForSignal("wait", go);
+    });
+  };
+  const [first, second] = [node.worker(), node.worker()];
+  const execution = await node.start(t, first, release(first, "paid"), { description: "" });
+  await eventOf(execution, "StepAdded", "main.wait@1");
+  await execution.stopWorker();
+  const warnings = await node.client.deploy(release(second, "Paid!", { note: z.string().nullable().default(null) }));
+  assert.match(warnings.join(), /edited 1.0.0 keeps its registered document/);
+  serve(t, second);
+  await execution.signal("go");
+  await eventOf(execution, "WorkflowCompleted");
+  assert.equal(bank.calls.length, 1);
+  await assert.rejects(node.client.deploy(release(node.worker(), "paid", { note: z.string() })), {
+    code: "DEFINITION_CONFLICT",
+  });
+});
+
+test("a function that finds all slots held by timed-out bodies shows that as its error", async (t) => {
+  const [worker, stuck] = [node.worker({ slots: 1 }), deferred()];
+  t.after(() => stuck.resolve());
+  const { setTimeout } = globalThis;
+  t.mock.method(globalThis, "setTimeout", (work, ms, ...rest) =>
+    setTimeout(work, String(work).includes("onOverdue") ? 0 : ms, ...rest),
+  );
+  const stalls = worker.function("stalls", { version, uses: [go] }, async (timeout, ctx) => {
+    await ctx.step("work", () => stuck.promise, null, { timeout, retry: { maxAttempts: 1 } }).catch(() => {});
+    await ctx.waitForSignal("wait", go);
+  });
+  const first = await node.start(t, worker, stalls, 200);
+  await eventOf(first, "StepFailed", "main.work@1");
+  const second = await node.client.start("stalls", "1h");
+  assert.equal((await eventOf(second, "StepAttemptFailed", "main.@1")).error.code, "WORKER_STALLED");
+});
+
+for (const [format, banner] of [
+  ["cjs", ""],
+  ["esm", 'import { createRequire } from "node:module"; const require = createRequire(import.meta.url);'],
+]) {
+  test(`a worker runs from a single ${format} bundle, and then exits`, async () => {
+    const outfile = join(tempDir(), `worker.${format === "cjs" ? "cjs" : "mjs"}`);
+    const options = { bundle: true, platform: "node", sourcemap: "inline", minify: format === "esm" };
+    buildSync({ ...options, entryPoints: ["test/bundled-worker.js"], format, banner: { js: banner }, outfile });
+    const flags = format === "cjs" ? ["--enable-source-maps"] : [];
+    const output = execFileSync(process.execPath, [...flags, outfile, node.address, format], { encoding: "utf8" });
+    assert.match(output, /^Hello\nFUNCTION_INVALID: the code never handles the failure REFUSED/);
+    if (format !== "cjs") return;
+    assert.match(output, /calls Date.now\(\) at bundled-worker.js:\d+/);
+    const [{ spec }] = await eventsOf(node.client.execution("cjs-greet"), "StepAdded");
+    assert.match(spec.source, /^bundled-worker.js:\d+$/);
+  });
+}
