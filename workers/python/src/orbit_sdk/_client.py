@@ -6,12 +6,11 @@ from datetime import datetime, timedelta
 from pathlib import Path
 from typing import Any, Self, Unpack
 
-from . import _execution, _json, _listing
+from . import _deploy, _execution, _json, _listing
 from ._blobs.transfer import Blobs, Payloads
 from ._callbacks import DeferredResult, KeyedSignal
 from ._errors import Failure
 from ._execution import Execution
-from ._functions import document
 from ._functions.definition import Function
 from ._gen import orbit_pb2 as pb
 from ._interceptor import Interceptor
@@ -56,10 +55,9 @@ class Client:
 
     async def deploy(self, source: str | Function[Any, Any]) -> list[str]:
         """Registers the workflows in a YAML text, or a function and those that it uses. Returns the node's warnings."""
-        source = document.source([source]) if isinstance(source, Function) else source
-        request = pb.RegisterWorkflowsRequest(source=source, format="yaml")
-        response = await self._rpc.call("OrbitService/RegisterWorkflows", request, pb.RegisterWorkflowsResponse)
-        return [warning for workflow in response.workflows for warning in workflow.warnings]
+        if isinstance(source, Function):
+            return await _deploy.deploy_function(self._rpc, source)
+        return await _deploy.deploy_source(self._rpc, source)
 
     async def start(
         self,

@@ -11,10 +11,11 @@ from .targets import HTTP
 
 def source(functions: Iterable[Function[Any, Any]]) -> str:
     """A YAML text with the documents of these functions, preceded by those of the functions that they use."""
-    return "---\n".join(
-        "".join(f"{name}: {json.dumps(value, ensure_ascii=False)}\n" for name, value in document(function).items())
-        for function in with_children(functions)
-    )
+    return "---\n".join(map(text, with_children(functions)))
+
+
+def text(function: Function[Any, Any]) -> str:
+    return "".join(f"{name}: {json.dumps(value, ensure_ascii=False)}\n" for name, value in document(function).items())
 
 
 def with_children(functions: Iterable[Function[Any, Any]]) -> list[Function[Any, Any]]:
