@@ -4,9 +4,11 @@ import dataclasses
 import json
 import logging
 import math
+import os
 import re
 import reprlib
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from datetime import date
 from enum import Enum
 from functools import partial
 from importlib.util import find_spec
@@ -67,6 +69,8 @@ def _plain(value: Any) -> Any:
         return {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
     if isinstance(value, Enum):
         return value.value
+    if isinstance(value, set | frozenset) and _has_random_order(value):
+        return sorted(value, key=encode)
     try:
         from pydantic_core import to_jsonable_python
     except ImportError:
@@ -74,8 +78,25 @@ def _plain(value: Any) -> Any:
         raise TypeError(f"{type(value).__name__} is not JSON serialisable{advice}") from None
     plain = to_jsonable_python(value, by_alias=True)
     if hasattr(value, "model_dump") and "ser_json_inf_nan" not in getattr(value, "model_config", ()):
-        _reject_lost_floats(value.model_dump(by_alias=True, warnings=False), plain)
+        _mend(value.model_dump(by_alias=True, warnings=False), plain)
     return plain
+
+
+def _has_random_order(members: Iterable[Any]) -> bool:
+    """True if the hashes differ between processes. Any other set keeps its order, on which recorded digests depend."""
+    return os.environ.get("PYTHONHASHSEED", "random") in ("", "random") and any(map(_has_random_hash, members))
+
+
+def _has_random_hash(value: Any) -> bool:
+    if dataclasses.is_dataclass(value):
+        value = tuple(getattr(value, field.name) for field in dataclasses.fields(value))
+    if isinstance(value, tuple | frozenset):
+        return any(map(_has_random_hash, value))
+    return (
+        isinstance(value, str | bytes | Enum | date)
+        and not isinstance(value, int)
+        and not getattr(value, "tzinfo", None)
+    )
 
 
 def _plain_with_binary(value: Any) -> Any:
@@ -100,15 +121,17 @@ def replace_binary(value: Any, replace: Callable[[bytes], Any]) -> Any:
     return replace_binary(_plain_with_binary(value), replace)
 
 
-def _reject_lost_floats(original: Any, plain: Any) -> None:
-    """pydantic turns NaN and infinity into null in fields without a type."""
+def _mend(original: Any, plain: Any) -> None:
+    """Sorts the sets of a model. Refuses NaN and infinity, which pydantic turns into null in fields without a type."""
+    if isinstance(original, set | frozenset) and isinstance(plain, list) and _has_random_order(original):
+        plain.sort(key=encode)
     if plain is None and isinstance(original, float) and not math.isfinite(original):
         raise ValueError(f"{original} is not a JSON number")
     if isinstance(plain, dict) and isinstance(original, dict):
         original, plain = list(original.values()), list(plain.values())
     if isinstance(plain, list) and isinstance(original, list | tuple):
         for pair in zip(original, plain, strict=False):
-            _reject_lost_floats(*pair)
+            _mend(*pair)
 
 
 _ENCODER = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":"), default=_plain)
