@@ -7,7 +7,8 @@ from contextlib import nullcontext
 import pytest
 from function_support import App
 from orbit_nodes.sandbox import Sandbox, orbit
-from orbit_sdk import testing
+from orbit_sdk import _failures, testing
+from orbit_sdk._functions.activation import Activation
 
 os.environ["no_grpc_proxy"] = "127.0.0.1,localhost"
 
@@ -71,3 +72,15 @@ def function_node():
 @pytest.fixture
 def app(function_node):
     return App(function_node.address)
+
+
+@pytest.fixture
+def no_retries(monkeypatch):
+    """Suspends a function at its first bug or divergence, which saves the seconds between three attempts."""
+    monkeypatch.setattr(Activation, "_fail", lambda self, failure: self.end(_failures.final(failure)))
+
+
+@pytest.fixture(params=[1000, 0], ids=["live", "replayed"])
+def either(app, request):
+    """Runs a test twice. The second worker parks whenever the code waits, and so replays it."""
+    return app.worker(max_idle_functions=request.param)

@@ -40,12 +40,37 @@ class App:
         worker.task(REFUND.name)(self.bank.refund)
         return worker
 
+    def uses(self, *others):
+        return [CHARGE, REFUND, *others]
+
     @asynccontextmanager
     async def serve(self, code, *uses, worker=None, **options):
         worker = worker or self.worker()
-        await self.client.deploy(worker.function(self.name, uses=[CHARGE, REFUND, *uses], **options)(code))
+        await self.client.deploy(worker.function(self.name, uses=self.uses(*uses), **options)(code))
         async with worker.running():
             yield worker
+
+    async def suspension(self, code, *uses, **options):
+        """Starts an execution, and returns the error with which it is suspended."""
+        async with self.serve(code, *uses, **options):
+            self.execution = await self.start()
+            return (await event(self.execution, "StepSuspended"))["error"]
+
+    async def redrive(self, code, *uses):
+        async with self.serve(code, *uses):
+            await self.execution.redrive()
+            return await self.execution.result()
+
+    async def run_until(self, step, code, *uses, input=None):
+        """Starts an execution, and leaves it without a worker once it has added this step."""
+        async with self.serve(code, *uses):
+            self.execution = await self.start(input)
+            await event(self.execution, "StepAdded", step)
+        return self.execution
+
+    async def resume(self, code, *uses, **options):
+        async with self.serve(code, *uses, **options):
+            return await result(self.execution)
 
     async def start(self, input=None):
         return await self.client.start(self.name, input)
@@ -56,11 +81,14 @@ class App:
             return await result(self.execution)
 
 
-async def event(execution, kind, step=None):
-    """Waits for the first such event of the run."""
+async def event(execution, kind, step=None, *, after_suspension=False):
+    """Waits for the first such event of the run, or for the first after a step was suspended."""
     async with aclosing(execution.stream()) as updates:
         async for update in updates:
             found = update.event or {}
+            if after_suspension:
+                after_suspension = found.get("type") != "StepSuspended"
+                continue
             if found.get("type") == kind and step in (None, found.get("step")):
                 return found
             assert found.get("type") != "StepSuspended", found

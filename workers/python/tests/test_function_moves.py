@@ -13,6 +13,8 @@ from orbit_nodes.sandbox import orbit
 from orbit_sdk import Done, Failure, Signal, StepFailed
 from orbit_sdk._functions.check import check
 
+pytestmark = pytest.mark.usefixtures("no_retries")
+
 GO, STOP = Signal("go"), Signal("stop")
 
 
@@ -152,7 +154,7 @@ async def test_step_that_leaves_an_early_iteration_of_an_open_loop_is_not_repeat
 
 async def extended(ctx):
     ctx.log.warning("a trial is silent")
-    await charge(7, "fee")(ctx)
+    await charge(7, "fee", late="skip")(ctx)
     await charge(1)(ctx)
 
 
@@ -176,6 +178,29 @@ async def test_rerun_keeps_a_finished_block(app, block, function_node):
     app.execution = app.client.execution(app.name)
     assert "no longer requests" in await suspension(app, release(block, after=charge(1)))
     assert await redrive(app, code) == [1, 2, 2]
+
+
+async def pending_last(ctx):
+    await charge(1)(ctx)
+    await charge(2, "bill")(ctx)
+
+
+async def pending_first(ctx):
+    await ctx.scope("new", partial(charge(2, "bill"), ctx))
+    await charge(1)(ctx)
+
+
+async def pending_beside(ctx):
+    await asyncio.gather(ctx.wait_for_signal("approval", STOP), charge(1)(ctx))
+
+
+@pytest.mark.parametrize(("block", "inside"), [(scope, pending_last), (fan_out, pending_first), (loop, pending_beside)])
+async def test_pending_step_that_joins_a_finished_block_is_not_lost(app, block, inside):
+    await start(app, block)
+    found = await verdict(app, release(block, inside))
+    message = await suspension(app, release(block, inside))
+    assert found.status == "failed" and message in found.reason and "would never run" in message
+    assert await redrive(app, release(block, charge(1), after=charge(2, "bill"))) == [1, 2]
 
 
 async def needs_a_new_result(ctx):

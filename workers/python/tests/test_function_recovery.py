@@ -11,7 +11,7 @@ import pytest
 from function_support import CHARGE, ONCE, REFUND, event, result
 from orbit_nodes.sandbox import TIMEOUT, orbit
 from orbit_sdk import Done, ExecutionFailed, Failure, Signal
-from orbit_sdk._functions import cli, replay, runner
+from orbit_sdk._functions import cli, runner
 
 GO = Signal("go")
 
@@ -172,6 +172,7 @@ async def test_changed_code_is_suspended_until_the_change_is_declared(app, check
     assert app.bank.calls == app.bank.charges == [1, 2, 4]
 
 
+@pytest.mark.usefixtures("no_retries")
 async def test_late_step_with_a_new_name_and_input_suspends(app, check):
     def release(name, cents, **options):
         async def code(_, ctx):
@@ -370,13 +371,12 @@ async def test_redrive_retries_the_failed_step(app, on_failure, halt):
     assert app.bank.calls == [1]
 
 
-@pytest.mark.parametrize(("module", "limit"), [(runner, "MAX_IDLE"), (replay, "IDLE_SECONDS")])
-async def test_idle_function_parks(app, monkeypatch, module, limit):
+@pytest.mark.parametrize("option", ["max_idle_functions", "park_after"])
+async def test_idle_function_parks(app, option):
     async def code(_, ctx):
         return await ctx.wait_for_signal("go", GO)
 
-    monkeypatch.setattr(module, limit, 0)
-    async with app.serve(code, GO):
+    async with app.serve(code, GO, worker=app.worker(**{option: 0})):
         execution = await app.start()
         await event(execution, "StepSucceeded", "main.@1")
         await execution.signal("go", 1)

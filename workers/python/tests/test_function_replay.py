@@ -9,11 +9,12 @@ import time
 from contextlib import suppress
 from datetime import UTC, datetime
 from functools import partial
+from pathlib import Path
 from uuid import uuid4
 
 import pytest
 from orbit_sdk import Signal, StepFailed, Task, Worker
-from orbit_sdk._functions import context
+from orbit_sdk._functions import resume
 from orbit_sdk._gen import worker_pb2 as pb
 
 
@@ -29,7 +30,7 @@ class Run:
             self.replay.close()
         function = Worker("127.0.0.1:1").function("test", **options)(code)
         journal = [step for _, step in sorted(self.steps.items())]
-        self.replay = context.begin(function, pb.Task(step_id="main.@1", idempotency_key="seed"), journal)
+        self.replay = resume.begin(function, pb.Task(step_id="main.@1", idempotency_key="seed"), journal)
         self.advance()
         return self
 
@@ -111,6 +112,28 @@ def test_replay_agrees_with_the_live_run():
         assert outcome(seed, restarts=True) == outcome(seed, restarts=False), f"seed {seed}"
 
 
+async def released_program(_, ctx):
+    tasks = {asyncio.create_task(ctx.step("quote", echo, {"number": n, "note": None})): n for n in range(4)}
+    order = [tasks[task] for task in (await asyncio.wait(tasks))[0]]
+    await ctx.scope("order", lambda: ctx.step("pay", echo, order))
+    hold = asyncio.create_task(ctx.step("hold", lambda: order))
+    await ctx.now()
+    hold.cancel()
+    with suppress(asyncio.CancelledError):
+        await hold
+    await ctx.step("hold", lambda: order)
+    return order
+
+
+def test_run_that_0_9_0_has_recorded_continues():
+    run = Run(program())
+    for fields in json.loads(Path(__file__).with_name("journal_0_9_0.json").read_text()):
+        run.steps[fields["step"]] = pb.FunctionStep(**fields | {"spec": json.dumps(fields["spec"]).encode()})
+    run.seq, recorded = len(run.steps), set(run.steps)
+    run.activate(released_program).resolve("main.hold@2").advance()
+    assert (run.output, set(run.steps), run.replay.unverified.effects) == ([2, 1, 0, 3], recorded, [])
+
+
 async def never_awaited(ctx):
     ctx.step("lost", echo, 1)
 
@@ -126,7 +149,8 @@ async def foreign_wait(ctx):
 @pytest.mark.parametrize(
     ("operation", "message"),
     [
-        (lambda ctx: asyncio.sleep(1), "a timer"),
+        (lambda ctx: asyncio.get_running_loop().call_later(1, print), "a timer"),
+        (lambda ctx: asyncio.get_running_loop().time(), "a clock"),
         (lambda ctx: asyncio.to_thread(print), "a thread"),
         (lambda ctx: asyncio.start_server(print, "127.0.0.1", 0), "a socket"),
         (never_awaited, "is never awaited"),
@@ -135,7 +159,7 @@ async def foreign_wait(ctx):
         (lambda ctx: ctx.step("a", echo, object()), "the input is not JSON"),
         (lambda ctx: ctx.scope("a", opaque), "the result of main.a@1 is not JSON"),
         (lambda ctx: ctx.scope("a", partial(echo, ctx.now())), "another scope"),
-        (lambda ctx: ctx.step("Pay now", echo, 1), "a name must match"),
+        (lambda ctx: ctx.step("", echo, 1), "a name must be"),
         (lambda ctx: ctx.step("a", echo), "takes an input"),
         (lambda ctx: ctx.step("a", echo, 1, retries=1), "unknown option 'retries'"),
         (lambda ctx: ctx.sleep("a", "soon"), "a duration"),
@@ -332,6 +356,21 @@ def test_later_wait_for_the_signal_of_a_retired_wait(error_code, options, diverg
     run = Run(program()).activate(old, uses=[go]).resolve("main.old@1", error_code=error_code)
     run.activate(new, uses=[go], retired=["old"]).resolve("main.now@1").activate(new, uses=[go], retired=["old"])
     assert (bool(run.replay.failure), run.open()) == (diverges, [] if diverges else ["main.new@1"])
+
+
+@pytest.mark.parametrize("goes_on", [False, True])
+def test_timeout_does_not_hide_a_step_that_has_finished(goes_on):
+    async def code(_, ctx):
+        seat = None
+        with suppress(TimeoutError):
+            async with asyncio.timeout(60):
+                seat = await ctx.step("hold", echo, 7)
+                if goes_on:
+                    await ctx.step("pay", echo, 1)
+        return seat
+
+    run = Run(code).resolve("main.asyncio_timer@1").resolve("main.hold@1", b"7").activate(code)
+    assert (run.output, len(run.steps)) == (7, 2)
 
 
 def test_log_is_silent_in_a_replay(caplog):

@@ -147,7 +147,7 @@ def defaulted(cents, dry_run=False):
     return dry_run
 
 
-def annotated(cents, attempt: "Context | None" = None):
+def annotated(cents, attempt: Context | None = None):
     return attempt.attempt
 
 

@@ -2,6 +2,8 @@
 
 import os
 import sys
+from dataclasses import dataclass, field
+from uuid import uuid4
 
 from orbit_sdk import Done, Signal, Task, Worker
 
@@ -65,3 +67,14 @@ async def till(_, ctx):
     await ctx.sleep("count", "1d")
     await message.reply(message.payload)
     return message.payload
+
+
+@dataclass
+class Ticket:
+    id: str = field(default_factory=lambda: uuid4().hex)
+
+
+@worker.function("ticket")
+async def ticket(input: Ticket, ctx):
+    await ctx.publish("id", input.id)
+    await ctx.sleep("wait", "1d")

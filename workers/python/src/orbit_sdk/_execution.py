@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any, Literal, TypeVar, Unpack, overload
 
 from . import _json, _listing, _stream
 from ._errors import ExecutionFailed, OrbitError
+from ._functions.names import step_id
 from ._functions.targets import R, Signal
 from ._gen import orbit_pb2 as pb
 from ._reply import ReplyOptions, SignalStart, send_and_wait
@@ -182,7 +183,9 @@ class Execution:
     async def query(self, name: str, type: Any = Any, *, wait: float = 0) -> Any: ...
     async def query(self, name: str, type: Any = Any, *, wait: float = 0) -> Any:
         """Evaluates a query. Returns None if it has no value within `wait` seconds (at most 300)."""
-        request = pb.QueryExecutionRequest(execution_id=self.id, query=name, wait_ms=round(wait * 1000))
+        request = pb.QueryExecutionRequest(
+            execution_id=self.id, query=name and step_id(name), wait_ms=round(wait * 1000)
+        )
         timeout = wait + ATTEMPT_SECONDS
         response = await self._call("OrbitService/QueryExecution", request, pb.QueryExecutionResponse, timeout=timeout)
         if response.omitted:

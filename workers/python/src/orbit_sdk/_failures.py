@@ -39,6 +39,18 @@ def declared(error: BaseException) -> Failure | None:
     )
 
 
+def as_failure(error: BaseException) -> Failure | None:
+    """The first failure that `error` is or wraps, unless it also has another exception."""
+    leaves = list(_leaves(error, MAX_DEPTH))
+    failures = [leaf for leaf in leaves if isinstance(leaf, Failure) and leaf.code is not None]
+    return failures[0] if len(failures) == len(leaves) else None
+
+
+def final(failure: Failure) -> Failure:
+    """A copy that is not retried."""
+    return Failure(failure.code, failure.message, retryable=False, unknown=failure.unknown, details=failure.details)
+
+
 def retry_after_ms(failure: Failure) -> int:
     """The delay that `failure` requests, or 0 if it has no usable one."""
     try:

@@ -51,6 +51,8 @@ class Handler:
         self, function: Callable[..., Any], options: Options, decoder: Callable[[Any], _json.Decoder] = _json.decoder
     ) -> None:
         self._function, self._options = function, options
+        # An inline step learns the class of its exception here, and says whether that excludes a retry.
+        self.is_final: Callable[[BaseException], bool] | None = None
         target = inspect.unwrap(function)
         target = getattr(target, "func", target)  # functools.partial
         target = target if inspect.isroutine(target) else type(target).__call__
@@ -117,6 +119,10 @@ class Handler:
         return self._function(value, context)
 
     def _failure(self, error: BaseException, context: Context) -> Failure:
+        failure = self._convert(error, context)
+        return _failures.final(failure) if self.is_final and self.is_final(error) else failure
+
+    def _convert(self, error: BaseException, context: Context) -> Failure:
         # The properties and methods of a user's exception can raise anything.
         with suppress(BaseException):
             if (failure := _failures.declared(error)) is not None:

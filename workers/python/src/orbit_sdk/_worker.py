@@ -9,6 +9,8 @@ import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import asynccontextmanager, suppress
+from datetime import timedelta
+from functools import partial
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -19,12 +21,14 @@ from ._connection import Connection
 from ._executor import Executor
 from ._functions.context import FunctionContext
 from ._functions.definition import Function, Use, Uses
-from ._functions.runner import Runner
+from ._functions.replay import IDLE_SECONDS
+from ._functions.runner import Parking, Runner
 from ._functions.targets import In, Out
 from ._gen import worker_pb2 as pb
 from ._handler import Handler, Options
 from ._interceptor import Interceptor
 from ._session import Session
+from ._sync_client import SyncClient
 from ._transport import Addresses, Tls, Token, Transport
 from .events import Event, FunctionReplayed
 
@@ -33,6 +37,7 @@ log = logging.getLogger("orbit_sdk")
 F = TypeVar("F", bound=Callable[..., Any])
 
 MAX_SLOTS = 10_000
+MAX_IDLE_FUNCTIONS = 10_000
 TICK_SECONDS = 0.05
 CLEAN_UP_SECONDS = 2
 
@@ -44,7 +49,8 @@ class Worker:
     name. With a `session_file`, the tasks of a crashed process are redelivered as soon as it restarts. `on_event` is
     called from several threads and must not block. `token_file` is read for each connection. With `stack_traces`, the
     details of an UNHANDLED_ERROR hold the stack trace, which everyone who can read the execution sees. `blobs` keeps
-    large and binary fields outside Orbit.
+    large and binary fields outside Orbit. An idle function leaves the memory after `park_after` seconds, or when there
+    are more than `max_idle_functions`.
     """
 
     def __init__(
@@ -62,12 +68,21 @@ class Worker:
         interceptors: Sequence[Interceptor] = (),
         stack_traces: bool = True,
         blobs: Blobs | None = None,
+        park_after: timedelta | float = IDLE_SECONDS,
+        max_idle_functions: int = 1000,
     ) -> None:
+        seconds = park_after.total_seconds() if isinstance(park_after, timedelta) else park_after
+        if not isinstance(seconds, int | float) or not seconds >= 0:
+            raise ValueError(f"park_after must be a timedelta or seconds, from 0 up; got {park_after!r}")
+        if not isinstance(max_idle_functions, int) or not 0 <= max_idle_functions <= MAX_IDLE_FUNCTIONS:
+            raise ValueError(f"max_idle_functions must be from 0 to {MAX_IDLE_FUNCTIONS}; got {max_idle_functions!r}")
         if not isinstance(slots, int) or not 1 <= slots <= MAX_SLOTS:
             raise ValueError(f"slots must be an integer from 1 to {MAX_SLOTS}; got {slots!r}")
         self._transport = Transport(address, tls, token, token_file, random_start=True)
         self.__completion_tokens = CompletionTokens(Transport(address, tls, token, token_file, random_start=True))
         self._options = Options(tuple(interceptors), stack_traces, check_option(blobs))
+        self.__parking = Parking(seconds, max_idle_functions)
+        self.__connect = partial(SyncClient, address, tls=tls, token=token, token_file=token_file)
         self._id = socket.gethostname() if id is None else id
         self._slots, self._on_event, self.__on_replay = slots, on_event, on_replay
         self._session_file = Path(session_file) if session_file else None
@@ -202,7 +217,7 @@ class Worker:
     def _copy(self, address: str) -> "Worker":
         copy = Worker(address, id=self._id, slots=self._slots, on_event=self._on_event)
         copy._options, copy._handlers = self._options, dict(self._handlers)
-        copy._functions = dict(self._functions)
+        copy._functions, copy.__parking = dict(self._functions), self.__parking
         return copy
 
     def _begin(self, grace: float) -> None:
@@ -228,7 +243,16 @@ class Worker:
     def _supervise(self, loop: asyncio.AbstractEventLoop, grace: float) -> None:
         session = self._session
         executor = Executor(self._handlers, session, loop, self._emit, self.__completion_tokens)
-        runner = Runner(self._functions, session, executor.start, self.__emit_replay, has_tasks=bool(self._handlers))
+        client = self.__connect(blobs=self._options.blobs)  # It connects when `ctx.start` first uses it.
+        runner = Runner(
+            self._functions,
+            session,
+            executor.start,
+            self.__emit_replay,
+            has_tasks=bool(self._handlers),
+            parking=self.__parking,
+            start_execution=client.start,
+        )
         connection = Connection(self._transport, self._hello(), session, self._session_file, runner.start, self._emit)
         connection.start()
         try:
@@ -254,6 +278,7 @@ class Worker:
                 time.sleep(TICK_SECONDS)
             executor.close()
             runner.close()
+            client.close()
         if connection.error:
             raise connection.error
         connection.unregister()

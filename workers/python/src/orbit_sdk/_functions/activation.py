@@ -8,12 +8,12 @@ import time
 from itertools import islice
 from typing import TYPE_CHECKING, Any
 
-from .. import _messages
+from .. import _json, _messages
 from .._errors import Failure
 from .._gen import worker_pb2 as pb
 from .._session import Job
 from ..events import FunctionReplayed
-from . import context
+from . import resume
 from .definition import Function
 from .replay import Replay
 
@@ -42,6 +42,9 @@ class Activation:
         self.slowest_body_seconds: float | None = None
         self._journal: list[pb.FunctionStep] = []
         self._cursor = 0
+        # The builds that have recorded steps. A step without one counts as None.
+        self._builds: set[str | None] = set()
+        self._is_newest_build = False
         self._update: pb.UpdateFunctionRequest | None = None
         # For each open poll, 1 if it looks for an inline step, and otherwise 0.
         self._polls: dict[int, int] = {}
@@ -150,8 +153,11 @@ class Activation:
 
     def leave(self) -> None:
         assert self.replay
+        self._leave_with("restart" if self.replay.outbox else "park")
+
+    def _leave_with(self, action: str) -> None:
         self._is_leaving = True
-        self._send(entries=[pb.FunctionEntry(action="restart" if self.replay.outbox else "park")])
+        self._send(entries=[pb.FunctionEntry(action=action)])
 
     def end(self, failure: Failure | None = None) -> None:
         """Gives up the token. Running bodies continue, and report their results like other tasks."""
@@ -172,6 +178,7 @@ class Activation:
     def _read_journal(self, request: pb.UpdateFunctionRequest, page: pb.UpdateFunctionResponse) -> None:
         self._journal += page.steps
         self._cursor = page.cursor
+        self._is_newest_build |= page.is_sampled
         if page.HasField("journal_after"):
             self._send(journal_after=page.journal_after, build_id=request.build_id)
         else:
@@ -181,8 +188,10 @@ class Activation:
         task, steps, self._journal = self.job.task, self._journal, []
         if steps:
             self._runner.emit(FunctionReplayed(self._function.name, len(steps)))
-        self.replay = context.begin(self._function, task, steps, is_sampled=is_sampled)
-        self.replay.build_id = self._runner.build_id
+        self.replay = resume.begin(self._function, task, steps, is_sampled=is_sampled)
+        self.replay.build_id, self.replay.idle_seconds = self._runner.build_id, self._runner.parking.after_seconds
+        self.replay.start_execution, self.replay.gate.has_responses = self._runner.start_execution, True
+        self._builds = {_json.parse(step.spec).get("build_id") for step in steps}
         if (count := len(self.replay.journal.unrequested)) > LONG_REPLAY_STEPS:
             message = "%s of execution %s replays %d steps; use ctx.repeat for long loops"
             log.warning(message, task.task_name, task.execution_id, count)
@@ -210,12 +219,21 @@ class Activation:
         assert self.replay
         self._runner.run_code(self, self.replay.advance)
         if self.replay.failure:
-            self.end(self.replay.failure)
+            self._fail(self.replay.failure)
         elif self.replay.needs_full_journal:
             self.replay.close()
             self.replay = None
             self._send(journal_after="")
         self.flush()
+
+    def _fail(self, failure: Failure) -> None:
+        """During a roll-out, the code that has diverged may be the old one. Other workers get their turn first."""
+        if failure.code == "FUNCTION_DIVERGED" and self._builds and not self._is_newest_build:
+            if self._builds - {None, self._runner.build_id} and self._runner.may_pass_on(self.job.task):
+                self._leave_with("restart")
+                return
+            failure.retryable = self._builds != {self._runner.build_id}
+        self.end(failure)
 
     def _run_body(self, job: Job) -> None:
         assert self.replay

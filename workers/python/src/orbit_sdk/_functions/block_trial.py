@@ -1,11 +1,9 @@
-"""A trial replay that enters the finished blocks, to find an effect that has left its block.
+"""A trial replay that enters the finished blocks, to find a step that has left or joined one.
 
 It sends nothing. An error stops only the code that raised it.
 """
 
-import heapq
 import math
-from bisect import bisect_right
 from collections import Counter
 from collections.abc import Sequence
 from typing import Any
@@ -13,12 +11,16 @@ from typing import Any
 from .. import _json
 from .._gen import worker_pb2 as pb
 from .definition import Function
-from .finished_blocks import Call, RecordedEffect, UnverifiedEffects, call_of, has_changed
-from .journal import BLOCKS, EFFECTS, SKIPPED, blocks_around, name_of
+from .finished_blocks import Call, KnownBlocks, RecordedEffect, UnverifiedEffects, call_of, has_changed
+from .journal import EFFECTS
 from .loop import Scope
+from .names import blocks_around, is_internal, name_of
 from .replay import Replay
 from .step import Request
 from .trials import BASE_ROUNDS, ROUNDS_PER_STEP
+
+# A run loses nothing if it omits these.
+HARMLESS = ("value", "publish", "iteration")
 
 
 class BlockTrial(Replay):
@@ -34,45 +36,46 @@ class BlockTrial(Replay):
         super().__init__(function, task, [*steps, *inner], None)
         self.is_trial = self.loop.is_silent = True
         self._keys = {step.step for step in (*steps, *inner)}
-        self._blocks = {block for key in self._keys for block in blocks_around(key)}
-        specs = {step.step: _json.parse(step.spec) for step in (*steps, *inner)}
-        finished = {step.step for step in (*steps, *inner) if step.seq and specs[step.step]["kind"] in BLOCKS}
-        if not is_sampled:
-            self._blocks |= finished
+        self.entered = KnownBlocks([*steps, *inner], is_sampled=is_sampled)
         self._is_sampled = is_sampled
+        specs = {step.step: _json.parse(step.spec) for step in inner if not is_internal(step.step)}
         self._missing = {
-            key: RecordedEffect(key, specs[key], is_in_retired_block=key not in self.journal.unrequested)
-            for key in (step.step for step in inner)
-            if specs[key]["kind"] in EFFECTS and name_of(key) not in function._retired
+            key: RecordedEffect(key, spec, is_in_retired_block=key not in self.journal.unrequested)
+            for key, spec in specs.items()
+            if spec["kind"] in EFFECTS and name_of(key) not in function._retired
         }
+        self._missing_counts = Counter(block for key in self._missing for block in blocks_around(key))
         self._changed: list[RecordedEffect] = []
-        self._iterations: dict[str, list[int]] = {}
-        parts = (key.rpartition("#") for key in self._keys | self._blocks)
-        for repeat, number in sorted((repeat, int(number)) for repeat, _, number in parts if number.isdigit()):
-            self._iterations.setdefault(repeat, []).append(number)
         self._last_results = {
             block: step.seq for step in sorted(inner, key=lambda it: it.seq) for block in blocks_around(step.step)
         }
         self._entered = {self.root.key}
         # The calls without a record, by `SCOPE.NAME`. They may be recorded steps with another key.
         self._unrecorded: dict[str, Counter[Call]] = {}
+        # For a block that has succeeded, the undeclared new steps that its code has waited for.
+        self._added: dict[str, list[Request]] = {}
 
     def verify(self, replay: Replay) -> None:
-        """Fails the real replay if an effect has left its block, and tells it which effects remain unverified."""
-        self.is_mocked = replay.is_mocked
-        for _ in range(BASE_ROUNDS + ROUNDS_PER_STEP * len(self._keys) if self._missing else 0):
+        """Fails the real replay if a step has left or joined a finished block, and tells it what else is in those."""
+        for _ in range(BASE_ROUNDS + ROUNDS_PER_STEP * len(self._keys)):
             replay.loop.runs += 1  # The watchdog must see the progress.
             self.loop.run_until_blocked()
-            if not self._missing or not self._results:
+            if (request := self.results.peek()) and self._is_undeclared(request):
+                self._added.setdefault(request.scope.key, []).append(request)
+            if not self.results.deliver_next():
                 break
-            self._deliver(heapq.heappop(self._results)[2])
+        replay.has_outer_writes |= self.has_outer_writes
+        self.signals.report(self.task.execution_id)
+        self._match_changed_keys()
+        added = next(filter(self._is_addition, (it for steps in self._added.values() for it in steps)), None)
         if self._is_sampled:
             # The cause may be an outer variable of a block that the sample lacks.
-            replay.needs_full_journal = bool(self._missing or self._changed)
+            replay.needs_full_journal = bool(self._missing or self._changed or added or replay.has_outer_writes)
         elif omitted := next(filter(self._is_omitted, self._missing.values()), None):
             replay.fail(omitted.describe_omission(), "FUNCTION_DIVERGED")
+        elif added:
+            replay.fail(_describe_addition(added), "FUNCTION_DIVERGED")
         elif effects := [*self._missing.values(), *self._changed]:
-            self._match_changed_keys()
             replay.unverified = UnverifiedEffects(effects, self._keys)
 
     def start(self, request: Request) -> None:
@@ -80,29 +83,46 @@ class BlockTrial(Replay):
         self.open[key], scope.open_steps[key] = request, None
         recorded, result = self.journal.unrequested.pop(key, None), self.journal.results.get(key)
         end = self._end_of(scope.key)
-        call = call_of(request.name, request.spec)
-        effect = self._missing.pop(key, None) if request.kind in EFFECTS else None
-        if effect and has_changed(request, effect.spec):
-            effect.change, effect.new_name = "input or target", request.name
-            self._changed.append(effect)
         if recorded is None:
-            self._unrecorded.setdefault(key.rpartition("@")[0], Counter())[call] += 1
-        if request.enter and key in self._blocks:
+            self._unrecorded.setdefault(key.rpartition("@")[0], Counter())[call_of(request.name, request.spec)] += 1
+        else:
+            self.note_recorded(request, recorded)
+            self._compare(request)
+        if request.enter and self.entered and key in self.entered:
             self._entered.add(key)
-            self._begin(request, request.spec)
+            self.begin(request, request.spec)
         if recorded and result:
-            request.is_skipped = recorded.get("digest") == SKIPPED
             self.receive(result)
         elif recorded and end < math.inf:
             return  # Its block ended without it.
-        elif request.late or (end < math.inf and request.kind != "iteration"):
-            request.is_skipped = True
-            heapq.heappush(self._results, (self._null_position(scope.key, end), key, pb.FunctionStep(step=key)))
+        elif self._has_succeeded(scope) and not request.late and not request.is_timer:
+            # The block waits for this step only if it is still open after all its recorded results.
+            self.results.add_null(request, end - 0.5)
+        elif request.late or (end < math.inf and request.kind != "iteration" and self._missing_counts[scope.key]):
+            self.results.add_null(request, self._null_position(scope.key, end))
 
-    def next_iteration(self, repeat: str, previous: int) -> int:
-        numbers = self._iterations.get(repeat, [])
-        index = bisect_right(numbers, previous)
-        return numbers[index] if index < len(numbers) else previous + 1
+    def _compare(self, request: Request) -> None:
+        if request.kind not in EFFECTS or not (effect := self._missing.pop(request.key, None)):
+            return
+        self._missing_counts.subtract(blocks_around(request.key))
+        if has_changed(request, effect.spec):
+            effect.change, effect.new_name = "input or target", request.name
+            self._changed.append(effect)
+            # The earlier new steps may only compute the new input. The change remains as a doubt.
+            self._added.pop(request.scope.key, None)
+
+    def _has_succeeded(self, scope: Scope) -> bool:
+        result = self.journal.results.get(scope.key)
+        return scope.kind in ("scope", "iteration") and result is not None and not result.HasField("error_code")
+
+    def _is_undeclared(self, request: Request) -> bool:
+        is_new = request.recorded is None and not request.late and request.kind not in HARMLESS
+        return is_new and self._has_succeeded(request.scope)
+
+    def _is_addition(self, request: Request) -> bool:
+        """False if it may be a recorded step with another key."""
+        group = request.key.rpartition("@")[0]
+        return not any(key.startswith(f"{group}@") for key in self._missing)
 
     def end(self, scope: Scope, entry: pb.FunctionEntry) -> None:
         if not scope.is_closed:
@@ -111,7 +131,7 @@ class BlockTrial(Replay):
     def fail(self, message: str, code: str = "") -> None:
         """Only the real replay judges the code."""
 
-    def _on_bug(self, error: BaseException) -> None:
+    def on_bug(self, error: BaseException) -> None:
         """The effects that the code has not reached remain missing."""
 
     def _match_changed_keys(self) -> None:
@@ -136,3 +156,11 @@ class BlockTrial(Replay):
             step = block
         is_excused = effect.is_in_retired_block or step.rpartition("@")[0] in self._unrecorded
         return self._end_of(block) < math.inf and not is_excused
+
+
+def _describe_addition(new: Request) -> str:
+    return (
+        f"the code requests the new {new} in the finished block {new.scope.key}, so it would never run; "
+        "if it has moved there, move it back or let the old code finish this run; "
+        'if this run does not need it, declare it with late="skip"'
+    )

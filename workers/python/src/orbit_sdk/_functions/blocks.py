@@ -1,6 +1,5 @@
 """The code that runs inside a function, scope, race or repeat."""
 
-import logging
 from collections.abc import Awaitable, Callable, Sequence
 from functools import partial
 from types import UnionType
@@ -9,12 +8,10 @@ from typing import Any, Union, get_args, get_origin
 from .. import _failures, _json, _messages
 from .._errors import Failure
 from .._gen import worker_pb2 as pb
-from . import hints
+from . import background, hints, waiting
 from .loop import Scope
 from .replay import Replay
-from .step import Done, RaceResult, Request, Step, StepFailed
-
-log = logging.getLogger("orbit_sdk")
+from .step import Done, InvalidSignal, RaceResult, Request, Step, StepFailed
 
 
 async def run_body(replay: Replay, body: Callable[[], Awaitable[Any]], scope: Scope) -> None:
@@ -22,11 +19,12 @@ async def run_body(replay: Replay, body: Callable[[], Awaitable[Any]], scope: Sc
     try:
         value = await body()
     except Exception as error:
-        leaves = list(_failures._leaves(error, _failures.MAX_DEPTH))
-        failures = [leaf for leaf in leaves if isinstance(leaf, Failure) and leaf.code is not None]
-        if len(failures) < len(leaves):
+        if (failure := _failures.as_failure(error)) is None:
             raise
-        replay.end(scope, _fail_entry(scope, failures[0]))
+        # A sender's mistake must not compensate anything.
+        if isinstance(failure, InvalidSignal) and not (scope.is_closed or (scope.kind == "scope" and scope.only_waits)):
+            replay.fail(failure.describe_uncaught())
+        replay.end(scope, fail_entry(scope, failure))
         return
     if scope.is_closed:
         return
@@ -38,18 +36,16 @@ async def run_body(replay: Replay, body: Callable[[], Awaitable[Any]], scope: Sc
 
 
 def check_awaited(replay: Replay, scope: Scope) -> None:
-    for key, source in scope.unawaited.items():
-        replay.fail(f"step {key} at {source} is never awaited")
-    running = (replay.open[key] for key in scope.open_steps)
-    request = next((request for request in running if request.kind not in ("sleep", "sleep_until", "await")), None)
-    if request and not replay.is_trial and not (request.future and request.future.cancelled()):
-        message = "%s of execution %s is still open when %s ends, so it is stopped"
-        log.warning(message, request, replay.task.execution_id, scope.key)
+    if not scope.is_finished:
+        for key, source in scope.unawaited.items():
+            replay.fail(f"step {key} at {source} is never awaited")
+        if not replay.is_trial:
+            background.check_finished(replay, scope)
 
 
-def _fail_entry(scope: Scope, failure: Failure) -> pb.FunctionEntry:
+def fail_entry(scope: Scope, failure: Failure) -> pb.FunctionEntry:
     entry = pb.FunctionEntry(action="fail", step=scope.key)
-    if isinstance(failure, StepFailed) and failure.step:
+    if isinstance(failure, StepFailed) and failure.step and not isinstance(failure, InvalidSignal):
         entry.cause = failure.step
         return entry
     fail = _messages.result("", failure).fail
@@ -76,13 +72,13 @@ class Race:
     async def run(self, scope: Scope) -> None:
         for request in self._requests:
             self._replay.journal.assign_key(request, scope)
-            self._replay.start(request)
+            waiting.start(self._replay, request)
 
     def decode(self, output: Any, path: str) -> RaceResult[Any]:
         names = {request.was: request for request in self._requests} | {it.name: it for it in self._requests}
         if (winner := names.get(output["winner"])) is None:
             return RaceResult(output["winner"], output["value"])
-        return RaceResult(winner.name, winner.decode(output["value"], path))
+        return RaceResult(winner.given_name, winner.decode(output["value"], path))
 
 
 class Repeat:
@@ -100,10 +96,14 @@ class Repeat:
         output = {"done": False, "value": _json.parse(self._request.input)}
         spec = {"kind": "iteration", "source": self._request.spec["source"]}
         while not output["done"]:
-            enter = partial(run_body, self._replay, partial(self._iterate, output["value"]))
+            enter = partial(self._enter, output["value"])
             request = Request(scope, self._request.name, f"{scope.key}#{number}", spec, enter=enter)
             output, number = await Step(self._replay, request), self._replay.next_iteration(scope.key, number)
         self._replay.expect_result(scope)
+
+    async def _enter(self, state: Any, scope: Scope) -> None:
+        self._replay.watch(scope, self._body)
+        await run_body(self._replay, partial(self._iterate, state), scope)
 
     async def _iterate(self, state: Any) -> dict[str, Any]:
         value = await self._body(self._decode_state(state, "state"))

@@ -10,11 +10,12 @@ from .._errors import OrbitError
 from .._gen import orbit_pb2 as api
 from .._gen import worker_pb2 as pb
 from .._listing import ExecutionSummary
-from . import context
+from . import resume
 from .definition import Function
 from .finished_blocks import split_journal
 from .history import History
-from .journal import EFFECTS, SKIPPED, name_of
+from .journal import EFFECTS, SKIPPED
+from .names import name_of
 
 Status = Literal["passed", "failed", "unchecked"]
 
@@ -63,7 +64,7 @@ async def _history(client: Client, execution: ExecutionSummary) -> History:
 
 
 def _judge(function: Function[Any, Any], task: pb.Task, journal: list[pb.FunctionStep]) -> tuple[Status, str]:
-    replay = context.begin(function, task, journal)
+    replay = resume.begin(function, task, journal)
     sequence = itertools.count(max((step.seq for step in journal), default=0) + 1)
     try:
         replay.advance()

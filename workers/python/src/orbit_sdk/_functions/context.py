@@ -1,50 +1,47 @@
 """The operations that the code of a function can use."""
 
-import contextvars
+# mypy takes the overloads for lambdas to be unreachable; see `body_types`.
+# mypy: disable-error-code="overload-overlap, overload-cannot-match"
+
 import inspect
 import logging
-import re
-from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
-from contextlib import closing, contextmanager
+from collections.abc import Awaitable, Callable, Iterator, Mapping
+from contextlib import contextmanager
 from datetime import datetime
 from functools import partial
 from random import Random
 from typing import Any, NoReturn, TypeVar, Unpack, overload
 from uuid import UUID
 
-from .. import _json
-from .._context import Context
-from .._errors import Failure
+from .. import _failures, _json
 from .._gen import worker_pb2 as pb
 from .._handler import Handler, _accepts
-from . import blocks, hints, journal
-from .block_trial import BlockTrial
-from .definition import Function
-from .finished_blocks import blocks_without_waits, name_path, split_journal
+from . import blocks, captured, detached, hints, journal, unwinding
+from .body_types import Body, Json, NotLambda, P, S, TakesContext, TakesInput, TakesNothing
 from .loop import SCOPE
+from .names import digest, name_of, step_id
 from .options import (
     BlockOptions,
     CallOptions,
     Duration,
     NameOptions,
-    ScopeOptions,
+    RetriedScopeOptions,
     SendOptions,
+    StartOptions,
     StepOptions,
     WaitOptions,
     key_text,
     milliseconds,
     spec_fields,
+    take_error_classes,
 )
 from .received import ReceivedSignal
 from .replay import Replay
-from .step import Abort, Done, RaceResult, Request, Step, source_line
+from .retries import RetriedScope
+from .step import Abort, Done, InvalidSignal, RaceResult, Request, Step, source_line
 from .targets import In, Out, R, Signal, Target
-from .trials import Trials
 
 T = TypeVar("T")
-Body = Callable[[In], Out] | Callable[[In, Context], Out]
-
-NAME = re.compile("[a-z_][a-z0-9_]{0,63}")
 
 
 class FunctionContext:
@@ -61,23 +58,77 @@ class FunctionContext:
         """A logger that is silent during a replay."""
 
     @overload
-    def step(self, name: str, body: Callable[[], Awaitable[Out]], **options: Unpack[StepOptions]) -> Step[Out]: ...
-    @overload
-    def step(self, name: str, body: Callable[[], Out], **options: Unpack[StepOptions]) -> Step[Out]: ...
-    @overload
     def step(
-        self, name: str, body: Body[In, Awaitable[Out]], input: In, **options: Unpack[StepOptions]
+        self, name: str, body: TakesNothing[Awaitable[Out]] | NotLambda, **options: Unpack[StepOptions]
     ) -> Step[Out]: ...
     @overload
-    def step(self, name: str, body: Body[In, Out], input: In, **options: Unpack[StepOptions]) -> Step[Out]: ...
+    def step(self, name: str, body: TakesNothing[Out] | NotLambda, **options: Unpack[StepOptions]) -> Step[Out]: ...
+    @overload
+    def step(self, name: str, body: TakesNothing[Awaitable[P]], **options: Unpack[StepOptions]) -> Step[P]: ...
+    @overload
+    def step(self, name: str, body: TakesNothing[P], **options: Unpack[StepOptions]) -> Step[P]: ...
+    @overload
+    def step(self, name: str, body: TakesNothing[S], **options: Unpack[StepOptions]) -> Step[str]: ...
+    @overload
+    def step(self, name: str, body: TakesNothing[Out], **options: Unpack[StepOptions]) -> Step[Json]: ...
+    @overload
+    def step(
+        self, name: str, body: TakesInput[In, Awaitable[Out]] | NotLambda, input: In, **options: Unpack[StepOptions]
+    ) -> Step[Out]: ...
+    @overload
+    def step(
+        self, name: str, body: TakesInput[In, Out] | NotLambda, input: In, **options: Unpack[StepOptions]
+    ) -> Step[Out]: ...
+    @overload
+    def step(
+        self, name: str, body: TakesInput[In, Awaitable[P]], input: In, **options: Unpack[StepOptions]
+    ) -> Step[P]: ...
+    @overload
+    def step(self, name: str, body: TakesInput[In, P], input: In, **options: Unpack[StepOptions]) -> Step[P]: ...
+    @overload
+    def step(self, name: str, body: TakesInput[In, S], input: In, **options: Unpack[StepOptions]) -> Step[str]: ...
+    @overload
+    def step(self, name: str, body: TakesInput[In, Out], input: In, **options: Unpack[StepOptions]) -> Step[Json]: ...
+    @overload
+    def step(
+        self, name: str, body: TakesContext[In, Awaitable[Out]] | NotLambda, input: In, **options: Unpack[StepOptions]
+    ) -> Step[Out]: ...
+    @overload
+    def step(
+        self, name: str, body: TakesContext[In, Out] | NotLambda, input: In, **options: Unpack[StepOptions]
+    ) -> Step[Out]: ...
+    @overload
+    def step(
+        self, name: str, body: TakesContext[In, Awaitable[P]], input: In, **options: Unpack[StepOptions]
+    ) -> Step[P]: ...
+    @overload
+    def step(self, name: str, body: TakesContext[In, P], input: In, **options: Unpack[StepOptions]) -> Step[P]: ...
+    @overload
+    def step(self, name: str, body: TakesContext[In, S], input: In, **options: Unpack[StepOptions]) -> Step[str]: ...
+    @overload
+    def step(self, name: str, body: TakesContext[In, Out], input: In, **options: Unpack[StepOptions]) -> Step[Json]: ...
     def step(self, name: str, body: Callable[..., Any], input: Any = ..., **options: Unpack[StepOptions]) -> Step[Any]:
         """Runs `body` in this worker, like a task handler. The result is decoded as its return annotation."""
-        with self._request("inline", name, options, StepOptions, None if input is ... else input) as request:
+        settings, final_errors = take_error_classes(options)
+        with self._request("inline", name, settings, StepOptions, None if input is ... else input) as request:
             if not callable(body):
                 raise TypeError(f"the body must be a function, without a call; got {type(body).__name__}")
             request.decode = hints.decoder(hints.output_type(body))
             function = _ignore_input(body) if input is ... else body
             request.handler = Handler(function, self._replay.function._options, hints.decoder)
+            request.handler.is_final = partial(_is_final, request, final_errors)
+            self._note_captures(request, body)
+        return Step(self._replay, request)
+
+    def start(self, name: str, target: Target[In, Any], input: In, **options: Unpack[StartOptions]) -> Step[str]:
+        """Starts a workflow or function of `uses` as an independent execution, and returns its id without waiting."""
+        settings = {option: value for option, value in options.items() if option != "id"}
+        arguments = {"workflow": getattr(target, "name", None), "id": options.get("id"), "input": input}
+        with self._request("inline", name, settings, StepOptions, arguments) as request:
+            if (used := self._uses.target(target)).kind != "workflow":
+                raise TypeError(f"only a workflow or a function can be started; use ctx.call for {used!r}")
+            body = partial(detached.start, self._replay.start_execution, request.name, used.version)
+            request.handler = Handler(body, self._replay.function._options, hints.decoder)
         return Step(self._replay, request)
 
     @overload
@@ -125,7 +176,8 @@ class FunctionContext:
                 raise ValueError(f"{signal!r} is not a Signal in the function's uses")
             if signal.keyed != (correlation_key is not None):
                 raise ValueError("a correlation_key and Signal(…, keyed=True) require each other")
-            request.spec["target"], request.decode = signal.name, hints.decoder(signal.payload)
+            request.spec["target"] = signal.name
+            request.decode = partial(_decode_signal, signal.name, hints.decoder(signal.payload))
             if correlation_key is not None:
                 request.spec["key"] = key_text(correlation_key)
         return Step(self._replay, request)
@@ -152,11 +204,27 @@ class FunctionContext:
             request.spec |= {"target": signal.name, "execution": execution}
         return Step(self._replay, request)
 
-    def scope(self, name: str, body: Callable[[], Awaitable[T]], **options: Unpack[ScopeOptions]) -> Step[T]:
+    @overload
+    def scope(
+        self, name: str, body: TakesNothing[Awaitable[T]] | NotLambda, **options: Unpack[RetriedScopeOptions]
+    ) -> Step[T]: ...
+    @overload
+    def scope(self, name: str, body: TakesNothing[Awaitable[P]], **options: Unpack[RetriedScopeOptions]) -> Step[P]: ...
+    @overload
+    def scope(
+        self, name: str, body: TakesNothing[Awaitable[S]], **options: Unpack[RetriedScopeOptions]
+    ) -> Step[str]: ...
+    @overload
+    def scope(
+        self, name: str, body: TakesNothing[Awaitable[T]], **options: Unpack[RetriedScopeOptions]
+    ) -> Step[Json]: ...
+    def scope(self, name: str, body: Callable[..., Any], **options: Unpack[RetriedScopeOptions]) -> Step[Any]:
         """Groups the steps that `body` adds. If it fails, they are compensated. A replay returns its result."""
-        with self._request("scope", name, options, ScopeOptions) as request:
+        settings, final_errors = take_error_classes(options)
+        with self._request("scope", name, settings, RetriedScopeOptions) as request:
             request.decode = hints.decoder(hints.output_type(body))
-            request.enter = partial(blocks.run_body, self._replay, body)
+            request.enter = RetriedScope(self._replay, request, body, final_errors).run
+            self._note_captures(request, body)
         return Step(self._replay, request)
 
     def race(self, name: str, *steps: Step[T], **options: Unpack[BlockOptions]) -> Step[RaceResult[T]]:
@@ -211,14 +279,20 @@ class FunctionContext:
 
     def _reply(self, wait: str, key: str | None, value: object, options: NameOptions) -> Step[None]:
         """The name derives from the wait's recorded key, so that it stays the same when the wait is renamed."""
-        name = f"{journal.name_of(wait)[:58]}_reply"
+        name = f"{name_of(wait)[:58]}_reply"
         with self._request("reply", name, {"key": key, **options}, NameOptions, value) as request:
             request.spec["target"], request.decode = wait, lambda value, path: None
         return Step(self._replay, request)
 
+    def _note_captures(self, request: Request, body: Callable[..., Any]) -> None:
+        """Without an input or a key, only these values tell the steps of a loop apart."""
+        is_anonymous = request.user_key is None and "excerpt" not in request.spec
+        if is_anonymous and (values := captured.body_digest(body, self._replay.function.code)):
+            request.spec["excerpt"] = journal.CAPTURES + values
+
     def _derive(self, kind: str, name: str) -> int:
         scope, label = self._replay.current_scope(), f"{kind}({name})"
-        return int(journal.digest(f"{self._replay.task.idempotency_key} {scope.key} {label} {scope.count(label)}"), 16)
+        return int(digest(f"{self._replay.task.idempotency_key} {scope.key} {label} {scope.count(label)}"), 16)
 
     @contextmanager
     def _request(
@@ -228,7 +302,7 @@ class FunctionContext:
         scope, spec = self._replay.current_scope(), {"kind": kind, "source": source_line()}
         request = Request(scope, name, spec=spec, late=options.get("late"), was=options.get("was"))
         try:
-            self._check_names(request)
+            self._set_names(request)
             request.user_key = None if options.get("key") is None else key_text(options["key"])
             request.input = _encode_input(input)
             request.spec |= spec_fields(options, allowed, self._uses) | journal.input_fields(request.input)
@@ -237,13 +311,14 @@ class FunctionContext:
             _json.encode(request.spec)
         except Exception as error:  # noqa: BLE001 - a user's types and annotations can raise anything
             self._replay.refuse(f"step {name!r}: {error}")
+        if not (scope.is_closed or scope.is_finished or self._replay.is_trial or self._replay.journal.has(request.key)):
+            unwinding.stop_if_escaping(self._replay)
 
-    def _check_names(self, request: Request) -> None:
-        for name in (request.name, request.was or request.name):
-            if not isinstance(name, str) or not NAME.fullmatch(name):
-                raise ValueError(f"a name must match {NAME.pattern}; pass a variable part as key=")
-            if name in self._replay.function._retired:
-                raise ValueError(f"the name {name} is retired")
+    def _set_names(self, request: Request) -> None:
+        request.given_name, request.name = request.name, step_id(request.name)
+        request.was = request.was and step_id(request.was)
+        if retired := self._replay.function._retired & {request.name, request.was}:
+            raise ValueError(f"the name {min(retired)} is retired")
         if request.late not in (None, "run", "skip"):
             raise ValueError(f'late is "run" or "skip"; got {request.late!r}')
 
@@ -255,46 +330,25 @@ class _ReplayLogger(logging.LoggerAdapter[logging.Logger]):
         super().__init__(logging.getLogger(f"orbit_sdk.function.{replay.function.name}"), fields)
 
     def isEnabledFor(self, level: int) -> bool:
-        is_dropped = self._replay.is_trial or SCOPE.get(self._replay.root).is_closed
+        scope = SCOPE.get(self._replay.root)
+        is_dropped = self._replay.loop.is_silent or self._replay.is_trial or scope.is_closed or scope.is_finished
         return not self._replay.is_replaying and not is_dropped and super().isEnabledFor(level)
 
     def process(self, message: Any, keywords: Any) -> tuple[Any, Any]:
         return message, keywords | {"extra": {**(self.extra or {}), **(keywords.get("extra") or {})}}
 
 
-def begin(
-    function: Function[Any, Any], task: pb.Task, steps: Sequence[pb.FunctionStep], *, is_sampled: bool = False
-) -> Replay:
-    """Returns a replay of these recorded steps. Its first `advance` starts the code."""
-    steps, inner = split_journal(steps)
-    replay = Replay(function, task, steps, Trials(partial(begin, function, task, steps), len(steps)))
-    if function._retired:
-        harmless = blocks_without_waits(inner)
-        replay.journal.retired_waits.discard(lambda key: name_path(key) in harmless)
-
-    def verify_blocks() -> None:
-        with closing(BlockTrial(function, task, steps, inner, is_sampled=is_sampled)) as trial:
-            _spawn_code(trial)
-            trial.verify(replay)
-
-    replay.verify_blocks = verify_blocks if inner else None
-    _spawn_code(replay)
-    return replay
+def _decode_signal(name: str, decode: _json.Decoder, value: Any, path: str) -> Any:
+    try:
+        return decode(value, "payload")
+    except Exception as error:  # noqa: BLE001 - the constructor of a user's type can raise anything
+        message = f"the signal {name} does not match its type: {error}"
+        raise InvalidSignal(InvalidSignal.CODE, message, retryable=False) from None
 
 
-def _spawn_code(replay: Replay) -> None:
-    function, task = replay.function, replay.task
-
-    async def main() -> Any:
-        try:
-            input = function._decode(_json.parse(task.input), "input")
-        except ValueError as error:
-            if replay.is_replaying:
-                replay.fail(f"the code no longer accepts the execution's input: {error}", "FUNCTION_DIVERGED")
-            raise Failure("INVALID_INPUT", str(error)) from None
-        return await function.code(input, FunctionContext(replay))
-
-    replay.spawn(replay.root, partial(blocks.run_body, replay, main), contextvars.Context())
+def _is_final(request: Request, classes: tuple[type[BaseException], ...], error: BaseException) -> bool:
+    request.raised = type(error)
+    return any(isinstance(it, classes) for it in (error, *_failures._leaves(error, _failures.MAX_DEPTH)))
 
 
 def _encode_input(input: Any) -> bytes:

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Any
 
 from .._handler import Handler, Options, _accepts
 from . import hints, lint
+from .names import step_id
 from .targets import In, Out, Sends, Signal, Target, Task
 
 if TYPE_CHECKING:
@@ -40,7 +41,7 @@ class Function(Target[In, Out]):
         self._decode = hints.decoder(self.input)
         if self.input is type(None):  # An execution that is started without an input gets an empty object.
             self.input, self._decode = Any, lambda value, path: None
-        self._uses, self._retired, self._options = uses, frozenset(retired), options
+        self._uses, self._retired, self._options = uses, frozenset(step_id(name) for name in retired if name), options
         self._contracts = [(f"{name}()", served) for served in (version, *also_serves)]
 
 

@@ -1,6 +1,6 @@
 """The finished blocks of a journal, and the effects in them that the code may no longer have."""
 
-import re
+from bisect import bisect_right
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
@@ -8,10 +8,10 @@ from typing import Any, Literal
 
 from .. import _json
 from .._gen import worker_pb2 as pb
-from .journal import EFFECTS, INPUT_FIELDS, blocks_around, name_of
+from .journal import BLOCKS, EFFECTS, INPUT_FIELDS
+from .names import blocks_around, name_of, name_path
 from .step import Request
 
-INSTANCE = re.compile(r"(\.\w+)@\w+(#\d+)?")
 IF_MOVED = "if it has moved, let the old code finish this run"
 IF_UNCHANGED = (
     "if the code is unchanged, the block reads an outer variable that skipped blocks change: let it reach the step "
@@ -21,9 +21,25 @@ IF_UNCHANGED = (
 Call = tuple[str | None, ...]
 
 
-def name_path(key: str) -> str:
-    """`main.poll@1#7.get@2` becomes `main.poll.get`."""
-    return INSTANCE.sub(r"\1", key)
+class KnownBlocks:
+    """The blocks and iterations that a replay can enter, because the journal has all their steps."""
+
+    def __init__(self, steps: Sequence[pb.FunctionStep], *, is_sampled: bool) -> None:
+        self._keys = {block for step in steps for block in blocks_around(step.step)}
+        if not is_sampled:
+            self._keys |= {step.step for step in steps if step.seq and _json.parse(step.spec)["kind"] in BLOCKS}
+        self._iterations: dict[str, list[int]] = {}
+        parts = (key.rpartition("#") for key in self._keys.union(step.step for step in steps))
+        for repeat, number in sorted((repeat, int(number)) for repeat, _, number in parts if number.isdigit()):
+            self._iterations.setdefault(repeat, []).append(number)
+
+    def __contains__(self, key: str) -> bool:
+        return key in self._keys
+
+    def next_iteration(self, repeat: str, previous: int) -> int:
+        numbers = self._iterations.get(repeat, [])
+        index = bisect_right(numbers, previous)
+        return numbers[index] if index < len(numbers) else previous + 1
 
 
 def split_journal(steps: Sequence[pb.FunctionStep]) -> tuple[list[pb.FunctionStep], list[pb.FunctionStep]]:

@@ -6,7 +6,7 @@ from typing import Any
 
 from .. import _json
 from .._gen import worker_pb2 as pb
-from .journal import blocks_around
+from .names import blocks_around
 
 ATTEMPT_ENDS = {
     "StepSucceeded",

@@ -1,13 +1,14 @@
 """The recorded steps that the code has not yet requested, and their comparison with its requests."""
 
-import hashlib
 import json
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
+from itertools import chain, combinations, islice
 from typing import Any
 
 from .. import _json
 from .._gen import worker_pb2 as pb
 from .loop import Scope
+from .names import blocks_around, digest, is_internal, name_of
 from .retired_waits import RetiredWaits
 from .step import Request
 
@@ -17,27 +18,50 @@ EXCERPT_BYTES = 80
 EFFECTS = ("inline", "task", "workflow", "signal")
 BLOCKS = ("scope", "race", "repeat")
 INPUT_FIELDS = {"digest": "input", "execution": "execution", "key": "correlation key"}
+# The `excerpt` of a step without an input begins with this, if its body has captured values.
+CAPTURES = "captures "
+# Bounds the search for the null members that an input has gained.
+MAX_OMISSIONS = 256
 
 
 def input_fields(payload: bytes) -> dict[str, str]:
     """The `digest` and `excerpt` of an input. Running executions depend on the digest, so it must never change."""
     if payload == b"null":
         return {}
-    canonical = json.dumps(json.loads(payload), sort_keys=True, separators=(",", ":"))
     excerpt = payload[:EXCERPT_BYTES].decode(errors="ignore") + "…" * (len(payload) > EXCERPT_BYTES)
-    return {"digest": digest(canonical), "excerpt": excerpt}
+    return {"digest": _input_digest(json.loads(payload)), "excerpt": excerpt}
 
 
-def digest(text: str) -> str:
-    return hashlib.sha256(text.encode()).hexdigest()[:32]
+def _input_digest(value: Any) -> str:
+    return digest(json.dumps(value, sort_keys=True, separators=(",", ":")))
 
 
-def name_of(key: str) -> str:
-    return key.rpartition(".")[2].partition("@")[0]
+def accept_new_nulls(request: Request, recorded: dict[str, Any]) -> None:
+    """Gives the request the recorded digest, if its input has only gained members that are null."""
+    if recorded.get("digest") in (None, request.spec.get("digest")):
+        return
+    value = json.loads(request.input)
+    paths = sorted(set(_null_paths(value, ())))
+    subsets = chain.from_iterable(combinations(paths, size) for size in range(1, len(paths)))
+    for omitted in chain([paths], islice(subsets, MAX_OMISSIONS)):
+        if _input_digest(_without(value, (), set(omitted))) == recorded["digest"]:
+            request.spec["digest"] = recorded["digest"]
+            return
 
 
-def blocks_around(key: str) -> list[str]:
-    return [key[:index] for index, character in enumerate(key) if character in ".#"]
+def _null_paths(value: Any, path: tuple[str, ...]) -> Iterator[tuple[str, ...]]:
+    """The items of a list share their paths, because they usually have one type."""
+    for name, member in value.items() if isinstance(value, dict) else ():
+        yield from [(*path, name)] if member is None else _null_paths(member, (*path, name))
+    for item in value if isinstance(value, list) else ():
+        yield from _null_paths(item, path)
+
+
+def _without(value: Any, path: tuple[str, ...], omitted: set[tuple[str, ...]]) -> Any:
+    if isinstance(value, dict):
+        kept = (name for name, member in value.items() if member is not None or (*path, name) not in omitted)
+        return {name: _without(value[name], (*path, name), omitted) for name in kept}
+    return [_without(item, path, omitted) for item in value] if isinstance(value, list) else value
 
 
 def difference(request: Request, recorded: dict[str, Any]) -> str | None:
@@ -65,7 +89,16 @@ class Journal:
         # Stopping such a block would compensate the steps that it has finished.
         self.open_retired_block: str | None = None
         self.retired_waits = RetiredWaits()
+        # The steps that the SDK has added for itself. The code does not request them.
+        self.internal: dict[str, pb.FunctionStep] = {}
+        # The steps of finished blocks, if the replay enters those.
+        self.inner: dict[str, dict[str, Any]] = {}
+        # Recorded steps whose body has now captured other values, by `SCOPE.NAME` and the recorded `excerpt`.
+        self._displaced: dict[tuple[str, str], str] = {}
         for step in steps:
+            if is_internal(step.step):
+                self.internal[step.step] = step
+                continue
             spec = _json.parse(step.spec)
             if retired and any(name_of(segment) in retired for segment in step.step[len(path) :].split(".")):
                 if not step.seq and spec["kind"] in BLOCKS:
@@ -83,6 +116,33 @@ class Journal:
             if number.isdigit():
                 self.finished_iterations[repeat] = int(number)
 
+    def add_inner(self, steps: Iterable[pb.FunctionStep]) -> None:
+        for step in steps:
+            if is_internal(step.step):
+                self.internal[step.step] = step
+                continue
+            self.inner[step.step] = _json.parse(step.spec)
+            if step.seq:
+                self.results[step.step] = step
+
+    def has(self, key: str) -> bool:
+        return key in self.unrequested or key in self.inner
+
+    def describe_reordering(self, request: Request) -> str | None:
+        """Finds a loop whose order has changed, although its steps have no input to compare."""
+        group, excerpt = request.key.rpartition("@")[0], request.spec.get("excerpt", "")
+        recorded = (request.recorded or {}).get("excerpt", "")
+        if not excerpt.startswith(CAPTURES) or excerpt == recorded or request.accepts_recorded:
+            return None
+        if other := self._displaced.get((group, excerpt)):
+            return (
+                f"{request} would repeat {other}, whose body had captured the same values; "
+                "the order of these steps has changed, as that of a set does; sort it, or give each step a key"
+            )
+        if recorded.startswith(CAPTURES):
+            self._displaced[group, recorded] = request.key
+        return None
+
     def assign_key(self, request: Request, scope: Scope) -> None:
         """Gives the request its key in the scope, or the key that was recorded under its former name."""
         name, was = request.name, request.was
@@ -95,7 +155,7 @@ class Journal:
                 raise ValueError(f"the key {request.user_key!r} is repeated; keys must be unique per name and scope")
         request.scope, request.key, request.accepts_recorded = scope, f"{scope.key}.{name}@{instance}", was == name
         former_key = f"{scope.key}.{was}@{former}"
-        if was and request.key not in self.unrequested and former_key in self.unrequested:
+        if was and not self.has(request.key) and self.has(former_key):
             request.key, request.accepts_recorded = former_key, True
             scope.count(was if request.user_key is None else f"{was}@{former}")
 

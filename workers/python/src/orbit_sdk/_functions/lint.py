@@ -41,13 +41,13 @@ def check_source(function: Callable[..., Any]) -> None:
     code = function.__code__
     local = {*code.co_varnames, *code.co_cellvars, *code.co_freevars}
     forbidden = [
-        (_lookup(sys.modules.get(module), name.split(".")), advice)
+        (lookup(sys.modules.get(module), name.split(".")), advice)
         for module, names, advice in FORBIDDEN
         for name in names.split()
     ]
     for call in (call for statement in definition.body for call in _calls(statement)):
         root, *path = (text := ast.unparse(call.func)).split(".")
-        called = None if root in local else _lookup(function.__globals__.get(root), path)
+        called = None if root in local else lookup(function.__globals__.get(root), path)
         for other, advice in forbidden:
             if called is not None and type(called) is type(other) and called == other:
                 source = f"{Path(code.co_filename).name}:{first_line + call.lineno - 1}"
@@ -62,7 +62,7 @@ def _calls(node: ast.AST) -> Iterator[ast.Call]:
             yield from _calls(child)
 
 
-def _lookup(value: Any, path: list[str]) -> Any:
+def lookup(value: Any, path: list[str]) -> Any:
     """Follows the attributes of modules and classes only, since those of other objects can have side effects."""
     for name in path:
         value = getattr(value, name, None) if inspect.ismodule(value) or inspect.isclass(value) else None

@@ -1,12 +1,16 @@
-"""A deterministic event loop without timers, threads or sockets. Each activation has its own."""
+"""A deterministic event loop without a clock, threads or sockets. Each activation has its own."""
 
 import asyncio
 import contextvars
+import inspect
 import logging
+import sys
 import zlib
 from collections import deque
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, NoReturn
+
+from .captured import Snapshot
 
 log = logging.getLogger("orbit_sdk")
 
@@ -14,9 +18,6 @@ log = logging.getLogger("orbit_sdk")
 CANCEL_ROUNDS = 16
 
 REFUSED_METHODS = {
-    "a timer; use ctx.sleep, or the timeout of a step": "call_later call_at",
-    # anyio reads the clock before it starts a thread.
-    "a clock, timer or thread; use ctx.now, ctx.sleep or ctx.step": "time",
     "a thread; use ctx.step": "run_in_executor",
     "a process or pipe; use ctx.step": "subprocess_exec subprocess_shell connect_read_pipe connect_write_pipe",
     "a socket; use ctx.step": (
@@ -29,12 +30,23 @@ REFUSED_METHODS = {
 class Scope:
     """The running code of a function, scope, race or iteration."""
 
-    def __init__(self, key: str, depth: int = 0, *, late_root: str | None = None) -> None:
-        self.key, self.depth, self.late_root = key, depth, late_root
+    def __init__(
+        self, key: str, kind: str = "function", parent: "Scope | None" = None, *, late_root: str | None = None
+    ) -> None:
+        self.key, self.kind, self.parent, self.late_root = key, kind, parent, late_root
+        self.depth: int = parent.depth + 1 if parent else 0
         # True unless the journal has this scope.
         self.is_new = False
+        # True if the journal has its result, or that of a block around it. Its code then adds nothing.
+        self.is_finished = False
         self.is_closed = False
-        self.tasks: dict[asyncio.Task[Any], None] = {}
+        # True if the code has closed it by returning or by continuing as new.
+        self.has_returned = False
+        # True if it has only started waits and sleeps.
+        self.only_waits = True
+        # For a scope or iteration, the outer state when its body began.
+        self.snapshot: Snapshot | None = None
+        self.tasks: dict[Task, None] = {}
         self.open_steps: dict[str, None] = {}
         # The source line of each step that was created but not yet awaited.
         self.unawaited: dict[str, str] = {}
@@ -49,14 +61,58 @@ SCOPE: contextvars.ContextVar[Scope] = contextvars.ContextVar("orbit_sdk.scope")
 
 
 class Task(asyncio.Task[Any]):
-    """A task with a reproducible hash, because `asyncio.wait` and task groups iterate over sets of tasks."""
+    """A task with a reproducible hash, because `asyncio.wait` and task groups iterate over sets of tasks.
 
-    def __init__(self, identity: str, coroutine: Any, **options: Any) -> None:
+    It also notes which of asyncio's combinators watch it.
+    """
+
+    def __init__(self, identity: str, scope: Scope, coroutine: Any, **options: Any) -> None:
         self._hash = zlib.crc32(identity.encode())
+        self.identity, self.scope = identity, scope
+        self.parent = current_task() if options["loop"].is_running() else None
+        # True if it runs the body of its scope.
+        self.is_main = scope.counts["task()"] == 1
+        # The callbacks of the `gather` calls that have it.
+        self._gathers: list[Any] = []
+        # True once `asyncio.wait` or `as_completed` has it.
+        self.is_raced = False
+        # True if an `asyncio.wait` has returned without it.
+        self.is_loser = False
+        # True if a timeout has cancelled it, but it went on with the result of a step.
+        self.is_overdue = False
         super().__init__(coroutine, **options)
 
     def __hash__(self) -> int:
         return self._hash
+
+    def add_done_callback(self, callback: Any, /, **options: Any) -> None:
+        if getattr(callback, "__module__", None) == "asyncio.tasks":
+            if callback.__qualname__.startswith("gather."):
+                self._gathers.append(callback)
+            self.is_raced |= callback.__name__ in ("_on_completion", "_handle_completion")
+        super().add_done_callback(callback, **options)
+
+    def remove_done_callback(self, callback: Any, /) -> int:
+        self.is_loser |= self.is_raced and not self.done()
+        return super().remove_done_callback(callback)
+
+    def cancel(self, msg: Any = None) -> bool:
+        # asyncio would count the exception as retrieved. That is right for a single step, which is no longer needed.
+        if self.done() and inspect.iscoroutine(self.get_coro()):
+            return False
+        return super().cancel(msg)
+
+    def gathers(self, *, return_exceptions: bool = False) -> list[asyncio.Future[Any]]:
+        """The futures of the `gather` calls that have this task, and this argument."""
+        variables = (inspect.getclosurevars(callback).nonlocals for callback in self._gathers)
+        return [
+            it["outer"] for it in variables if "outer" in it and bool(it.get("return_exceptions")) == return_exceptions
+        ]
+
+
+def current_task() -> Task | None:
+    task = asyncio.current_task()
+    return task if isinstance(task, Task) else None
 
 
 if TYPE_CHECKING:
@@ -66,10 +122,22 @@ else:
 
 
 class Loop(EventLoop):  # type: ignore[misc]
-    """Runs callbacks in order. It calls `refuse` with a message when the code attempts I/O."""
+    """Runs callbacks in order. It calls `refuse` with a message when the code attempts I/O.
 
-    def __init__(self, seed: str, root: Scope, refuse: Callable[[str], NoReturn]) -> None:
-        self._seed, self._root, self.refuse = seed, root, refuse
+    `start_timer` takes seconds, and returns a future that is done after them.
+    """
+
+    def __init__(
+        self,
+        seed: str,
+        root: Scope,
+        refuse: Callable[[str], NoReturn],
+        start_timer: Callable[[float], asyncio.Future[Any]],
+    ) -> None:
+        self._seed, self._root, self.refuse, self._start_timer = seed, root, refuse, start_timer
+        self._timers: dict[int, asyncio.Future[Any]] = {}
+        # The tasks that have raised an exception.
+        self.failed_tasks: list[Task] = []
         self._ready: deque[asyncio.Handle] = deque()
         self._closing: list[Scope] = []
         self.runs = 0
@@ -113,6 +181,41 @@ class Loop(EventLoop):  # type: ignore[misc]
             self.refuse("another thread wakes the code; use ctx.step")
         return self.call_soon(callback, *arguments, context=context)
 
+    def time(self) -> float:
+        """Always 0, so that asyncio's own deadlines are delays. anyio reads the clock before it starts a thread."""
+        self._require_asyncio("a clock, timer or thread; use ctx.now, ctx.sleep or ctx.step")
+        return 0.0
+
+    def call_later(self, delay: float, callback: Any, *arguments: Any, context: Any = None) -> asyncio.TimerHandle:
+        self._require_asyncio("a timer; use ctx.sleep, or the timeout of a step")
+        handle = asyncio.TimerHandle(delay, callback, arguments, self, context)
+
+        def start() -> None:
+            self._timers[id(handle)] = timer = self._start_timer(delay)
+            timer.add_done_callback(fire)
+
+        def fire(timer: asyncio.Future[Any]) -> None:
+            if not self._timers.pop(id(handle), None):
+                return
+            # After an edit, the record can be that of another timer, which was cancelled.
+            if timer.exception():
+                start()
+            else:
+                handle._run()
+
+        start()
+        return handle
+
+    call_at = call_later
+
+    def _timer_handle_cancelled(self, handle: asyncio.TimerHandle) -> None:
+        if timer := self._timers.pop(id(handle), None):
+            timer.cancel()
+
+    def _require_asyncio(self, usage: str) -> None:
+        if not sys._getframe(2).f_globals.get("__name__", "").startswith("asyncio."):
+            self.refuse(f"outside a step, the code uses {usage}")
+
     def create_future(self) -> asyncio.Future[Any]:
         return asyncio.Future(loop=self)
 
@@ -122,10 +225,15 @@ class Loop(EventLoop):  # type: ignore[misc]
             context.run(SCOPE.set, SCOPE.get(self._root))
         scope = context[SCOPE]
         identity = f"{self._seed} {scope.key} {scope.count('task()')}"
-        task = Task(identity, coroutine, loop=self, name=name, context=context)
+        task = Task(identity, scope, coroutine, loop=self, name=name, context=context)
         scope.tasks[task] = None
-        task.add_done_callback(scope.tasks.pop)
+        task.add_done_callback(self._on_task_end)
         return task
+
+    def _on_task_end(self, task: Task) -> None:
+        del task.scope.tasks[task]
+        if task._log_traceback and (not task.scope.is_closed or (task.scope.has_returned and not task.cancelling())):
+            self.failed_tasks.append(task)
 
     def call_exception_handler(self, context: dict[str, Any]) -> None:
         if isinstance(error := context.get("exception"), Exception) and not self.is_silent:

@@ -14,6 +14,7 @@ Duration = timedelta | float | str
 
 UNIT_MS = {"ms": 1, "s": 1000, "m": 60_000, "h": 3_600_000, "d": 86_400_000}
 DURATION_PART = r"(\d+(?:\.\d+)?)(ms|s|m|h|d)"
+MAX_DURATION_MS = 100 * 365 * UNIT_MS["d"]
 DURATIONS = ("timeout", "queue_timeout", "heartbeat_timeout", "deadline", "initial_delay", "max_delay")
 
 
@@ -25,7 +26,8 @@ class Retry(TypedDict, total=False):
     multiplier: float
     max_delay: Duration
     jitter: float
-    non_retryable: Sequence[str]
+    non_retryable: Sequence[str | type[BaseException]]
+    """Error codes. An inline step or a scope also takes exception classes."""
 
 
 class NameOptions(TypedDict, total=False):
@@ -58,12 +60,20 @@ class TaskOptions(FailureOptions, total=False):
     heartbeat_timeout: Duration | None
 
 
+class RetriedScopeOptions(ScopeOptions, total=False):
+    retry: Retry | None
+
+
 class SendOptions(ScopeOptions, FailureOptions, total=False):
     pass
 
 
 class StepOptions(ScopeOptions, TaskOptions, total=False):
     pass
+
+
+class StartOptions(StepOptions, total=False):
+    id: str | None
 
 
 class CallOptions(StepOptions, total=False):
@@ -83,9 +93,20 @@ def milliseconds(duration: Duration) -> int:
     if isinstance(duration, str) and re.fullmatch(f"(?:{DURATION_PART})+", duration):
         return round(sum(float(number) * UNIT_MS[unit] for number, unit in re.findall(DURATION_PART, duration)))
     seconds = duration.total_seconds() if isinstance(duration, timedelta) else duration
-    if isinstance(seconds, bool) or not isinstance(seconds, int | float) or not 0 <= seconds < math.inf:
-        raise ValueError(f'a duration is a timedelta, seconds or a text such as "3d", from 0 up; got {duration!r}')
-    return round(seconds * 1000)
+    if isinstance(seconds, bool) or not isinstance(seconds, int | float) or not -math.inf < seconds < math.inf:
+        raise ValueError(f'a duration is a timedelta, seconds or a text such as "3d"; got {duration!r}')
+    return max(0, round(seconds * 1000))  # The time until a date is negative once that has passed.
+
+
+def take_error_classes(options: Mapping[str, Any]) -> tuple[dict[str, Any], tuple[type[BaseException], ...]]:
+    """Separates the classes in `non_retryable`, which only the worker can match."""
+    retry = options.get("retry")
+    listed = retry.get("non_retryable") if isinstance(retry, Mapping) else None
+    if not retry or not isinstance(listed, list | tuple):
+        return dict(options), ()
+    classes = tuple(it for it in listed if isinstance(it, type) and issubclass(it, BaseException))
+    codes = [it for it in listed if it not in classes]
+    return {**options, "retry": {**retry, "non_retryable": codes}}, classes
 
 
 def key_text(key: str | int) -> str:
@@ -108,6 +129,8 @@ def spec_fields(options: Mapping[str, Any], allowed: Any, uses: Uses) -> dict[st
             fields[name] = spec_fields(value, Retry, uses)
         elif name == "compensate":
             fields[name] = _compensation(value if isinstance(value, Compensation) else Compensation(value), uses)
+        elif name == "non_retryable" and any(isinstance(it, type) for it in value):
+            raise TypeError("only an inline step or a scope takes classes in non_retryable; list error codes")
         elif name == "on_failure":
             if value != "suspend":
                 raise ValueError('on_failure can only be "suspend"; catch StepFailed to continue')

@@ -3,25 +3,27 @@
 Recorded and new results take the same path: one at a time, in history order, each after the code has blocked.
 """
 
-import asyncio
 import contextvars
-import heapq
 import time
-from collections import deque
+from collections import Counter, deque
 from collections.abc import Awaitable, Callable, Generator, Iterable
-from contextlib import suppress
-from datetime import UTC, datetime
 from typing import Any, NoReturn
 
 from .. import _failures, _json
 from .._context import current_context
 from .._errors import Failure
 from .._gen import worker_pb2 as pb
+from . import background, journal, waiting
+from .captured import Snapshot
 from .definition import Function
-from .finished_blocks import RecordedEffect, UnverifiedEffects, has_changed
-from .journal import SKIPPED, Journal, blocks_around, difference
+from .finished_blocks import KnownBlocks, RecordedEffect, UnverifiedEffects, has_changed
+from .gate import Gate, Pending
+from .journal import SKIPPED, Journal, difference
 from .loop import SCOPE, Loop, Scope
-from .step import UNKNOWN_LINE, Abort, Request, StepFailed, source_line
+from .names import blocks_around, name_path
+from .results import Results
+from .signals import Signals
+from .step import Abort, Request, source_line
 from .trials import Trials
 
 IDLE_SECONDS = 300.0
@@ -35,21 +37,32 @@ class Replay:
     ) -> None:
         self.function, self.task = function, task
         # None after the replay, because it holds the whole journal.
-        self._trials = trials
+        self.trials = trials
         # Runs the trial of the finished blocks, before the code starts.
         self.verify_blocks: Callable[[], None] | None = None
         self.unverified = UnverifiedEffects()
         # True if the sample has left a doubt. The code then does not start.
         self.needs_full_journal = False
+        # The finished blocks whose code runs again.
+        self.entered: KnownBlocks | None = None
+        # True if the code of a block has changed a variable outside it.
+        self.has_outer_writes = False
         self.build_id = ""
+        self.idle_seconds = IDLE_SECONDS
+        # Starts an execution with the worker's credentials.
+        self.start_execution: Callable[..., object] | None = None
         self.is_trial = False
-        self.root = Scope(task.step_id.rpartition(".")[0])
-        self.journal = Journal(self.root.key, steps, function._retired)
-        self.loop = Loop(task.idempotency_key, self.root, self.refuse)
-        self.outbox: deque[pb.FunctionEntry] = deque()
-        self.failure: Failure | None = None
         # True under `orbit test`, where mocks replace the bodies.
         self.is_mocked = False
+        self.root = Scope(task.step_id.rpartition(".")[0])
+        self.journal = Journal(self.root.key, steps, function._retired)
+        self.loop = Loop(task.idempotency_key, self.root, self.refuse, lambda delay: waiting.start_timer(self, delay))
+        self.outbox: deque[pb.FunctionEntry] = deque()
+        self.signals = Signals()
+        self.gate = Gate(self.outbox, self._is_void)
+        self.results = Results(self)
+        self._failed_tasks = background.FailedTasks(self)
+        self.failure: Failure | None = None
         # Requested steps whose result is not yet delivered.
         self.open: dict[str, Request] = {}
         # Open inline steps whose body is not running.
@@ -60,15 +73,16 @@ class Replay:
         self.discarded: list[Request] = []
         # Inline steps whose body has used the context.
         self.invalid_bodies: set[str] = set()
+        # Open blocks whose end is decided, so that the node would ignore further entries for them.
+        self.decided: set[str] = set()
         # Open steps that get a result without further code. Long sleeps are kept apart.
         self._expected: set[str] = set()
         self._long_sleeps: set[str] = set()
         self._late: set[str] = set()
-        self._results: list[tuple[float, str, pb.FunctionStep]] = []
-        # Entries with their late roots, and steps with late="skip", that wait for the end of the replay.
-        self._held: list[tuple[pb.FunctionEntry, str | None]] = [
-            (pb.FunctionEntry(action="cancel", step=key), None) for key in self.journal.to_cancel
-        ]
+        # The open scopes by their path of names. A sample has only the newest of each.
+        self._scope_paths: Counter[str] = Counter()
+        # Entries, and steps with late="skip", that wait until the code is blocked after the end of the replay.
+        self._held = [Pending(pb.FunctionEntry(action="cancel", step=key)) for key in self.journal.to_cancel]
         self._skippable: list[Request] = []
         if block := self.journal.open_retired_block:
             self.fail(f"the retired step {block} is still open; keep its code until it ends", "FUNCTION_DIVERGED")
@@ -89,10 +103,14 @@ class Replay:
         return key in self.open and len(self.open) == self.open[key].scope.depth + 1 and not self.is_replaying
 
     def receive(self, result: pb.FunctionStep) -> None:
-        if result.step in self.open:
-            heapq.heappush(self._results, (result.seq, result.step, result))
-        elif result.step in self.journal.unrequested:
-            self.journal.results[result.step] = result
+        key = result.step
+        self._failed_tasks.receive(result)
+        if key in self.open or key in self.gate.stopping or key in self.signals.stopped:
+            self.results.add(result)
+            if key in self.open and self.open[key].inner:
+                self.decided.add(key)
+        elif key in self.journal.unrequested:
+            self.journal.results[key] = result
         else:
             self.journal.retired_waits.update(result)
 
@@ -107,19 +125,20 @@ class Replay:
             self.loop.run_until_blocked()
             if self.failure or (self.is_trial and not self.is_replaying):
                 return
-            if self._results:
-                self._deliver(heapq.heappop(self._results)[2])
-            elif self._skippable:
-                self._decide_skips()
-            else:
+            if self.results.deliver_next():
+                continue
+            if not self._skippable:
                 break
-        if not self.is_replaying:
-            self._trials = None
-            self._release_held()
-            if not (self.root.is_closed or self._expected or self._long_sleeps):
-                self.fail(f"the code waits for something that is not a step, at {self._waiting_line()}; use ctx.step")
-        else:
+            self._decide_skips()
+        if self.is_replaying:
             self._release_late_steps()
+            return
+        self._failed_tasks.review()
+        self._release_held()
+        self.signals.report(self.task.execution_id)
+        self.trials = None
+        if not (self.root.is_closed or self._expected or self._long_sleeps):
+            self.fail(self._failed_tasks.describe_first() or background.describe_foreign_wait(self))
 
     def close(self) -> None:
         """Unwinds the code, which can add no more steps."""
@@ -149,53 +168,54 @@ class Replay:
     def spawn(self, scope: Scope, code: Callable[[Scope], Awaitable[None]], variables: contextvars.Context) -> None:
         async def run() -> None:
             try:
-                if not scope.is_closed:
+                if not scope.is_closed or scope.has_returned:
                     await code(scope)
             except BaseException as error:  # noqa: BLE001 - even SystemExit fails only the activation
                 # Outside the loop, this is the garbage collector. A traceback there breaks `ast.parse` in Python 3.11.
                 if self.loop.is_running() and not scope.is_closed and not self.failure:
-                    self._on_bug(error)
+                    self.on_bug(error)
 
         variables.run(SCOPE.set, scope)
         self.loop.create_task(run(), context=variables)
 
     def wait_for(self, request: Request) -> Generator[Any, Any, Any]:
-        scope, request.future = self.current_scope(), self.loop.create_future()
-        if not scope.is_closed and not self.failure:
-            if scope is not request.scope:
-                self.refuse(f"{request} is awaited in another scope; create it in the scope that awaits it")
-            self.start(request)
-        try:
-            return (yield from request.future.__await__())
-        except asyncio.CancelledError:
-            if request.key in self.open and not scope.is_closed:
-                self._cancel(request)
-            raise
+        return waiting.wait_for(self, request)
 
     def start(self, request: Request) -> None:
         while self.discarded:
             if not (discarded := self.discarded.pop()).scope.is_closed:
                 self.fail(f"{discarded} is never awaited")
-        key = request.key
-        self.open[key], request.scope.open_steps[key] = request, None
-        if request.late_root:
+        key, scope = request.key, request.scope
+        self.open[key], scope.open_steps[key] = request, None
+        if request.late_root and not scope.is_finished:
             self._late.add(key)
-        if (recorded := self.journal.unrequested.pop(key, None)) is not None:
+        if scope.is_finished or key in self.journal.inner:
+            self._start_finished(request)
+        elif (recorded := self.journal.unrequested.pop(key, None)) is not None:
             self._resume(request, recorded)
-        elif request.late == "skip" and self.is_replaying and not request.scope.is_new:
+        elif request.late == "skip" and self.is_replaying and not scope.is_new:
             self._skippable.append(request)
         else:
             self._add(request)
 
+    def open_internal(self, request: Request) -> None:
+        """Opens an inline step that the SDK has added for itself."""
+        self.open[request.key], request.scope.open_steps[request.key] = request, None
+        self.undispatched.add(request.key)
+
     def end(self, scope: Scope, entry: pb.FunctionEntry) -> None:
         """Ends a scope or the function with this entry."""
         if not scope.is_closed:
-            self._emit(entry, late_root=scope.late_root)
             self._close_scope(scope)
+            self.emit(entry, scope)
             self.expect_result(scope)
+            if scope.parent and scope.parent.kind == "race":
+                self.decided.add(scope.parent.key)
 
     def next_iteration(self, repeat: str, previous: int) -> int:
         """A repeat begins with its last finished iteration, whose result is the state."""
+        if self.entered:
+            return self.entered.next_iteration(repeat, previous)
         return previous + 1 if previous else self.journal.finished_iterations.get(repeat, 1)
 
     def expect_result(self, scope: Scope) -> None:
@@ -207,8 +227,8 @@ class Replay:
         roots = {self.open[key].late_root for key in self._late if key in self._expected or key in self._long_sleeps}
         return sorted(filter(None, roots - self._unreplayed_blocks()))
 
-    def _on_bug(self, error: BaseException) -> None:
-        self.failure = _failures.unhandled(error, stack_trace=self.function._options.stack_traces)
+    def on_bug(self, error: BaseException) -> None:
+        self.failure = self.failure or _failures.unhandled(error, stack_trace=self.function._options.stack_traces)
 
     def _unreplayed_blocks(self) -> set[str]:
         """A late block must first replay its own steps, or a renamed one would run again."""
@@ -219,36 +239,67 @@ class Replay:
     def _release_late_steps(self) -> None:
         """The code is blocked before the end of the journal. Only a late step can explain that."""
         if not self.awaited_late_roots():
-            added = (self.open.get(entry.step) for entry, _ in self._held if entry.action == "add")
+            added = (self.open.get(it.entry.step) for it in self._held if it.request)
             self.fail(self.journal.describe_missing(next(filter(None, added), None)), "FUNCTION_DIVERGED")
         if self.failure or self.is_trial:
             return
-        assert self._trials
+        assert self.trials
         blocked = self._unreplayed_blocks()
-        released = [(entry, root) for entry, root in self._held if root and root not in blocked]
-        for entry, root in released:
-            if entry.action != "add" or (spec := _json.parse(entry.spec)).get("digest") == SKIPPED:
+        released = [it for it in self._held if it.late_root and it.late_root not in blocked]
+        for entry, root in ((it.entry, it.late_root) for it in released if it.request):
+            if not root or (spec := _json.parse(entry.spec)).get("digest") == SKIPPED:
                 continue
-            if (reason := self._trials.describe_failure(root)) is not None:
+            if (reason := self.trials.describe_failure(root)) is not None:
                 message = f"the late step {entry.step} at {spec['source']} could repeat a recorded step"
                 self.fail(f"{message}; in a trial replay where late steps return None: {reason}", "FUNCTION_DIVERGED")
                 return
             if (new := self.open.get(entry.step)) and (doubt := self.unverified.describe_conflict(new, is_late=True)):
                 self.fail(doubt, "FUNCTION_DIVERGED")
                 return
-        self.outbox.extend(entry for entry, _ in released)
-        self._held = [(entry, root) for entry, root in self._held if not root or root in blocked]
+        self.gate.send(released)
+        self._held = [it for it in self._held if not it.late_root or it.late_root in blocked]
+
+    def note_recorded(self, request: Request, recorded: dict[str, Any]) -> None:
+        request.recorded = recorded
+        request.is_skipped = recorded.get("digest") == SKIPPED
+        journal.accept_new_nulls(request, recorded)
+        self._note_step(request)
+
+    def _note_step(self, request: Request) -> None:
+        """The node has this step, or will have it."""
+        request.scope.only_waits &= request.kind in ("await", "sleep", "sleep_until")
+        self.signals.note_step(request)
+
+    def _start_finished(self, request: Request) -> None:
+        """Gives the code of a finished block its results again, for the sake of its outer variables."""
+        if recorded := self.journal.inner.pop(request.key, None):
+            self.note_recorded(request, recorded)
+        self._enter_finished(request)
+        if result := self.journal.results.pop(request.key, None):
+            self.receive(result)
+        elif request.late and not recorded:
+            self.results.add_null(request, 0)
+
+    def _enter_finished(self, request: Request) -> None:
+        if request.enter and self.entered and request.key in self.entered:
+            self.begin(request, request.recorded or {})
+            if request.inner:
+                request.inner.is_finished = True
 
     def _resume(self, request: Request, recorded: dict[str, Any]) -> None:
-        request.is_skipped = recorded.get("digest") == SKIPPED
+        self.note_recorded(request, recorded)
         if request.accepts_recorded and has_changed(request, recorded):
             self._guard(request, recorded)
-        if not request.is_skipped and request.kind != "iteration" and (message := difference(request, recorded)):
+        # A published value is no effect. In a test the code is unchanged, so another value shows a broken rule.
+        request.accepts_recorded |= request.kind == "publish" and not self.is_mocked
+        is_compared = not (request.is_skipped or request.kind == "iteration")
+        if message := is_compared and (difference(request, recorded) or self.journal.describe_reordering(request)):
             self.fail(message, "FUNCTION_DIVERGED")
         elif result := self.journal.results.pop(request.key, None):
+            self._enter_finished(request)
             self.receive(result)
         else:
-            self._begin(request, recorded)
+            self.begin(request, recorded)
 
     def _guard(self, request: Request, recorded: dict[str, Any]) -> None:
         """`was` has accepted another input, so the recorded call may now be elsewhere."""
@@ -260,30 +311,42 @@ class Replay:
 
     def _add(self, request: Request) -> None:
         message = self.journal.retired_waits.describe_conflict(request) or self.unverified.describe_conflict(request)
-        if message:
+        if message := message or self.journal.describe_reordering(request):
             self.fail(message, "FUNCTION_DIVERGED")
-        elif request.kind != "iteration":
-            if self.build_id and not self.unverified.effects:
+        elif request.kind != "iteration" and not self._is_void(request.scope):
+            self._note_step(request)
+            if self.build_id and self._is_sample_enough():
                 request.spec["build_id"] = self.build_id
             entry = pb.FunctionEntry(action="add", step=request.key, spec=_json.encode(request.spec))
             is_local = request.kind == "repeat" or (request.kind == "inline" and not self.is_mocked)
             if request.input != b"null" and (not is_local or "compensate" in request.spec):
                 entry.payload = request.input
-            self._emit(entry, late_root=request.late_root)
-        self._begin(request, request.spec)
+            self.emit(entry, request.scope, request)
+        self.begin(request, request.spec)
 
-    def _begin(self, request: Request, spec: dict[str, Any]) -> None:
+    def _is_sample_enough(self) -> bool:
+        """Of two open scopes with one path, the older may yet change an outer variable."""
+        has_twins = self._scope_paths.total() > len(self._scope_paths)
+        return not (self.unverified.effects or self.has_outer_writes or has_twins)
+
+    def begin(self, request: Request, spec: dict[str, Any]) -> None:
         if request.enter and not request.is_skipped:
-            request.inner = Scope(request.key, request.scope.depth + 1, late_root=request.late_root)
+            request.inner = Scope(request.key, request.kind, request.scope, late_root=request.late_root)
             request.inner.is_new = request.scope.is_new if request.kind == "iteration" else spec is request.spec
             self.spawn(request.inner, request.enter, request.variables)
             return
-        seconds = spec.get("ms", 0) / 1000 - (time.time() if spec["kind"] == "sleep_until" else 0)
-        (self._long_sleeps if seconds > IDLE_SECONDS else self._expected).add(request.key)
-        if spec["kind"] == "inline":
+        seconds = spec.get("ms", 0) / 1000 - (time.time() if spec.get("kind") == "sleep_until" else 0)
+        (self._long_sleeps if seconds > self.idle_seconds else self._expected).add(request.key)
+        if spec.get("kind") == "inline":
             self.undispatched.add(request.key)
             if "timeout_ms" in spec or "heartbeat_timeout_ms" in spec:
                 self.timed_bodies.add(request.key)
+
+    def watch(self, scope: Scope, body: object) -> None:
+        """The body of a scope or iteration begins."""
+        if not self.has_outer_writes:
+            self._scope_paths[name_path(scope.key)] += 1
+            scope.snapshot = Snapshot(body, self.function.code)
 
     def _decide_skips(self) -> None:
         """A run has passed a new step if the code is blocked while recorded steps remain."""
@@ -295,83 +358,46 @@ class Replay:
             if request.key in self.open:
                 self._add(request)
 
-    def _cancel(self, request: Request) -> None:
-        self._forget(request)
+    def cancel(self, request: Request) -> None:
+        self.signals.note_stop(request)
+        self.forget(request)
         if request not in self._skippable:
-            self._emit(pb.FunctionEntry(action="cancel", step=request.key), late_root=request.late_root)
+            self.gate.note_cancel(request)
+            entry = pb.FunctionEntry(action="cancel", step=request.key)
+            if not self._is_void(request.scope):
+                self._held.append(Pending(entry, request.late_root))
 
-    def _emit(self, entry: pb.FunctionEntry, *, late_root: str | None) -> None:
-        self._held.append((entry, late_root))
-        if not self.is_replaying:
-            self._release_held()
+    def emit(self, entry: pb.FunctionEntry, scope: Scope, request: Request | None = None) -> None:
+        if not self._is_void(scope):
+            follows = tuple(self.gate.just_cancelled) if request else ()
+            self._held.append(Pending(entry, (request or scope).late_root, request, follows))
+
+    def _is_void(self, scope: Scope | None) -> bool:
+        while scope and not scope.is_finished and scope.key not in self.decided:
+            scope = scope.parent
+        return scope is not None
 
     def _release_held(self) -> None:
-        for entry, _ in self._held if self.unverified.effects else ():
-            if entry.spec and (new := self.open.get(entry.step)) and (doubt := self.unverified.describe_conflict(new)):
+        for it in self._held if self.unverified.effects else ():
+            if it.request and not it.request.is_forgotten and (doubt := self.unverified.describe_conflict(it.request)):
                 self.fail(doubt, "FUNCTION_DIVERGED")
-        self.outbox.extend(entry for entry, _ in self._held)
-        self._held.clear()
+        self.gate.send(self._held)
+        self._held = []
 
-    def _deliver(self, result: pb.FunctionStep) -> None:
-        if (request := self.open.get(result.step)) is None:
-            return
-        self._forget(request)
-        if self._trials and request.late and not request.is_skipped:
-            self._trials.results[request.key] = result
-        if request.inner and not request.inner.is_new:
-            self.journal.drop_below(request.key)
-        if request.future is None:  # A step of a race.
-            self.expect_result(request.scope)
-        elif result.HasField("error_code"):
-            details = _json.parse(result.payload)
-            error = StepFailed(result.error_code, result.error_message, unknown=result.unknown, details=details)
-            error.step = result.step
-            request.future.set_exception(error)
-        else:
-            try:
-                request.future.set_result((_mocked_value if self.is_mocked else _value)(request, result))
-            except Exception as error:  # noqa: BLE001 - the constructor of a user's type can raise anything
-                self.fail(f"the result of {request} does not match its type: {error}")
-
-    def _forget(self, request: Request) -> None:
+    def forget(self, request: Request) -> None:
         del self.open[request.key], request.scope.open_steps[request.key]
-        for keys in (self._expected, self._long_sleeps, self._late, self.undispatched, self.timed_bodies):
-            keys.discard(request.key)
+        request.is_forgotten = True
         if request.inner and not request.inner.is_closed:
             self._close_scope(request.inner)
+        for keys in (self._expected, self._long_sleeps, self._late, self.undispatched, self.timed_bodies, self.decided):
+            keys.discard(request.key)
 
     def _close_scope(self, scope: Scope) -> None:
         self.loop.close_scope(scope)
         for key in list(scope.open_steps):
-            self._forget(self.open[key])
-
-    def _waiting_line(self) -> str:
-        scope = next((request.inner for request in reversed(self.open.values()) if request.inner), self.root)
-        line = UNKNOWN_LINE
-        for task in scope.tasks:
-            coroutine: Any = task.get_coro()
-            with suppress(AttributeError):  # The chain ends with a future.
-                while True:
-                    line = found if (found := source_line(coroutine.cr_frame)) != UNKNOWN_LINE else line
-                    coroutine = coroutine.cr_await
-        return line
-
-
-def _value(request: Request, result: pb.FunctionStep) -> Any:
-    if request.is_skipped:
-        return None
-    if request.kind == "value":
-        return datetime.fromtimestamp(result.finished_at_ms / 1000, UTC)
-    return request.decode(_json.parse(result.payload), "result")
-
-
-def _mocked_value(request: Request, result: pb.FunctionStep) -> Any:
-    """A task without a mock returns `{}`, which must also serve a handler that returns None."""
-    try:
-        return _value(request, result)
-    except ValueError as error:
-        if result.payload != b"{}" or request.kind != "task":
-            raise
-        with suppress(ValueError):
-            return request.decode(None, "result")
-        raise ValueError(f"{error}; mock its output") from None
+            self.signals.note_stop(self.open[key])
+            self.forget(self.open[key])
+        if scope.snapshot:
+            self._scope_paths -= Counter([name_path(scope.key)])
+            self.has_outer_writes = self.has_outer_writes or scope.snapshot.has_changed()
+            scope.snapshot = None

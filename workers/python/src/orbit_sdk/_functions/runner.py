@@ -5,8 +5,9 @@ import queue
 import sys
 import threading
 import time
-from collections import OrderedDict
+from collections import Counter, OrderedDict
 from collections.abc import Callable, Mapping
+from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
@@ -15,17 +16,26 @@ from .._errors import Failure
 from .._gen import worker_pb2 as pb
 from .._session import Job, Session
 from ..events import FunctionReplayed
-from . import replay
 from .activation import Activation
 from .build_id import build_id
 from .definition import Function
 from .slots import Slots
 from .step import source_line
 
-MAX_IDLE = 1000
 SWEEP_SECONDS = 1
 # 20 seconds of the supervisor's ticks. Unlike a clock, they stop while the process is frozen.
 BLOCKED_TICKS = 400
+# How often a worker gives back one attempt that has diverged. Idle workers take turns, so a few times are enough.
+PASSES = 3
+MAX_PASSED_ATTEMPTS = 10_000
+
+
+@dataclass(frozen=True)
+class Parking:
+    """When idle functions leave the worker's memory."""
+
+    after_seconds: float
+    max_idle: int
 
 
 class Replaced(SystemExit):
@@ -43,7 +53,11 @@ class Runner:
         emit: Callable[[FunctionReplayed], None],
         *,
         has_tasks: bool,
+        parking: Parking,
+        start_execution: Callable[..., object],
     ) -> None:
+        self.parking, self.start_execution = parking, start_execution
+        self._passes: Counter[tuple[str, str, int]] = Counter()
         self._functions, self.session, self._start_jobs, self.emit = functions, session, start_jobs, emit
         self.build_id = build_id(it.code for it in functions.values()) if functions else ""
         self.slots = Slots(session, start_jobs, has_tasks=has_tasks)
@@ -95,6 +109,14 @@ class Runner:
             activation.on_response(request, response, jobs)
 
         self.session.update_function(request, lambda *reply: self._post(activation, partial(respond, *reply)))
+
+    def may_pass_on(self, task: pb.Task) -> bool:
+        """Counts a divergence of this attempt. False once it should fail."""
+        if len(self._passes) >= MAX_PASSED_ATTEMPTS:
+            del self._passes[next(iter(self._passes))]
+        attempt = task.idempotency_key, task.step_id, task.attempt
+        self._passes[attempt] += 1
+        return self._passes[attempt] <= PASSES
 
     def run_body(self, activation: Activation, job: Job) -> None:
         def finish() -> None:
@@ -149,7 +171,7 @@ class Runner:
             while call := self._calls.get():
                 call()
                 self._grant_slots()
-                while len(self._idle) > MAX_IDLE:
+                while len(self._idle) > self.parking.max_idle:
                     self._idle.popitem(last=False)[0].leave()
         except Replaced:
             pass
@@ -194,9 +216,13 @@ class Runner:
     def _sweep(self) -> None:
         """Parks idle functions, and watches the others for results such as the timeout of a stuck body."""
         now = time.monotonic()
+        if failure := self.slots.check_stalled(now):
+            for waiter in list(self.slots.waiters):
+                self._apply(waiter, partial(waiter.end, failure))
+                del self.slots.waiters[waiter]
         for activation in list(self._activations):
             idle_seconds = now - activation.active_at
-            if activation.is_idle and idle_seconds >= replay.IDLE_SECONDS:
+            if activation.is_idle and idle_seconds >= self.parking.after_seconds:
                 self._apply(activation, activation.leave)
             elif self.session.stopping:
                 self._apply(activation, activation.flush)

@@ -4,6 +4,7 @@ An update reserves slots for the inline steps that it asks for. With quick bodie
 commits. Such a function *prefetches* its next step instead, and the body waits here for an unreserved slot.
 """
 
+import logging
 import math
 from collections import OrderedDict, deque
 from collections.abc import Callable
@@ -16,6 +17,9 @@ from .._session import Job, Session
 if TYPE_CHECKING:
     from .activation import Activation
 
+log = logging.getLogger("orbit_sdk")
+
+STALL_SECONDS = 10
 PREFETCHES_PER_SLOT = 8
 QUICK_SECONDS = 0.05
 SMOOTHING = 16
@@ -31,6 +35,9 @@ class Slots:
         self.waiters: OrderedDict[Activation, None] = OrderedDict()
         self._backlog: deque[Job] = deque()
         self._reserved = 0
+        # Since when all slots are held by bodies that ignore their cancellation, and whether that has lasted.
+        self._stuck_since = math.inf
+        self._is_stalled = False
         self._prefetching: set[Activation] = set()
         # For each function, a moving average of the slowest body of its activations.
         self._body_seconds: dict[str, float] = {}
@@ -41,7 +48,7 @@ class Slots:
 
     def reserve(self, activation: "Activation", wanted: int) -> int:
         """Grants slots until the next update's response. Without any, the activation is flushed in its turn."""
-        if wanted == 1 and self._may_prefetch(activation):
+        if wanted == 1 and not self._is_stalled and self._may_prefetch(activation):
             self._prefetching.add(activation)
             return 1
         is_next = next(iter(self.waiters), activation) is activation
@@ -83,7 +90,24 @@ class Slots:
         extra = min(2 * (len(self._prefetching) - len(self._backlog)), self._max_extra_offers)
         if extra <= 0 or self.waiters or max(self._body_seconds.values()) >= QUICK_SECONDS:
             extra = 0
-        self._session.adjust_offer(extra - self._reserved - len(self.waiters))
+        # A stalled worker still takes activations, so that their failures show the problem.
+        is_probing = self._is_stalled and self._max_extra_offers
+        self._session.adjust_offer(1 if is_probing else extra - self._reserved - len(self.waiters))
+
+    def check_stalled(self, now: float) -> Failure | None:
+        """The failure for functions that need a slot, if none will become free."""
+        is_stuck = len(self.running) >= self._total and all(job.cancelled.is_set() for job in self.running)
+        self._stuck_since = min(self._stuck_since, now) if is_stuck else math.inf
+        was_stalled, self._is_stalled = self._is_stalled, now - self._stuck_since >= STALL_SECONDS
+        if not self._is_stalled:
+            return None
+        names = ", ".join(sorted({job.task.task_name for job in self.running}))
+        message = (
+            f"all slots are held by cancelled or timed-out bodies that do not return ({names}); restart the worker"
+        )
+        if not was_stalled:
+            log.error("%s", message)
+        return Failure("WORKER_STALLED", message)
 
     def record_end(self, activation: "Activation") -> None:
         """A function counts as slow until now, because a slow step may follow quick ones."""

@@ -8,7 +8,8 @@ from typing import Any, BinaryIO
 
 from .. import _failures, _messages
 from .._gen import worker_pb2 as pb
-from . import context, document
+from . import document, resume
+from .defaults import Generated
 from .definition import Function
 from .finished_blocks import split_journal
 from .replay import Replay
@@ -36,6 +37,7 @@ def serve(functions: Sequence[Function[Any, Any]], requests: Iterable[bytes], re
     listed = [{"name": function.name, "version": version} for (_, version), function in served.items()]
     send({"functions": listed, "documents": document.source(functions)})
     replays: dict[Any, Replay] = {}
+    generated: dict[tuple[str, ...], Generated] = {}
     for message in map(json.loads, requests):
         kind, id = message["type"], message["id"]
         steps = [pb.FunctionStep(**_fields(step, pb.FunctionStep)) for step in message.get("steps", ())]
@@ -44,8 +46,8 @@ def serve(functions: Sequence[Function[Any, Any]], requests: Iterable[bytes], re
         if kind == "start":
             task = pb.Task(**_fields({TASK_FIELDS.get(k, k): v for k, v in message["task"].items()}, pb.Task))
             steps, _ = split_journal(steps)  # The code does not change during a test.
-            replays[id] = context.begin(served[task.task_name, task.contract_version], task, steps)
-            replays[id].is_mocked = True
+            replays[id] = resume.begin(served[task.task_name, task.contract_version], task, steps, is_sampled=True)
+            replays[id].is_mocked, replays[id].results.generated = True, generated
             send(_advance(replays[id], []))
         elif kind == "results":
             send(_advance(replays[id], steps))

@@ -3,6 +3,7 @@
 import asyncio
 import contextvars
 import os
+import re
 import sys
 import types
 from collections.abc import Awaitable, Callable, Coroutine, Generator
@@ -12,7 +13,7 @@ from typing import TYPE_CHECKING, Any, Generic, TypeVar
 from .. import _json
 from .._errors import Failure
 from .._handler import Handler
-from .loop import Scope
+from .loop import Scope, Task
 
 if TYPE_CHECKING:
     from .replay import Replay
@@ -28,6 +29,19 @@ class StepFailed(Failure):
 
     step = ""
     """The key of the step."""
+    _source = UNKNOWN_LINE
+    # The class of the exception, if the step's body has raised it in this activation.
+    _raised: type[BaseException]
+
+
+class InvalidSignal(StepFailed):
+    """A signal that the node has accepted, but that does not match its type. Uncaught, it suspends the function."""
+
+    CODE = "INVALID_INPUT"
+    PATTERN = re.compile(r"the signal \w+ does not match its type: ")
+
+    def describe_uncaught(self) -> str:
+        return f"the code does not catch StepFailed for {self.step} at {self._source}: {self.message}; catch it"
 
 
 class Abort(BaseException):
@@ -61,19 +75,28 @@ class Request:
     user_key: str | None = None
     late: str | None = None
     was: str | None = None
+    # The name as the code spells it.
+    given_name: str = ""
     # True if `was` has matched a recorded step, whose input then may differ.
     accepts_recorded: bool = False
     is_skipped: bool = False
+    # True once the code no longer waits for it.
+    is_forgotten: bool = False
+    # The spec in the journal.
+    recorded: dict[str, Any] | None = None
+    is_timer: bool = False
     # True for a wait whose result has `reply`.
     can_reply: bool = False
     decode: _json.Decoder = field(default=lambda value, path: value)
     # The body of an inline step.
     handler: Handler | None = None
+    raised: type[BaseException] | None = None
     # The code of a block, and its scope once it runs.
     enter: Callable[[Scope], Awaitable[None]] | None = None
     inner: Scope | None = None
     variables: contextvars.Context = field(default_factory=contextvars.copy_context)
     future: asyncio.Future[Any] | None = None
+    task: Task | None = None
 
     @property
     def kind(self) -> str:

@@ -1,0 +1,127 @@
+"""Inspects the variables that the body of a step or block has captured. No step records them."""
+
+import asyncio
+import dataclasses
+import functools
+import inspect
+from collections import deque
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import suppress
+from enum import Enum
+from itertools import islice
+from logging import Logger, LoggerAdapter
+from types import CellType, FunctionType, MethodType, ModuleType
+from typing import Any
+from uuid import UUID
+
+from .names import digest
+
+# The search is breadth first, so these bounds leave out only the depths of large values.
+MAX_OBJECTS = 250
+MAX_MEMBERS = 100
+MAX_DIGEST_MEMBERS = 16
+
+SCALARS = frozenset({type(None), bool, int, float, str, bytes})
+OPAQUE = (type, ModuleType, Enum, Logger, LoggerAdapter, asyncio.AbstractEventLoop)
+UNSET = object()
+
+
+class Snapshot:
+    """The state that a body can reach. It omits what outlives a run: globals, and the closure of the function."""
+
+    def __init__(self, body: object, function: object) -> None:
+        self._members: list[tuple[object, list[Any]]] = []
+        seen, pending = set(map(id, _cells(function))), deque([body])
+        while pending and len(self._members) < MAX_OBJECTS:
+            if type(value := pending.popleft()) not in SCALARS and id(value) not in seen:
+                seen.add(id(value))
+                self._members.append((value, members := _members(value)))
+                pending += members
+
+    def has_changed(self) -> bool:
+        return any(not _are_same(before, _members(value)) for value, before in self._members)
+
+
+def _are_same(before: list[Any], after: list[Any]) -> bool:
+    return len(before) == len(after) and all(
+        old is new or (type(old) is type(new) and type(old) in SCALARS and old == new)
+        for old, new in zip(before, after, strict=True)
+    )
+
+
+def _members(value: Any) -> list[Any]:
+    """The objects that a value refers to. It runs no method of a user's class."""
+    kind = type(value)
+    if kind is CellType:
+        return [_content(value)]
+    if kind is FunctionType:
+        return [*_cells(value), value.__defaults__, value.__kwdefaults__]
+    if kind is MethodType:
+        return [value.__self__, value.__func__]
+    if kind is functools.partial:
+        return [value.func, value.args, value.keywords]
+    if issubclass(kind, asyncio.Future):
+        return [] if issubclass(kind, asyncio.Task) else [value.done()]
+    if issubclass(kind, OPAQUE) or str(kind.__module__).startswith("orbit_sdk."):
+        return []
+    if issubclass(kind, dict):
+        return [dict.__len__(value), *islice(dict.values(value), MAX_MEMBERS)]
+    for base in (list, tuple, deque, set, frozenset, bytearray):
+        if issubclass(kind, base):
+            return [base.__len__(value), *islice(base.__iter__(value), MAX_MEMBERS)]
+    return _attributes(value)
+
+
+def _attributes(value: Any) -> list[Any]:
+    found: list[Any] = []
+    with suppress(AttributeError):
+        found += islice(object.__getattribute__(value, "__dict__").values(), MAX_MEMBERS)
+    for kind in type(value).__mro__:
+        for slot in filter(inspect.ismemberdescriptor, vars(kind).values() if "__slots__" in vars(kind) else ()):
+            with suppress(AttributeError):
+                found.append(slot.__get__(value))
+    return found
+
+
+def _cells(function: object) -> tuple[CellType, ...]:
+    return getattr(function, "__closure__", None) or ()
+
+
+def _content(cell: CellType) -> Any:
+    try:
+        return cell.cell_contents
+    except ValueError:
+        return UNSET
+
+
+def body_digest(body: Callable[..., Any], function: object) -> str | None:
+    """Tells apart the bodies that one line creates, as in a loop. None if the body has captured no plain value."""
+    values: list[Any] = []
+    while type(body) is functools.partial:
+        values += [*body.args, *body.keywords.values()]
+        body = body.func
+    if type(body) is MethodType:
+        values.append(body.__self__)
+    elif type(body) is FunctionType:
+        shared = set(map(id, _cells(function)))
+        values += [_content(cell) for cell in _cells(body) if id(cell) not in shared]
+        values += body.__defaults__ or ()
+    plain = list(_plain_values(values))
+    return digest(ascii(plain))[:12] if plain else None
+
+
+def coroutine_digest(coroutine: object) -> str:
+    """Identifies a coroutine that has not started, by its function and arguments."""
+    frame = getattr(coroutine, "cr_frame", None)
+    return ascii([frame.f_code.co_qualname, *_plain_values(frame.f_locals.values())]) if frame else ""
+
+
+def _plain_values(values: Iterable[Any], depth: int = 1) -> Iterator[Any]:
+    for value in islice(values, MAX_DIGEST_MEMBERS):
+        kind = type(value)
+        if kind is str:
+            yield value[:200]
+        elif kind in (int, float, UUID) or issubclass(kind, Enum):
+            yield value
+        elif depth and (kind in (dict, tuple) or dataclasses.is_dataclass(kind) or hasattr(kind, "model_fields")):
+            yield from _plain_values(_members(value), depth - 1)

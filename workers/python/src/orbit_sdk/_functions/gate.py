@@ -1,0 +1,83 @@
+"""Delays the entries that must follow others. The order in which the code sees results stays as recorded.
+
+- A cancelled task sees `CancelledError` at once, but the node needs time to stop and compensate its step.
+- Competing waits go one at a time. Otherwise each would consume a buffered signal, and only one would be used.
+"""
+
+from collections import deque
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+
+from .._gen import worker_pb2 as pb
+from .journal import BLOCKS, EFFECTS
+from .loop import Scope
+from .names import blocks_around
+from .signals import is_competing
+from .step import Request
+
+# Each costs a commit, so a larger group of waits goes at once.
+MAX_COMPETING_WAITS = 16
+
+
+@dataclass
+class Pending:
+    """An entry that is not yet sent."""
+
+    entry: pb.FunctionEntry
+    late_root: str | None = None
+    # For an `add`: its request, and the steps that the code has cancelled just before.
+    request: Request | None = None
+    follows: tuple[str, ...] = ()
+
+
+class Gate:
+    def __init__(self, outbox: deque[pb.FunctionEntry], is_void: Callable[[Scope], bool]) -> None:
+        self._outbox, self._is_void = outbox, is_void
+        # Cancelled effects and blocks without a result.
+        self.stopping: dict[str, Request] = {}
+        # Those that the code has cancelled since it received the last result.
+        self.just_cancelled: list[str] = []
+        # True if a response follows each update, and so leads to another `send`.
+        self.has_responses = False
+        self._queue: list[Pending] = []
+
+    def note_cancel(self, request: Request) -> None:
+        if request.kind in (*EFFECTS, *BLOCKS):
+            self.stopping[request.key] = request
+            self.just_cancelled.append(request.key)
+
+    def send(self, entries: Sequence[Pending]) -> None:
+        """Passes on the entries that may go, with those that have waited."""
+        # The results of new entries may yet decide the race of a delayed wait.
+        is_busy = bool(self._outbox or (self._queue and entries))
+        queue, self._queue = [*self._queue, *entries], []
+        waits = [it.request for it in queue if it.request and it.request.kind == "await"]
+        # They could only consume a signal that nobody reads.
+        dropped = {wait.key for wait in waits if wait.is_forgotten or self._is_void(wait.scope)}
+        competing = {wait.key for wait in waits if wait.key not in dropped and is_competing(wait)}
+        if not self.has_responses or len(competing) > MAX_COMPETING_WAITS:
+            competing.clear()
+        # The result of a step in a closed block may never come.
+        self.stopping = {key: it for key, it in self.stopping.items() if not it.scope.is_closed}
+        # A step waits only for earlier ones, so there is no cycle.
+        unsent = {it.entry.step for it in queue if it.request}
+        obstacles = {trait for key, it in self.stopping.items() if key not in unsent for trait in (key, _call(it))}
+        delayed: set[str] = set()
+        for pending in (it for it in queue if it.entry.step not in dropped):
+            key, request = pending.entry.step, pending.request
+            is_inside = bool(delayed) and not delayed.isdisjoint([key, *blocks_around(key)])
+            is_early = request and not obstacles.isdisjoint([*pending.follows, _call(request)])
+            if is_inside or is_early or (key in competing and is_busy):
+                delayed.add(key)
+                self._queue.append(pending)
+            else:
+                is_busy |= key in competing
+                self._outbox.append(pending.entry)
+            if request and key in self.stopping:
+                obstacles.update((key, _call(request)))
+        if entries and self._queue and not self._outbox:
+            self.send([])  # No response would come.
+
+
+def _call(request: Request) -> str:
+    return f"{request.kind} {request.spec.get('target', request.name)}"

@@ -1,0 +1,64 @@
+"""Reports the signals that a wait has consumed without any effect. The node cannot take them back."""
+
+import logging
+
+from .._gen import worker_pb2 as pb
+from .loop import Scope
+from .names import blocks_around
+from .step import Request
+
+log = logging.getLogger("orbit_sdk")
+
+STOP_CODES = ("STEP_CANCELLED", "DEADLINE_EXCEEDED")
+# Most stopped waits never get a result.
+MAX_STOPPED = 1000
+
+
+class Signals:
+    def __init__(self) -> None:
+        # The newest waits that the code has left without their result.
+        self.stopped: dict[str, Request] = {}
+        # For a block, the last wait whose signal its code has received, unless it has added another step since.
+        self._received: dict[str, Request] = {}
+        self._lost: list[Request] = []
+
+    def note_step(self, request: Request) -> None:
+        if request.kind != "await":
+            self._received.pop(request.scope.key, None)
+
+    def note_stop(self, request: Request) -> None:
+        if request.kind == "await":
+            self.stopped[request.key] = request
+            if len(self.stopped) > MAX_STOPPED:
+                del self.stopped[next(iter(self.stopped))]
+
+    def note_result(self, result: pb.FunctionStep, request: Request | None) -> None:
+        """Takes each result in its turn. `request` is None if the code no longer waits for it."""
+        stopped = self.stopped.pop(result.step, None)
+        if result.seq and not result.HasField("error_code"):
+            if stopped:
+                self._lost.append(stopped)
+            elif request and request.kind == "await" and request.scope.kind in ("scope", "iteration"):
+                self._received[request.scope.key] = request
+        if (received := self._received.pop(result.step, None)) and (request is None or result.error_code in STOP_CODES):
+            self._lost.append(received)
+        for block in [block for block in self._received if result.step in blocks_around(block)]:
+            self._lost.append(self._received.pop(block))
+
+    def report(self, execution: str) -> None:
+        for wait in self._lost:
+            message = "the signal %s for execution %s may be lost: %s has consumed it, but was stopped"
+            log.warning(message, wait.spec["target"], execution, wait)
+        self._lost.clear()
+
+
+def is_competing(wait: Request) -> bool:
+    """True if the code may stop this wait because of another. The node itself decides among the steps of a race."""
+    scope: Scope | None = wait.scope
+    task = wait.task
+    while scope and (scope := scope.parent):
+        if scope.kind == "race":
+            return True
+    while task and not task.is_raced:
+        task = task.parent
+    return task is not None
