@@ -52,6 +52,7 @@ const { start, warnings } = sharedWorker(node, [go, add, due], {
       running: async () => await ctx.step("mail", hang),
       scoped: async () => await ctx.scope("each", () => ctx.step("mail", hang)),
     }[input];
+    await Promise.race([ctx.now(), ctx.waitForSignal("listen", add).then(Boolean)]);
     [1, 2].forEach(send);
     if (input === "running" || input === "scoped") await act("ship");
   },

@@ -19,19 +19,23 @@ const MAX_CHARS = 256 << 10;
 const MAX_TURNS = 20_000;
 const MAX_ROUNDS = 20;
 const MAX_CACHED_NAMES = 10_000;
+const CHECKS_PER_NAME = 100;
 
 /** The first and last line of each `finally`, by file. */
 const finallyLines = new Map<string, [number, number][]>();
-/** The names that a function has requested from files without a `finally`. Stack traces are too slow for every step. */
-const plainNames = new Set<string>();
+/** The remaining checks for each name of a function. Stack traces are too slow to take one for every step. */
+const checksLeft = new Map<string, number>();
 
-/** True if the calling code is inside a `finally` block or callback. */
+/** True if the calling code is inside a `finally` block or callback. A name that never is soon goes unchecked. */
 export function isInFinally({ definition }: Replay, name: string): boolean {
   const id = `${definition.name}@${definition.version}.${name}`;
-  if (plainNames.has(id)) return false;
-  const frames = applicationFrames();
-  if (plainNames.size < MAX_CACHED_NAMES && frames.every(({ file }) => linesOf(file).length === 0)) plainNames.add(id);
-  return frames.some(({ file, number }) => linesOf(file).some(([first, last]) => number >= first && number <= last));
+  const left = checksLeft.get(id) ?? (checksLeft.size < MAX_CACHED_NAMES ? CHECKS_PER_NAME : 0);
+  if (left === 0) return false;
+  const isInside = applicationFrames().some(({ file, number }) =>
+    linesOf(file).some(([first, last]) => number >= first && number <= last),
+  );
+  checksLeft.set(id, isInside ? Infinity : left - 1);
+  return isInside;
 }
 
 function linesOf(file: string): [number, number][] {

@@ -34,6 +34,8 @@ export class LooseEnds {
   readonly #rejections = new WeakMap<object, number>();
   /** The open markers, by key. */
   readonly #markers = new Map<string, Step>();
+  /** The step whose result has begun the current turn. */
+  #delivered?: Step;
 
   constructor(private readonly replay: Replay) {}
 
@@ -45,7 +47,8 @@ export class LooseEnds {
       if (!step.isAwaited && step.turn === replay.turn && [...EFFECTS, "reply"].includes(step.spec.kind)) {
         return replay.invalid(`${step.toString()} was never awaited, so it would not run; await or cancel it`);
       }
-      const lost = block.losingPromises > 0 && step.isAwaited ? undefined : this.#unfinished(step, step);
+      const lost =
+        block.losingPromises > 0 && step.mayBeLoser && step.isAwaited ? undefined : this.#unfinished(step, step);
       if (lost) return replay.invalid(notAwaited(lost.toString()));
     }
   }
@@ -54,12 +57,18 @@ export class LooseEnds {
   onIgnoredRequest(name: string, kindIn: (block: Step) => string | undefined): void {
     const { replay } = this;
     const block = scope.getStore()?.code?.step;
-    if (replay.failure || !replay.isInTurn || block?.returnTurn !== replay.turn || block.losingPromises > 0) return;
+    if (replay.failure || !replay.isInTurn || block?.returnTurn !== replay.turn) return;
+    if (block.losingPromises > 0 && this.#delivered?.mayBeLoser) return;
     if (![...EFFECTS, "scope"].includes(kindIn(block) ?? "")) return;
     replay.invalid(notAwaited(`${block.key}.${name} at ${sourceLine()}`));
   }
 
+  onRequest(step: Step): void {
+    step.mayBeLoser = !!this.#delivered?.mayBeLoser && this.#delivered.parent === step.parent;
+  }
+
   onDelivery(step: Step, { error }: StepRecord): void {
+    this.#delivered = step;
     if (!error || step.isAwaited || ![...EFFECTS, ...BLOCKS].includes(step.spec.kind)) return;
     this.#failures.add({ ...error, block: step.parent!, origin: step.key, isHandled: () => step.isAwaited });
   }
@@ -127,7 +136,7 @@ export class LooseEnds {
   #addMarker(key: string, failure?: Unhandled): void {
     const { replay } = this;
     const body = (): void => {
-      if (failure) throw new Failure("FUNCTION_INVALID", { message: describe(failure), retryable: false });
+      if (failure) throw new Failure(failure.code, { message: describe(failure), retryable: false });
     };
     const step = replay.requestOwn(key, { spec: { ...MARKER_SPEC }, inline: { body, input: "null" } });
     replay.journal.ownSteps.set(key, { step: key, seq: 0 });

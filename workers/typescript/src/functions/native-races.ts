@@ -42,9 +42,10 @@ function track(block: Step, members: unknown[], decisive: Outcome[]): void {
     for (const loser of pending) {
       const step = StepHandle.stepOf(loser);
       if (step) step.isLoser = true;
-      // Any step of the block may belong to a promise.
       else if (loser instanceof Promise) block.losingPromises++;
     }
+    // A promise does not show which steps it waits for.
+    if (block.losingPromises > 0) for (const step of block.block?.open ?? []) step.mayBeLoser = true;
   };
   for (const member of pending) {
     // The `then` of another thenable may start its work again.

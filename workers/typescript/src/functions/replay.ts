@@ -251,6 +251,7 @@ export class Replay {
     // A step in a new block cannot start before that block.
     if (options.late !== undefined && !parent.isNew) step.lateRoot = step;
     parent.lastWait = undefined;
+    this.looseEnds.onRequest(step);
     this.#track(step, record);
     if (EFFECTS.includes(kind) || (BLOCKS.includes(kind) && !this.mayEnter(step))) {
       for (let block: Step | undefined = parent; block && !block.hasEffects; block = block.parent)

@@ -45,6 +45,8 @@ export class Step {
   isAwaited = true;
   /** It has lost a native race. */
   isLoser = false;
+  /** It was open when a promise lost a native race, or the result of such a step has led to it. */
+  mayBeLoser = false;
   /** For a block: the promises that have lost a native race, and are still pending. */
   losingPromises = 0;
   /** For a block: the wait that has returned since it last requested a step. */
