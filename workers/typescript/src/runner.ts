@@ -7,7 +7,7 @@ import type { Command } from "./session/messages.js";
 import type { CancelReason, ExecuteOptions, TaskDefinition } from "./task.js";
 
 /** Time after its cancellation at which a handler that still runs is taken to be stuck. */
-export const OVERDUE_MS = 10_000;
+const OVERDUE_MS = 10_000;
 
 interface RunnerOptions extends ExecuteOptions {
   /** Keyed by `name@version`. */

@@ -165,7 +165,7 @@ test("listeners, losers and cancelled steps may be open at a return", async () =
 });
 
 for (const isCaught of [false, true]) {
-  test(`a failed background promise is listed, and ${isCaught ? "cleared when caught" : "keeps the function from completing"}`, async (t) => {
+  test(`a failed background promise is listed, and ${isCaught ? "can be caught" : "blocks the return"}`, async (t) => {
     allowRejections(t);
     const execution = await start("background", isCaught);
     await execution.signal("add");

@@ -12,24 +12,29 @@ import { deferred, serve, tempDir, version } from "./support.js";
 const node = sharedNode();
 const go = signalRef("go");
 
-test("an old worker passes on the runs that have a new step", async (t) => {
-  const bank = new Bank();
-  const [old, current] = [node.worker({ maxIdleFunctions: 0 }), node.worker({ maxIdleFunctions: 0 })];
-  const connected = deferred();
+test("an old worker passes on a run that has a new step", async (t) => {
+  const [bank, connected] = [new Bank(), deferred()];
+  let oldReplays = 0;
+  const old = node.worker({ onReplay: () => oldReplays++, onMetric: connected.resolve });
+  const current = node.worker({ maxIdleFunctions: 0 });
   const options = { version, uses: [go] };
-  const rest = (ctx) => ctx.waitForSignal("wait", go).then(() => ctx.step("pay", bank.charge, 2));
-  old.function("overlap", options, (_, ctx) => (connected.resolve(), rest(ctx)));
+  const rest = async (ctx) => {
+    while (await ctx.waitForSignal("wait", go));
+    await ctx.step("pay", bank.charge, 2);
+  };
+  old.function("overlap", options, (_, ctx) => rest(ctx));
   const added = current.function("overlap", options, (_, ctx) =>
     ctx.step("fraud", bank.charge, 1, { late: "skip" }).then(() => rest(ctx)),
   );
   const execution = await node.start(t, current, added);
-  await eventOf(execution, "StepSucceeded", "main.@1");
-  await execution.stopWorker();
+  await eventOf(execution, "StepAdded", "main.wait@1");
   serve(t, old);
-  await execution.signal("go");
   await connected.promise;
-  await eventOf(execution, "StepAttemptUncertain", "main.@2");
-  serve(t, current);
+  for (let round = 2; oldReplays === 0; round++) {
+    await execution.signal("go", true);
+    await eventOf(execution, "StepAdded", `main.wait@${round}`);
+  }
+  await execution.signal("go", false);
   await eventOf(execution, "WorkflowCompleted");
   assert.deepEqual(bank.calls, [1, 2]);
 });

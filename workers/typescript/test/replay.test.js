@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
+import { z } from "zod";
 import { FunctionHistory } from "../dist/src/functions/history.js";
 import { stepId } from "../dist/src/functions/names.js";
 import { parentOf } from "../dist/src/functions/protocol.js";
@@ -354,4 +355,14 @@ test("the text of a block shows whether it writes an outer variable", () => {
   ]) {
     assert.ok(!writesOuterVariable(source), source);
   }
+});
+
+test("a schema may make functions, cycles and instances, which are not recorded", async () => {
+  const input = z.unknown().transform(() => {
+    const value = { format: () => "text", url: new URL(`http://localhost/${Math.random()}`) };
+    return Object.assign(value, { self: value });
+  });
+  const definition = { name: "f", input, handler: ({ self }) => [self.format(), self.url.host] };
+  const { entries } = await settle(new Replay(definition, invocation, [], { logger }));
+  assert.deepEqual(entries, [{ action: "return", step: "main", payload: '["text","localhost"]' }]);
 });

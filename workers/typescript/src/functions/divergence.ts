@@ -53,8 +53,8 @@ export function omittedEffect(effect: RecordedEffect): string {
 
 export function passedStep(step: Step): string {
   return (
-    `the code requests the new step ${step.toString()} in the finished block ${parentOf(step.key)}, so it would never ` +
-    "run. If it has moved there, move it back or let the old code finish this run. " +
+    `the code requests the new step ${step.toString()} in the finished block ${parentOf(step.key)}, ` +
+    "so it would never run. If it has moved there, move it back or let the old code finish this run. " +
     'If this run does not need it, declare it with late: "skip".'
   );
 }

@@ -1,5 +1,7 @@
 // Finds the values that a schema generates, such as a default id or time, by running it twice.
 import { isDeepStrictEqual, types } from "node:util";
+import { attempt } from "../errors.js";
+import { parse, stringify } from "../json.js";
 
 /** Changes every field of a date. */
 const CLOCK_SHIFT_MS = 400 * 86_400_000 + 3_661_001;
@@ -26,12 +28,18 @@ export function withShiftedClock<T>(work: () => T): T {
  * The places at which two results of the same work differ. A schema can hold the real `Date.now`, so a time since
  * `startMs` counts too.
  */
-export function generatedPaths(first: unknown, second: unknown, startMs: number, path: Path = []): Path[] {
-  if (typeof first === "number" && first >= startMs && first <= Date.now()) return [path];
-  if (!isRecord(first) || !isRecord(second) || !isDeepStrictEqual(Object.keys(first), Object.keys(second))) {
-    return isDeepStrictEqual(first, second) ? [] : [path];
-  }
-  return Object.keys(first).flatMap((key) => generatedPaths(first[key], second[key], startMs, [...path, key]));
+export function generatedPaths(first: unknown, second: unknown, startMs: number): Path[] {
+  const seen = new Set<unknown>();
+  const visit = (a: unknown, b: unknown, path: Path): Path[] => {
+    if (typeof a === "number" && a >= startMs && a <= Date.now()) return [path];
+    if (!isRecord(a) || !isRecord(b) || !isDeepStrictEqual(Object.keys(a), Object.keys(b))) {
+      return isDeepStrictEqual(a, b) || !isRestorable(a) ? [] : [path];
+    }
+    if (seen.has(a)) return [];
+    seen.add(a);
+    return Object.keys(a).flatMap((key) => visit(a[key], b[key], [...path, key]));
+  };
+  return visit(first, second, []);
 }
 
 export function valueAt(value: unknown, path: Path): unknown {
@@ -42,10 +50,14 @@ export function valueAt(value: unknown, path: Path): unknown {
 export function withValueAt(value: unknown, [key, ...rest]: Path, json: unknown): unknown {
   if (key === undefined) return types.isDate(value) ? new Date(json as string) : json;
   if (!isRecord(value) || !Object.hasOwn(value, key)) return value;
-  const copy = (Array.isArray(value) ? [] : Object.create(Object.getPrototypeOf(value) as object)) as object;
-  return Object.assign(copy, value, { [key]: withValueAt(value[key], rest, json) });
+  return Object.assign(Array.isArray(value) ? [] : {}, value, { [key]: withValueAt(value[key], rest, json) });
+}
+
+/** JSON cannot bring back a function or an instance of a class, so those stay as the schema makes them. */
+function isRestorable(value: unknown): boolean {
+  return types.isDate(value) || attempt(() => isDeepStrictEqual(parse(stringify(value)), value)) === true;
 }
 
 function isRecord(value: unknown): value is Record<string, unknown> {
-  return typeof value === "object" && value !== null && Object.keys(value).length > 0;
+  return Array.isArray(value) || (!!value && Object.getPrototypeOf(value) === Object.prototype);
 }

@@ -71,7 +71,7 @@ function startBranch(replay: Replay, race: Step, id: string, body: () => unknown
   return { id, scope, isDirect, only: isOnly && fits && hasSignal ? step : undefined };
 }
 
-/** The `excerpt` of a race names the signals of its direct waits that have schemas, for replays that do not enter it. */
+/** A race's `excerpt` names the signals of its direct waits that have schemas, for replays that do not enter it. */
 function listSchemas(replay: Replay, race: Step, waits: Branch[]): void {
   const decoded = waits.flatMap(({ id, only }) => {
     const { name, payload } = only!.signal!;

@@ -66,7 +66,7 @@ export async function runAttempts(ctx: FunctionContext, body: () => unknown, pol
         return new Promise(() => {});
       }
     };
-    const outcome = ctx.scope("attempt", Object.assign(guarded, { toString: () => String(body) })).then(
+    const outcome = ctx.scope("attempt", guarded).then(
       (value) => ({ value }),
       (error: Failure) => ({ error }),
     );

@@ -4,8 +4,9 @@ import { attempt } from "../errors.js";
 const MAX_CACHED = 1_000;
 const LITERAL = /\/\/.*|\/\*[^]*?\*\/|"(?:[^"\\\n]|\\.)*"|'(?:[^'\\\n]|\\.)*'|`(?:[^`\\]|\\[^])*`/g;
 const NAME = /[\w$]+/g;
-const DECLARATION =
-  /\b(?:const|let|var)\s*([\w$]+|\{[^}]*\}|\[[^\]]*\])|([\w$]+|\([^()]*\))\s*=>|\b(?:function[\s\w$]*|catch\s*)(\([^()]*\))/g;
+const VARIABLES = /\b(?:const|let|var)\s*([\w$]+|\{[^}]*\}|\[[^\]]*\])/;
+const PARAMETERS = /([\w$]+|\([^()]*\))\s*=>|\b(?:function[\s\w$]*|catch\s*)(\([^()]*\))/;
+const DECLARATION = new RegExp(`${VARIABLES.source}|${PARAMETERS.source}`, "g");
 const PLACE = String.raw`(?<![\w$.])([\w$]+)(?:\.#?[\w$]+|\[[^\]]*\])*`;
 const MUTATORS = "push|pop|shift|unshift|splice|sort|add|set|delete|clear";
 const WRITE = new RegExp(
