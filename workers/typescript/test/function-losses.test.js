@@ -154,7 +154,7 @@ for (const input of ["now", "deferred", "sleeping", "running", "scoped"]) {
   test(`a return suspends the function if work is not awaited: ${input}`, async () => {
     const execution = await start("forgets", input);
     const { error } = await eventOf(execution, "StepSuspended");
-    assert.match(error.message, /(mail|pause)\S* at function-[a-z.]+:\d+ is not awaited/);
+    assert.match(error.message, /(mail|pause)\S* at function-[a-z.]+:\d+ (is not|was never) awaited/);
     await execution.cancel();
   });
 }

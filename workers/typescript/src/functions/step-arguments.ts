@@ -12,13 +12,18 @@ const FIRST_PARAMETER = /^(?:async\b\s*)?(?:([\w$]+)\s*=>|(?:function\b)?\s*[\w$
 /** True if the value names a compensation, or if it looks like options and the body never reads its input. */
 export function areOptions(body: unknown, value: unknown): value is InlineStepOptions {
   if (typeof body !== "function" || typeof value !== "object" || !value || Array.isArray(value)) return false;
+  // An input may refuse to be read, as a reference to a blob does.
+  return attempt(() => looksLikeOptions(body, value)) ?? false;
+}
+
+function looksLikeOptions(body: unknown, value: object): boolean {
   const { compensate, retry } = value as InlineStepOptions;
   if (isTarget(compensate) || isTarget((compensate as Compensation | undefined)?.target)) return true;
   const { output } = value as InlineStepOptions;
   if ((typeof retry === "object" && retry !== null) || output?.["~standard"]) return ignoresInput(String(body));
   const names = Object.keys(value);
   const areKnown = names.length > 0 && names.every((name) => Object.hasOwn(OPTIONS, name) && !OTHERS.includes(name));
-  return areKnown && ignoresInput(String(body)) && !!attempt(() => settingsOf(value));
+  return areKnown && ignoresInput(String(body)) && !!settingsOf(value);
 }
 
 function isTarget(value: unknown): boolean {
