@@ -65,7 +65,8 @@ def _fields(record: Any) -> list[tuple[str, str, bool]]:
 
 def _follow(value: Any, path: Path) -> Any:
     for part in path:
-        value = value[part] if isinstance(value, list | tuple | dict) else getattr(value, str(part))  # type: ignore[index]
+        is_container = isinstance(value, list | tuple | dict)
+        value = value[part] if is_container else getattr(value, str(part))
     return value
 
 
