@@ -1,0 +1,91 @@
+"""The behaviour of one execution, as both hosts report it."""
+
+import re
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field
+from enum import StrEnum, auto
+from typing import Any
+
+Event = Mapping[str, Any]
+
+REFUSED_CODE = "REFUSED"
+"""The preludes replace a function that the SDK refuses to register with one that fails with this code."""
+
+
+class Status(StrEnum):
+    COMPLETED = auto()
+    FAILED = auto()
+    SUSPENDED = auto()
+    REFUSED = auto()
+    STUCK = auto()
+
+
+@dataclass(frozen=True)
+class Effect:
+    """A charge or a refund. The same `key` means the same effect, which may be delivered several times."""
+
+    key: str
+    label: str
+    value: int = 0
+    order: str = ""
+    is_refund: bool = False
+
+
+@dataclass
+class Observation:
+    status: Status = Status.STUCK
+    ending: Any = None
+    """The result, or the error code."""
+    message: str = ""
+    effects: list[Effect] = field(default_factory=list)
+    reports: list[tuple[str, int]] = field(default_factory=list)
+    accepted_signals: int = 0
+    buffered_signals: int = 0
+    consumed_signals: list[tuple[int, Any]] = field(default_factory=list)
+    """The id of the waiting statement, and the payload."""
+    was_listed: bool = False
+    """A step was suspended while the code went on, which lists the execution as a problem."""
+    replay_difference: str = ""
+    deploy_error: str = ""
+    is_predicted: bool = False
+    """`orbit-functions check` has named the execution."""
+
+
+def has_stopped(event: Event) -> bool:
+    """True if the execution has ended, or its code is suspended."""
+    is_activation = ".@" in event.get("step", "")
+    return event["type"] in ("WorkflowCompleted", "WorkflowFailed") or (
+        event["type"] == "StepSuspended" and is_activation
+    )
+
+
+def read_history(events: Iterable[Event]) -> Observation:
+    """Reads the events of all runs. The host adds the effects, which a history does not prove."""
+    seen, consumer, is_carried = Observation(), None, False
+    for event in events:
+        step = event.get("step", "")
+        name = step.rpartition(".")[2].partition("@")[0]
+        match event["type"]:
+            case "WorkflowCreated" | "WorkflowStarted":
+                is_carried = event["type"] == "WorkflowCreated" and event["run"] > 1
+            case "SignalReceived":
+                seen.accepted_signals += not is_carried
+            case "SignalConsumed":
+                consumer = step
+            case "StepSucceeded" if step == consumer:
+                seen.consumed_signals.append((int(re.sub(r"\D", "", name)), event["output"]))
+                consumer = None
+            case "StepSucceeded" if name.startswith("report"):
+                seen.reports.append((event["output"]["label"], event["output"]["seen"]))
+            case "StepSuspended" if not has_stopped(event):
+                seen.was_listed = True
+            case "StepSuspended":
+                seen.status, seen.ending = Status.SUSPENDED, event["error"]["code"]
+                seen.message = event["error"]["message"]
+            case "WorkflowCompleted":
+                seen.status, seen.ending = Status.COMPLETED, event["output"]
+            case "WorkflowFailed":
+                seen.ending, seen.message = event["error"]["code"], event["error"]["message"]
+                seen.status = Status.REFUSED if seen.ending == REFUSED_CODE else Status.FAILED
+        seen.buffered_signals = event.get("unconsumed_signals", seen.buffered_signals)
+    return seen

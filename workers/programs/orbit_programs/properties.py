@@ -1,0 +1,179 @@
+"""The three properties: a run has the interpreter's effects and values, loses no signal, and survives an edit."""
+
+from collections import Counter, defaultdict
+from collections.abc import Iterator
+from dataclasses import dataclass, replace
+from enum import StrEnum
+from math import inf
+
+from . import edits
+from .generator import Case
+from .interpreter import Action, Expectation, Refund, interpret
+from .observation import Observation, Status
+from .program import Form
+
+# The released SDKs cannot run these, so a refusal before the first effect is right too.
+REFUSABLE_FORMS = (Form.CAMEL_CASE, Form.TIMEOUT)
+
+
+class Kind(StrEnum):
+    REPEATED = "repeated effect"
+    UNEXPECTED = "unexpected effect"
+    WRONG_VALUE = "wrong value"
+    UNSTABLE_ID = "unstable id"
+    WRONG_REFUND = "wrong refund"
+    WRONG_ORDER = "wrong order"
+    MISSING = "missing effect"
+    WRONG_ENDING = "wrong ending"
+    UNSEEN_ERROR = "unseen error"
+    STOPPED = "needless stop"
+    UNPREDICTED = "unpredicted suspension"
+    LOST_SIGNAL = "lost signal"
+    WRONG_SIGNAL = "wrong signal"
+    REPLAY = "replay differs"
+    DEPLOY = "deploy refused"
+
+
+@dataclass(frozen=True)
+class Violation:
+    kind: Kind
+    detail: str
+    form: Form | None = None
+    """The form of the statement concerned."""
+    is_in_stopped_code: bool = False
+    """The statement is in a branch or task that the program stops or abandons."""
+
+
+def violations(case: Case, seen: Observation) -> list[Violation]:
+    reports = dict(seen.reports)
+    expected = interpret(case.program, reports)
+    if case.edit:
+        expected = _either(expected, interpret(case.edited, reports), case.edit.subject)
+    found = [*_safety(expected, seen), *_order_ids(case, seen), *_signals_received(expected, seen)]
+    if seen.deploy_error:
+        found.append(Violation(Kind.DEPLOY, seen.deploy_error))
+    if seen.status is Status.COMPLETED or (seen.status is Status.FAILED and not expected.may_fail):
+        found += [*_completeness(expected, seen), *_signals_kept(case, expected, seen)]
+    else:
+        found += _stop(case, expected, seen)
+    if seen.replay_difference:
+        found.append(Violation(Kind.REPLAY, seen.replay_difference))
+    return found
+
+
+def _either(old: Expectation, new: Expectation, subject: int) -> Expectation:
+    """Requires what both versions require, and allows what either allows."""
+    olds, news = ({it.label: it for it in version.actions} for version in (old, new))
+    shared = [(olds[label], news[label]) for label in olds if label in news]
+    # If the edit changes how values flow, a run can mix both versions into values that neither has.
+    keeps_values = old.endings == new.endings and all(
+        before.values == after.values for before, after in shared if before.statement.id != subject
+    )
+    actions = {label: replace(it, is_required=False) for label, it in (olds | news).items()}
+    for before, after in shared:
+        actions[after.label] = replace(
+            after,
+            values=before.values and after.values and before.values | after.values,
+            is_required=before.is_required and after.is_required,
+            refund=after.refund if before.refund is after.refund else Refund.MAY,
+            refund_before=after.refund_before if before.refund_before == after.refund_before else None,
+        )
+    return Expectation(
+        [it if keeps_values else replace(it, values=None) for it in actions.values()],
+        new.endings if keeps_values else None,
+        old.may_suspend or new.may_suspend,
+        old.may_fail or new.may_fail,
+    )
+
+
+def _about(action: Action, kind: Kind, detail: str) -> Violation:
+    form = action.statement.form
+    return Violation(kind, f"{action.label} ({form}) {detail}", form, not action.is_required)
+
+
+def _safety(expected: Expectation, seen: Observation) -> Iterator[Violation]:
+    """These hold at every moment, so also for a suspended run."""
+    actions = {it.label: it for it in expected.actions}
+    effects = list(dict.fromkeys(seen.effects))
+    charges = [it for it in effects if not it.is_refund]
+    for label, times in Counter([it.label for it in charges] + [label for label, _ in seen.reports]).items():
+        if label not in actions:
+            yield Violation(Kind.UNEXPECTED, f"{label} has occurred")
+        elif times > 1:
+            yield _about(actions[label], Kind.REPEATED, f"has occurred {times} times")
+    for effect in charges:
+        if (action := actions.get(effect.label)) and action.values and effect.value not in action.values:
+            yield _about(action, Kind.WRONG_VALUE, f"got {effect.value}, not {sorted(action.values)}")
+    positions = {(it.label, it.is_refund): index for index, it in enumerate(effects)}
+    for it in expected.actions:
+        if it.refund_before and positions.get((it.label, True), -1) > positions.get((it.refund_before, False), inf):
+            yield _about(it, Kind.WRONG_ORDER, f"is refunded only after {it.refund_before}")
+
+
+def _order_ids(case: Case, seen: Observation) -> Iterator[Violation]:
+    ids: defaultdict[str, set[str]] = defaultdict(set)
+    for effect in seen.effects:
+        if case.program.generates_id and not effect.is_refund:
+            ids[effect.label.partition("/")[0]].add(effect.order)
+    if any(len(it) > 1 for it in ids.values()) or len(set().union(*ids.values())) < len(ids):
+        yield Violation(Kind.UNSTABLE_ID, f"each run needs one id of its own, but they have {dict(ids)}")
+
+
+def _completeness(expected: Expectation, seen: Observation) -> Iterator[Violation]:
+    occurred = {it.label for it in seen.effects if not it.is_refund} | {label for label, _ in seen.reports}
+    refunds = Counter(it.label for it in set(seen.effects) if it.is_refund)
+    for action in expected.actions:
+        if action.is_required and action.label not in occurred:
+            yield _about(action, Kind.MISSING, "has not occurred")
+        least = action.refund is Refund.MUST and action.label in occurred
+        if not least <= refunds[action.label] <= (action.refund is not Refund.NEVER):
+            yield _about(action, Kind.WRONG_REFUND, f"has {refunds[action.label]} refunds")
+        if action.follows_crash and action.is_required and not seen.was_listed:
+            yield _about(action, Kind.UNSEEN_ERROR, "had a task that raised")
+    if expected.endings and not any(seen.ending == it for it in expected.endings):
+        yield Violation(Kind.WRONG_ENDING, f"got {seen.ending} {seen.message}, not {set(expected.endings)}")
+
+
+def _stop(case: Case, expected: Expectation, seen: Observation) -> Iterator[Violation]:
+    """Judges a run that has not reached its end."""
+    detail = f"{seen.status}: {seen.ending}: {seen.message}"
+    is_refusable = any(it.form in REFUSABLE_FORMS for it in case.program.statements())
+    if seen.status is not Status.STUCK and is_refusable and not seen.effects:
+        return
+    if seen.status is Status.FAILED or (seen.status is Status.SUSPENDED and expected.may_suspend):
+        return
+    if seen.status is not Status.SUSPENDED or not case.edit or case.edit.change in edits.HARMLESS:
+        yield Violation(Kind.STOPPED, detail)
+    elif not seen.is_predicted:
+        yield Violation(Kind.UNPREDICTED, detail)
+
+
+def _received(expected: Expectation, seen: Observation) -> list[tuple[Action, int]]:
+    """The signals that have reached the code. A report without a signal has the value 0."""
+    actions = {it.label: it for it in expected.actions if it.statement.signals}
+    return [(actions[label], payload) for label, payload in seen.reports if label in actions and payload]
+
+
+def _signals_received(expected: Expectation, seen: Observation) -> Iterator[Violation]:
+    consumed = [payload for _, payload in seen.consumed_signals]
+    received: set[int] = set()
+    for action, payload in _received(expected, seen):
+        if payload in received or payload not in consumed:
+            yield _about(action, Kind.WRONG_SIGNAL, f"got {payload}, which is not a new signal")
+        received.add(payload)
+
+
+def _signals_kept(case: Case, expected: Expectation, seen: Observation) -> Iterator[Violation]:
+    received = {payload for _, payload in _received(expected, seen)}
+    # The code gets an error in place of a malformed signal.
+    valid = [(id, payload) for id, payload in seen.consumed_signals if isinstance(payload, int)]
+    malformed = len(seen.consumed_signals) - len(valid)
+    if seen.accepted_signals == seen.buffered_signals + len(received) + malformed:
+        return
+    lost = [(id, payload) for id, payload in valid if payload not in received]
+    if not lost:
+        yield Violation(Kind.LOST_SIGNAL, f"{seen.accepted_signals} accepted, {seen.buffered_signals} buffered")
+    forms = {it.id: it.form for it in case.program.statements()}
+    stopped = {it.statement.id for it in expected.actions if not it.is_required}
+    for id, payload in lost:
+        yield Violation(Kind.LOST_SIGNAL, f"statement {id} ({forms[id]}) consumed {payload}", forms[id], id in stopped)

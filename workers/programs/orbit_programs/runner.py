@@ -1,0 +1,85 @@
+"""Runs seeds in batches, and reports each failure with a shrunk program."""
+
+import tempfile
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from . import node_host, simulated_host
+from .generator import Case, Host, generate
+from .known_faults import KNOWN_FAULTS, KnownFault
+from .languages import Language
+from .properties import Kind, Violation, violations
+from .shrinker import shrink
+
+BATCH_SIZES = {Host.SIMULATED: 250, Host.NODE: 100}
+HOSTS = {Host.SIMULATED: simulated_host.run, Host.NODE: node_host.run}
+
+
+@dataclass
+class Runner:
+    binary: str
+    language: Language
+    host: Host
+    max_shrinks: int = 3
+    known_faults: Sequence[KnownFault] = KNOWN_FAULTS
+    counts: Counter[str] = field(default_factory=Counter)
+    """The number of programs by status, by known fault, and in all."""
+
+    def failures(self, seeds: range) -> Iterator[str]:
+        """Yields a report for each failing seed, and for each known fault that has gone."""
+        faults = [it for it in self._faults() if it.host is self.host]
+        size = BATCH_SIZES[self.host]
+        for start in range(0, len(seeds), size):
+            cases = [generate(seed, self.host) for seed in seeds[start : start + size]]
+            results = self._judge([*cases, *(it.witness for it in faults)], counted=len(cases))
+            for fault, found in zip(faults, results[len(cases) :], strict=True):
+                if not any(map(fault.explains, found)):
+                    yield f"{self.language.name}: a known fault has gone, so remove its entry: {fault.cause}"
+            faults = []
+            for case, found in zip(cases, results, strict=False):
+                self.counts.update({it.cause for it in self._faults() if any(map(it.explains, found))})
+                if new := self._unexplained(found):
+                    yield self._report(case, new)
+
+    def _faults(self) -> list[KnownFault]:
+        return [it for it in self.known_faults if self.language.name in it.languages]
+
+    def _unexplained(self, found: Sequence[Violation]) -> list[Violation]:
+        return [it for it in found if not any(fault.explains(it) for fault in self._faults())]
+
+    def _judge(self, cases: Sequence[Case], *, counted: int = 0) -> list[list[Violation]]:
+        with tempfile.TemporaryDirectory(prefix="orbit-programs-") as folder:
+            observations = HOSTS[self.host](self.binary, self.language, cases, Path(folder))
+        for case, seen in zip(cases[:counted], observations, strict=False):
+            self.counts.update({"programs": 1, "edits": int(bool(case.edit)), seen.status: 1})
+        return [violations(case, seen) for case, seen in zip(cases, observations, strict=True)]
+
+    def _shrink(self, case: Case, kind: Kind) -> tuple[Case, list[Violation]]:
+        results: dict[Case, list[Violation]] = {}
+
+        def fail(cases: Sequence[Case]) -> list[bool]:
+            results.update(zip(cases, map(self._unexplained, self._judge(cases)), strict=True))
+            return [any(it.kind is kind for it in results[case]) for case in cases]
+
+        smallest = shrink(case, fail)
+        return smallest, results.get(smallest, [])
+
+    def _report(self, case: Case, found: list[Violation]) -> str:
+        name = self.language.name
+        lines = [f"FAIL {name}, {self.host} host, seed {case.seed}", *_describe(case, found)]
+        self.counts["failures"] += 1
+        if self.counts["failures"] <= self.max_shrinks:
+            small, found = self._shrink(case, found[0].kind)
+            lines += ["The shrunk program:", self.language.source("example", small.program)]
+            if small.edit:
+                lines += ["After the edit:", self.language.source("example", small.edited)]
+            lines += _describe(small, found)
+        command = f"workers/programs/run --language {name} --{self.host} 1 --seed {case.seed}"
+        return "\n".join([*lines, f"Repeat it with: {command}"])
+
+
+def _describe(case: Case, found: Sequence[Violation]) -> list[str]:
+    edit = f", after the edit {case.edit.change} of statement {case.edit.subject}" if case.edit else ""
+    return [f"  {it.kind}{edit}: {it.detail}" for it in found[:5]]

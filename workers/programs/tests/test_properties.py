@@ -1,0 +1,124 @@
+"""Each check accepts a right run, and finds a wrong one. A step maps 1 to 38, and 38 to 1185."""
+
+from dataclasses import replace
+
+import pytest
+from builders import charge, completed, paid, program, refund, statement, step, suspended
+from orbit_programs.edits import Change, Edit
+from orbit_programs.generator import Case
+from orbit_programs.observation import Observation, Status
+from orbit_programs.properties import Kind, violations
+
+TWO_STEPS = program(paid(1), step(2))
+FIRST = charge("0/1", 1)
+SECOND = charge("0/2", 38)
+
+
+def kinds(code, seen, edit=None):
+    return {it.kind for it in violations(Case(0, code, edit), seen)}
+
+
+@pytest.mark.parametrize(
+    ("seen", "expected"),
+    [
+        (completed(1185, FIRST, SECOND), set()),
+        (completed(1185, FIRST, FIRST, SECOND), set()),
+        (completed(1185, FIRST, charge("0/1", 1, key="other"), SECOND), {Kind.REPEATED}),
+        (completed(1185, SECOND), {Kind.MISSING}),
+        (completed(1185, FIRST, SECOND, charge("0/3", 1)), {Kind.UNEXPECTED}),
+        (completed(1185, FIRST, charge("0/2", 39)), {Kind.WRONG_VALUE}),
+        (completed(38, FIRST, SECOND), {Kind.WRONG_ENDING}),
+        (completed(1185, FIRST, SECOND, refund("0/1")), {Kind.WRONG_REFUND}),
+        (completed(1185, FIRST, SECOND, replay_difference="StepAdded"), {Kind.REPLAY}),
+        (completed(1185, FIRST, SECOND, deploy_error="DEFINITION_CONFLICT"), {Kind.DEPLOY}),
+        (suspended(FIRST), {Kind.STOPPED}),
+        (Observation(Status.STUCK), {Kind.STOPPED}),
+        (Observation(Status.REFUSED), {Kind.STOPPED}),
+    ],
+)
+def test_effects_and_values(seen, expected):
+    assert kinds(TWO_STEPS, seen) == expected
+
+
+def test_failure_needs_its_refund():
+    code = program(paid(1), statement("raise", 2))
+    assert not kinds(code, Observation(Status.FAILED, "DECLINED", effects=[FIRST, refund("0/1")]))
+    assert kinds(code, Observation(Status.FAILED, "DECLINED", effects=[FIRST])) == {Kind.WRONG_REFUND}
+
+
+def test_refusal_must_precede_the_first_effect():
+    code = program(step(1), statement("camel_case", 2))
+    assert not kinds(code, Observation(Status.REFUSED))
+    assert kinds(code, suspended(FIRST)) == {Kind.STOPPED}
+
+
+def test_refund_of_a_cancelled_step_must_precede_the_next():
+    code = program(statement("cancel_step", 1, []))
+    hold = charge("0/1hold", 1)
+    assert not kinds(code, completed(38, hold, refund("0/1hold"), FIRST))
+    assert kinds(code, completed(38, hold, FIRST, refund("0/1hold"))) == {Kind.WRONG_ORDER}
+
+
+@pytest.mark.parametrize(
+    ("ids", "expected"), [("aabb", set()), ("abcc", {Kind.UNSTABLE_ID}), ("aaaa", {Kind.UNSTABLE_ID})]
+)
+def test_each_run_has_one_generated_id(ids, expected):
+    code = program(step(1, ignores_result=True), step(2, ignores_result=True), runs=2, generates_id=True)
+    effects = [charge(label, 1, order=id) for label, id in zip(("0/1", "0/2", "1/1", "1/2"), ids, strict=True)]
+    assert kinds(code, completed(1, *effects)) == expected
+
+
+def test_unawaited_task_runs_or_suspends():
+    code = program(statement("spawn", 2, [step(1)]))
+    assert not kinds(code, completed(1, FIRST)) | kinds(code, suspended())
+    assert kinds(code, completed(1)) == {Kind.MISSING}
+
+
+def test_outer_variable_may_suspend_but_not_charge_again():
+    code = program(statement("outer_flag", 2, [step(1)], []))
+    assert not kinds(code, suspended(FIRST))
+    assert kinds(code, suspended(FIRST, charge("0/2", 1))) == {Kind.UNEXPECTED}
+
+
+def test_error_of_a_listener_must_be_noticed():
+    code = program(statement("listen_failure", 1, []))
+    seen = completed(1, reports=[("0/1.0", 3000), ("0/1", 0)], accepted_signals=1, consumed_signals=[(1, 3000)])
+    assert kinds(code, seen) == {Kind.UNSEEN_ERROR}
+    assert not kinds(code, replace(seen, was_listed=True))
+    assert not kinds(code, replace(seen, status=Status.SUSPENDED))
+
+
+def test_signal_reaches_the_code_or_stays_buffered():
+    code = program(statement("select", 1))
+    seen = completed(1001, reports=[("0/1", 1000)], accepted_signals=2, consumed_signals=[(1, 1000)])
+    assert not kinds(code, replace(seen, buffered_signals=1))
+    assert kinds(code, seen) == {Kind.LOST_SIGNAL}
+    both = replace(seen, consumed_signals=[(1, 1000), (1, 2000)])
+    assert kinds(code, both) == {Kind.LOST_SIGNAL}
+    assert not kinds(code, replace(both, buffered_signals=1)), "a consumed signal may return to the buffer"
+
+
+def test_signal_reaches_the_code_once():
+    code = program(statement("wait", 1), statement("wait", 3))
+    seen = completed(2001, reports=[("0/1", 1000), ("0/3", 1000)], accepted_signals=1, consumed_signals=[(1, 1000)])
+    assert kinds(code, seen) == {Kind.WRONG_SIGNAL}
+
+
+def test_edit_keeps_the_effects_that_both_versions_require():
+    code, move = program(statement("scope", 3, [step(1)]), step(2)), Edit(Change.MOVE_INTO, 2, 3)
+    assert not kinds(code, completed(1185, FIRST, SECOND), move)
+    assert kinds(code, completed(1185, FIRST), move) == {Kind.MISSING}
+    assert kinds(code, completed(1185, FIRST, SECOND, charge("0/2", 38, key="other")), move) == {Kind.REPEATED}
+
+
+def test_edit_makes_a_new_step_optional():
+    insert = Edit(Change.INSERT, 2)
+    assert not kinds(TWO_STEPS, completed(1185, FIRST, SECOND), insert)
+    assert not kinds(TWO_STEPS, completed(1185, FIRST, charge("0/99", 38), SECOND), insert)
+
+
+def test_edit_suspends_only_if_it_is_undeclared_and_predicted():
+    predicted = suspended(FIRST, is_predicted=True)
+    assert not kinds(TWO_STEPS, predicted, Edit(Change.RENAME, 1))
+    assert kinds(TWO_STEPS, suspended(FIRST), Edit(Change.RENAME, 1)) == {Kind.UNPREDICTED}
+    assert kinds(TWO_STEPS, predicted, Edit(Change.RENAME_WAS, 1)) == {Kind.STOPPED}
