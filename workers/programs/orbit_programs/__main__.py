@@ -15,7 +15,8 @@ WORKERS = Path(__file__).parents[2]
 
 def main() -> int:
     options = _parser().parse_args()
-    figures, failures = {}, 0
+    figures = {}
+    failures = 0
     for name in options.language or LANGUAGES:
         language = LANGUAGES[name](getattr(options, f"{name}_sdk"))
         for host in (it for it in Host if getattr(options, it)):

@@ -60,7 +60,9 @@ def generate(seed: int, host: Host) -> Case:
 
 class _Generator:
     def __init__(self, random: Random, host: Host) -> None:
-        self._random, self._ids, self._size = random, itertools.count(1), 0
+        self._random = random
+        self._ids = itertools.count(1)
+        self._size = 0
         forms = [form for form in Form if form is not Form.GATE and (host is Host.NODE or form not in NODE_FORMS)]
         # With only a few forms per program, each meets itself and the others in many positions.
         self._forms = [*COMMON_FORMS, *random.sample(forms, 6)]
@@ -89,10 +91,10 @@ class _Generator:
         return self._random.choice([form for form in self._forms if may_nest or form not in BLOCKS])
 
     def _statement(self, form: Form, depth: int) -> Statement:
-        random, id = self._random, next(self._ids)
+        id = next(self._ids)
         self._size += 1
         if form in CHARGES:
-            is_compensated, is_keyed, ignores_result = (random.random() < share for share in (0.5, 0.2, 0.3))
+            is_compensated, is_keyed, ignores_result = (self._random.random() < share for share in (0.5, 0.2, 0.3))
             return Statement(form, id, is_compensated=is_compensated, is_keyed=is_keyed, ignores_result=ignores_result)
         return Statement(form, id, tuple(self._inner(kind, depth + 1) for kind in BLOCKS.get(form, "")))
 

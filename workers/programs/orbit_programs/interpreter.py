@@ -91,7 +91,8 @@ class _Interpreter:
         self._actions = self.expectation.actions
 
     def scope(self, block: Block, v: int, at: str) -> int:
-        start, outer = len(self._actions), self._unawaited
+        start = len(self._actions)
+        outer = self._unawaited
         self._unawaited = []
         try:
             for statement in block:
@@ -199,7 +200,8 @@ class _Interpreter:
         return actions
 
     def _loop(self, it: Statement, v: int, label: str) -> int:
-        start, is_durable = len(self._actions), it.form is Form.REPEAT
+        start = len(self._actions)
+        is_durable = it.form is Form.REPEAT
         try:
             for n in range(ITEMS):
                 v = (self.scope if is_durable else self._block)(it.blocks[0], v, f"{label}.{n}/")
@@ -246,7 +248,8 @@ class _Interpreter:
         return self._effect(it, label, v)
 
     def _listen(self, it: Statement, v: int, at: str) -> int:
-        label, crashes = f"{at}{it.id}", it.form in (Form.LISTEN_FAILURE, Form.LISTEN_BUG)
+        label = f"{at}{it.id}"
+        crashes = it.form in (Form.LISTEN_FAILURE, Form.LISTEN_BUG)
 
         def listen() -> int:
             for n in count():

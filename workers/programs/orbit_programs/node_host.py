@@ -41,7 +41,10 @@ class _Execution:
     """Follows one execution, and sends it a signal for each wait that needs one."""
 
     def __init__(self, client: Client, name: str, case: Case, on_event: Callable[[], None]) -> None:
-        self._client, self.name, self.case, self._on_event = client, name, case, on_event
+        self._client = client
+        self.name = name
+        self.case = case
+        self._on_event = on_event
         self._random = Random(case.seed)
         self._waits: Counter[str] = Counter()
         self._sent: Counter[str] = Counter()
@@ -94,8 +97,11 @@ class _Execution:
 
 class _Batch:
     def __init__(self, client: Client, address: str, language: Language, cases: Sequence[Case], folder: Path) -> None:
-        self._address, self._language, self._folder = address, language, folder
-        self._random, self._progress = Random(cases[0].seed), asyncio.Event()
+        self._address = address
+        self._language = language
+        self._folder = folder
+        self._random = Random(cases[0].seed)
+        self._progress = asyncio.Event()
         self._executions = [_Execution(client, f"p{n}", case, self._progress.set) for n, case in enumerate(cases)]
         self._deploy_errors: dict[str, str] = {}
         self._ledger = folder / "ledger"
@@ -103,7 +109,7 @@ class _Batch:
 
     async def run(self) -> list[Observation]:
         async with asyncio.TaskGroup() as group:
-            predicted = await self._release_twice(group)
+            predicted = await self._run_builds(group)
         effects = read_ledger(self._ledger.read_text())
         observations = [read_history(it.events) for it in self._executions]
         for it, seen in zip(self._executions, observations, strict=True):
@@ -112,7 +118,7 @@ class _Batch:
             seen.deploy_error = self._deploy_errors.get(it.name, "")
         return observations
 
-    async def _release_twice(self, group: asyncio.TaskGroup) -> set[str]:
+    async def _run_builds(self, group: asyncio.TaskGroup) -> set[str]:
         executions = self._executions
         # An old worker could add steps after the check, so it only keeps serving what no edit may suspend.
         overlapping = [it for it in executions if it.case.edit and it.case.edit.change in edits.HARMLESS]

@@ -61,7 +61,10 @@ def has_stopped(event: Event) -> bool:
 
 def read_history(events: Iterable[Event]) -> Observation:
     """Reads the events of all runs. The host adds the effects, which a history does not prove."""
-    seen, consumer, is_carried = Observation(), None, False
+    seen = Observation()
+    consumer = None
+    # A new run begins by receiving the buffered signals of the last one again.
+    is_carried = False
     for event in events:
         step = event.get("step", "")
         name = step.rpartition(".")[2].partition("@")[0]

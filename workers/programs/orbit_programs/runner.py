@@ -29,7 +29,7 @@ class Runner:
 
     def failures(self, seeds: range) -> Iterator[str]:
         """Yields a report for each failing seed, and for each known fault that has gone."""
-        faults = [it for it in self._faults() if it.host is self.host]
+        faults = self.known_faults if self.host is Host.SIMULATED else ()
         size = BATCH_SIZES[self.host]
         for start in range(0, len(seeds), size):
             cases = [generate(seed, self.host) for seed in seeds[start : start + size]]
@@ -37,17 +37,14 @@ class Runner:
             for fault, found in zip(faults, results[len(cases) :], strict=True):
                 if not any(map(fault.explains, found)):
                     yield f"{self.language.name}: a known fault has gone, so remove its entry: {fault.cause}"
-            faults = []
+            faults = ()
             for case, found in zip(cases, results, strict=False):
-                self.counts.update({it.cause for it in self._faults() if any(map(it.explains, found))})
+                self.counts.update({it.cause for it in self.known_faults if any(map(it.explains, found))})
                 if new := self._unexplained(found):
                     yield self._report(case, new)
 
-    def _faults(self) -> list[KnownFault]:
-        return [it for it in self.known_faults if self.language.name in it.languages]
-
     def _unexplained(self, found: Sequence[Violation]) -> list[Violation]:
-        return [it for it in found if not any(fault.explains(it) for fault in self._faults())]
+        return [it for it in found if not any(fault.explains(it) for fault in self.known_faults)]
 
     def _judge(self, cases: Sequence[Case], *, counted: int = 0) -> list[list[Violation]]:
         with tempfile.TemporaryDirectory(prefix="orbit-programs-") as folder:

@@ -53,7 +53,8 @@ def _test_case(name: str, case: Case) -> dict[str, Any]:
     mocks |= {f"{name}.{step}": mock for it in case.program.statements() for step, mock in _inline_mocks(it)}
     sent = []
     for signal, waits in signals.most_waits(case.program).items():
-        random, at_ms = Random(f"{case.seed} {signal}"), 0
+        random = Random(f"{case.seed} {signal}")
+        at_ms = 0
         for number in range(waits + random.randint(0, 2)):
             at_ms += random.choice(TIMES_MS)
             sent.append({"at": f"{at_ms}ms", "name": signal, "payload": signals.payload(signal, number)})
@@ -90,7 +91,9 @@ def read_report(report: str, inputs: Mapping[str, Any]) -> Observation:
         events.append(_event(match))
     seen = read_history(events)
     seen.effects = list(_effects(events, inputs))
-    # The lines omit the count of the last event.
+    # The lines omit the count of the last event, so it is derived from the two events that change the buffer.
+    if others := {it["type"] for it in events if "Signal" in it["type"]} - {"SignalReceived", "SignalConsumed"}:
+        raise RuntimeError(f"count {others} in the buffered signals, and remove the known faults that this cures")
     seen.buffered_signals = seen.accepted_signals - len(seen.consumed_signals)
     if difference := re.search(r"a replay of the code of x: (.*)", report):
         seen.replay_difference = difference[1]
@@ -115,7 +118,8 @@ def _effects(events: Sequence[Event], inputs: Mapping[str, Any]) -> Iterator[Eff
     """No body runs, so a dispatch counts as the effect."""
     run = 0
     for event in events:
-        step, run = event["step"], event.get("run", run)
+        step = event["step"]
+        run = event.get("run", run)
         input = inputs.get(f"{run} {step.removeprefix(COMPENSATE)}")
         if event["type"] == "StepDispatched" and isinstance(input, dict) and "label" in input:
             yield Effect(f"{run} {step}", input["label"], input["value"], is_refund=step.startswith(COMPENSATE))
