@@ -1,0 +1,21 @@
+"""Runs generated programs against the SDKs of this checkout."""
+
+import os
+from pathlib import Path
+
+import pytest
+from orbit_programs.generator import Host
+from orbit_programs.languages import LANGUAGES
+from orbit_programs.runner import Runner
+
+WORKERS = Path(__file__).parents[2]
+PROGRAMS = {Host.SIMULATED: 100, Host.NODE: 30}
+
+
+@pytest.mark.parametrize("host", Host)
+@pytest.mark.parametrize("language", LANGUAGES)
+def test_programs_have_the_properties(language, host):
+    runner = Runner(os.environ["ORBIT_BIN"], LANGUAGES[language](WORKERS / language), host, max_shrinks=1)
+    if failures := list(runner.failures(range(PROGRAMS[host]))):
+        pytest.fail("\n\n".join(failures), pytrace=False)
+    assert runner.counts["completed"] > PROGRAMS[host] / 3
