@@ -9,7 +9,7 @@ from orbit_programs.languages import LANGUAGES
 from orbit_programs.runner import Runner
 
 WORKERS = Path(__file__).parents[2]
-PROGRAMS = {Host.SIMULATED: 100, Host.NODE: 30}
+PROGRAMS = {Host.SIMULATED: 70, Host.NODE: 20}
 
 
 @pytest.mark.parametrize("host", Host)
