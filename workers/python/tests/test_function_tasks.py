@@ -100,6 +100,44 @@ async def test_listeners_losers_and_cancelled_tasks_may_remain(app, either):
     assert await app.run(code, ADD, HOLD, worker=either) == "done"
 
 
+@pytest.mark.parametrize("form", ["loop", "repeat"])
+async def test_return_stops_the_step_of_a_listener(app, form):
+    async def code(_, ctx):
+        async def listen():
+            while True:
+                await ctx.call("hold", HOLD, await ctx.wait_for_signal("add", ADD))
+
+        async def poll(count):
+            if count:
+                await ctx.call("hold", HOLD, count)
+            await ctx.sleep("pause", 0)
+            return count + 1
+
+        asyncio.create_task(listen() if form == "loop" else ctx.repeat("poll", 0, poll))
+        return await ctx.wait_for_signal("go", GO)
+
+    async with app.serve(code, ADD, GO, HOLD):
+        execution = await app.start()
+        await execution.signal("add", 1)
+        await event(execution, "StepAdded", "main.hold@1" if form == "loop" else "main.poll@1#2.hold@1")
+        await execution.signal("go", "done")
+        assert await result(execution) == "done"
+
+
+async def test_return_does_not_drop_the_step_that_a_listener_has_just_begun(app):
+    async def code(_, ctx):
+        async def listen():
+            await ctx.sleep("pause", 0)
+            done.set()
+            await pay(ctx)
+
+        done = asyncio.Event()
+        asyncio.create_task(listen())
+        await done.wait()
+
+    assert "is not awaited" in (await app.suspension(code))["message"]
+
+
 def with_listener(handle, spawn=asyncio.create_task):
     async def code(_, ctx):
         async def listen():

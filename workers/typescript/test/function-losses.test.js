@@ -65,6 +65,21 @@ const { start, warnings } = sharedWorker(node, [go, add, due], {
     ctx.step("cancelled", hang).cancel();
     return "done";
   },
+  async listens({ ctx, input }) {
+    const listen = async () => {
+      for (;;) await ctx.step("apply", hang, await ctx.waitForSignal("listen", add));
+    };
+    const poll = async (count) => {
+      if (count) await ctx.step("apply", hang);
+      await ctx.sleep("pause", 0);
+      return { done: false, value: count + 1 };
+    };
+    await ctx.sleep("begin", 0);
+    if (input === "loop") void listen();
+    else if (input === "repeat") void ctx.repeat("poll", 0, poll).then(Boolean);
+    else [1].forEach(async () => await ctx.step("apply", hang));
+    await ctx.waitForSignal("wait", go);
+  },
   async background({ ctx, input: isCaught }) {
     const listening = ctx.waitForSignal("listen", add).then(() => ctx.step("apply", refuse));
     await ctx.waitForSignal("wait", go);
@@ -163,6 +178,21 @@ test("listeners, losers and cancelled steps may be open at a return", async () =
   const execution = await start("abandons");
   await eventOf(execution, "WorkflowCompleted");
 });
+
+for (const [input, step, end] of [
+  ["loop", "main.apply@1", "WorkflowCompleted"],
+  ["repeat", "main.poll@1#2.apply@1", "WorkflowCompleted"],
+  ["forEach", "main.apply@1", "StepSuspended"],
+]) {
+  test(`a return stops an open step only if a listener has begun it: ${input}`, async () => {
+    const execution = await start("listens", input);
+    await execution.signal("add", 1);
+    await eventOf(execution, "StepAdded", step);
+    await execution.signal("go");
+    await eventOf(execution, end);
+    if (end === "StepSuspended") await execution.cancel();
+  });
+}
 
 for (const isCaught of [false, true]) {
   test(`a failed background promise is listed, and ${isCaught ? "can be caught" : "blocks the return"}`, async (t) => {

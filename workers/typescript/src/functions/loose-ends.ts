@@ -11,10 +11,11 @@ import { whenHandled } from "./rejections.js";
 import type { Replay } from "./replay.js";
 import { sourceLine } from "./source-line.js";
 import { hash } from "./spec.js";
-import type { Step } from "./step.js";
+import type { Step, WaitChain } from "./step.js";
 
 /** A wait has no effect, and the other two have had theirs when they are added. */
 const NEED_NO_RESULT = ["await", "publish", "reply"];
+const WAITS = ["await", "sleep", "sleep_until"];
 /** The name of the step that shows an unhandled failure as a problem. */
 const MARKER = "unhandled_failure";
 const MARKER_SPEC = { kind: "inline", suspend: true };
@@ -36,6 +37,8 @@ export class LooseEnds {
   readonly #markers = new Map<string, Step>();
   /** The step whose result has begun the current turn. */
   #delivered?: Step;
+  /** The waits whose results have led to the current turn. */
+  #waits?: WaitChain;
 
   constructor(private readonly replay: Replay) {}
 
@@ -49,7 +52,9 @@ export class LooseEnds {
       }
       const lost =
         block.losingPromises > 0 && step.mayBeLoser && step.isAwaited ? undefined : this.#unfinished(step, step);
-      if (lost) return replay.invalid(notAwaited(lost.toString()));
+      if (!lost) continue;
+      if (step.turn === replay.turn || !this.#isOfListener(step)) return replay.invalid(notAwaited(lost.toString()));
+      replay.warn(`${lost.toString()} is still open when ${block.key} ends, so it is stopped`);
     }
   }
 
@@ -65,10 +70,14 @@ export class LooseEnds {
 
   onRequest(step: Step): void {
     step.mayBeLoser = !!this.#delivered?.mayBeLoser && this.#delivered.parent === step.parent;
+    step.earlierWaits = this.#waits;
+    if (!WAITS.includes(step.spec.kind)) return;
+    for (let it: Step | undefined = step; it && !it.hasWaited; it = it.parent) it.hasWaited = true;
   }
 
   onDelivery(step: Step, { error }: StepRecord): void {
     this.#delivered = step;
+    this.#waits = step.hasWaited ? { previous: step.earlierWaits } : step.earlierWaits;
     if (!error || step.isAwaited || ![...EFFECTS, ...BLOCKS].includes(step.spec.kind)) return;
     this.#failures.add({ ...error, block: step.parent!, origin: step.key, isHandled: () => step.isAwaited });
   }
@@ -97,6 +106,16 @@ export class LooseEnds {
     }
     // A test runs no bodies, and lists no problems.
     if (!replay.hasEnded && !replay.options.sendsInlineInputs) this.#updateMarkers();
+  }
+
+  /**
+   * A return stops background code at a wait. So it also stops it between two waits, or timing would decide.
+   * A wait is in the background if the returning code has not passed it.
+   */
+  #isOfListener({ hasWaited, earlierWaits }: Step): boolean {
+    let passed = this.#waits;
+    while (passed && passed !== earlierWaits) passed = passed.previous;
+    return hasWaited || passed !== earlierWaits;
   }
 
   /** Finds a step that would lose its effect. `top` is the direct step of the returning block around it. */

@@ -6,6 +6,11 @@ import { opaque } from "./opaque-references.js";
 import type { StepRecord } from "./protocol.js";
 import type { Spec } from "./spec.js";
 
+/** A linked list with one link for each wait. Only the identity of a link matters. */
+export interface WaitChain {
+  previous?: WaitChain;
+}
+
 /** A requested step, an iteration, or the function itself. */
 export class Step {
   /** The number of steps from the function down to this one. */
@@ -47,6 +52,10 @@ export class Step {
   isLoser = false;
   /** It was open when a promise lost a native race, or the result of such a step has led to it. */
   mayBeLoser = false;
+  /** It is a wait for a signal or a timer, or a block with one. */
+  hasWaited = false;
+  /** The waits whose results have led to it. */
+  earlierWaits?: WaitChain;
   /** For a block: the promises that have lost a native race, and are still pending. */
   losingPromises = 0;
   /** For a block: the wait that has returned since it last requested a step. */

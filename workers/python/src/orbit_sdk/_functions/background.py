@@ -22,7 +22,17 @@ log = logging.getLogger("orbit_sdk")
 
 # A task at one of these steps is about to act. `value` is a clock reading.
 WORK = (*EFFECTS, "value")
+WAITS = ("await", "sleep", "sleep_until")
 LISTING = "unhandled_failure"
+
+
+def note_start(replay: "Replay", request: Request) -> None:
+    request.turn = replay.turn
+    waiting = request if request.kind in WAITS else None
+    while waiting:
+        if waiting.task:
+            waiting.task.has_waited = True
+        waiting = replay.open.get(waiting.scope.key)
 
 
 def check_finished(replay: "Replay", scope: Scope) -> None:
@@ -31,8 +41,8 @@ def check_finished(replay: "Replay", scope: Scope) -> None:
     for request in (replay.open[key] for key in scope.open_steps):
         if any(task.cancelling() for task in _lineage(request.task)):
             continue
-        if _has_lost(request.task):
-            if request.kind not in ("sleep", "sleep_until", "await"):
+        if _has_lost(request.task) or (request.turn < replay.turn and _is_listener(request.task)):
+            if request.kind not in WAITS:
                 message = "%s of execution %s is still open when %s ends, so it is stopped"
                 log.warning(message, request, replay.task.execution_id, scope.key)
         elif request.inner and not request.inner.is_closed:
@@ -72,6 +82,11 @@ def _lineage(task: Task | None) -> Iterator[Task]:
 def _has_lost(task: Task | None) -> bool:
     """True if the code has gone on with the result or the exception of a competitor."""
     return any(it.is_raced or any(gather.done() for gather in it.gathers()) for it in _lineage(task))
+
+
+def _is_listener(task: Task | None) -> bool:
+    """A return stops a background task at a wait. So it also stops it between two waits, or timing would decide."""
+    return any(it.has_waited and not it.is_main for it in _lineage(task))
 
 
 class FailedTasks:

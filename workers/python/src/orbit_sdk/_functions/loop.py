@@ -78,6 +78,8 @@ class Task(asyncio.Task[Any]):
         self.is_raced = False
         # True if an `asyncio.wait` has returned without it.
         self.is_loser = False
+        # True once it, or a block that it awaits, has waited for a signal or a timer.
+        self.has_waited = False
         # True if a timeout has cancelled it, but it went on with the result of a step.
         self.is_overdue = False
         super().__init__(coroutine, **options)

@@ -63,6 +63,8 @@ class Replay:
         self.results = Results(self)
         self._failed_tasks = background.FailedTasks(self)
         self.failure: Failure | None = None
+        # In each turn, the code runs until it is blocked.
+        self.turn = 0
         # Requested steps whose result is not yet delivered.
         self.open: dict[str, Request] = {}
         # Open inline steps whose body is not running.
@@ -122,6 +124,7 @@ class Replay:
         if self.needs_full_journal:
             return
         while True:
+            self.turn += 1
             self.loop.run_until_blocked()
             if self.failure or (self.is_trial and not self.is_replaying):
                 return
@@ -187,6 +190,7 @@ class Replay:
                 self.fail(f"{discarded} is never awaited")
         key, scope = request.key, request.scope
         self.open[key], scope.open_steps[key] = request, None
+        background.note_start(self, request)
         if request.late_root and not scope.is_finished:
             self._late.add(key)
         if scope.is_finished or key in self.journal.inner:
@@ -267,7 +271,7 @@ class Replay:
 
     def _note_step(self, request: Request) -> None:
         """The node has this step, or will have it."""
-        request.scope.only_waits &= request.kind in ("await", "sleep", "sleep_until")
+        request.scope.only_waits &= request.kind in background.WAITS
         self.signals.note_step(request)
 
     def _start_finished(self, request: Request) -> None:

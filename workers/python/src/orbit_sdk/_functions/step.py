@@ -97,6 +97,8 @@ class Request:
     variables: contextvars.Context = field(default_factory=contextvars.copy_context)
     future: asyncio.Future[Any] | None = None
     task: Task | None = None
+    # The turn of the code in which it has started.
+    turn: int = 0
 
     @property
     def kind(self) -> str:
