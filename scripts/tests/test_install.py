@@ -95,3 +95,9 @@ def test_unwritable_prefix_fails_before_any_work(checkout, tmp_path):
     status, output = install(checkout, checkout / "Makefile/prefix")
     assert status != 0 and f"cannot write to {checkout}/Makefile;" in output
     assert not (tmp_path / "cache").exists()
+
+
+def test_prefix_that_refuses_even_root_fails_before_any_work(checkout, tmp_path):
+    status, output = install(checkout, "/proc/prefix")
+    assert status != 0 and "cannot write to /proc;" in output
+    assert not (tmp_path / "cache").exists()
