@@ -21,7 +21,7 @@ test: run-parts ## run the tests in all languages, and short versions of the lon
 check: run-parts ## check formatting, lints, dependencies, house rules and the released Rust API
 	@:
 
-# `make check test` runs the parts of both targets in one schedule, with one summary. Their empty recipes keep make
+# `make test check` runs the parts of both targets in one schedule, with one summary. Their empty recipes keep make
 # from printing a line after it.
 run-parts:
 	@$(if $(CI),scripts/deps cargo && exec ci/mirror) ci/run-parts $(if $(LANE),--lane $(LANE)) \
