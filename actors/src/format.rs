@@ -25,6 +25,9 @@
 //!                   table 25, the watermarks of single receivers; batches that filter by the problem `stalled`;
 //!                   batches that delete children; id patterns of webhooks; confined and locked limits;
 //!                   table 26, the activity of workflows; batches that retry now, rerun or compare attributes
+//!   6       0.10.0  table 27, the marks of effect ledgers; late results and settlements; signals that are delivered
+//!                   again; reruns that release their origin; definitions with `retain_open_items`;
+//!                   batches that test their selection in the commit that acts, and that skip repeats
 //! ```
 //!
 //! The format is in the cluster record in the metadata group. A new cluster starts with the newest. An operator
@@ -52,11 +55,11 @@ use crate::error::{Code, Error, Result};
 use crate::failure::of_storage;
 
 /// The newest format that this version supports, used for new clusters.
-pub const NEWEST: u32 = 5;
+pub const NEWEST: u32 = 6;
 /// The format of clusters whose record has none.
 const FIRST: u32 = 1;
 /// The version that introduced each format.
-const SINCE: [&str; NEWEST as usize] = ["0.2.0", "0.3.0", "0.6.0", "0.8.0", "0.9.0"];
+const SINCE: [&str; NEWEST as usize] = ["0.2.0", "0.3.0", "0.6.0", "0.8.0", "0.9.0", "0.10.0"];
 /// The first format that allows more than one node.
 pub(crate) const CLUSTERS: u32 = 2;
 /// The first format whose definitions may use expression extensions.
