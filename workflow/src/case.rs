@@ -13,11 +13,12 @@
 //! them to one queue. Each becomes a command when it is due. The result of a case therefore depends only on the
 //! document and the test file, and simultaneous actions always run in the same order.
 //!
-//! - `file`, `scalar`, `wording`: parse the test file; `names`: checks its names against the documents
+//! - `file`, `request`, `scalar`, `wording`: parse the test file; `names`: checks its names against the documents
 //! - `world`, `simulated_run`: the queue, the executions and each run's scheduled actions
 //! - `effects`, `outbox`, `worker`: timers, messages and mock workers; `next_version`: the next run's version
 //! - `function`, `function_worker`: the code of durable functions, and the messages to its process
 //! - `script`, `rejection`: client requests and their responses; `correlation`: signals that are sent by key
+//! - `operator`: redrives, reruns and migrations
 //! - `compare`, `waiting`, `report`: the comparison with the expectations, and its report
 //! - `ignored`: warnings about fields that have no effect
 //! - `trigger`: requests that follow an event; `trace`: what happened outside the histories
@@ -38,9 +39,11 @@ mod invariant;
 mod ledger;
 mod names;
 mod next_version;
+mod operator;
 mod outbox;
 mod rejection;
 mod report;
+mod request;
 mod scalar;
 mod script;
 mod simulated_run;

@@ -396,6 +396,14 @@ list::events! {
         #![serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "json::present")]
         input: Option<Payload>,
     }
+    /// A corrected input changed the list of a `for` at an index that had no effect.
+    ItemCorrected {
+        /// The element.
+        step: Key,
+        /// The new item. Without one, the list now ends before this element.
+        #![serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "json::present")]
+        item: Option<Payload>,
+    }
 }
 
 #[allow(clippy::trivially_copy_pass_by_ref)] // the form serde asks for

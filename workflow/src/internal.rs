@@ -5,10 +5,16 @@ pub mod working {
     pub use crate::working::*;
 }
 
+/// The effect ledger.
+pub mod ledger {
+    pub use crate::ledger::*;
+}
+
 pub use crate::backtest::BacktestDifference;
 pub use crate::calendar::{Cron, Zone};
 pub use crate::case::explore::{
-    Exploration, ExploreError, ExploreOptions, ExploredCase, Finding, FindingLevel, RunBatch, explore,
+    Exploration, ExploreError, ExploreOptions, ExploredCase, Finding, FindingLevel, Observation, ObservedAction,
+    ObservedCall, ObservedRun, Observer, RunBatch, explore,
 };
 pub use crate::collect::CollectTree;
 pub use crate::command::deliver_by_key::DeliverByKey;

@@ -130,6 +130,11 @@ pub fn is_handler_path(path: &str) -> bool {
     is_handler(path) && !path.contains('.')
 }
 
+/// `on:event:paid@7` → 7: the sequence number of the signal that started an event handler.
+pub(crate) fn signal_of_handler(handler: &str) -> Option<u64> {
+    handler.strip_prefix("on:event:")?.split_once('@')?.1.parse().ok()
+}
+
 /// True if `key` names a compensation unit.
 #[must_use]
 pub fn is_undo(key: &str) -> bool {

@@ -29,14 +29,15 @@
 //! # Run
 //!
 //! - [`decide`]: the language rules, which derive the next events from a state
+//! - `ledger`: the effects of a run on the outside world, and those that need an operator
 //! - [`command`]: external commands and their results, including migration to another definition
 //!
 //! # Tools
 //!
 //! - `reply`: finds the reply to a signal; [`replay`]: checks a recorded history by deciding it again
-//! - [`case`]: workflow tests with mocked tasks and simulated time
 //! - `diff`, `preview`, `backtest`: show what a definition or a command would change
-//! - `rerun`: continues a run in a new execution
+//! - `rerun`: continues a run in a new execution; `forecast`: what that or a redrive does to earlier work
+//! - [`case`]: workflow tests with mocked tasks and simulated time
 //!
 //! # Released
 //!
@@ -61,10 +62,12 @@ mod excerpt;
 pub mod expression;
 pub mod failpoint;
 mod footprint;
+mod forecast;
 mod function;
 #[doc(hidden)]
 pub mod internal;
 pub mod key;
+mod ledger;
 mod pattern;
 mod preview;
 mod released;

@@ -44,6 +44,8 @@ pub struct RerunPlan {
     pub repeated_steps: Vec<String>,
     /// The keys of those steps' units in the origin.
     pub repeated_units: Vec<Key>,
+    /// The keys of the origin's units whose results are kept.
+    pub kept_units: Vec<Key>,
     /// The id of a step whose kept work the origin's version or the new one can compensate.
     pub compensable_step: Option<String>,
     /// True if a kept step depends on one that runs again. Versions before 0.9.0 would not wait for that one.
@@ -63,6 +65,8 @@ struct KeptUnit<'a> {
     activation: Option<Key>,
     /// Replaces the input of that activation.
     function_input: Option<Payload>,
+    /// Replaces the items of a `for`.
+    items: Option<Vec<Payload>>,
 }
 
 /// The part of a unit that is kept.
@@ -129,7 +133,8 @@ fn plan_edited(
     if skips_ahead && !has_always(new) {
         return Err(format!("kept work follows a step with `always`, which version {} lacks; restore it", new.version));
     }
-    Ok(RerunPlan { events, kept_steps, repeated_steps, repeated_units, compensable_step, skips_ahead })
+    let kept_units = kept.iter().filter(|kept| kept.extent == Extent::Whole).map(|kept| kept.source.clone()).collect();
+    Ok(RerunPlan { events, kept_steps, repeated_steps, repeated_units, kept_units, compensable_step, skips_ahead })
 }
 
 fn is_compensable(kept: &KeptUnit<'_>, new: &Definition) -> bool {

@@ -46,6 +46,12 @@ impl TaskError {
         Self::permanent("EXPRESSION_ERROR", fault.to_string())
     }
 
+    /// True for the error of a child whose work neither it nor its step has undone.
+    pub(crate) fn has_left_work(&self) -> bool {
+        let details = self.details.as_ref().map(Payload::value);
+        details.is_some_and(|details| details.as_map().is_some_and(|map| map.contains_key(NOT_UNDONE)))
+    }
+
     /// The number of bytes that this error adds to an event's weight.
     pub(crate) fn weight(&self) -> usize {
         self.message.len() + self.details.as_ref().map_or(0, Payload::len)
@@ -57,6 +63,9 @@ impl TaskError {
         UNKNOWN_OUTCOME.contains(&code)
     }
 }
+
+/// The member of an error's details that marks a child whose work neither it nor its step has undone.
+pub(crate) const NOT_UNDONE: &str = "not_undone";
 
 /// The codes reserved for Orbit. Workers and documents must not use them.
 pub const CODES: &[&str] = &[

@@ -7,15 +7,17 @@ pub use crate::case::function_worker::{FunctionWorker, with_workers};
 pub use crate::case::ignored::case_warnings;
 pub use crate::case::world::run_case;
 pub use crate::command::child::{
-    ReplaceChild, has_left_work, is_child_of, is_continuation, leaves_work, with_left_work,
+    ReplaceChild, has_standing_work, is_child_of, is_continuation, leaves_work, with_left_work,
 };
 pub use crate::command::delivery_result::end_of_child;
 pub use crate::command::migrate::Migrate;
 pub use crate::command::migration::{Migration, check_next_run, check_next_version};
 pub use crate::command::pause::AdmitRedriven;
 pub use crate::command::recovery::{AffectedChild, AffectedWork, Recovery};
+pub use crate::command::redeliver::Redeliver;
 pub use crate::command::redrive_options::RedriveOptions;
 pub use crate::command::run::{Batch, CommandError, Run, RunCommand};
+pub use crate::command::settle::CloseItems;
 pub use crate::command::start::StartRun;
 pub use crate::command::update_function::{FunctionEntry, UpdateFunction};
 pub use crate::decide::correlation::{keyed_wait, keyed_waits};
@@ -27,6 +29,7 @@ pub use crate::definition::extras::LoadedDefinition;
 pub use crate::definition::function::ACTIVATION_SUFFIX;
 pub use crate::definition::function::{FunctionContract, FunctionUses};
 pub use crate::event::working::*;
+pub use crate::forecast::Forecast;
 pub use crate::function::{function_of, is_activation};
 pub use crate::preview::{preview, preview_cancel, preview_extended};
 pub use crate::replay::replayer::{EventDifference, ReplayError, replay_migrated};

@@ -21,6 +21,7 @@ mod language;
 mod limits;
 mod migration;
 mod notes;
+mod operators;
 mod outer_done_when;
 mod payload_references;
 mod properties;

@@ -3,6 +3,8 @@
 
 #![warn(missing_docs)]
 
+#[doc(hidden)]
+pub mod business;
 mod document;
 pub mod schema;
 #[doc(hidden)]

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
-use super::file::SignalStep;
 use super::rejection::Rejection;
+use super::request::SignalStep;
 use super::simulated_run::RunIndex;
 use super::world::{Action, World};
 use crate::command::Refusal;

@@ -10,8 +10,9 @@
 //! threads. Results are merged in the order of the search, so the report does not depend on them.
 //!
 //! - `base`: the case to vary; `deviation`: one change, as an edit of that case
-//! - `points`, `task_points`, `codes`: the deviations that a run offers
+//! - `points`, `task_points`, `operator_points`, `codes`: the deviations that a run offers
 //! - `search`: the queue; `judge`, `compensation`: the verdict on one run; `coverage`: what was left out
+//! - `observation`: a run for another judge
 //! - `findings`: the smallest counterexamples; `yaml`, `report`: their text
 
 mod base;
@@ -21,6 +22,8 @@ mod coverage;
 mod deviation;
 mod findings;
 mod judge;
+mod observation;
+mod operator_points;
 mod points;
 mod report;
 mod search;
@@ -39,6 +42,7 @@ use crate::collect::CollectTree;
 use crate::definition::extras::LoadedDefinition;
 use crate::document::{Data, Faults, Format};
 use crate::value::Payload;
+pub use observation::{Observation, ObservedAction, ObservedCall, ObservedRun, Observer};
 pub use report::{Exploration, ExploredCase, Finding, FindingLevel};
 pub use search::RunBatch;
 
@@ -59,6 +63,10 @@ pub struct ExploreOptions {
     pub until_ms: Option<u64>,
     /// The processes that run the code of functions.
     pub workers: Vec<Arc<dyn FunctionWorker>>,
+    /// Adds an operator's actions to the deviations.
+    pub operators: bool,
+    /// Judges the runs in place of the built-in checks and the invariants.
+    pub observer: Option<Arc<dyn Observer>>,
 }
 
 impl Default for ExploreOptions {
@@ -71,6 +79,8 @@ impl Default for ExploreOptions {
             harmless: Vec::new(),
             until_ms: None,
             workers: Vec::new(),
+            operators: false,
+            observer: None,
         }
     }
 }
@@ -103,6 +113,8 @@ pub fn explore(
     let mut cases = test_file.map_or(Ok(Vec::new()), |text| read(text, definitions)).map_err(ExploreError::TestFile)?;
     let harmless = cases.iter().flat_map(|(case, _)| &case.harmless).chain(&options.harmless);
     let harmless: Arc<BTreeSet<_>> = Arc::new(harmless.cloned().collect_tree());
+    let inputs = cases.iter().filter(|(case, _)| !case.starts_nothing()).filter_map(|(_, json)| json["input"].as_str());
+    let inputs: BTreeSet<_> = inputs.map(str::to_owned).collect_tree();
     let default_case = (test_file.is_none() || options.input.is_some()).then(|| default_case(options));
     if let Some(text) = &default_case {
         cases = read(text, definitions).map_err(|faults| ExploreError::Options(format!("--input: {faults}")))?;
@@ -112,7 +124,7 @@ pub fn explore(
     let explored = cases.into_iter().map(|(mut case, json)| {
         case.harmless_in_file = Arc::clone(&harmless);
         case.workers.clone_from(&options.workers);
-        match base::Base::new(definitions, &codes, &case, json, options.until_ms) {
+        match base::Base::new(definitions, &codes, &inputs, &case, json, options) {
             Ok(_) if case.starts_nothing() => (ExploredCase::new(&case.name), Vec::new()),
             Ok(base) => (search.run(&base), Vec::new()),
             Err(it) => (ExploredCase { error: Some(it.message), ..ExploredCase::new(&case.name) }, it.violations),

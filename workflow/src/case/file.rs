@@ -9,8 +9,8 @@ use super::built_in::Check;
 use super::function_worker::FunctionWorker;
 use super::invariant::Invariant;
 use super::names::Names;
+use super::request::{CancelStep, MigrateStep, PlainStep, QueryStep, RedriveStep, RerunStep, SignalStep, StartStep};
 use super::scalar::{Moments, Ms, OneOrMany, Output, Sent, Times, When, present};
-use super::trigger::Trigger;
 use super::wording;
 use crate::collect::CollectTree;
 use crate::definition::extras::LoadedDefinition;
@@ -41,6 +41,10 @@ pub struct Case {
     pub(super) resume: Moments<PlainStep>,
     #[serde(default)]
     pub(super) redrive: Vec<RedriveStep>,
+    #[serde(default)]
+    pub(super) rerun: Vec<RerunStep>,
+    #[serde(default)]
+    pub(super) migrate: Vec<MigrateStep>,
     #[serde(default)]
     pub(super) queries: Vec<QueryStep>,
     #[serde(default)]
@@ -149,128 +153,6 @@ pub(super) struct MockError {
 
 fn yes() -> bool {
     true
-}
-
-/// The reply that the caller must receive.
-#[derive(Clone, Debug, Default)]
-pub(super) struct ExpectedReply {
-    pub(super) refused: Option<String>,
-    pub(super) answer: Option<Value>,
-}
-
-/// Declares the types of scripted requests. Each has its own fields, plus a time and an expected reply.
-macro_rules! steps {
-    ($($(#[$doc:meta])* $name:ident { $($(#[$attr:meta])* $field:ident: $type:ty,)* })*) => { $(
-        $(#[$doc])*
-        #[derive(Clone, Debug, Deserialize)]
-        #[serde(deny_unknown_fields)]
-        pub(super) struct $name {
-            #[serde(default)]
-            pub(super) at: Ms,
-            #[serde(default)]
-            pub(super) after_event: Option<Trigger>,
-            #[serde(default)]
-            pub(super) refused: Option<String>,
-            #[serde(default, deserialize_with = "present")]
-            answer: Option<Value>,
-            $($(#[$attr])* pub(super) $field: $type,)*
-        }
-
-        impl $name {
-            pub(super) fn expected_reply(&self) -> ExpectedReply {
-                ExpectedReply { refused: self.refused.clone(), answer: self.answer.clone() }
-            }
-
-            pub(super) fn timing(&self) -> (Ms, Option<Trigger>) {
-                (self.at, self.after_event.clone())
-            }
-        }
-    )* };
-}
-
-steps! {
-    /// Sends a signal.
-    SignalStep {
-        name: String,
-        #[serde(default)]
-        payload: Option<Sent>,
-        #[serde(default)]
-        to: Option<String>,
-        #[serde(default)]
-        dedup_id: Option<String>,
-        #[serde(default, deserialize_with = "present")]
-        key: Option<Value>,
-        #[serde(default)]
-        workflow: Option<String>,
-        #[serde(default)]
-        ttl: Option<Ms>,
-    }
-    /// Cancels an execution.
-    CancelStep {
-        #[serde(default)]
-        to: Option<String>,
-        #[serde(default)]
-        force: bool,
-    }
-    /// Pauses or resumes an execution.
-    PlainStep {
-        #[serde(default)]
-        to: Option<String>,
-    }
-    /// Redrives an execution.
-    RedriveStep {
-        #[serde(default)]
-        to: Option<String>,
-        #[serde(default)]
-        steps: Option<Vec<String>>,
-        #[serde(default)]
-        action: Option<crate::event::RedriveAction>,
-        #[serde(default)]
-        output: Option<Sent>,
-    }
-    /// Starts an execution.
-    StartStep {
-        id: String,
-        #[serde(default)]
-        workflow: Option<String>,
-        #[serde(default)]
-        input: Option<Sent>,
-    }
-}
-
-impl SignalStep {
-    /// A field that does not apply to this way of sending, and the reason.
-    fn misplaced_field(&self) -> Option<(&'static str, &'static str)> {
-        match self {
-            Self { key: Some(_), to: Some(_), .. } => Some(("to", "cannot be combined with `key`; use `workflow`")),
-            Self { key: None, workflow: Some(_), .. } => Some(("workflow", "needs a `key`")),
-            Self { key: None, ttl: Some(_), .. } => Some(("ttl", "needs a `key`")),
-            _ => None,
-        }
-    }
-}
-
-impl From<Ms> for CancelStep {
-    fn from(at: Ms) -> Self {
-        Self { at, after_event: None, refused: None, answer: None, to: None, force: false }
-    }
-}
-
-impl From<Ms> for PlainStep {
-    fn from(at: Ms) -> Self {
-        Self { at, after_event: None, refused: None, answer: None, to: None }
-    }
-}
-
-/// Runs a query, and checks its value.
-#[derive(Clone, Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(super) struct QueryStep {
-    pub(super) at: Ms,
-    pub(super) name: String,
-    pub(super) value: Value,
-    #[serde(default)]
-    pub(super) to: Option<String>,
 }
 
 /// The expectations of a case.
@@ -404,7 +286,8 @@ pub(super) fn is_payload(keys: &[&str]) -> bool {
         ["input"]
             | ["starts", "input"]
             | ["signals", "payload"]
-            | ["redrive", "output"]
+            | ["redrive", "output" | "input"]
+            | ["rerun", "input"]
             | ["mocks", _, "output"]
             | ["mocks", _, "error", "details"]
     )

@@ -68,6 +68,7 @@ impl BrokenInvariant {
 
 pub(super) fn check(case: &Case, world: &World<'_>, effects: &[Effect<'_>]) -> Vec<BrokenInvariant> {
     let Some(at) = world.newest(default_execution(case, world)) else { return Vec::new() };
+    let at = world.last_rerun(at);
     let broken = case.invariants.iter().filter_map(|(name, invariant)| {
         let read: Vec<_> = effects.iter().filter(|it| invariant.reads(it)).map(|it| (it, it.to_value(world))).collect();
         let is_open = |index: &usize| case.took_effect.is_none() && read[*index].0.is_unknown();

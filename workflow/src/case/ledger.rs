@@ -87,7 +87,10 @@ pub(super) fn effects<'w>(case: &Case, world: &'w World<'_>) -> Vec<Effect<'w>> 
         if let Some(level) = compensation.and_then(|(at, _)| scopes.iter().position(|scope| scope.0 == at)) {
             scopes.truncate(level);
         }
-        let undo = undo(world, &scopes);
+        let undo = match undo(world, &scopes) {
+            Undo::NotDue => undo_in_rerun(world, place),
+            due => due,
+        };
         let input = task_input(&world.runs[dispatch.at.0].run, place.1, unit);
         effects.push(Effect { place, compensation, scopes, task, unit, input, undo, is_confirmed, is_harmless });
     }
@@ -111,6 +114,23 @@ fn undo(world: &World<'_>, scopes: &[Place<'_>]) -> Undo {
         }
         let status = simulated.unit(&format!("{COMPENSATE}{path}")).map(|unit| unit.status);
         return if status == Some(Status::Succeeded) { Undo::Done } else { Undo::Incomplete };
+    }
+    Undo::NotDue
+}
+
+/// The state of the compensation of an effect that a rerun has kept, directly or as part of a child.
+fn undo_in_rerun(world: &World<'_>, place: Place<'_>) -> Undo {
+    let Some((mut at, unit)) = world.callers(place).last() else { return Undo::NotDue };
+    let idempotency_key = world.runs[at.0].unit(unit).and_then(|unit| unit.idempotency_key.as_ref());
+    while let Some(handover) = &world.runs[at.0].handover
+        && let Some(&next) = world.executions.get(&handover.to).and_then(|runs| runs.first())
+    {
+        let mut units = world.runs[next.0].run.state().units.iter();
+        let Some((kept, _)) = units.find(|(_, unit)| unit.idempotency_key.as_ref() == idempotency_key) else { break };
+        match undo(world, &world.scopes((next, kept))) {
+            Undo::NotDue => at = next,
+            due => return due,
+        }
     }
     Undo::NotDue
 }

@@ -90,6 +90,9 @@ impl<'d> Names<'d> {
                 at_value(format!("{at}/redrive/{number}/steps/{place}"), self.step(step));
             }
         }
+        for (number, rerun) in case.rerun.iter().enumerate().filter(|(_, rerun)| rerun.refused.is_none()) {
+            at_value(format!("{at}/rerun/{number}/from"), self.task_or_step(&rerun.from));
+        }
         for (list, lines) in [("includes", &case.expect.includes), ("excludes", &case.expect.excludes)] {
             for (number, line) in lines.iter().enumerate() {
                 at_value(format!("{at}/expect/{list}/{number}"), self.line(line));
@@ -116,13 +119,15 @@ impl<'d> Names<'d> {
         for (number, label) in case.took_effect.iter().flatten().enumerate() {
             report(format!("{at}/took_effect/{number}"), label.rsplit('/').next().and_then(|key| self.step(key)));
         }
-        let triggers: [(&str, Vec<_>); 6] = [
+        let triggers: [(&str, Vec<_>); 8] = [
             ("starts", case.starts.iter().map(|step| &step.after_event).collect()),
             ("signals", case.signals.iter().map(|step| &step.after_event).collect()),
             ("cancel", case.cancel.0.iter().map(|step| &step.after_event).collect()),
             ("pause", case.pause.0.iter().map(|step| &step.after_event).collect()),
             ("resume", case.resume.0.iter().map(|step| &step.after_event).collect()),
             ("redrive", case.redrive.iter().map(|step| &step.after_event).collect()),
+            ("rerun", case.rerun.iter().map(|step| &step.after_event).collect()),
+            ("migrate", case.migrate.iter().map(|step| &step.after_event).collect()),
         ];
         for (field, triggers) in triggers {
             for (number, trigger) in triggers.into_iter().enumerate() {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use super::report::Difference;
 use super::simulated_run::{MessageId, RunIndex};
 use super::world::{Action, World};
+use crate::command::Start;
 use crate::command::child::{ReplaceChild, is_child_of, is_continuation, leaves_work, with_left_work};
 use crate::command::delivery_result::end_of_child;
 use crate::command::migrate::Migrate;
@@ -15,6 +16,7 @@ use crate::command::{Cancel, DeliveryResult, undeliverable, unstartable};
 use crate::definition::extras::LoadedDefinition;
 use crate::event::{Parent, TaskError};
 use crate::key::Key;
+use crate::key::child_key_seed;
 use crate::state::{RunStatus, Unit, Work};
 use crate::value::{Payload, Value};
 
@@ -25,19 +27,22 @@ pub(super) struct OutboxMessage {
     attempt: u32,
     work: Work,
     input: Payload,
+    /// The seed of a child's idempotency keys.
+    key_seed: Option<u64>,
 }
 
 impl OutboxMessage {
     pub(super) fn of(key: &Key, unit: &Unit) -> Option<Self> {
         let work = unit.work.clone().filter(|work| !matches!(work, Work::Task(_)))?;
         let input = unit.input.clone().unwrap_or_default();
-        Some(Self { key: key.clone(), attempt: unit.attempt, work, input })
+        let key_seed = unit.idempotency_key.as_ref().map(|key| child_key_seed(key, unit.attempt));
+        Some(Self { key: key.clone(), attempt: unit.attempt, work, input, key_seed })
     }
 }
 
 impl World<'_> {
     pub(super) fn deliver(&mut self, at: RunIndex, message: OutboxMessage) {
-        let OutboxMessage { key, attempt, work, input } = message;
+        let OutboxMessage { key, attempt, work, input, key_seed } = message;
         match work {
             Work::Signal(target) => {
                 let input = if input.is_null() { Payload::from(Value::map::<&str>([])) } else { input };
@@ -67,7 +72,8 @@ impl World<'_> {
                     let wanted = format!("{} {} among the documents of the case", child.workflow, child.version);
                     return self.stop(Difference::new(format!("the child of {key}"), wanted, "none"));
                 };
-                if let Err(refused) = self.start(&child.id, &definition, input, Some(parent)) {
+                let start = StartRun::new(Start { parent: Some(parent), ..Start::with_input(input) });
+                if let Err(refused) = self.start_run(&child.id, &definition, start, key_seed) {
                     self.answer(at, &key, attempt, Err(unstartable(refused.code, &child.id, &refused.message)));
                 }
             }
@@ -188,7 +194,7 @@ impl World<'_> {
             let actual = format!("a refusal by version {}: {reason}", definition.version);
             return self.stop(Difference::new(format!("the next run of {id}"), "that it starts", actual));
         }
-        let next = self.add_run(&definition, &id);
+        let next = self.add_run(&definition, &id, run.key_seed());
         self.executions.entry(id.clone()).or_default().push(next);
         if let Err(refusal) = self.send_to_run(next, command) {
             return self.stop(Difference::new(format!("the next run of {id}"), "that it starts", refusal.to_string()));

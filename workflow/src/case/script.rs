@@ -1,15 +1,18 @@
 //! The scripted client requests of a case, with their times and expected replies.
 
-use super::file::{CancelStep, Case, ExpectedReply, PlainStep, QueryStep, RedriveStep, SignalStep, StartStep};
+use super::file::Case;
 use super::rejection::Rejection;
 use super::report::{self, Difference};
+use super::request::{
+    CancelStep, ExpectedReply, MigrateStep, PlainStep, QueryStep, RedriveStep, RerunStep, SignalStep, StartStep,
+};
 use super::scalar::{Ms, Sent};
 use super::trigger::Trigger;
 use super::world::World;
-use crate::command::{Cancel, Pause, Redrive, Resume};
+use crate::command::Start;
+use crate::command::start::StartRun;
+use crate::command::{Cancel, Pause, Resume};
 use crate::definition::correlation::is_keyed_signal;
-use crate::event::RedriveAction;
-use crate::key::Key;
 use crate::value::{Payload, Value};
 
 /// Id of the default execution.
@@ -33,6 +36,8 @@ enum CallerAction {
     Pause(PlainStep),
     Resume(PlainStep),
     Redrive(RedriveStep),
+    Rerun(RerunStep),
+    Migrate(MigrateStep),
     Query(QueryStep),
 }
 
@@ -64,6 +69,12 @@ impl Step {
         for step in &case.redrive {
             add(step.timing(), step.expected_reply(), CallerAction::Redrive(step.clone()));
         }
+        for step in &case.rerun {
+            add(step.timing(), step.expected_reply(), CallerAction::Rerun(step.clone()));
+        }
+        for step in &case.migrate {
+            add(step.timing(), step.expected_reply(), CallerAction::Migrate(step.clone()));
+        }
         for step in &case.queries {
             add((step.at, None), ExpectedReply::default(), CallerAction::Query(step.clone()));
         }
@@ -79,6 +90,8 @@ impl Step {
             CallerAction::Pause(_) => "pause".to_owned(),
             CallerAction::Resume(_) => "resume".to_owned(),
             CallerAction::Redrive(_) => "redrive".to_owned(),
+            CallerAction::Rerun(_) => "rerun".to_owned(),
+            CallerAction::Migrate(_) => "migrate".to_owned(),
             CallerAction::Query(step) => format!("query {}", step.name),
         };
         match &self.trigger {
@@ -94,7 +107,7 @@ impl Step {
     }
 }
 
-fn target(to: Option<&String>) -> &str {
+pub(super) fn target(to: Option<&String>) -> &str {
     to.map_or(MAIN, String::as_str)
 }
 
@@ -121,6 +134,8 @@ impl World<'_> {
                 self.send_to_execution(target(resume.to.as_ref()), Resume).map(|()| Value::Null)
             }
             CallerAction::Redrive(redrive) => self.redrive(redrive),
+            CallerAction::Rerun(rerun) => self.rerun(rerun),
+            CallerAction::Migrate(migrate) => self.migrate(migrate),
             CallerAction::Query(query) => return self.query(&step, query),
         };
         self.compare_answer(&step, answer);
@@ -134,7 +149,8 @@ impl World<'_> {
             Err(refused) => refused.to_string(),
         };
         let expected = step.expected_reply.refused.as_deref();
-        let is_untimely = matches!(refused, Some("NOT_FOUND" | "EXECUTION_FINISHED" | "NOT_REDRIVABLE"));
+        let is_untimely =
+            matches!(refused, Some("NOT_FOUND" | "EXECUTION_FINISHED" | "NOT_REDRIVABLE" | "NOT_MIGRATABLE"));
         if self.accepts_any_course && is_untimely && expected.is_none() && step.expected_reply.answer.is_none() {
             self.notes.push(format!("{} was {actual}", step.name()));
         } else if refused != expected && (expected.is_some() || step.must_succeed(refused)) {
@@ -159,7 +175,7 @@ impl World<'_> {
         })?;
         // Treat null as an omitted input, because YAML reads `input:` without a value as null.
         let input = payload(step.input.as_ref().filter(|sent| !sent.0.is_null()));
-        self.start(&step.id, &definition, input, None).map(|()| Value::Null)
+        self.start_run(&step.id, &definition, StartRun::new(Start::with_input(input)), None).map(|()| Value::Null)
     }
 
     fn send(&mut self, step: &SignalStep) -> Result<Value, Rejection> {
@@ -173,16 +189,6 @@ impl World<'_> {
         }
         let accepted = self.signal(to, &step.name, payload(step.payload.as_ref()), step.dedup_id.as_deref())?;
         Ok(Value::map([("run", Value::from(accepted.run)), ("seq", Value::from(accepted.seq))]))
-    }
-
-    fn redrive(&mut self, step: &RedriveStep) -> Result<Value, Rejection> {
-        let steps = step.steps.as_ref();
-        let command = Redrive {
-            steps: steps.map(|steps| steps.iter().map(|key| Key::from(key.as_str())).collect()),
-            action: step.action.unwrap_or(RedriveAction::Retry),
-            output: step.output.clone().map(|sent| sent.0),
-        };
-        self.send_to_execution(target(step.to.as_ref()), command).map(|()| Value::Null)
     }
 
     fn query(&mut self, step: &Step, query: &QueryStep) {

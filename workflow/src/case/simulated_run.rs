@@ -10,6 +10,7 @@ use crate::command::run::Run;
 use crate::event::Seq;
 use crate::event::working::{Event, Recorded};
 use crate::key::Key;
+use crate::ledger::{Handover, may_open_item};
 use crate::state::{Status, Unit};
 
 /// Index of a run in the simulation's list of runs.
@@ -67,6 +68,10 @@ pub(super) struct SimulatedRun {
     pub(super) activations: BTreeMap<Key, Activation>,
     /// Actions deferred until the run is resumed.
     pub(super) deferred: Vec<Action>,
+    /// The results that a rerun has taken over.
+    pub(super) handover: Option<Handover>,
+    /// True after an event that may open an item.
+    pub(super) is_marked: bool,
     /// Units named by events since the last scan for effects.
     touched: BTreeSet<Key>,
     /// Timers started since the last scan for effects.
@@ -92,6 +97,8 @@ impl SimulatedRun {
             chosen: HashMap::new(),
             activations: BTreeMap::new(),
             deferred: Vec::new(),
+            handover: None,
+            is_marked: false,
             touched: BTreeSet::new(),
             new_timers: Vec::new(),
             needs_full_scan: false,
@@ -127,6 +134,7 @@ impl SimulatedRun {
         if let Some(step) = recorded.event.step() {
             self.touched.insert(step.clone());
         }
+        self.is_marked |= may_open_item(&recorded.event, &self.run.facts(0));
         self.history.push(recorded);
     }
 

@@ -7,6 +7,7 @@ use super::worker::MockResult;
 use super::world::{Action, World};
 use crate::event::Seq;
 use crate::key::Key;
+use crate::value::Value;
 
 /// The number of actions at each end of the queue that are considered as rivals.
 const RIVALS_MAX: usize = 32;
@@ -32,6 +33,8 @@ pub(super) struct Dispatch {
     pub(super) key: Key,
     pub(super) task: String,
     pub(super) attempt: u32,
+    pub(super) idempotency_key: String,
+    pub(super) input: Value,
     pub(super) seq: Seq,
     /// The index of its `StepDispatched` in the timeline.
     pub(super) event: usize,

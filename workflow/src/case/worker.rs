@@ -180,16 +180,18 @@ impl World<'_> {
         if let Some(unit) = self.runs[at.0].unit(key).cloned() {
             if let Some(Work::Task(queue)) = &unit.work {
                 let input = task_input(&self.runs[at.0].run, key, &unit).map_or(Value::Null, Payload::value);
-                self.calls.entry(queue.task.clone()).or_default().push(input);
                 self.trace.add_dispatch(|| Dispatch {
                     at,
                     key: key.clone(),
                     task: queue.task.clone(),
                     attempt: unit.attempt,
+                    idempotency_key: unit.idempotency_key.clone().unwrap_or_default(),
+                    input: input.clone(),
                     seq: token.seq,
                     event,
                     chosen: Rc::clone(&chosen),
                 });
+                self.calls.entry(queue.task.clone()).or_default().push(input);
             }
             self.schedule_worker_actions(at, key, &unit, &token, &chosen);
         }

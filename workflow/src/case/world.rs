@@ -8,6 +8,7 @@ use super::Checks;
 use super::correlation::{TopicId, Topics};
 use super::file::Case;
 use super::next_version::NextVersions;
+use super::operator::Recovered;
 use super::outbox::OutboxMessage;
 use super::rejection::Rejection;
 use super::report::{self, Difference, TimelineEvent};
@@ -19,10 +20,10 @@ use super::verify;
 use super::worker::{MockResult, Mocks};
 use crate::command::run::{CommandError, Run, RunCommand};
 use crate::command::start::StartRun;
-use crate::command::{Accepted, Expire, Expiry, SendSignal, Start, TimeoutDue, TimerDue, Token};
+use crate::command::{Accepted, Expire, Expiry, SendSignal, TimeoutDue, TimerDue, Token};
 use crate::definition::extras::LoadedDefinition;
 use crate::event::working::Event;
-use crate::event::{Parent, Queue, TaskError, UncertainReason};
+use crate::event::{Queue, TaskError, UncertainReason};
 use crate::key::Key;
 use crate::value::{Payload, Value};
 
@@ -102,6 +103,7 @@ pub(super) struct World<'c> {
     pub(super) replays_code: bool,
     pub(super) notes: Vec<String>,
     pub(super) trace: Trace,
+    pub(super) recoveries: Vec<Recovered>,
     /// The number of events and fan-out items so far, and the number above which the simulation is aborted.
     pub(super) size: usize,
     pub(super) size_max: usize,
@@ -136,6 +138,7 @@ impl<'c> World<'c> {
             replays_code: false,
             notes: Vec::new(),
             trace: Trace::new(if case.has_properties() { Detail::Dispatches } else { Detail::Nothing }),
+            recoveries: Vec::new(),
             size: 0,
             size_max: usize::MAX,
         };
@@ -282,19 +285,18 @@ impl<'c> World<'c> {
         self.executions.get(id)?.last().copied()
     }
 
-    /// Starts an execution.
-    pub(super) fn start(
+    /// Starts an execution, whose idempotency keys may derive from a seed.
+    pub(super) fn start_run(
         &mut self,
         id: &str,
         definition: &Arc<LoadedDefinition>,
-        input: Payload,
-        parent: Option<Parent>,
+        command: StartRun,
+        key_seed: Option<u64>,
     ) -> Result<(), Rejection> {
         if self.executions.contains_key(id) {
             return Err("EXECUTION_EXISTS".into());
         }
-        let at = self.add_run(definition, id);
-        let command = StartRun::new(Start { parent, ..Start::with_input(input) });
+        let at = self.add_run(definition, id, key_seed);
         if let Err(refusal) = self.send_to_run(at, command) {
             self.runs.pop();
             return Err(refusal.into());
@@ -304,8 +306,9 @@ impl<'c> World<'c> {
         Ok(())
     }
 
-    pub(super) fn add_run(&mut self, definition: &Arc<LoadedDefinition>, id: &str) -> RunIndex {
-        let mut run = Run::new(Arc::clone(definition), id);
+    pub(super) fn add_run(&mut self, definition: &Arc<LoadedDefinition>, id: &str, key_seed: Option<u64>) -> RunIndex {
+        let mut run = Run::new(Arc::clone(definition), id).with_key_seed(key_seed);
+        run.set_keeps_ledger(true);
         run.set_continues_children(true);
         if !definition.attributes.is_empty() {
             let (current, all) = (Arc::clone(definition), self.definitions.to_vec());

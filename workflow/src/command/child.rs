@@ -6,12 +6,13 @@
 //! ```
 
 use super::{Command, CommandContext, Refusal};
-use crate::command::recovery::AffectedWork;
 use crate::command::run::Run;
 use crate::event::working::StepScheduled;
 use crate::event::{Compensation, Parent, TaskError};
+use crate::function::is_activation;
 use crate::key::{self, Key};
-use crate::state::{Execution, Status, Unit, Work};
+use crate::state::{Execution, Status, UndoOutcome, Unit, Work};
+use crate::task_error::NOT_UNDONE;
 use crate::value::{Payload, Value};
 
 /// Addresses the next attempt of a redriven unit to its earlier child, unless a migration has changed the request.
@@ -73,13 +74,24 @@ impl Command for ReplaceChild<'_> {
     }
 }
 
-/// The member of an error's details that marks a child whose work neither it nor its step has undone.
-const NOT_UNDONE: &str = "not_undone";
-
 /// True if an unsuccessful child has done work, and has not compensated successfully.
 #[must_use]
 pub fn leaves_work(child: &Run) -> bool {
-    child.state().compensation() != Compensation::Completed && !AffectedWork::of_restart(&child.facts(0)).is_empty()
+    child.state().compensation() != Compensation::Completed && has_standing_work(child)
+}
+
+/// True if a new execution in place of this one could repeat work. Unlike a ledger, this needs no history.
+#[must_use]
+pub fn has_standing_work(child: &Run) -> bool {
+    let state = child.state();
+    let is_undone = |scope: &str| state.undos.get(scope).is_some_and(|undo| undo.outcome == Some(UndoOutcome::Done));
+    let is_work = |(key, unit): (&Key, &Unit)| {
+        (unit.happened() || unit.is_in_flight() || matches!(unit.work, Some(Work::Child(_))))
+            && unit.idempotency_key.is_some()
+            && !is_activation(key)
+            && !key::chain(key).any(is_undone)
+    };
+    state.units.under(key::ROOT).any(is_work)
 }
 
 /// Marks the error of such a child, if its step has a compensation. That runs for a failed child only if the error's
@@ -91,13 +103,4 @@ pub fn with_left_work(parent: &Run, unit: &str, error: TaskError) -> TaskError {
     let Some(details) = details.map(Payload::value) else { return error };
     let members = details.as_map().into_iter().flatten().map(|(name, value)| (&**name, value.clone()));
     TaskError { details: Some(Value::map(members.chain([(NOT_UNDONE, Value::Bool(true))])).into()), ..error }
-}
-
-/// True if the unit has ended with an error that [`with_left_work`] has marked.
-#[must_use]
-pub fn has_left_work(unit: &Unit) -> bool {
-    let details = unit.error.as_ref().and_then(|error| error.details.as_ref());
-    matches!(unit.work, Some(Work::Child(_)))
-        && unit.status != Status::Succeeded
-        && details.is_some_and(|details| details.value().as_map().is_some_and(|map| map.contains_key(NOT_UNDONE)))
 }

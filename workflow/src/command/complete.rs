@@ -29,7 +29,9 @@ impl Command for Complete<'_> {
     fn decide(self, context: &mut CommandContext<'_>) -> Result<ResultAnswer, Refusal> {
         let digest = digest("complete", &[self.output.as_str()]);
         let Self { token, output } = self;
-        Ok(context.first_result(token, digest, |context, key, attempt| context.completed(key, token, attempt, output)))
+        Ok(context.first_result(token, (ResultKind::Success, digest), |context, key, attempt| {
+            context.completed(key, token, attempt, output)
+        }))
     }
 }
 

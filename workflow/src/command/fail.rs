@@ -32,7 +32,7 @@ impl Command for Fail<'_> {
         let details = error.details.as_ref().map_or("", Payload::as_str);
         let flags = format!("{} {unknown}", error.retryable);
         let digest = digest("fail", &[&error.code, &error.message, details, &flags]);
-        Ok(context.first_result(token, digest, |context, key, _| {
+        Ok(context.first_result(token, (ResultKind::Failure, digest), |context, key, _| {
             if context.unit(key).is_none_or(|unit| unit.token != Some(token.seq)) {
                 return context.stale(key, token, ResultKind::Failure);
             }

@@ -7,8 +7,11 @@ use crate::collect::CollectTree;
 use crate::event::working::{Event, StepScheduled};
 use crate::key::{self, Key};
 use crate::state::{Execution, Table, Work};
+use crate::value::Payload;
 
 const EVENT_HANDLER: &str = "on:event:";
+/// Begins the `dedup_id` of a signal that is delivered again. The identity of its first delivery follows.
+pub(super) const REDELIVERED: &str = "orbit:redelivered:";
 
 /// The inputs of a run's keys that its state lacks.
 #[derive(Debug, Default)]
@@ -98,15 +101,25 @@ fn event_handler(unit: &str) -> Option<&str> {
     key::segments(path).next().filter(|top| top.starts_with(EVENT_HANDLER))
 }
 
+fn identity(handler: &str, state: &Execution) -> Option<String> {
+    let signal = state.signals.get(&key::signal_of_handler(handler)?)?;
+    Some(signal_identity(handler, state.head.run, &signal.signal, &signal.payload, signal.dedup_id.as_deref()))
+}
+
 /// Without a `dedup_id`, only its position identifies a signal. The payload keeps another signal in that position from
 /// sharing its keys.
-fn identity(handler: &str, state: &Execution) -> Option<String> {
-    let seq: u64 = handler.split_once('@')?.1.parse().ok()?;
-    let signal = state.signals.get(&seq)?;
-    Some(hex::encode(match &signal.dedup_id {
-        Some(dedup_id) => key::digest([&*signal.signal, dedup_id]),
-        None => key::digest([handler, &state.head.run.to_string(), &signal.payload.value().to_json()]),
-    }))
+pub(super) fn signal_identity(
+    handler: &str,
+    run: u32,
+    name: &str,
+    payload: &Payload,
+    dedup_id: Option<&str>,
+) -> String {
+    match dedup_id {
+        Some(dedup_id) if let Some(first) = dedup_id.strip_prefix(REDELIVERED) => first.to_owned(),
+        Some(dedup_id) => hex::encode(key::digest([name, dedup_id])),
+        None => hex::encode(key::digest([handler, &run.to_string(), &payload.value().to_json()])),
+    }
 }
 
 #[cfg(test)]

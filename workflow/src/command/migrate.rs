@@ -1,8 +1,9 @@
 //! Moves a run to another definition, and optionally redrives it in the same batch.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use super::correction::CorrectionCheck;
 use super::recovery::{AffectedWork, Recovery, unnamed_units};
 use super::redrive::unsafe_retry;
 use super::redrive_options::RedriveOptions;
@@ -16,6 +17,7 @@ use crate::decide::facts::Facts;
 use crate::decide::work_queue::WorkQueue;
 use crate::definition::extras::LoadedDefinition;
 use crate::event::working::Event;
+use crate::key::Key;
 use crate::value::Payload;
 
 /// Changes a run's definition, unless the answer has obstacles. The history does not show the change, so the caller
@@ -39,6 +41,10 @@ struct Plan {
     events: Vec<Event>,
     /// The corrected input, with its defaults.
     input: Option<Payload>,
+    /// The items that this input replaces.
+    items: BTreeMap<Key, Payload>,
+    /// Warnings about what keeps the old input.
+    uncorrected: Vec<String>,
 }
 
 impl Migrate {
@@ -57,14 +63,23 @@ impl Migrate {
         }
         let revised = run.work_queue.revised_steps() | &check.revised_steps;
         let facts = Facts { new_input: options.input.as_ref(), ..run.facts(now_ms).with_definition(&definition) };
+        let changes = facts.list_changes();
+        let facts = Facts { new_items: Some(&changes.items), ..facts };
         let evaluated = facts.revised_steps(&revised);
-        let events = recovery.map(|recovery| recovery.events(&facts, &evaluated)).transpose()?.unwrap_or_default();
+        let mut uncorrected = Vec::new();
+        let mut events = recovery.map(|recovery| recovery.events(&facts, &evaluated)).transpose()?.unwrap_or_default();
         if let Some(step) = unsafe_retry(&facts, &evaluated, &events) {
             check.refuse_step(&step, "may have taken effect, and its input would change; resolve or fail it");
-        } else if let Some(Err(reason)) = facts.new_input.map(|_| options.check_input(&facts, &events)) {
-            check.refuse(reason);
+        } else if facts.new_input.is_some() {
+            match CorrectionCheck::new(run, facts, &events).run(&options, &changes) {
+                Ok(correction) => {
+                    events.extend(correction.events);
+                    uncorrected = correction.warnings;
+                }
+                Err(reason) => check.refuse(reason),
+            }
         }
-        Ok(Plan { check, revised, events, input: options.input })
+        Ok(Plan { check, revised, events, input: options.input, items: changes.items, uncorrected })
     }
 
     /// The earlier work that this command would affect. It runs no rules.
@@ -77,17 +92,23 @@ impl Migrate {
             Some(Recovery::Redrive(redrive) | Recovery::RedriveWith(redrive, _)) => redrive.steps.clone(),
             _ => None,
         };
-        let Plan { check, revised, events, input } = self.plan(run, now_ms).map_err(|refusal| match refusal {
-            Refusal::NotRedrivable(reason) => reason.to_owned(),
-            other => other.to_string(),
-        })?;
+        let Plan { check, revised, events, input, items, uncorrected } =
+            self.plan(run, now_ms).map_err(|refusal| match refusal {
+                Refusal::NotRedrivable(reason) => reason.to_owned(),
+                other => other.to_string(),
+            })?;
         match check.obstacles.first() {
             Some(obstacle) => Err(format!("it cannot move to version {}: {}", definition.version, obstacle.message)),
             None => {
-                let facts = Facts { new_input: input.as_ref(), ..run.facts(now_ms).with_definition(&definition) };
+                let facts = run.facts(now_ms).with_definition(&definition);
+                let facts = Facts { new_input: input.as_ref(), new_items: Some(&items), ..facts };
                 let revised = facts.revised_steps(&revised);
                 let unnamed = named.map(|named| unnamed_units(&named, &events)).unwrap_or_default();
-                Ok(AffectedWork { unnamed, ..AffectedWork::of_events(&facts, run.keys.rules, &revised, &events) })
+                Ok(AffectedWork {
+                    unnamed,
+                    uncorrected,
+                    ..AffectedWork::of_events(&facts, run.keys.rules, &revised, &events)
+                })
             }
         }
     }

@@ -4,7 +4,7 @@ use std::collections::{BTreeSet, HashSet};
 
 use super::idempotency::DispatchedUnits;
 use super::redrive::{by_first_event, opens_new_attempt, reopened, retried};
-use super::redrive_options::{RedriveOptions, input_warnings};
+use super::redrive_options::RedriveOptions;
 use super::{Redrive, Refusal};
 use crate::decide::facts::Facts;
 use crate::decide::{Action, Role, step_name, violation};
@@ -89,8 +89,10 @@ pub(crate) fn continue_child(state: &Execution, attempt: u32) -> Result<Event, R
 /// The earlier work of one run that is affected when work runs again.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct AffectedWork {
-    /// Units that run again under new keys, although they took effect or may have, and were not undone.
-    pub repeated: Vec<Key>,
+    /// Units that run again under new keys. The ledger tells which of them are in force.
+    pub restarted: Vec<Key>,
+    /// The events of the command itself.
+    pub events: Vec<Event>,
     /// Children that had not succeeded.
     pub children: Vec<AffectedChild>,
     /// Tasks and signals that get a new key with their new input.
@@ -137,12 +139,6 @@ impl AffectedWork {
         Self::of_units(facts, facts.state.units.under(ROOT).map(|(key, _)| key))
     }
 
-    /// True if a restart would repeat nothing.
-    #[must_use]
-    pub fn is_empty(&self) -> bool {
-        self.repeated.is_empty() && self.children.is_empty()
-    }
-
     /// The work that is repeated if these units start from scratch.
     pub fn of_units<'k>(facts: &Facts<'_>, keys: impl IntoIterator<Item = &'k Key>) -> Self {
         let mut affected = Self::default();
@@ -151,8 +147,8 @@ impl AffectedWork {
     }
 
     pub(super) fn of_events(facts: &Facts<'_>, rules: u32, revised: &BTreeSet<String>, events: &[Event]) -> Self {
-        let (violations, uncorrected) = (contract_violations(facts, events), input_warnings(facts, events));
-        let mut affected = Self { violations, uncorrected, ..Self::default() };
+        let violations = contract_violations(facts, events);
+        let mut affected = Self { violations, events: events.to_vec(), ..Self::default() };
         let mut dispatched = DispatchedUnits::default();
         for key in retried(events) {
             let Some(unit) = facts.unit(key) else { continue };
@@ -177,15 +173,13 @@ impl AffectedWork {
         let Some(unit) = facts.unit(key).filter(|unit| unit.idempotency_key.is_some() && !is_activation(key)) else {
             return;
         };
-        if key::chain(key)
-            .any(|at| facts.state.undos.get(at).is_some_and(|undo| undo.outcome == Some(UndoOutcome::Done)))
-        {
-            return;
-        }
+        let is_undone =
+            |at: &str| facts.state.undos.get(at).is_some_and(|undo| undo.outcome == Some(UndoOutcome::Done));
         match child_of(facts, key, unit).filter(|_| unit.status != Status::Succeeded) {
-            Some(child) => self.children.push(AffectedChild { version: None, ..child }),
-            None if unit.happened() || unit.is_in_flight() => self.repeated.push(key.clone()),
-            None => {}
+            Some(child) if !key::chain(key).any(is_undone) => {
+                self.children.push(AffectedChild { version: None, ..child })
+            }
+            _ => self.restarted.push(key.clone()),
         }
     }
 }

@@ -98,7 +98,9 @@ impl Redrive {
             return Err(Refusal::NotRedrivable("only a failed or timed-out execution can be redriven"));
         }
         if !state.undo_lists.is_empty() {
-            return Err(Refusal::NotRedrivable("compensations have already run"));
+            return Err(Refusal::NotRedrivable(
+                "compensations have already run; rerun it from a step instead (orbit rerun)",
+            ));
         }
         if state.head.parent.is_some() {
             return Err(Refusal::NotRedrivable("the parent has already received the result; redrive the parent"));

@@ -1,13 +1,12 @@
 //! A redrive that also corrects the run's input, or ends running attempts (L10).
 
-use std::collections::{BTreeSet, HashSet};
+use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
 use super::recovery::Recovery;
-use super::redrive::{resolved_output, retried};
+use super::redrive::resolved_output;
 use super::{Redrive, Refusal};
-use crate::decide::creation::next_attributes;
 use crate::decide::facts::Facts;
 use crate::event::TaskError;
 use crate::event::working::{Event, StepAttemptFailed, WorkflowRedriven};
@@ -54,36 +53,6 @@ impl RedriveOptions {
         }
         Ok(events)
     }
-
-    /// Checks that the new input of `facts` fits the work that has begun.
-    pub(super) fn check_input(&self, facts: &Facts<'_>, events: &[Event]) -> Result<(), String> {
-        let retried: HashSet<&Key> = retried(events).collect();
-        for (key, unit) in facts.state.units.iter() {
-            let is_open = !unit.is_resolved() || retried.contains(key);
-            if is_open && unit.opened {
-                facts.check_open_unit(key)?;
-            }
-            // A redrive removes a unit that never began, which is then decided again.
-            if !key::is_handler(key) && (!is_open || unit.opened || unit.attempt > 0 || !retried.contains(key)) {
-                facts.check_decisions(key, is_open)?;
-            }
-            let keeps_call = is_open && (unit.opened || unit.work.is_some() && !retried.contains(key));
-            if !self.change_compensations && (keeps_call || unit.happened() || unit.is_in_flight()) {
-                facts.check_compensation_input(key)?;
-            }
-        }
-        Ok(())
-    }
-}
-
-/// Warnings about what keeps the old input, although `facts` has a new one.
-pub(super) fn input_warnings(facts: &Facts<'_>, events: &[Event]) -> Vec<String> {
-    let Some((old, new)) = facts.state.head.input.as_ref().zip(facts.new_input) else { return Vec::new() };
-    let retried: HashSet<&Key> = retried(events).collect();
-    let kept = facts.state.units.iter().filter(|(key, unit)| !retried.contains(key) || unit.fan_out.is_some());
-    let [old, new] = [old, new].map(|input| next_attributes(facts, input).0);
-    let attributes = (old != new).then(|| "the search attributes keep their values from the old input".to_owned());
-    facts.outdated_steps(kept.map(|(key, _)| key)).into_iter().chain(attributes).collect()
 }
 
 /// Takes the units that a worker holds out of `redrive`, and returns their events. A closing step has its own timer.

@@ -7,7 +7,9 @@ use super::{CommandContext, Token};
 use crate::event::working::{StaleResultIgnored, StepAttemptFailed, StepAttemptUncertain};
 use crate::event::{ResultKind, TaskError, UncertainReason};
 use crate::failpoint::{self, Failpoint};
+use crate::function::is_activation;
 use crate::key::Key;
+use crate::ledger::Note;
 use crate::state::Unit;
 use crate::state::envelope::HasPayloads;
 
@@ -55,7 +57,7 @@ impl CommandContext<'_> {
     pub(super) fn first_result(
         &mut self,
         token: &Token,
-        digest: [u8; 32],
+        (kind, digest): (ResultKind, [u8; 32]),
         take: impl FnOnce(&mut Self, &Key, u32) -> ResultAnswer,
     ) -> ResultAnswer {
         if let Some(first) = self.run.results.get(&token.seq)
@@ -67,6 +69,7 @@ impl CommandContext<'_> {
         let Some(dispatch) = self.run.dispatch_of(token) else { return ResultAnswer::refused("unknown token") };
         let (unit, attempt) = (dispatch.unit.clone(), dispatch.attempt);
         let answer = if self.state().is_over() {
+            self.note_late_result(token, kind, &unit);
             ResultAnswer::refused("the execution is over")
         } else {
             take(self, &unit, attempt)
@@ -75,6 +78,18 @@ impl CommandContext<'_> {
             self.run.results.insert(token.seq, FirstResult { digest, answer: answer.clone() });
         }
         answer
+    }
+
+    /// A history that has ended takes no event, but a success still tells what the outside world has done.
+    fn note_late_result(&mut self, token: &Token, kind: ResultKind, unit: &str) {
+        let note = Note::LateSuccess { dispatch: token.seq, after: self.state().head.seq, at_ms: self.now_ms };
+        if kind == ResultKind::Success
+            && self.run.keeps_ledger
+            && !is_activation(unit)
+            && !self.run.notes.contains(&note.key())
+        {
+            self.run.notes.insert(note.key(), note);
+        }
     }
 
     pub(super) fn unit(&self, key: &str) -> Option<&Unit> {

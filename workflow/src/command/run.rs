@@ -13,6 +13,7 @@ use crate::decide::{DecisionCost, Limits};
 use crate::definition::extras::LoadedDefinition;
 use crate::event::Seq;
 use crate::event::working::Recorded;
+use crate::ledger::Note;
 use crate::state::references::ConsumedRows;
 use crate::state::row_kind::working::RowKind;
 use crate::state::rows::{ReadRows, RowChange};
@@ -32,6 +33,10 @@ pub struct Run {
     /// The latest heartbeat details of each unit's attempt. Unlike the state, these rows cannot be derived from the
     /// history.
     pub(super) heartbeats: Table<Payload>,
+    /// The notes of the run's ledger. They cannot be derived from the history either.
+    pub(super) notes: Table<Note>,
+    /// The history, while a correction of the input needs it.
+    pub(super) history: Vec<Recorded>,
     pub(super) work_queue: WorkQueue,
     pub(super) limits: Limits,
     pub(super) input_row: state::InputRow,
@@ -39,6 +44,7 @@ pub struct Run {
     pub(super) uses_references: bool,
     pub(super) keys: KeySource,
     pub(super) continues_children: bool,
+    pub(super) keeps_ledger: bool,
     pub(super) needs_admission: bool,
     pub(super) next_definition: Option<NextDefinition>,
     pub(super) batch_events_max: usize,
@@ -102,6 +108,8 @@ impl Run {
             state: RunState::default(),
             results: Table::default(),
             heartbeats: Table::default(),
+            notes: Table::default(),
+            history: Vec::new(),
             work_queue: WorkQueue::default(),
             limits: Limits::default(),
             input_row: state::InputRow::Absent,
@@ -109,6 +117,7 @@ impl Run {
             uses_references: false,
             keys: KeySource::default(),
             continues_children: false,
+            keeps_ledger: false,
             needs_admission: false,
             next_definition: None,
             batch_events_max: BATCH_EVENTS_MAX,
@@ -138,6 +147,16 @@ impl Run {
     /// [`Recovery::ByParent`](super::recovery::Recovery::ByParent).
     pub fn set_continues_children(&mut self, continues_children: bool) {
         self.continues_children = continues_children;
+    }
+
+    /// While this is set, the run may store what cluster format 6 adds: late results, and corrected items.
+    pub fn set_keeps_ledger(&mut self, keeps_ledger: bool) {
+        self.keeps_ledger = keeps_ledger;
+    }
+
+    /// Gives the run its whole history for the next command, which needs it to check a corrected input.
+    pub fn lend_history(&mut self, history: Vec<Recorded>) {
+        self.history = history;
     }
 
     /// The rules version. It is 0 until the run is created.
@@ -196,6 +215,7 @@ impl Run {
         let results = state::table(RowKind::FirstResult, rows);
         let mut run = Self::stored(definition, execution_id, state, results, unfinished);
         run.heartbeats = state::table(RowKind::Heartbeat, rows);
+        run.notes = state::table(RowKind::LedgerNote, rows);
         run.keys.handlers = state::table(RowKind::HandlerIdentity, rows);
         run.input_row = input_row;
         run.consumed_rows = ConsumedRows::stored(rows);
@@ -219,6 +239,7 @@ impl Run {
     pub(super) fn with_side_rows(&mut self, mut all: Vec<RowChange>) -> Vec<RowChange> {
         state::changes(RowKind::FirstResult, &mut self.results, &mut all);
         state::changes(RowKind::Heartbeat, &mut self.heartbeats, &mut all);
+        state::changes(RowKind::LedgerNote, &mut self.notes, &mut all);
         state::changes(RowKind::HandlerIdentity, &mut self.keys.handlers, &mut all);
         all
     }
@@ -239,7 +260,9 @@ impl Run {
         debug_assert!(self.work_queue.is_empty(), "a batch of {} was not finished", self.execution_id);
         let is_held_if_reopened = self.needs_admission && self.state.is_over();
         let mut context = self.context(at_ms);
-        let answer = decide(&mut context)?;
+        let answer = decide(&mut context);
+        context.run.history = Vec::new();
+        let answer = answer?;
         if is_held_if_reopened && !context.state().is_over() {
             Pause.decide(&mut context)?;
         }
@@ -319,6 +342,17 @@ impl Run {
     #[must_use]
     pub fn has_new_results(&self) -> bool {
         self.results.is_changed()
+    }
+
+    /// The notes of the run's ledger.
+    pub fn notes(&self) -> impl Iterator<Item = &Note> {
+        self.notes.iter().map(|(_, note)| note)
+    }
+
+    /// True if a note has been added since the last [`take_changes`](Self::take_changes).
+    #[must_use]
+    pub fn has_new_notes(&self) -> bool {
+        self.notes.is_changed()
     }
 
     /// True if heartbeat details have arrived since the last [`take_changes`](Self::take_changes).

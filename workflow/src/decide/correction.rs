@@ -1,17 +1,24 @@
 //! Finds the work that a corrected input affects, by evaluating it with both inputs (L10).
+//!
+//! - `replay`: the decisions that would differ; `lists`: the items that would differ
+
+mod lists;
+mod replay;
 
 use std::collections::BTreeSet;
+
+pub(crate) use lists::ListChanges;
+pub(crate) use replay::Fate;
 
 use super::{Role, Walk, step_name};
 use crate::collect::CollectTree;
 use crate::decide::facts::Facts;
-use crate::definition::Kind;
 use crate::event::TaskError;
 use crate::function::function_of;
 use crate::key::{self, COMPENSATE, Key};
 use crate::state::Status;
 use crate::state::run_state::CORRECTED_INPUT;
-use crate::value::{Payload, Value};
+use crate::value::Payload;
 
 /// Maximum steps in a warning.
 const NAMED_MAX: usize = 10;
@@ -37,7 +44,7 @@ impl<'a> Facts<'a> {
     }
 
     fn changes<T: PartialEq>(&self, evaluate: impl Fn(&Walk<'_>) -> T) -> bool {
-        self.with_walk(&evaluate) != Facts { new_input: None, ..*self }.with_walk(&evaluate)
+        self.with_walk(&evaluate) != Facts { new_input: None, new_items: None, ..*self }.with_walk(&evaluate)
     }
 
     fn changes_compensation(&self, key: &str) -> bool {
@@ -59,37 +66,23 @@ impl<'a> Facts<'a> {
         }
     }
 
-    /// Refuses to keep a decision that the new input would not give, such as skipping the review of a large amount.
-    pub(crate) fn check_decisions(&self, key: &str, is_open: bool) -> Result<(), String> {
-        let Some(step) = self.step(key).filter(|_| key::step_of(key) == key && !key::is_undo(key)) else {
-            return Ok(());
-        };
-        let items = step.for_each.as_ref().map(|it| &it.each).filter(|_| is_open);
-        let is_computed = self.unit(key).is_some_and(|unit| unit.status == Status::Succeeded);
-        let computed = if let (Kind::Compute(it), true) = (&step.kind, is_computed) { Some(it) } else { None };
-        for (field, expression) in [("when", step.when.as_ref()), ("compute", computed), ("for.each", items)] {
-            if expression.is_some_and(|it| self.changes(|walk| walk.computed(it, &walk.scope(key)))) {
-                let advice = format!("once the run has ended, rerun from `{}` or earlier", step.id);
-                return Err(format!(
-                    "the `{field}` of `{key}` was decided with the old input, and would differ; {advice}"
-                ));
-            }
-        }
-        Ok(())
-    }
-
-    /// Refuses to change what an unfinished unit cannot take up.
-    pub(crate) fn check_open_unit(&self, key: &str) -> Result<(), String> {
+    /// Refuses to change the input of a function that has begun.
+    pub(crate) fn check_open_function(&self, key: &str) -> Result<(), String> {
         if self.role(key) == Role::Steps && self.changes(|walk| walk.function_input(key)) {
             return Err(format!(
                 "the function `{key}` keeps its input; once the run has ended, rerun it with this one"
             ));
         }
-        let template = self.lookup(key).and_then(|step| step.extras.correlation_key.as_ref());
-        match template.is_some_and(|template| self.changes(|walk| walk.evaluate_key(key, template))) {
-            true => Err(format!("`{key}` has begun to wait, and its correlation key would change")),
-            false => Ok(()),
+        Ok(())
+    }
+
+    /// The key of a finished `for`, if its new list differs only in the inputs of its calls.
+    pub(crate) fn check_finished_list(&self, step: &Key, list: &[Payload]) -> Result<Key, String> {
+        let total = self.unit(step).and_then(|unit| unit.fan_out.as_ref()).map_or(0, |fan_out| fan_out.total as usize);
+        if total == list.len() {
+            return Ok(step.clone());
         }
+        Err(format!("`{step}` has finished with {total} items, and its list would have {}; keep that list", list.len()))
     }
 
     /// The input that the `function` step at `key` would get now.
@@ -97,31 +90,27 @@ impl<'a> Facts<'a> {
         self.with_walk(|walk| walk.function_input(key))
     }
 
-    /// Warnings about the `kept` units that have read a value which changes, or whose compensation will.
-    pub(crate) fn outdated_steps<'k>(&self, kept: impl Iterator<Item = &'k Key>) -> Vec<String> {
+    /// Warnings about the `outdated` units, and about the `kept` ones whose compensation gets other values.
+    pub(crate) fn correction_warnings<'k>(
+        &self,
+        outdated: &BTreeSet<Key>,
+        kept: impl Iterator<Item = &'k Key>,
+    ) -> Vec<String> {
         let is_skipped = |key: &Key| self.unit(key).is_some_and(|unit| unit.status == Status::Skipped);
         let kept = Vec::from_iter(kept.filter(|key| function_of(key).is_none() && !is_skipped(key)));
-        let outdated = step_names(&kept, |key| self.is_outdated(key));
+        let outdated = Vec::from_iter(outdated.iter().map(|key| Key::from(function_of(key).unwrap_or(key))));
+        let outdated = step_names(&Vec::from_iter(&outdated), |_| true);
         let advice = "rerun from a step to repeat it";
         let outdated = outdated.map(|steps| format!("these steps keep values from the old input: {steps}; {advice}"));
         let undone = step_names(&kept, |key| self.changes_compensation(key));
         let undone = undone.map(|steps| format!("the compensations of these steps get the new values: {steps}"));
         outdated.into_iter().chain(undone).collect()
     }
+}
 
-    fn is_outdated(&self, key: &Key) -> bool {
-        let Some(step) = self.step(key) else { return false };
-        let items = step.for_each.as_ref().map(|it| &it.each).filter(|_| self.role(key) == Role::For);
-        self.changes(|walk| {
-            let scope = walk.scope(key);
-            let value = match &step.kind {
-                Kind::Sleep(spec) => walk.duration(spec, &scope).map(Value::from).ok(),
-                Kind::SleepUntil(time) => walk.value(time, &scope).ok(),
-                _ => walk.function_input(key).map(|input| input.value()).ok(),
-            };
-            (items.map(|it| walk.computed(it, &scope)), value, walk.evaluate_call(key).ok())
-        })
-    }
+/// The refusal to change or drop the item of an element.
+pub(crate) fn fixed_item(element: &str) -> String {
+    format!("`{element}` has run with its old item, and keys go by index; keep that item in its place")
 }
 
 /// The first steps that have a matching unit, as a list for a message.

@@ -1,5 +1,7 @@
 //! The read-only inputs of every rule, and lookups in the definition by unit key.
 
+use std::collections::BTreeMap;
+
 use crate::definition::extras::{DefinitionExtras, LoadedDefinition, StepRef};
 use crate::definition::{Block, Compensate, Definition, DurationSpec, Kind, Step};
 use crate::event::TaskError;
@@ -41,6 +43,8 @@ pub struct Facts<'a> {
     pub rules: u32,
     /// An input that is tried in place of the run's own.
     pub(crate) new_input: Option<&'a Payload>,
+    /// The items that are tried with it, by the key of their element.
+    pub(crate) new_items: Option<&'a BTreeMap<Key, Payload>>,
 }
 
 /// The kind of unit that a key names.
@@ -75,6 +79,7 @@ impl<'a> Facts<'a> {
             limits: super::Limits::default(),
             rules: NEWEST_RULES,
             new_input: None,
+            new_items: None,
         }
     }
 

@@ -108,7 +108,12 @@ impl Walk<'_> {
     }
 
     /// The next `StepFanOut`. Each item is recorded once, and a long list is split over several events (L12).
-    fn fan_out_event(&self, key: &Key, for_each: &ForEach, have: Option<usize>) -> Result<StepFanOut, TaskError> {
+    pub(super) fn fan_out_event(
+        &self,
+        key: &Key,
+        for_each: &ForEach,
+        have: Option<usize>,
+    ) -> Result<StepFanOut, TaskError> {
         let scope = self.scope(key);
         let value = for_each.each.evaluate_in(&scope).map_err(TaskError::expression)?;
         let Value::List(items) = value else {

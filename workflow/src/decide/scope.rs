@@ -146,7 +146,7 @@ impl<'a> StepScope<'a> {
     fn item(&self, at: &str, element: u32, name: &str) -> Option<Value> {
         let for_each = self.facts.step(at)?.for_each.as_ref()?;
         if name == for_each.variable {
-            return Some(Value::from(self.facts.state.items.get(at).map(Payload::value)));
+            return Some(Value::from(self.facts.item(at).map(Payload::value)));
         }
         (name == "index").then(|| Value::from(element))
     }

@@ -97,6 +97,18 @@ impl WorkQueue {
         None
     }
 
+    /// The event that `node` produces by itself, wherever it is in the walk.
+    pub(super) fn decide_at(&mut self, facts: Facts<'_>, node: &Node) -> Option<Event> {
+        let mut walk = Walk { facts, memo: &mut self.memo, corrections: self.corrections, next_definition: None };
+        walk.visit(node).err().map(|Next(event)| *event)
+    }
+
+    /// Like [`note`](Self::note), for a caller that uses only [`decide_at`](Self::decide_at).
+    pub(super) fn note_without_queuing(&mut self, facts: &Facts<'_>, recorded: &Recorded) {
+        self.note(facts, recorded);
+        self.nodes.clear();
+    }
+
     /// True if there is nothing left to visit.
     #[must_use]
     pub(crate) fn is_empty(&self) -> bool {

@@ -31,6 +31,8 @@ pub struct DefinitionExtras {
     pub next_version: Option<String>,
     /// True if the document has the top-level `on_failure: suspend`.
     pub has_default_on_failure: bool,
+    /// True if retention waits until a run has no open item.
+    pub retains_open_items: bool,
     /// True if a step has `reply_to`.
     pub has_replies: bool,
     /// A feature of a schema that releases before 0.9.0 refuse.

@@ -157,6 +157,7 @@ pub(super) const DOCUMENT: Shape = Shape::Object(&[
     may("description", Shape::Text(10_000)),
     may("timeout", FIXED),
     may("retention", FIXED),
+    may("retain_open_items", Shape::Boolean),
     may("input", Shape::Schema),
     may("output", Shape::Schema),
     may("check_formats", Shape::Boolean),

@@ -44,7 +44,7 @@ events_with_step! {
     SignalConsumed StaleResultIgnored CompensationStarted CompensationFailed CompensationCompleted HandlerStarted
     HandlerFinished
     @newer
-    StepAdded
+    StepAdded ItemCorrected
 }
 
 impl Event {

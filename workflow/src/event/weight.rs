@@ -11,6 +11,7 @@ impl Event {
             Self::WorkflowCreated(e) => e.input.len(),
             Self::StepFanOut(e) => e.items.iter().map(Payload::len).sum(),
             Self::StepAdded(e) => e.spec.len() + e.input.as_ref().map_or(0, Payload::len),
+            Self::ItemCorrected(e) => e.item.as_ref().map_or(0, Payload::len),
             Self::StepScheduled(e) => e.input.as_ref().map_or(0, Payload::len),
             Self::StepSucceeded(e) => e.output.as_ref().map_or(0, Payload::len),
             Self::StepClosing(e) => e.output.as_ref().map_or(0, Payload::len),

@@ -42,6 +42,7 @@ impl<'a> Facts<'a> {
             limits,
             rules: crate::decide::RULES,
             new_input: None,
+            new_items: None,
         }
     }
 

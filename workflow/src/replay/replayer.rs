@@ -192,7 +192,18 @@ impl<'a> Replayer<'a> {
     {
         let Self { definition, extras, execution_id, rules, .. } = *self;
         let (tables, limits) = (&state.tables, Limits::default());
-        Facts { definition, extras, state, tables, execution_id, now_ms, limits, rules, new_input: None }
+        Facts {
+            definition,
+            extras,
+            state,
+            tables,
+            execution_id,
+            now_ms,
+            limits,
+            rules,
+            new_input: None,
+            new_items: None,
+        }
     }
 }
 
@@ -279,6 +290,7 @@ fn is_command(event: &Event) -> bool {
             | Event::TimerFired(_)
             | Event::SignalReceived(_)
             | Event::StepAdded(_)
+            | Event::ItemCorrected(_)
     )
 }
 

@@ -28,7 +28,7 @@ pub(super) fn write(origin: &RunState, units: &[KeptUnit<'_>]) -> Vec<Event> {
         }
         ordered.extend(adding(origin, kept));
         if let Some(fan_out) = &unit.fan_out {
-            ordered.extend(items(origin, &kept.source, fan_out).into_iter().map(|event| (unit.since, event)));
+            ordered.extend(items(origin, kept, fan_out).into_iter().map(|event| (unit.since, event)));
         } else if unit.opened {
             ordered.push((unit.since, StepOpened { step: step.clone(), attempt: 1 }.into()));
         }
@@ -113,11 +113,13 @@ fn new_key(source: &str) -> Key {
     key::segments(source).map(renumber).collect::<Vec<_>>().join(".").into()
 }
 
-fn items(origin: &Execution, source: &str, fan_out: &FanOut) -> Vec<Event> {
+fn items(origin: &Execution, kept: &KeptUnit<'_>, fan_out: &FanOut) -> Vec<Event> {
+    let source = &*kept.source;
     let (concurrency, max_failures) = (fan_out.concurrency, Some(fan_out.max_failures));
     let event = |items, more| Event::from(StepFanOut { step: new_key(source), items, concurrency, max_failures, more });
     let (mut events, mut chunk, mut bytes) = (Vec::new(), Vec::new(), 0);
-    for item in (0..fan_out.total).filter_map(|index| origin.items.get(&key::element(source, index))) {
+    let recorded = (0..fan_out.total).filter_map(|index| origin.items.get(&key::element(source, index)));
+    for item in kept.items.iter().flatten().chain(recorded.filter(|_| kept.items.is_none())) {
         if !chunk.is_empty() && bytes + item.len() > BATCH_BYTES_MAX {
             events.push(event(std::mem::take(&mut chunk), true));
             bytes = 0;

@@ -185,6 +185,7 @@ impl<'a> Selection<'a> {
             extent,
             activation,
             function_input: None,
+            items: None,
         });
         if self.kept.len() > EVENTS_MAX { Err(too_large()) } else { Ok(()) }
     }

@@ -35,6 +35,7 @@ impl Execution {
                 self.head.force |= e.force;
             }
             Event::WorkflowRedriven(e) => self.redriven(e, at),
+            Event::ItemCorrected(e) => self.item_corrected(e),
             Event::WorkflowCompleted(e) => self.ended(RunStatus::Completed, Some(&e.output), None),
             Event::WorkflowFailed(e) => self.ended(RunStatus::Failed, None, Some(&e.error)),
             Event::WorkflowCancelled(_) => self.ended(RunStatus::Cancelled, None, None),

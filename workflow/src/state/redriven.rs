@@ -4,6 +4,7 @@
 use super::evolve::EventPosition;
 use super::{Execution, Progress, RunStatus, Status};
 use crate::event::RedriveAction;
+use crate::event::working::ItemCorrected;
 use crate::event::working::WorkflowRedriven;
 use crate::key::{DEADLINE, GRACE, Key, ROOT};
 
@@ -31,6 +32,24 @@ impl Execution {
             }
         }
         self.recount();
+    }
+
+    /// The redrive before this event has reopened all units of an element that is dropped.
+    pub(super) fn item_corrected(&mut self, e: &ItemCorrected) {
+        let Some(item) = &e.item else {
+            let units = Vec::from_iter(self.units.under(&e.step).map(|(key, _)| key.clone()));
+            let items = Vec::from_iter(self.items.under(&e.step).map(|(key, _)| key.clone()));
+            units.iter().for_each(|key| drop(self.units.remove(key)));
+            items.iter().for_each(|key| drop(self.items.remove(key)));
+            return self.count_element(&e.step, |fan_out, index| {
+                fan_out.total = fan_out.total.min(index);
+                fan_out.started = fan_out.started.min(index);
+                fan_out.holes.remove(&index);
+                fan_out.last.take_if(|last| *last >= index);
+            });
+        };
+        self.items.insert(e.step.clone(), item.clone());
+        self.count_element(&e.step, |fan_out, index| fan_out.total = fan_out.total.max(index + 1));
     }
 
     fn take_back_the_end(&mut self, at: EventPosition) {

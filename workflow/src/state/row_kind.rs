@@ -82,4 +82,6 @@ row_kinds! {
     Correction = 21,
     /// The newest scope that has a step with a given path of names.
     SampledScope = 22,
+    /// A late result or a settlement.
+    LedgerNote = 23,
 }

@@ -9,6 +9,7 @@ use serde_json::{Value as Json, json};
 use super::codes::Codes;
 use super::compensation::{self, FailedCompensation};
 use super::judge::{default_outputs, rejected_defaults};
+use super::{ExploreOptions, Observer};
 use crate::case::compare::compare;
 use crate::case::file::Case;
 use crate::case::function_worker::FunctionWorker;
@@ -28,6 +29,10 @@ const GROWTH_MAX: usize = 2_000;
 pub(super) struct Base<'d> {
     pub(super) definitions: &'d [Arc<LoadedDefinition>],
     pub(super) codes: &'d Codes,
+    /// The inputs of all cases of the file, as JSON. An operator corrects the input to one of them.
+    pub(super) inputs: &'d BTreeSet<String>,
+    pub(super) operators: bool,
+    pub(super) observer: Option<Arc<dyn Observer>>,
     pub(super) name: String,
     /// The case without expectations. Its mocks and requests are lists.
     pub(super) json: Json,
@@ -61,9 +66,10 @@ impl<'d> Base<'d> {
     pub(super) fn new(
         definitions: &'d [Arc<LoadedDefinition>],
         codes: &'d Codes,
+        inputs: &'d BTreeSet<String>,
         case: &Case,
         mut json: Json,
-        until_ms: Option<u64>,
+        options: &ExploreOptions,
     ) -> Result<Self, Refusal> {
         let world = simulate(case, definitions, Detail::Dispatches, SIZE_MAX);
         if world.size > SIZE_MAX {
@@ -98,7 +104,7 @@ impl<'d> Base<'d> {
         }
         let expected = json["expect"].to_string();
         remove_expectations(&mut json);
-        if let Some(ms) = until_ms.filter(|ms| case.until.is_none_or(|until| Ms(*ms) < until)) {
+        if let Some(ms) = options.until_ms.filter(|ms| case.until.is_none_or(|until| Ms(*ms) < until)) {
             json["until"] = json!(duration(ms));
         }
         let harmless = Arc::clone(&case.harmless_in_file);
@@ -106,6 +112,9 @@ impl<'d> Base<'d> {
         Ok(Self {
             definitions,
             codes,
+            inputs,
+            operators: options.operators,
+            observer: options.observer.clone(),
             name: case.name.clone(),
             json,
             expected,
@@ -152,7 +161,7 @@ fn remove_expectations(case: &mut Json) {
     for (name, value) in fields {
         match name.as_str() {
             "mocks" => value.as_object_mut().into_iter().flatten().for_each(|(_, it)| *it = list(it.take()).into()),
-            "starts" | "signals" | "cancel" | "pause" | "resume" | "redrive" => {
+            "starts" | "signals" | "cancel" | "pause" | "resume" | "redrive" | "rerun" | "migrate" => {
                 let mut requests = list(value.take());
                 requests.retain(|request| request["refused"].is_null());
                 requests.iter_mut().filter_map(Json::as_object_mut).for_each(|request| drop(request.remove("answer")));

@@ -44,7 +44,7 @@ pub(super) fn is_excused(base: &Base<'_>, world: &World<'_>, path: &[Arc<Deviati
     let may_be_cause = |deviation: &Arc<Deviation>| match &deviation.change {
         Change::Task(call, _) => call.compensates,
         Change::Signal(..) => failed.iter().any(|it| matches!(it, FailedCompensation::Child(_))),
-        Change::Cancel { .. } | Change::Redrive(_) => false,
+        Change::Cancel { .. } | Change::Requests(_) => false,
     };
     failed.is_empty()
         || world.runs.iter().any(|it| it.run.state().head.force)

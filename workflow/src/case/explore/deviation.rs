@@ -9,8 +9,6 @@ use crate::case::duration;
 use crate::case::ledger::HTTP_TASK;
 use crate::case::script::MAIN;
 use crate::case::trigger::Trigger;
-use crate::event::RedriveAction;
-use crate::key::Key;
 
 /// The deviations of one run, in the order of their positions.
 pub(super) type Path = Vec<Arc<Deviation>>;
@@ -36,7 +34,7 @@ pub(super) enum Change {
         to: String,
         trigger: Trigger,
     },
-    Redrive(Box<Redrive>),
+    Requests(Box<Requests>),
 }
 
 /// The dispatches of a unit, from one attempt on.
@@ -79,12 +77,14 @@ pub(super) enum Delivery {
     Late(u64),
 }
 
+/// An operator's requests after one event.
 #[derive(Debug)]
-pub(super) struct Redrive {
+pub(super) struct Requests {
     pub(super) to: String,
-    pub(super) unit: Key,
     pub(super) trigger: Trigger,
-    pub(super) action: RedriveAction,
+    /// Each request's field in the case, and its own fields.
+    pub(super) list: Vec<(&'static str, Json)>,
+    pub(super) description: String,
     /// For a retry, the calls that each earlier deviation has answered. It answers no more, so the retry can succeed.
     pub(super) calls: Vec<usize>,
 }
@@ -102,12 +102,14 @@ pub(super) fn apply(base: &Json, path: &[Arc<Deviation>]) -> Json {
                 case["signals"][number]["at"] = json!(duration(*ms));
             }
             Change::Cancel { to, trigger } => push(&mut case["cancel"], request(to, trigger)),
-            Change::Redrive(redrive) => {
-                let mut request = request(&redrive.to, &redrive.trigger);
-                (request["steps"], request["action"]) = (json!([redrive.unit]), json!(redrive.action));
-                push(&mut case["redrive"], request);
+            Change::Requests(requests) => {
+                for (field, own) in &requests.list {
+                    let mut request = request(&requests.to, &requests.trigger);
+                    own.as_object().into_iter().flatten().for_each(|(name, value)| request[name] = value.clone());
+                    push(&mut case[field], request);
+                }
                 for (earlier, _, outcome) in &mut outcomes {
-                    if let Some(calls) = redrive.calls.get(*earlier).filter(|calls| **calls > 0) {
+                    if let Some(calls) = requests.calls.get(*earlier).filter(|calls| **calls > 0) {
                         outcome["times"] = json!(calls);
                     }
                 }
@@ -191,7 +193,7 @@ impl fmt::Display for Deviation {
                     None => write!(f, "a cancel arrives after {}{of}", trigger.line),
                 }
             }
-            Change::Redrive(it) => write!(f, "an operator redrives {} with {}", it.unit, it.action.as_str()),
+            Change::Requests(requests) => f.write_str(&requests.description),
         }
     }
 }

@@ -7,6 +7,7 @@ use super::coverage::Coverage;
 use super::deviation::{self, Deviation};
 use super::findings::Candidate;
 use super::points::Points;
+use super::{Observation, Observer};
 use crate::case::ancestry::{bare, step_name};
 use crate::case::built_in::{self, Check, Violation};
 use crate::case::trace::{Detail, Dispatch};
@@ -25,7 +26,8 @@ pub(super) struct Verdict {
 
 pub(super) fn judge(base: &Base<'_>, path: &[Arc<Deviation>], detail: Detail) -> Verdict {
     let aborted = |reason| Verdict { coverage: Coverage::aborted(reason), ..Verdict::default() };
-    let case = match base.parse(&deviation::apply(&base.json, path)) {
+    let json = deviation::apply(&base.json, path);
+    let case = match base.parse(&json) {
         Ok(case) => case,
         Err(error) => return aborted(error),
     };
@@ -35,6 +37,11 @@ pub(super) fn judge(base: &Base<'_>, path: &[Arc<Deviation>], detail: Detail) ->
     }
     if let Some(why) = world.differences.last().filter(|_| world.stopped) {
         return aborted(format!("{}: expected {}, got {}", why.what, why.expected, why.came));
+    }
+    if let Some(observer) = &base.observer {
+        observer.observe(&Observation::new(&world, &json));
+        let next = if detail == Detail::Actions { Points::of(base, &case, &world, path).found } else { Vec::new() };
+        return Verdict { next: selected(&**observer, path, next), ..Verdict::default() };
     }
     let mut verdict = Verdict { coverage: Coverage::of(&world), ..Verdict::default() };
     let effects = ledger::effects(&case, &world);
@@ -61,6 +68,12 @@ pub(super) fn judge(base: &Base<'_>, path: &[Arc<Deviation>], detail: Detail) ->
         (verdict.next, verdict.coverage.sampled) = (points.found, points.sampled);
     }
     verdict
+}
+
+fn selected(observer: &dyn Observer, path: &[Arc<Deviation>], next: Vec<Deviation>) -> Vec<Deviation> {
+    let path = Vec::from_iter(path.iter().map(ToString::to_string));
+    let chosen = observer.select(&path, &Vec::from_iter(next.iter().map(ToString::to_string)));
+    next.into_iter().enumerate().filter(|(index, _)| chosen.contains(index)).map(|(_, it)| it).collect()
 }
 
 /// True for an expression error whose code the case expects.

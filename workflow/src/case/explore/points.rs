@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use super::base::Base;
-use super::deviation::{Change, Delivery, Deviation, Fault, Position, Redrive};
+use super::deviation::{Change, Delivery, Deviation, Fault, Position};
 use crate::case::ancestry::{Place, bare, step_name};
 use crate::case::file::Case;
 use crate::case::script::MAIN;
@@ -13,8 +13,8 @@ use crate::case::simulated_run::RunIndex;
 use crate::case::trace::Arrival;
 use crate::case::trigger::Trigger;
 use crate::case::world::World;
+use crate::event::CloseReason;
 use crate::event::working::Event;
-use crate::event::{CloseReason, RedriveAction};
 use crate::function::is_added;
 use crate::key;
 
@@ -40,7 +40,7 @@ impl<'r> Points<'r> {
         points.add_tasks();
         points.add_cancels();
         points.add_signals(case);
-        points.add_redrives();
+        points.add_operators();
         // The first counterexample is the one that is shown, and a failure or cancel is easier to follow than a delay.
         points.found.sort_by_key(|it| matches!(it.change, Change::Task(_, Fault::Takes(_) | Fault::Queues(_))));
         points
@@ -84,18 +84,18 @@ impl<'r> Points<'r> {
     }
 
     /// The events that an action recorded, as indexes of the timeline.
-    fn events_of(&self, action: usize) -> Range<usize> {
+    pub(super) fn events_of(&self, action: usize) -> Range<usize> {
         let actions = &self.world.trace.actions;
         actions[action].first_event..actions.get(action + 1).map_or(self.world.timeline.len(), |next| next.first_event)
     }
 
-    fn event(&self, index: usize) -> (RunIndex, &'r Event) {
+    pub(super) fn event(&self, index: usize) -> (RunIndex, &'r Event) {
         let (at, number) = self.world.trace.events[index];
         (at, &self.world.runs[at.0].history[number].event)
     }
 
     /// The trigger that selects an event of the timeline.
-    fn trigger(&self, index: usize) -> Trigger {
+    pub(super) fn trigger(&self, index: usize) -> Trigger {
         let (timeline, (_, event)) = (&self.world.timeline, self.event(index));
         let line = event.step().map_or_else(|| timeline[index].line.clone(), |step| format!("{} {step}", event.name()));
         let of = Some(timeline[index].execution_id.clone()).filter(|id| id != MAIN);
@@ -170,30 +170,6 @@ impl<'r> Points<'r> {
             let repeated = signal.dedup_id.is_none().then_some(Delivery::Repeated);
             for delivery in [Delivery::Absent].into_iter().chain(repeated).chain(late) {
                 self.add((events.start, 1), &signal.name, Change::Signal(number, delivery));
-            }
-        }
-    }
-
-    fn add_redrives(&mut self) {
-        for action in 0..self.world.trace.actions.len() {
-            let events = self.events_of(action);
-            for index in events.clone() {
-                let (at, Event::StepSuspended(suspended)) = self.event(index) else { continue };
-                if !self.is_varied((at, &suspended.step)) {
-                    continue;
-                }
-                let trigger = self.trigger(index);
-                if self.path.iter().any(|it| matches!(&it.change, Change::Redrive(it) if it.trigger == trigger)) {
-                    continue;
-                }
-                let mut calls = vec![0; self.path.len()];
-                let earlier = self.world.trace.dispatches.iter().take_while(|dispatch| dispatch.event < index);
-                earlier.filter_map(|dispatch| self.deviation_of(dispatch)).for_each(|number| calls[number] += 1);
-                for (action, calls) in [(RedriveAction::Retry, calls), (RedriveAction::Fail, Vec::new())] {
-                    let (to, unit) = (self.world.timeline[index].execution_id.clone(), suspended.step.clone());
-                    let redrive = Box::new(Redrive { to, unit, trigger: trigger.clone(), action, calls });
-                    self.add((events.end, 0), &step_name(&suspended.step), Change::Redrive(redrive));
-                }
             }
         }
     }

@@ -59,7 +59,12 @@ impl Points<'_> {
         };
         let mut conditions = vec![format!("unit == '{}'", dispatch.key)];
         let has_starts = self.base.json["starts"].as_array().is_some_and(|starts| starts.len() > 1);
-        if has_starts || self.base.definitions.len() > 1 || has_step(|kind| matches!(kind, Kind::Workflow { .. })) {
+        let has_rerun = self.world.runs.iter().any(|it| it.handover.is_some());
+        if has_starts
+            || has_rerun
+            || self.base.definitions.len() > 1
+            || has_step(|kind| matches!(kind, Kind::Workflow { .. }))
+        {
             let quoted = serde_json::Value::from(run.execution_id()).to_string().replace('\'', "\\'");
             conditions.push(format!("execution == '{}'", &quoted[1..quoted.len() - 1]));
         }

@@ -8,7 +8,7 @@ use serde_json::value::RawValue;
 use crate::case::file::is_payload;
 
 /// The fields of a generated case, in order.
-const FIELDS: [&str; 15] = [
+const FIELDS: [&str; 17] = [
     "name",
     "workflow",
     "input",
@@ -19,6 +19,8 @@ const FIELDS: [&str; 15] = [
     "pause",
     "resume",
     "redrive",
+    "rerun",
+    "migrate",
     "until",
     "took_effect",
     "harmless",

@@ -74,7 +74,7 @@ struct ProgressView<'a>(UnitView<'a>);
 impl ProgressView<'_> {
     fn item(&self, element: &str) -> Result<Value, EvalError> {
         let ViewContext { facts, reader, .. } = &*self.0.context;
-        let Some(item) = facts.state.items.get(element) else { return Ok(Value::Null) };
+        let Some(item) = facts.item(element) else { return Ok(Value::Null) };
         reader.once(&Key::from(element), Part::Item, || reader.pay_for(item).map(|()| item.value()))
     }
 }

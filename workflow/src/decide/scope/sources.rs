@@ -88,7 +88,7 @@ impl StepScope<'_> {
         let Some(step) = self.facts.definition.step_named(id) else { return };
         for (position, key) in progress::current_keys(&self.facts, step, None).iter().flatten().enumerate() {
             let mut name = format!("steps.{id}");
-            if let Some(item) = progress::enclosing_element(key).and_then(|at| self.facts.state.items.get(at)) {
+            if let Some(item) = progress::enclosing_element(key).and_then(|at| self.facts.item(at)) {
                 name = format!("{name}.instances[{position}]");
                 sources.push(Source { name: format!("{name}.item"), payload: item.clone() });
             }
@@ -132,7 +132,7 @@ impl StepScope<'_> {
                 let before = key::last_segment(at).iteration?.checked_sub(1)?;
                 self.facts.unit(&iteration_key(key::element_of(at), before))?.output.as_ref()
             }
-            _ if self.facts.step(at)?.for_each.as_ref()?.variable == variable => state.items.get(at),
+            _ if self.facts.step(at)?.for_each.as_ref()?.variable == variable => self.facts.item(at),
             _ => None,
         }
     }

@@ -92,6 +92,7 @@ events! {
     WorkflowCreated { input }
     StepFanOut { items }
     StepAdded { input }
+    ItemCorrected { item }
     StepScheduled { input }
     StepSucceeded { output }
     StepAttemptFailed { error }

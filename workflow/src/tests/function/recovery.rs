@@ -167,8 +167,15 @@ fn migration_wakes_a_parked_function() {
 fn rerun_with_an_input_passes_it_to_the_function_that_it_resumes() {
     let (mut origin, input) = (activated(), Payload::stored(r#"{"zip":"new"}"#));
     origin.call("main.pay@1", PAY).call("main.ship@1", TASK).returns("main", "1");
-    let (plan, _) =
-        crate::rerun::correction::plan_corrected_rerun(&origin.run, &definition(MAIN), "ship", &input, false).unwrap();
+    let (plan, _) = crate::rerun::correction::plan_corrected_rerun(
+        &origin.run,
+        &origin.history,
+        &definition(MAIN),
+        "ship",
+        &input,
+        false,
+    )
+    .unwrap();
     let again = TestRun::start_with(MAIN, "x", StartRun { kept: plan.events, ..start_run() });
     assert_eq!(again.journal(), ["main.pay@1"]);
     assert_eq!(again.run.state().input_unit("main.@2").unwrap().input, Some(input));

@@ -1,0 +1,71 @@
+//! The consequences of a redrive or a rerun for earlier work, read from the ledgers before and after it.
+
+use std::collections::HashSet;
+
+use crate::command::recovery::AffectedWork;
+use crate::command::run::Run;
+use crate::definition::extras::LoadedDefinition;
+use crate::event::Seq;
+use crate::key::Key;
+use crate::ledger::{EffectRow, EffectState, Handover, ItemKind, Ledger, LedgerFold};
+
+/// The changes in one run.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Forecast {
+    /// If all further work succeeds: the units in force that run again under new keys.
+    pub repeated: Vec<Key>,
+    /// If all further work succeeds: the units that count as done, although they may have been undone.
+    pub kept_undone: Vec<Key>,
+    /// In either case: the signals that are dropped, by sequence number and name.
+    pub dropped_signals: Vec<(Seq, String)>,
+    /// If further work fails: the units in force that are compensated. Those that are always released are left out.
+    pub undone_on_failure: Vec<Key>,
+}
+
+impl Run {
+    /// The ledger of this run, whose events `fold` has taken.
+    #[must_use]
+    pub fn ledger(&self, fold: LedgerFold, handover: Option<&Handover>) -> Ledger {
+        let notes = Vec::from_iter(self.notes().cloned());
+        fold.finish(&notes, handover, &|scope| self.facts(0).compensation(scope).is_some())
+    }
+}
+
+impl Forecast {
+    /// The forecast for `affected`, after which the work goes on under `definition`.
+    #[must_use]
+    pub fn new(run: &Run, mut fold: LedgerFold, affected: &AffectedWork, definition: &LoadedDefinition) -> Self {
+        let before = run.ledger(fold.clone(), None);
+        let restarted: HashSet<&Key> = affected.restarted.iter().collect();
+        let (again, kept): (Vec<_>, Vec<_>) = before.effects.iter().partition(|row| restarted.contains(&row.unit));
+        let facts = run.facts(0).with_definition(definition);
+        let is_undone_on_failure = |row: &EffectRow| {
+            let scope = row.pending_compensation(&|scope| facts.compensation(scope).is_some());
+            scope.and_then(|scope| facts.compensation(&scope)).is_some_and(|undo| !undo.always)
+        };
+        let units = |rows: &[&EffectRow], matches: &dyn Fn(&EffectRow) -> bool| {
+            rows.iter().filter(|row| matches(row)).map(|row| row.unit.clone()).collect()
+        };
+        affected.events.iter().for_each(|event| fold.assume(event.clone()));
+        Self {
+            repeated: units(&again, &|row| row.may_be_in_force),
+            kept_undone: units(&kept, &|row| row.state == EffectState::PossiblyUndone),
+            dropped_signals: newly_dropped(&before, &run.ledger(fold, None)),
+            undone_on_failure: units(&kept, &is_undone_on_failure),
+        }
+    }
+
+    /// True if the command does harm even if all further work succeeds.
+    #[must_use]
+    pub fn needs_consent(&self) -> bool {
+        !(self.repeated.is_empty() && self.kept_undone.is_empty() && self.dropped_signals.is_empty())
+    }
+}
+
+fn newly_dropped(before: &Ledger, after: &Ledger) -> Vec<(Seq, String)> {
+    let dropped = |ledger: &Ledger| -> HashSet<Seq> {
+        ledger.items.iter().filter(|item| item.kind == ItemKind::DroppedSignal).filter_map(|item| item.signal).collect()
+    };
+    let new = &dropped(after) - &dropped(before);
+    after.signals.iter().filter(|row| new.contains(&row.seq)).map(|row| (row.seq, row.name.clone())).collect()
+}

@@ -1,0 +1,56 @@
+//! The state of each signal, and the items of those that were dropped.
+
+use super::fold::{LedgerFold, Moment};
+use super::scopes::Stop;
+use super::{Item, ItemKind, Ledger, SignalRow, SignalState};
+use crate::key::{self, ROOT};
+use crate::state::RunStatus;
+
+impl LedgerFold {
+    pub(super) fn add_signals(&self, ledger: &mut Ledger) {
+        for (&seq, signal) in &self.signals {
+            let stop = signal.receiver.as_deref().and_then(|receiver| self.stop_around(receiver));
+            let state = match &signal.receiver {
+                None if self.status == RunStatus::Continued => continue,
+                None => SignalState::Buffered,
+                Some(_) if stop.is_some() => SignalState::Dropped,
+                Some(receiver) if !key::chain(receiver).any(|scope| self.scopes.is_open(scope)) => SignalState::Handled,
+                Some(_) if self.is_over() => SignalState::Dropped,
+                Some(_) => SignalState::Taken,
+            };
+            match stop.zip(signal.receiver.as_ref()) {
+                Some((Stop { seq: stop_seq, at_ms, is_final: true }, receiver)) => {
+                    let message = format!("The signal {} was dropped after {receiver} took it", signal.name);
+                    let since = Moment { seq: stop_seq, is_note: false, at_ms };
+                    let item = Item::new(ItemKind::DroppedSignal, receiver, since, message);
+                    ledger.items.push(Item { signal: Some(seq), ..item });
+                }
+                // If the failure ends the run, that is reported instead.
+                Some(_) => ledger.is_pending |= !self.is_over(),
+                None => {}
+            }
+            ledger.signals.push(SignalRow {
+                seq,
+                name: signal.name.clone(),
+                state,
+                receiver: signal.receiver.clone(),
+                received_at_ms: signal.received_at_ms,
+            });
+        }
+    }
+
+    /// The innermost stop of `receiver` or a scope around it. It is final once any scope outside has gone on.
+    fn stop_around(&self, receiver: &str) -> Option<Stop> {
+        let mut found: Option<Stop> = None;
+        for scope in key::chain(receiver) {
+            let stop = self.scopes.stop_of(scope).filter(|_| scope != ROOT);
+            let has_gone_on = match stop {
+                Some(stop) => stop.is_final,
+                None if scope == ROOT => matches!(self.status, RunStatus::Completed | RunStatus::Continued),
+                None => self.scopes.has_contained_stop(scope),
+            };
+            found = found.or(stop).map(|stop| Stop { is_final: stop.is_final || has_gone_on, ..stop });
+        }
+        found
+    }
+}

@@ -1,0 +1,32 @@
+//! The events after which a run may have an open item. A healthy run has none of them, so it is never folded.
+
+use crate::decide::facts::Facts;
+use crate::event::working::Event;
+use crate::event::{CloseReason, ResultKind, TaskError};
+use crate::key::{self, ROOT};
+
+/// True if this event may open an item, at once or when a closing ends. `facts` are those after its batch.
+#[must_use]
+pub fn may_open_item(event: &Event, facts: &Facts<'_>) -> bool {
+    let has_doubt = |key: &str| {
+        facts.unit(key).is_some_and(|unit| unit.unknown || unit.error.as_ref().is_some_and(TaskError::has_left_work))
+    };
+    let has_signal = |scope: &str| {
+        let mut units = std::iter::once_with(|| facts.state.units.under(scope)).flatten();
+        !facts.definition.signals.is_empty()
+            && scope != ROOT
+            && (key::signal_of_handler(scope).is_some() || units.any(|(_, unit)| !unit.taken.is_empty()))
+    };
+    let is_container = |key: &str| facts.unit(key).is_some_and(|unit| unit.idempotency_key.is_none());
+    match event {
+        Event::CompensationFailed(_) | Event::WorkflowRedriven(_) => true,
+        Event::CancelRequested(event) => event.force,
+        Event::StaleResultIgnored(event) => event.outcome == ResultKind::Success,
+        Event::StepFailed(_) | Event::StepCancelled(_) => {
+            event.step().is_some_and(|step| has_doubt(step) || is_container(step) && has_signal(step))
+        }
+        Event::StepClosing(event) if event.reason == CloseReason::Deadline => !is_container(&event.step),
+        Event::StepClosing(event) => event.reason.is_bad() && has_signal(&event.step),
+        _ => false,
+    }
+}

@@ -1,0 +1,156 @@
+//! A seeded search over random businesses, with failures and an operator's actions.
+//!
+//! `ORBIT_SEARCH_RUNS` sets its length, and `ORBIT_SEARCH_SEED` the first business.
+
+mod bank;
+mod cases;
+mod properties;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::sync::{Arc, Mutex};
+
+use random_documents::Tape;
+use random_documents::business::{Business, business};
+use serde_json::{Value as Json, json};
+use workflow::document::Format;
+use workflow::internal::working::LoadedDefinition;
+use workflow::internal::{CompiledDocument, ExploreOptions, Observation, Observer, compile_documents, explore};
+use workflow::value::Value;
+
+use self::bank::{Bank, text};
+use self::properties::Judge;
+
+/// The number of deviations that follow a run at each depth.
+const BREADTH: [usize; 5] = [6, 3, 2, 2, 1];
+
+/// Situations that a search of any length must reach.
+const REQUIRED: [&str; 7] =
+    ["doubt", "failed_undo", "late_success", "dropped_signal", "redelivery", "correction", "rerun"];
+
+#[derive(Debug, Default)]
+struct Results {
+    runs: usize,
+    reached: BTreeSet<&'static str>,
+    /// The number of violations of each property, and the shortest example.
+    violations: BTreeMap<&'static str, (usize, String)>,
+}
+
+#[derive(Debug)]
+struct Search {
+    seed: u64,
+    documents: String,
+    fresh: Vec<(Value, BTreeSet<String>)>,
+    results: Arc<Mutex<Results>>,
+}
+
+fn hash(value: impl Hash) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    value.hash(&mut hasher);
+    hasher.finish()
+}
+
+impl Observer for Search {
+    fn observe(&self, seen: &Observation<'_>) {
+        let judge = Judge { seen, bank: Bank::after(seen), fresh: &self.fresh };
+        let mut results = self.results.lock().unwrap();
+        results.runs += 1;
+        for item in seen.runs.iter().flat_map(|run| &run.ledger.items) {
+            results.reached.insert(item.kind.name());
+            results.reached.extend(item.signal.and(item.resolution.as_ref()).map(|_| "redelivery"));
+        }
+        results.reached.extend(seen.actions.iter().find_map(|action| action.input.as_ref()).map(|_| "correction"));
+        results.reached.extend(seen.runs.first().filter(|run| run.last_rerun > 0).map(|_| "rerun"));
+        for (property, message) in judge.verdicts().into_iter().filter_map(|(name, it)| Some((name, it.err()?))) {
+            let example = format!("{message} (ORBIT_SEARCH_SEED={})\n{}{}", self.seed, seen.case(), self.documents);
+            let (count, shortest) = results.violations.entry(property).or_insert((0, example.clone()));
+            *count += 1;
+            if example.len() < shortest.len() {
+                *shortest = example;
+            }
+        }
+    }
+
+    /// Draws a kind of deviation first, so that the rare kinds are tried as often as the common ones.
+    fn select(&self, path: &[String], next: &[String]) -> Vec<usize> {
+        let is_fixed = |word: &&str| word.chars().all(|letter| letter.is_ascii_alphabetic());
+        let kind = |text: &String| text.split(' ').filter(is_fixed).take(4).collect::<Vec<_>>().join(" ");
+        let mut order: Vec<usize> = (0..next.len()).collect();
+        order.sort_by_key(|index| hash((self.seed, path, index)));
+        let mut kinds = BTreeSet::new();
+        order.retain(|index| kinds.insert(kind(&next[*index])));
+        // Most trouble begins with a failure and goes on with a recovery.
+        let weight = |text: &str| if text.contains("fails") || text.contains("an operator") { 3 } else { 1 };
+        order.sort_by_key(|index| hash((self.seed, path, kind(&next[*index]))) / weight(&next[*index]));
+        order.truncate(BREADTH.get(path.len()).copied().unwrap_or(0));
+        order
+    }
+}
+
+/// Collects the payments of a run without deviations.
+#[derive(Debug, Default)]
+struct FreshRun(Mutex<BTreeSet<String>>);
+
+impl Observer for FreshRun {
+    fn observe(&self, seen: &Observation<'_>) {
+        self.0.lock().unwrap().extend(seen.calls.iter().filter_map(|call| text(call, "ref")).map(str::to_owned));
+    }
+
+    fn select(&self, _: &[String], _: &[String]) -> Vec<usize> {
+        Vec::new()
+    }
+}
+
+/// The payments that a case makes if they all succeed, with either version.
+fn fresh_payments(definitions: &[Arc<LoadedDefinition>], case: &Json) -> (Value, BTreeSet<String>) {
+    let observer = Arc::new(FreshRun::default());
+    let mut case = case.clone();
+    case["mocks"] = json!({});
+    let options = ExploreOptions { depth: 0, observer: Some(observer.clone()), ..ExploreOptions::default() };
+    explore(&definitions[1..], Some(&json!([case]).to_string()), &options, &mut |_| {}).unwrap();
+    let payments = observer.0.lock().unwrap().clone();
+    (Value::from_json(&case["input"].to_string()).unwrap(), payments)
+}
+
+fn search(seed: u64, results: &Arc<Mutex<Results>>) {
+    let mut tape = Tape::new((0..400).map(|index| hash((seed, index)) as u32).collect());
+    let Business { documents, cases } = business(&mut tape);
+    let documents = documents.iter().map(Json::to_string).collect::<Vec<_>>();
+    let compiled = compile_documents(&documents.join("\n---\n"), Format::Yaml);
+    let compiled = compiled.unwrap_or_else(|faults| panic!("{faults}\n{documents:?}"));
+    let definitions: Vec<_> = compiled.into_iter().map(CompiledDocument::into_definition).collect();
+    let fresh = cases.as_array().unwrap().iter().map(|case| fresh_payments(&definitions, case)).collect();
+    let documents = [&documents[..1], &documents[2..]].concat().join("\n---\n");
+    let options = ExploreOptions {
+        depth: BREADTH.len(),
+        only: Some(if seed.is_multiple_of(4) { "100 to typo" } else { "100 to c" }.to_owned()),
+        operators: true,
+        observer: Some(Arc::new(Search { seed, documents, fresh, results: Arc::clone(results) })),
+        ..ExploreOptions::default()
+    };
+    let found = explore(&definitions, Some(&cases.to_string()), &options, &mut |_| {}).unwrap();
+    assert_eq!(found.cases[0].error, None, "ORBIT_SEARCH_SEED={seed}");
+}
+
+fn setting(name: &str) -> Option<u64> {
+    std::env::var(name).ok().map(|value| value.parse().unwrap())
+}
+
+#[test]
+fn search_finds_no_violation() {
+    let results = Arc::new(Mutex::new(Results::default()));
+    let runs = setting("ORBIT_SEARCH_RUNS").unwrap_or(10_000) as usize;
+    let is_complete = |it: &Results| it.runs >= runs && REQUIRED.iter().all(|name| it.reached.contains(name));
+    for seed in setting("ORBIT_SEARCH_SEED").unwrap_or(0).. {
+        search(seed, &results);
+        let results = results.lock().unwrap();
+        if is_complete(&results) || results.runs >= runs && !results.violations.is_empty() {
+            break;
+        }
+        assert!(results.runs < runs + 50_000, "the search reaches only {:?}", results.reached);
+    }
+    let results = results.lock().unwrap();
+    println!("{} runs", results.runs);
+    let report = results.violations.iter().map(|(name, (count, example))| format!("{name}, {count} times: {example}"));
+    assert!(results.violations.is_empty(), "{}", report.collect::<Vec<_>>().join("\n\n"));
+}
