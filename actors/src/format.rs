@@ -26,7 +26,7 @@
 //!                   batches that delete children; id patterns of webhooks; confined and locked limits;
 //!                   table 26, the activity of workflows; batches that retry now, rerun or compare attributes
 //!   6       0.10.0  table 27, the marks of effect ledgers; late results and settlements; signals that are delivered
-//!                   again; reruns that release their origin; definitions with `retain_open_items`;
+//!                   again; corrected items; reruns that release their origin; definitions with `retain_open_items`;
 //!                   batches that test their selection in the commit that acts, and that skip repeats
 //! ```
 //!
@@ -149,12 +149,15 @@ pub(crate) const NO_ATTENTION_FILTER: u32 = 5;
 /// The first format whose webhooks may have a priority, a fairness key, `start_input`, `slack` or `twilio`.
 pub(crate) const WEBHOOK_OPTIONS: u32 = 5;
 
+/// The first format that marks the runs with open items, and stores late results, settlements and corrected items.
+pub(crate) const LEDGER: u32 = 6;
+
 /// The rules versions that this binary supports. They are part of the format: supporting a format implies supporting
 /// all rules that its runs may use.
 const RULES_KNOWN: [u32; 2] = [RULES, NEWEST_RULES];
 
 /// Each table's id, and the format that introduced it.
-const TABLES: [(u8, u32); 35] = [
+const TABLES: [(u8, u32); 36] = [
     (1, 1),
     (2, 1),
     (3, 1),
@@ -181,6 +184,7 @@ const TABLES: [(u8, u32); 35] = [
     (24, CALLBACKS),
     (25, RECEIVER_WATERMARKS),
     (26, ACTIVITY),
+    (27, LEDGER),
     (32, 1),
     (33, 1),
     (34, 1),
@@ -249,7 +253,8 @@ pub(crate) fn check_definition(document: &CompiledDocument, cluster: Option<&[u8
     let dispatch_order = extras.dispatch_order_field().map(|field| (field, DOCUMENT_DISPATCH_ORDER));
     let schema = extras.newer_schema_feature.map(|feature| (feature, SCHEMA_FEATURES));
     let functions = (!extras.functions.is_empty()).then_some(("`functions`", FUNCTIONS));
-    let newest = functions.or(extras.has_replies.then_some(("`reply_to`", REPLIES)));
+    let retention = extras.retains_open_items.then_some(("`retain_open_items`", LEDGER));
+    let newest = retention.or(functions).or(extras.has_replies.then_some(("`reply_to`", REPLIES)));
     let newest = newest.or(schema).or(dispatch_order).or(callbacks).or(next_version).or(on_failure).or(calendar);
     let newest = newest.or(used.map(|extension| (extension, EXPRESSION_EXTENSIONS)));
     let Some((extension, needed)) = newest.filter(|(_, needed)| format < *needed) else {

@@ -7,6 +7,7 @@
 //! - `permit_owner`: grants the permits of limits; `claim_reviewer`: applies new limits to existing work
 //! - `permit_barrier`: waits for the permit requests that are under way
 //! - `problem_indexer`: builds the problem index, and removes its stale marks
+//! - `ledger_indexer`: folds the runs that may have an open item
 //! - `registration_pruner`: deletes the registrations of ended worker sessions
 //! - `clock_recorder`: records that the cluster runs, so that a jump of its time shows
 //! - `resume_barrier`: holds the timers of a resumed cluster until its waiting messages have arrived, on every node
@@ -29,6 +30,7 @@ mod batch_action;
 mod batch_runner;
 mod claim_reviewer;
 mod clock_recorder;
+mod ledger_indexer;
 mod outbox_lanes;
 mod outbox_sender;
 mod permit_barrier;
@@ -53,6 +55,7 @@ pub(crate) fn spawn_for_replica(router: &Arc<Router>, shard: &Arc<Shard>, settin
         spawn_boxed(stall_detector::run(Arc::clone(shard))),
         spawn_boxed(activity_recorder::run(Arc::clone(router), Arc::clone(shard))),
         spawn_boxed(problem_indexer::run(Arc::clone(shard))),
+        spawn_boxed(ledger_indexer::run(Arc::clone(router), Arc::clone(shard))),
     ];
     let tracing = shard.context.telemetry.tracing.clone();
     tasks.extend(tracing.map(|tracing| spawn_boxed(trace_exporter::run(Arc::clone(shard), tracing))));

@@ -20,13 +20,13 @@ use crate::storage::search_index::ListPosition;
 use crate::storage::{part_if, problem_index, table};
 
 /// Executions that are inspected at a time, and the pause after them.
-const CHUNK_SIZE: usize = 64;
-const PAUSE: Duration = Duration::from_millis(200);
+pub(super) const CHUNK_SIZE: usize = 64;
+pub(super) const PAUSE: Duration = Duration::from_millis(200);
 /// Minimum time between two passes. Each mark that stays adds to it, so that an outage of workers causes little work.
-const PASS_INTERVAL: Duration = Duration::from_secs(30);
+pub(super) const PASS_INTERVAL: Duration = Duration::from_secs(30);
 const DELAY_PER_MARK: Duration = Duration::from_millis(100);
 /// Time after an upgrade by which the commits that were decided without marks have been applied or discarded.
-const UPGRADE_DELAY: Duration = Duration::from_secs(30);
+pub(super) const UPGRADE_DELAY: Duration = Duration::from_secs(30);
 
 /// Runs whenever this node leads the shard. The engine aborts this task at shutdown.
 pub(super) async fn run(shard: Arc<Shard>) {
@@ -109,10 +109,10 @@ async fn update(
     Ok(count)
 }
 
-fn part(write: Write) -> Part {
+pub(super) fn part(write: Write) -> Part {
     Part { kind: PartKind::Retention.into(), writes: vec![write], ..Part::default() }
 }
 
-async fn commit(context: &Context, parts: Vec<Part>) -> Result<()> {
+pub(super) async fn commit(context: &Context, parts: Vec<Part>) -> Result<()> {
     context.group.propose(parts).await.map(drop).map_err(|error| of_proposal("", &error))
 }

@@ -20,12 +20,15 @@ use orbit_wire::store::{Precondition, RowEquals};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
+use crate::error::Code;
 use crate::error::Result;
 use crate::execution::{Input, Response};
 use crate::failure::{of_proposal, of_storage};
 use crate::shard::Shard;
 use crate::storage::expiry::{self, Subject};
+use crate::storage::ledger;
 use crate::storage::read::{self, attribute_rows};
+use crate::storage::run_snapshot::RunSnapshot;
 use crate::storage::search_index::{self, ListPosition};
 use crate::storage::{clock, table};
 
@@ -44,6 +47,8 @@ const RESCAN_INTERVAL: Duration = Duration::from_secs(600);
 /// Margin for expiry rows that are committed after their due time. A row that is later than this is found only by the
 /// next full scan.
 const COMMIT_LAG_MS: u64 = 5_000;
+/// Maximum time until a run that is kept for its open items is examined again.
+const RECHECK_MS: u64 = 3_600_000;
 /// Executions indexed at a time.
 const BACKFILL_CHUNK_SIZE: usize = 100;
 
@@ -153,6 +158,10 @@ async fn expire(shard: &Arc<Shard>, key: &Bytes, value: &Bytes) -> Result<Vec<Wr
     let subject = expiry::subject(key).ok_or_else(|| of_storage("an expiry key is corrupt"))?;
     let ExpiryRow { of_ms } = table::decode("expiry index", value).map_err(of_storage)?;
     match subject {
+        Subject::Run { ref id, run } if waits_for_items(shard, id, run).await? => {
+            let again_ms = shard.context.group.now_ms().saturating_add(shard.context.retention_ms.min(RECHECK_MS));
+            Ok(vec![expiry::hint(again_ms, &subject, of_ms)])
+        }
         Subject::Run { id, run } => {
             if shard.call(&id, Input::Expire { run, ended_at_ms: of_ms }, None).await? == Response::Removed(true) {
                 shard.context.count_removed();
@@ -176,6 +185,39 @@ async fn expire(shard: &Arc<Shard>, key: &Bytes, value: &Bytes) -> Result<Vec<Wr
         }
         Subject::Subscriptions { prefix } => shard.withdraw_subscriptions(&prefix).await.map(|()| Vec::new()),
         Subject::Row { key } => Ok(vec![table::delete(key)]),
+    }
+}
+
+/// True if the node or the document asks retention to wait, and the removal of this run would take an open item with it.
+async fn waits_for_items(shard: &Arc<Shard>, id: &str, run: u32) -> Result<bool> {
+    let context = &shard.context;
+    let has_marks = |reader: &Reader<'_>| -> Result<bool> {
+        Ok(!ledger::is_complete(reader)? || !reader.range(&ledger::marks_of(id), 1).map_err(of_storage)?.is_empty())
+    };
+    if !context.group.read(has_marks)? {
+        return Ok(false);
+    }
+    let (own, id) = (Arc::clone(context), id.to_owned());
+    let has_items = move |reader: &Reader<'_>| {
+        let newest = RunSnapshot::open(reader, &id, None)?;
+        let definition = own.definitions.find(&newest.record().definition_hash)?;
+        if !own.retains_open_items && !definition.extras.retains_open_items {
+            return Ok(false);
+        }
+        let candidates = ledger::candidate_runs(reader, &id, newest.head(), newest.record())?.into_keys();
+        let removed = candidates.filter(|number| *number == run || run == newest.latest_run);
+        for snapshot in removed.filter_map(|number| RunSnapshot::open(reader, &id, Some(number)).ok()) {
+            if ledger::read(reader, Some(&own.definitions), &snapshot, &mut |_| {})?.open_items().next().is_some() {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    };
+    let group = context.group.clone();
+    let found: Option<Result<bool>> = context.budgets.reads.for_scan(move || group.read(has_items)).await;
+    match found.ok_or_else(|| of_storage("a scan failed"))? {
+        Err(error) if error.code == Code::NotFound => Ok(false),
+        found => found,
     }
 }
 

@@ -25,6 +25,7 @@ mod callbacks;
 mod checker;
 mod cluster_rows;
 mod index;
+mod ledger;
 mod limits;
 mod messages;
 mod payloads;

@@ -197,6 +197,7 @@ impl Scan {
             self.runs += 1;
             let seq = (run == position.run).then_some(position.seq);
             let looked = run::check(reader, definitions, id, run, seq, &mut self.findings)?;
+            super::ledger::check_run(reader, definitions, (id, run), &mut self.findings)?;
             self.events += looked.events;
             self.awaited.extend(looked.awaited);
             if let (true, Some((state, record))) = (seq.is_some(), looked.state) {

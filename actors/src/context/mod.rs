@@ -139,6 +139,8 @@ pub(crate) struct Context {
     pub(crate) batches: Notify,
     /// Notified after a commit that may have written an expiry row.
     pub(crate) expiries: Notify,
+    /// Wakes the ledger indexer after a commit that has marked a run.
+    pub(crate) ledger_marks: Notify,
     pub(crate) activity: pending_activity::PendingActivity,
     pub(crate) due_schedules: DueSchedules,
     pub(crate) lost_tasks: LostTasks,
@@ -200,6 +202,7 @@ impl Context {
             outbox: PendingOutbox::default(),
             batches: Notify::new(),
             expiries: Notify::new(),
+            ledger_marks: Notify::new(),
             activity: pending_activity::PendingActivity::default(),
             due_schedules: DueSchedules::default(),
             lost_tasks: LostTasks::default(),

@@ -36,7 +36,7 @@ impl EngineCore {
         let shard = self.shard(id)?;
         let record = shard.run_record(id, None).await?;
         let summary = self.show(id, None).await?.summary;
-        let new_id = (!dry_run).then(|| rerun_id(id, summary.created_at_ms));
+        let new_id = (!dry_run).then(|| rerun_id(id, summary.created_at_ms, record.released_reruns));
         match &record.successor {
             Some(next) if Some(&next.execution_id) != new_id.as_ref() => return skipped("the execution is superseded"),
             Some(next) if !next.is_pending => return Ok(Vec::new()),

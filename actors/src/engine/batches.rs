@@ -130,6 +130,9 @@ impl EngineCore {
         {
             shard.require_format(format::SAFE_RECOVERY)?;
         }
+        if request.query.problem_kinds().iter().any(|kind| kind.is_since_ledger()) {
+            shard.require_format(format::LEDGER)?;
+        }
         if request.migration.is_some() {
             shard.require_format(format::MIGRATIONS)?;
         }

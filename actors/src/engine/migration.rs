@@ -68,7 +68,11 @@ impl EngineCore {
             "redrive" => return self.preview_redrive(request, may_read).await,
             _ => return Err(Error::new(Code::InvalidRequest, "action must be cancel, redrive or signal")),
         };
-        shard.preview(id, action).await.map(Ok)
+        let mut preview = shard.preview(id, action).await?;
+        if request.action == "cancel" && !request.force() && preview.effects.iter().any(|it| it.kind == "wait") {
+            preview.effects.extend(self.router()?.held_children(id, may_read).await);
+        }
+        Ok(Ok(preview))
     }
 
     async fn preview_redrive(
@@ -98,6 +102,7 @@ impl EngineCore {
             preview.effects.extend(report.warnings.iter().map(effect));
             (preview.warnings, preview.repeats) = (report.warnings, report.repeats);
             preview.also_redriven = report.also_redriven;
+            (preview.if_succeeds, preview.if_fails) = (report.if_succeeds, report.if_fails);
         }
         Ok(outcome)
     }

@@ -93,7 +93,8 @@ impl EngineCore {
             let chain = self.rerun_chain(id, record, id).await?;
             self.report_redriven(&chain, &mut report).await?;
             let RerunChain { owner, mut others, .. } = chain;
-            let later = (owner != *id).then_some(Successor { execution_id: owner, owns_compensation: true, ..*next });
+            let later =
+                (owner != *id).then_some(Successor { execution_id: owner, owns_compensation: true, ..next.clone() });
             if let Some(refusal) = superseded(id, later.as_ref().unwrap_or(next), false) {
                 // An execution that is still running has handed no work to the owner.
                 if self.show(id, None).await?.summary.finished_at_ms.is_some() {

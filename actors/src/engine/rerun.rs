@@ -46,6 +46,7 @@ impl EngineCore {
         let definition = self.definition_to_start(&record.workflow, version, Some(&id)).await?;
         let version = definition.version.to_string();
         let chain = self.rerun_chain(origin_id, &record, &id).await?;
+        chain.require_unreleased()?;
         let RerunSource { run, input, fairness_key, priority, events, kept_steps, repeated_steps, context } =
             self.plan_rerun(request, &chain, &id, &definition.hash).await?;
         let mut context = context.unwrap_or_default();
@@ -56,7 +57,7 @@ impl EngineCore {
             return Err(unknown_compensation(missing, step));
         }
         let kept: Vec<_> = events.into_iter().map(|kept| kept.0.event).collect();
-        let RecoveryReport { mut warnings, repeats, .. } =
+        let RecoveryReport { mut warnings, repeats, if_succeeds, if_fails, .. } =
             self.rerun_report(origin_id, &chain, &mut context, &kept, may_read).await?;
         warnings.splice(..0, chain_warning(origin_id, &chain, &id));
         warnings.extend(missing.map(|next| missing_warning(&next.execution_id)));
@@ -89,7 +90,9 @@ impl EngineCore {
             schedule_id: context.schedule_id,
             key_seed,
         };
-        let link = Successor { execution_id: id.clone(), owns_compensation, follows_gap, ..Successor::default() };
+        let kept_units = if chain.last == chain.owner { context.handed_over } else { Vec::new() };
+        let link =
+            Successor { execution_id: id.clone(), owns_compensation, follows_gap, kept_units, ..Successor::default() };
         let created = !request.dry_run && self.append_rerun(&chain, link, context.last_seq, rerun).await?;
         Ok(pb::RerunExecutionResponse {
             execution_id: id,
@@ -99,6 +102,8 @@ impl EngineCore {
             repeated_steps,
             warnings,
             repeats,
+            if_succeeds,
+            if_fails,
         })
     }
 

@@ -24,6 +24,16 @@ pub(super) struct RerunChain {
     pub(super) has_gap: bool,
 }
 
+impl RerunChain {
+    /// A cancelled rerun that has released its origin no longer owns the work that it kept.
+    pub(super) fn require_unreleased(&self) -> Result<()> {
+        let Some(next) = self.next.as_ref().filter(|next| next.is_released) else { return Ok(()) };
+        let (rerun, origin) = (&self.last, &next.execution_id);
+        let message = format!("{rerun} was cancelled, and returns its work to {origin}; rerun that one");
+        Err(Error::new(if self.others.is_empty() { Code::InvalidRequest } else { Code::Overloaded }, message))
+    }
+}
+
 impl EngineCore {
     /// Follows the successors of `id`, but not to `stop_at`.
     pub(super) async fn rerun_chain(&self, id: &str, record: &RunRecord, stop_at: &str) -> Result<RerunChain> {
@@ -89,7 +99,7 @@ impl EngineCore {
         expected_seq: Option<u64>,
     ) -> Result<()> {
         let expected_id = expected.map(|next| next.execution_id.clone());
-        let request = Box::new(SetSuccessor { expected_id, expected_seq, successor });
+        let request = Box::new(SetSuccessor { expected_id, expected_seq, successor, releases: false });
         self.shard(id)?.request(id, Request::SetSuccessor(request)).await.map(drop)
     }
 }

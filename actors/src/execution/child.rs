@@ -6,6 +6,7 @@ use opentelemetry::TraceId;
 use orbit_wire::engine::{Answer, ParentOf, StartChild, StartRecord, Successor, answer};
 use workflow::command::unstartable;
 use workflow::event::{Parent, TaskError};
+use workflow::internal::working::has_standing_work;
 use workflow::internal::working::{
     AffectedWork, LoadedDefinition, Migrate, Recovery, Run, end_of_child, is_child_of, is_continuation,
 };
@@ -145,7 +146,7 @@ impl Continuation {
             return Ok(unmoved.unwrap_or_else(Self::Restart));
         }
         Ok(on(local_definition(context, &child.definition().name, version)?).unwrap_or_else(|obstacle| {
-            match child.state().head.run == 1 && AffectedWork::of_restart(&child.facts(now_ms)).is_empty() {
+            match child.state().head.run == 1 && !has_standing_work(child) {
                 true => Self::Restart(obstacle),
                 false => Self::Refusal(format!("{obstacle}; to start it from its first step, delete it")),
             }

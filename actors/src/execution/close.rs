@@ -64,7 +64,9 @@ impl ExecutionActorState {
         }
         let (expected, number) = (loaded.expected, loaded.number);
         let details = commit.flush && loaded.run.has_unwritten_details();
-        let nothing_beside = !loaded.run.has_new_results() && loaded.unfinished == loaded.stored_unfinished;
+        let nothing_beside = !loaded.run.has_new_results()
+            && !loaded.run.has_new_notes()
+            && loaded.unfinished == loaded.stored_unfinished;
         if commit.events.is_empty() && !details && nothing_beside && !loaded.notes.is_changed {
             return self.close_unchanged(commit, writes);
         }
@@ -72,7 +74,7 @@ impl ExecutionActorState {
         self.close_inline_dispatches(commit);
         self.drop_superseded(commit);
         let events = std::mem::take(&mut commit.events);
-        self.mark_uncertain_run(&events)?;
+        writes.extend(self.mark_ledger(commit, &events)?);
         self.add_row_writes(commit, &events, &mut writes)?;
         writes.extend(self.record_write(&events)?);
         self.warn_of_long_history();
@@ -112,6 +114,7 @@ impl ExecutionActorState {
             record.annotations.clone_from(&notes.annotations);
             record.next_version.clone_from(&notes.next_version);
             record.successor.clone_from(&notes.successor);
+            record.released_reruns = notes.released_reruns;
             record.uncertain_runs.clone_from(&notes.uncertain_runs);
         }
         Ok(Some(put(table::run(&self.id, *number), table::encode(&record))))

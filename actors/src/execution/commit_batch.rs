@@ -128,6 +128,8 @@ pub(crate) struct Effects {
     pub(crate) stop: Vec<Token>,
     /// The heartbeat timeouts to start: each dispatch's token and the timeout's length in ms.
     pub(crate) heartbeat_timeouts: Vec<(Token, u64)>,
+    /// True if the commit marks a run as having changed items.
+    pub(crate) marks_ledger: bool,
     /// Slots with new outbox messages.
     pub(crate) outbox_slots: Vec<u16>,
     /// Executions started minus executions finished.
@@ -160,6 +162,8 @@ impl CommitBatch {
             // Once this batch has begun a new run, a task result must wait. It may belong to the previous run, whose
             // stored rows still show it as running.
             Input::Request(Request::Complete { .. } | Request::Fail { .. }) => self.runs_begun == 0,
+            // The notes of an older run are read from storage, so no earlier input of this batch may have changed them.
+            Input::Request(Request::CloseItems(_)) => self.inputs == 0,
             // A forced cancel or a removal gets its own batch.
             _ => !input.is_removal() && !input.is_forced_cancel(),
         }

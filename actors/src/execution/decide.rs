@@ -107,7 +107,8 @@ impl ExecutionActorState {
             }
             Request::Migrate(migrate) => self.migrate(&migrate, commit).map(Box::new).map(Response::Migrated),
             Request::Rerun(rerun) => self.rerun(*rerun, commit).map(Response::Started),
-            Request::SetSuccessor(request) => self.set_successor(*request).map(done),
+            Request::SetSuccessor(request) => self.set_successor(*request, commit).map(done),
+            Request::CloseItems(request) => self.close_items(*request, commit).map(done),
             Request::Remove => self.remove(commit, &Removal::Execution).map(Response::Removed),
             Request::Messages(batch) => self.receive_batch(*batch, commit).map(done),
             Request::Requeue { token, reason } => {
@@ -238,9 +239,9 @@ impl ExecutionActorState {
             return Ok(ResultAnswer { accepted: false, reason: Some("unknown token".to_owned()) });
         };
         let now_ms = self.context.group.now_ms();
+        run.set_keeps_ledger(self.keeps_ledger());
         let (answer, _) = run.handle(now_ms, command).map_err(of_command)?;
-        let kept = run.take_changes().into_iter().filter(|change| change.kind == RowKind::FirstResult);
-        commit.extra_writes.extend(kept.map(|change| close::row(&self.id, token.run, change)));
+        self.store_older_run(run, commit);
         Ok(answer)
     }
 
@@ -442,6 +443,7 @@ impl ExecutionActorState {
     pub(super) fn prepare_run(&mut self, commit: &CommitBatch) {
         let Some(LoadedRun { run, notes, .. }) = self.loaded.as_mut() else { return };
         run.set_continues_children(format::continues_children(self.context.formats.current()));
+        run.set_keeps_ledger(self.context.formats.current() >= format::LEDGER);
         run.set_batch_events_max(commit.reduced_size.unwrap_or(BATCH_EVENTS_MAX));
         if !run.definition().attributes.is_empty() {
             let (definitions, current) = (self.context.definitions.clone(), run.definition().clone());

@@ -49,6 +49,7 @@ pub(crate) struct RunNotes {
     pub(crate) annotations: Vec<engine::RunAnnotation>,
     pub(crate) next_version: Option<String>,
     pub(crate) successor: Option<engine::Successor>,
+    pub(crate) released_reruns: u32,
     pub(crate) uncertain_runs: Vec<u32>,
     /// True if the next commit must write the record.
     pub(crate) is_changed: bool,
@@ -183,6 +184,7 @@ impl LoadedRun {
                 annotations: record.annotations,
                 next_version: record.next_version,
                 successor: record.successor,
+                released_reruns: record.released_reruns,
                 uncertain_runs: record.uncertain_runs,
                 is_changed: false,
             },

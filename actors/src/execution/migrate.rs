@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use orbit_raft::state_store::Reader;
 use orbit_wire::api as pb;
 use orbit_wire::engine::run_annotation::Fact;
 use orbit_wire::engine::{Migration, RefusedMigration, RunAnnotation};
@@ -21,6 +22,7 @@ use crate::definitions::Definitions;
 use crate::error::{Code, Error, Result};
 use crate::limit::Target;
 use crate::storage::annotations::ANNOTATIONS_MAX;
+use crate::storage::read::history;
 
 /// Maximum obstacles, and maximum warnings, in a response.
 const FINDINGS_MAX: usize = 20;
@@ -126,6 +128,13 @@ impl ExecutionActorState {
             let is_other = run.definition().hash != request.definition.hash;
             notes.choose_next_version(is_other.then(|| response.version.clone()));
             return Ok(response);
+        }
+        if request.options.input.is_some() {
+            let stored_seq = run.state().head.seq - commit.events.len() as u64;
+            let read = |reader: &Reader<'_>| history::events(reader, (&self.id, run.state().head.run), 1..=stored_seq);
+            let mut history = self.context.group.read(read)?;
+            history.extend_from_slice(&commit.events);
+            run.lend_history(history);
         }
         add_findings(&mut response, &self.apply_migration(request.command()?, !request.keeps_version, commit)?);
         Ok(response)

@@ -45,6 +45,7 @@ mod function;
 pub(crate) mod function_update;
 mod inbox;
 mod isolation;
+mod ledger;
 mod load;
 mod loaded;
 mod mailbox;
@@ -64,7 +65,6 @@ mod stale_offer;
 mod start;
 mod stop_children;
 mod successor;
-mod uncertain;
 
 pub(crate) use mailbox::{Envelope, Eviction, Input, Permit, ShardMsg};
 pub(crate) use queue::InputQueue;

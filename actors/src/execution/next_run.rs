@@ -36,7 +36,7 @@ impl ExecutionActorState {
             return;
         }
         let former = self.loaded.take();
-        notes.uncertain_runs.extend(former.iter().flat_map(LoadedRun::uncertain_runs_at_end));
+        notes.uncertain_runs.extend(former.iter().flat_map(|former| &former.notes.uncertain_runs));
         notes.is_changed |= !notes.uncertain_runs.is_empty();
         let (list_row, attributes) = former.map_or((None, None), |former| (former.list_row, former.attributes));
         let next = LoadedRun::new(self.with_limits(next), number, expected);

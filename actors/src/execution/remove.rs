@@ -21,7 +21,7 @@ use crate::error::{Code, Error, Result};
 use crate::failure::of_storage;
 use crate::storage::read::attribute_rows;
 use crate::storage::search_index::{self, ListPosition};
-use crate::storage::{completions, problem_index, table};
+use crate::storage::{completions, ledger, problem_index, table};
 
 /// Maximum rows of a range that are deleted one by one. A larger range uses a range delete. The threshold keeps log
 /// entries small without creating many range tombstones.
@@ -91,6 +91,7 @@ impl ExecutionActorState {
             key::events(self.id.as_bytes(), run),
             table::run_states_of(&self.id, run),
             completions::of_run(&self.id, run),
+            KeyRange::prefix(&ledger::mark_key(&self.id, run)),
         ];
         let mut writes = self.context.group.read(|reader| range_deletes(reader, &ranges))?;
         writes.push(table::delete(table::run(&self.id, run)));
@@ -101,7 +102,8 @@ impl ExecutionActorState {
         self.load_attributes()?;
         let id = &self.id;
         let Some(loaded) = &self.loaded else { return Ok(Vec::new()) };
-        let mut ranges = vec![table::run_states(id), table::signals(id), completions::of_execution(id)];
+        let mut ranges =
+            vec![table::run_states(id), table::signals(id), completions::of_execution(id), ledger::marks_of(id)];
         let mut writes = Vec::new();
         match loaded.expected {
             // The keys of a single short history follow from its position, so it need not be read.

@@ -154,6 +154,8 @@ pub(crate) enum Request {
     Rerun(Box<Rerun>),
     /// Replaces the successor.
     SetSuccessor(Box<orbit_wire::node::SetSuccessor>),
+    /// Closes items of a ledger.
+    CloseItems(Box<orbit_wire::node::CloseItems>),
     /// Deletes a finished execution.
     Remove,
     /// Delivers messages from other executions.
@@ -185,6 +187,7 @@ impl Request {
             Self::UpdateFunction(update) => update.request.encoded_len(),
             Self::SignalByKey(signal) => signal.payload.len(),
             Self::DeleteSignals(topic) => topic.len(),
+            Self::CloseItems(request) => request.encoded_len(),
             Self::Callback(callback) => match &callback.outcome {
                 TaskOutcome::Success(output) => output.len(),
                 TaskOutcome::Failure { error, .. } => optional(&error.details),
@@ -208,6 +211,7 @@ impl Request {
             Self::Complete { .. } | Self::Fail { .. } | Self::TaskHeartbeat { .. } | Self::UpdateFunction(_) => true,
             Self::Cancel { .. } | Self::Pause | Self::Resume | Self::Messages(_) | Self::Requeue { .. } => true,
             Self::CreateCompletionToken(_) | Self::Defer(_) | Self::Callback(_) | Self::SetSuccessor(_) => true,
+            Self::CloseItems(request) => request.signal.is_none(),
             Self::SignalByKey(signal) => signal.dedup_id.is_some(),
             Self::Signal(signal) => signal.dedup_id.is_some() && signal.start.is_none(),
             Self::Start(_) | Self::Rerun(_) | Self::Redrive { .. } | Self::Remove => false,

@@ -3,13 +3,14 @@
 use orbit_wire::node::SetSuccessor;
 
 use super::ExecutionActorState;
+use super::commit_batch::CommitBatch;
 use super::decide::not_found;
 use crate::error::{Code, Error, Result};
 
 impl ExecutionActorState {
     /// A compare-and-set, so that only one of several concurrent reruns follows this execution.
-    pub(super) fn set_successor(&mut self, request: SetSuccessor) -> Result<()> {
-        let SetSuccessor { expected_id, expected_seq, mut successor } = request;
+    pub(super) fn set_successor(&mut self, request: SetSuccessor, commit: &mut CommitBatch) -> Result<()> {
+        let SetSuccessor { expected_id, expected_seq, mut successor, releases } = request;
         let loaded = self.loaded.as_mut().ok_or_else(|| not_found(&self.id))?;
         let current = loaded.notes.successor.as_ref().map(|next| &next.execution_id);
         let is_repeat = current == successor.as_ref().map(|next| &next.execution_id);
@@ -23,7 +24,12 @@ impl ExecutionActorState {
             let reserved = loaded.notes.successor.as_ref().filter(|link| is_repeat && link.is_pending);
             new.linked_at_seq = reserved.map_or(loaded.run.state().head.seq, |link| link.linked_at_seq);
         }
+        loaded.notes.released_reruns += u32::from(releases && !is_repeat);
         (loaded.notes.successor, loaded.notes.is_changed) = (successor, true);
+        // A successor takes over open items.
+        let number = loaded.number;
+        let mark = self.ledger_mark(number, commit);
+        commit.extra_writes.extend(mark);
         Ok(())
     }
 

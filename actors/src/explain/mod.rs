@@ -10,6 +10,7 @@ use std::sync::Arc;
 
 use orbit_wire::api as pb;
 use workflow::event::{Parent, Queue, Seq};
+use workflow::internal::ledger::ItemKind;
 use workflow::internal::working::LoadedDefinition;
 use workflow::key::{Key, ROOT};
 use workflow::state::RunStatus;
@@ -18,8 +19,8 @@ use crate::api::{Register, Summary};
 use crate::error::{Code, Result};
 use crate::failure::of_storage;
 use crate::storage::annotations;
+use crate::storage::ledger;
 use crate::storage::run_snapshot::RunSnapshot;
-use crate::storage::uncertain::UncertainEffects;
 
 mod causes;
 mod headline;
@@ -100,16 +101,12 @@ impl<'a> Inspector<'a> {
     pub(crate) fn explain(&self) -> Result<pb::Explanation> {
         let (head, closing) = (self.run.head(), self.run.closing(ROOT)?);
         let (mut steps, mut causes) = (steps::StepTotals::default(), causes::Candidates::new(self, closing.as_ref()));
-        let mut uncertain = UncertainEffects::default();
         let visit = |key: Key, unit| {
-            if self.is_over() {
-                uncertain.add(&key, &unit);
-            }
             steps.add(self, &key, &unit);
             causes.add(key, &unit);
         };
         self.run.visit_units("", |_| true, visit)?;
-        let (causes, uncertain) = (causes.rank()?, uncertain.into_keys());
+        let (causes, uncertain) = (causes.rank()?, self.uncertain_effects()?);
         let units: Vec<_> =
             causes.keys.iter().take(UNITS_MAX).map(|key| self.summary_at(key)).collect::<Result<_>>()?;
         let is_unsuccessful = matches!(head.status, RunStatus::Failed | RunStatus::Cancelled | RunStatus::TimedOut);
@@ -138,6 +135,19 @@ impl<'a> Inspector<'a> {
             trace_id: None,
             as_of_ms: self.cluster.now_ms,
         })
+    }
+
+    /// The units whose doubt is an open item.
+    fn uncertain_effects(&self) -> Result<Vec<String>> {
+        let (run, reader) = (&self.run, self.run.reader());
+        if !ledger::candidate_runs(reader, run.id(), run.head(), run.record())?.contains_key(&run.head().run) {
+            return Ok(Vec::new());
+        }
+        let ledger = ledger::read(reader, None, run, &mut |_| {})?;
+        let doubts = ledger.open_items().filter(|item| item.kind == ItemKind::Doubt);
+        let mut units = Vec::from_iter(doubts.map(|item| item.unit.to_string()));
+        units.sort_unstable();
+        Ok(units)
     }
 
     fn is_over(&self) -> bool {

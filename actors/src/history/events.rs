@@ -100,4 +100,5 @@ events! {
     35 WorkflowTimedOut { 1 compensation, 2 unconsumed_signals }
     36 WorkflowContinuedAsNew { 1 run, 2 input, 3 unconsumed_signals }
     37 StepAdded { 1 step, 2 spec, 3 input }
+    38 ItemCorrected { 1 step, 2 item }
 }

@@ -8,6 +8,8 @@ use orbit_wire::api as pb;
 use orbit_wire::engine::RunRecord;
 use serde::{Deserialize, Serialize};
 use workflow::command::{Cancel, SendSignal};
+use workflow::internal::ledger::LedgerFold;
+use workflow::internal::working::Recorded;
 use workflow::internal::working::{
     CommandError, LoadedDefinition, RedriveOptions, Run, RunCommand, preview_cancel, preview_extended,
 };
@@ -26,11 +28,14 @@ use crate::format;
 use crate::queries::workflow_query::definition_missing;
 use crate::routing::wire::DefinitionLookup;
 use crate::routing::{LocalReplica, ReadRegistry, ShardClient, ShardRead};
+use crate::storage::ledger;
 use crate::storage::rows::RowSubset;
 use crate::storage::{annotations, read, table};
 use crate::wire_format::Proto;
 
 mod backtest;
+mod forecast;
+mod held_children;
 mod repeats;
 mod rerun;
 
@@ -47,6 +52,7 @@ pub(crate) fn register(reads: &mut ReadRegistry) {
     reads.add::<PlanRerun>();
     reads.add::<ReadParentUnit>();
     reads.add::<repeats::FindRepeats>();
+    reads.add::<held_children::ReadOpenWork>();
     reads.add::<backtest::Backtest>();
 }
 
@@ -133,13 +139,14 @@ impl CheckMigration {
             ..Migrate::to(definition)
         };
         let context = Arc::clone(&replica.local.context);
-        let check = move |run: Run, record: &RunRecord, now_ms, stop: &StopFlag| {
+        let check = move |mut run: Run, record: &RunRecord, now_ms, stop: &StopFlag| {
             let (annotations, next_version) = (record.annotations.len(), record.next_version.as_deref());
             let mut response = stop.scope(|| request.precheck(&context, &run, annotations, next_version));
             if request.at_next_run || !response.obstacles.is_empty() {
                 return Ok((response, Preview::default()));
             }
             let command = request.command()?;
+            run.lend_history(history_for(&context, &run, &request.options)?);
             let previewed = stop.scope(|| preview(&context, run, now_ms, command));
             if stop.is_set() {
                 let message = "checking the migration takes too long; simplify the expressions of the target version";
@@ -303,8 +310,21 @@ fn with_copy<T>(context: &Context, id: &str, use_run: impl FnOnce(Run, &RunRecor
     let run = run.ok_or_else(|| of_storage("the head of the run is missing"))?;
     let mut run = annotations::restore(run, &record);
     run.set_continues_children(format::continues_children(context.formats.current()));
+    run.set_keeps_ledger(context.formats.current() >= format::LEDGER);
     let result = use_run(run, &record);
     rows.failure().map_or(result, |failure| Err(of_storage(failure)))
+}
+
+/// The history of a copy, if the options correct its input. A history only grows, so it needs no common snapshot.
+fn history_for(context: &Context, run: &Run, options: &RedriveOptions) -> Result<Vec<Recorded>> {
+    let head = &run.state().head;
+    let last_seq = if options.input.is_some() { head.seq } else { 0 };
+    context.group.read(|reader| read::history::events(reader, (run.execution_id(), head.run), 1..=last_seq))
+}
+
+fn fold_of(context: &Context, run: &Run) -> Result<LedgerFold> {
+    let head = &run.state().head;
+    context.group.read(|reader| ledger::fold(reader, (run.execution_id(), head.run), head.seq, &mut |_| {}))
 }
 
 fn record_of(reader: &Reader<'_>, id: &str, run: Option<u32>) -> Result<(u32, RunRecord)> {

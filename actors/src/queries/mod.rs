@@ -16,6 +16,7 @@ mod deliveries;
 mod descendants;
 mod history;
 mod inspection;
+pub(crate) mod ledger;
 mod limits;
 mod list;
 pub(crate) mod migration;
@@ -33,6 +34,7 @@ pub(crate) fn register(reads: &mut ReadRegistry) {
     descendants::register(reads);
     history::register(reads);
     inspection::register(reads);
+    ledger::register(reads);
     limits::register(reads);
     list::register(reads);
     migration::register(reads);

@@ -222,8 +222,9 @@ pub(crate) fn query_for(action: Option<&Action>, query: ExecutionQuery) -> Execu
 
 /// The id of the rerun that any batch starts for an execution. A batch that is repeated after a restore must use the
 /// same one, because the idempotency keys derive from it.
-pub(crate) fn rerun_id(origin: &str, created_at_ms: u64) -> String {
-    let hash = Sha256::digest(format!("{origin}/{created_at_ms}"));
+pub(crate) fn rerun_id(origin: &str, created_at_ms: u64, released_reruns: u32) -> String {
+    let released = if released_reruns > 0 { format!("/{released_reruns}") } else { String::new() };
+    let hash = Sha256::digest(format!("{origin}/{created_at_ms}{released}"));
     format!("{}-rerun-{}", &origin[..origin.floor_char_boundary(RERUN_PREFIX_MAX)], hex::encode(&hash[..6]))
 }
 

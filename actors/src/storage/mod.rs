@@ -11,7 +11,7 @@
 //! - `correlation`: correlation keys; `completions`: the tokens of deferred tasks
 //! - `receiver_watermarks`: the last messages of executions that have held up their slot
 //! - `clock`: the last time at which the cluster ran, and the time by which data expires
-//! - `read`, `run_snapshot`, `awaited`: queries on one replica
+//! - `read`, `run_snapshot`, `awaited`: queries on one replica; `ledger`: the effects and open items of a run
 
 use bytes::Bytes;
 use orbit_raft::internal::PartKind;
@@ -33,6 +33,7 @@ pub(crate) mod drained_workers;
 pub(crate) mod expiry;
 pub(crate) mod index;
 pub(crate) mod lanes;
+pub(crate) mod ledger;
 mod limits;
 pub(crate) mod payloads;
 pub(crate) mod permits;
@@ -46,7 +47,6 @@ pub(crate) mod schedule;
 pub(crate) mod search_index;
 pub(crate) mod table;
 pub(crate) mod task_order;
-pub(crate) mod uncertain;
 pub(crate) mod unit_step;
 pub(crate) mod webhooks;
 

@@ -202,7 +202,9 @@ impl RowSubset {
         run: u32,
     ) -> Result<Arc<dyn ReadRows>, orbit_raft::state_store::Error> {
         let rows = Self::new(RowDetail::Complete);
-        for kind in FOLDED.iter().chain(NewerTables::KINDS).copied().chain([RowKind::HandlerIdentity]) {
+        for kind in
+            FOLDED.iter().chain(NewerTables::KINDS).copied().chain([RowKind::HandlerIdentity, RowKind::LedgerNote])
+        {
             rows.load_many(reader, id, run, kind, &[], None, usize::MAX, usize::MAX)?;
         }
         Ok(Arc::new(rows))

@@ -50,6 +50,14 @@ impl<'a> RunSnapshot<'a> {
         Ok(Self { reader, id, view, current, latest_run })
     }
 
+    pub(crate) fn id(&self) -> &'a str {
+        self.id
+    }
+
+    pub(crate) fn reader(&self) -> &'a Reader<'a> {
+        self.reader
+    }
+
     pub(crate) fn head(&self) -> &Head {
         &self.view.state.head
     }

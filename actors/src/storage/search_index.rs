@@ -36,7 +36,7 @@ pub(super) const PROBLEMS_COMPLETE: u8 = 5;
 /// The attribute under which the id of an execution's schedule is indexed. No document can declare this name.
 pub const SCHEDULE_ATTRIBUTE: &str = "$schedule";
 
-/// The attribute that is true for an execution in which a unit ended with an unknown outcome.
+/// The attribute that is true for an execution with a run that format 5 has marked for open items.
 pub(crate) const UNCERTAIN_ATTRIBUTE: &str = "$uncertain";
 
 /// An attribute value longer than this is indexed by its SHA-256 digest.

@@ -16,13 +16,16 @@ pub(crate) enum ProblemKind {
     LongPause,
     RefusedMigration,
     CompensationFailed,
+    LateSuccess,
+    DroppedSignal,
     Failed,
+    CancelledRerun,
     UncertainEffects,
 }
 
 impl ProblemKind {
     /// The kinds in the order of the API's groups. A new kind goes last, so that the others keep their positions.
-    pub(crate) const ALL: [Self; 12] = [
+    pub(crate) const ALL: [Self; 15] = [
         Self::InternalError,
         Self::Suspended,
         Self::NoWorker,
@@ -35,6 +38,9 @@ impl ProblemKind {
         Self::UncertainEffects,
         Self::TimeAhead,
         Self::LongAttempt,
+        Self::LateSuccess,
+        Self::DroppedSignal,
+        Self::CancelledRerun,
     ];
     /// The kinds that an unfinished execution can have. A long attempt may be healthy, so a batch must name it.
     const STUCK: [Self; 8] = [
@@ -64,17 +70,34 @@ impl ProblemKind {
             Self::CompensationFailed => "compensation_failed",
             Self::Failed => "failed",
             Self::UncertainEffects => "uncertain_effects",
+            Self::LateSuccess => "late_success",
+            Self::DroppedSignal => "dropped_signal",
+            Self::CancelledRerun => "cancelled_rerun",
         }
     }
 
-    /// The statuses of the executions that can have this problem. Uncertain effects also have a source of their own.
+    /// True for a problem that follows from an open item of a ledger.
+    pub(crate) fn is_open_item(self) -> bool {
+        self.is_since_ledger() || matches!(self, Self::CompensationFailed | Self::UncertainEffects)
+    }
+
+    /// True for a kind that nodes before format 6 do not know.
+    pub(crate) fn is_since_ledger(self) -> bool {
+        matches!(self, Self::LateSuccess | Self::DroppedSignal | Self::CancelledRerun)
+    }
+
+    /// The statuses of the executions that can have this problem. An open item can go with any status, but has these
+    /// if its run has no mark.
     pub(crate) fn statuses(self) -> &'static [&'static str] {
         match self {
             Self::InternalError | Self::Stalled => &["RUNNING", "PAUSED", "CONTINUED"],
             Self::Suspended | Self::RefusedMigration | Self::TimeAhead | Self::LongAttempt => &["RUNNING", "PAUSED"],
             Self::NoWorker | Self::Retrying => &["RUNNING"],
             Self::LongPause => &["PAUSED"],
-            Self::CompensationFailed | Self::UncertainEffects => &["FAILED", "TIMED_OUT", "CANCELLED"],
+            Self::CompensationFailed | Self::UncertainEffects | Self::LateSuccess | Self::DroppedSignal => {
+                &["FAILED", "TIMED_OUT", "CANCELLED"]
+            }
+            Self::CancelledRerun => &["CANCELLED"],
             Self::Failed => &["FAILED", "TIMED_OUT"],
         }
     }

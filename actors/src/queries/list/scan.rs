@@ -89,7 +89,15 @@ async fn current_shards(replicas: &[LocalReplica], prepared: &PreparedQuery) -> 
     let now_ms = replicas.iter().map(LocalReplica::now_ms).min().unwrap_or(0);
     Ok(ShardSet {
         groups: replicas.iter().map(|one| (one.id(), one.group().clone())).collect_tree(),
-        context: ProblemContext { now_ms, shards: router.shard_count(), set_aside, stalls, served, replaced },
+        context: ProblemContext {
+            now_ms,
+            shards: router.shard_count(),
+            set_aside,
+            stalls,
+            served,
+            replaced,
+            definitions: Some(router.definitions.clone()),
+        },
         // The limits only give names to stalls, so a list must not fail with them.
         limits: router.definitions.limits().unwrap_or_default(),
     })

@@ -11,9 +11,12 @@ use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, timeout_at};
 use workflow::internal::CollectTree;
 use workflow::internal::working::{AffectedChild, AffectedWork, Migrate, Recovery, RedriveOptions, Run, is_child_of};
+use workflow::internal::working::{Forecast, LoadedDefinition, has_standing_work};
 use workflow::key::{Key, ROOT};
 use workflow::state::RunStatus;
 
+use super::forecast::{Harms, LISTED_MAX, Listed};
+use super::{fold_of, history_for};
 use super::{prepare_copy, target_definition, with_copy};
 use crate::api::Redrive;
 use crate::context::Context;
@@ -32,8 +35,6 @@ pub(crate) const OTHERS_MAX: usize = 10;
 const CONCURRENT_READS: usize = 8;
 /// Maximum time for one report, so that a shard without a leader does not hold up a redrive.
 const TIMEOUT: Duration = Duration::from_secs(5);
-/// Maximum units per execution, and executions per report.
-const LISTED_MAX: usize = 100;
 /// Maximum units in a warning.
 const NAMED_MAX: usize = 5;
 
@@ -44,6 +45,10 @@ pub struct RecoveryReport {
     pub warnings: Vec<String>,
     pub repeats: Vec<pb::RepeatedWork>,
     pub also_redriven: Vec<String>,
+    pub if_succeeds: Vec<pb::ForecastChange>,
+    pub if_fails: Vec<pb::ForecastChange>,
+    /// True if a failure would undo the work of an execution that has completed.
+    pub(super) endangers_success: bool,
 }
 
 /// The findings in one execution.
@@ -66,6 +71,8 @@ pub(crate) struct Repeats {
     pub(crate) inherited: BTreeSet<Key>,
     #[serde(default)]
     side_effects: SideEffects,
+    #[serde(default)]
+    harms: Harms,
 }
 
 /// The effects of a redrive that its request does not suggest.
@@ -89,51 +96,54 @@ impl SideEffects {
 }
 
 impl Repeats {
-    pub(super) fn new(run: &Run, AffectedWork { repeated, mut children, .. }: AffectedWork) -> Self {
+    /// The findings if none of the run's other results are used.
+    fn new(context: &Context, run: &Run, affected: AffectedWork) -> Result<Self> {
+        Ok(Self { harms: Harms::default(), ..Self::with_harms(context, run, affected, run.definition())? })
+    }
+
+    fn with_harms(context: &Context, run: &Run, affected: AffectedWork, definition: &LoadedDefinition) -> Result<Self> {
+        let mut forecast = Forecast::new(run, fold_of(context, run)?, &affected, definition);
+        let AffectedWork { mut children, mut revised, uncorrected: mut notes, .. } = affected;
+        if !revised.is_empty() && context.pause.precedes_restore(run.state().head.first_created_at_ms) {
+            forecast.repeated.append(&mut revised);
+            notes.push(format!("{} was restored from a backup; {RESTORED_FAILURE}", run.execution_id()));
+        }
         // One more than is read shows that the report is incomplete.
         children.truncate(CHILDREN_MAX + 1);
         let inherited =
             run.state().units.iter().filter(|(_, unit)| unit.idempotency_key.is_some() && unit.work.is_none());
-        Self {
+        let Listed { names: units, omitted: units_omitted } = Listed::of(&forecast.repeated);
+        Ok(Self {
             workflow: run.definition().name.clone(),
             is_running: !run.state().is_over(),
-            units: repeated.iter().take(LISTED_MAX).map(ToString::to_string).collect(),
-            units_omitted: repeated.len().saturating_sub(LISTED_MAX) as u64,
+            notes,
+            units,
+            units_omitted,
             children,
             inherited: inherited.map(|(key, _)| key.clone()).collect_tree(),
+            harms: Harms::new(&forecast, run.state().head.status == RunStatus::Completed),
             ..Self::default()
-        }
+        })
     }
 
-    /// Like [`new`](Self::new), for a run whose other results are kept.
-    pub(super) fn keeping(context: &Context, run: &Run, mut affected: AffectedWork) -> Self {
-        let is_at_risk =
-            !affected.revised.is_empty() && context.pause.precedes_restore(run.state().head.first_created_at_ms);
-        if is_at_risk {
-            affected.repeated.append(&mut affected.revised);
-        }
-        let notes = std::mem::take(&mut affected.uncorrected);
-        let (id, state, mut found) = (run.execution_id(), run.state(), Self { notes, ..Self::new(run, affected) });
-        if is_at_risk {
-            found.notes.push(format!("{id} was restored from a backup; {RESTORED_FAILURE}"));
-        }
-        if matches!(state.head.status, RunStatus::Running | RunStatus::Completed) {
-            return found;
-        }
-        let (of_events, of_ends): (Vec<_>, Vec<_>) =
-            state.handlers.iter().map(|(name, _)| name).partition(|name| name.contains('@'));
-        let has_work =
-            |path: &str| state.units.under(path).any(|(_, unit)| unit.idempotency_key.is_some() && unit.happened());
-        if of_ends.iter().any(|name| has_work(name)) && has_work(ROOT) {
+    /// The findings if the run's other results are kept, and its work goes on under `definition`.
+    pub(super) fn keeping(
+        context: &Context,
+        run: &Run,
+        affected: AffectedWork,
+        definition: &LoadedDefinition,
+    ) -> Result<Self> {
+        let (id, mut found) = (run.execution_id(), Self::with_harms(context, run, affected, definition)?);
+        if found.harms.kept_undone.count() > 0 {
             found.notes.push(format!(
                 "the results of {id} are kept even if its end handlers have undone them; those handlers can run again"
             ));
         }
-        let stopped = of_events.iter().filter(|name| state.closing(name).is_some_and(|it| it.reason.is_bad())).count();
-        if stopped > 0 {
-            found.notes.push(format!("{stopped} of the event handlers of {id} did not finish, and will not continue"));
+        let dropped = found.harms.dropped_signals.count();
+        if dropped > 0 {
+            found.notes.push(format!("{dropped} of the signals of {id} were not handled to the end, and are dropped"));
         }
-        found
+        Ok(found)
     }
 
     fn of_child(context: &Context, run: &Run, record: &RunRecord, child: &AffectedChild) -> Result<Self> {
@@ -150,7 +160,9 @@ impl Repeats {
         let (id, all) = (&child.id, AffectedWork::of_restart(&run.facts(context.group.now_ms())));
         Ok(match continuation {
             Continuation::Output(_) => Self::default(),
-            Continuation::Refusal(reason) => Self { refusal: Some(reason), ..Self::new(run, AffectedWork::default()) },
+            Continuation::Refusal(reason) => {
+                Self { refusal: Some(reason), ..Self::new(context, run, AffectedWork::default())? }
+            }
             Continuation::Restart(reason) => {
                 let note = |next: &Successor| {
                     format!("child {id} is superseded by {}, whose work runs again", next.execution_id)
@@ -158,11 +170,11 @@ impl Repeats {
                 let of_limit = context.definitions.limits()?.start_warning(&record.workflow, "the new child");
                 let notes = record.successor.iter().map(note).chain(of_limit).collect();
                 let has_earlier_runs = run.state().head.run > 1;
-                Self { restart: Some(reason), notes, has_earlier_runs, ..Self::new(run, all) }
+                Self { restart: Some(reason), notes, has_earlier_runs, ..Self::new(context, run, all)? }
             }
-            Continuation::Redrive(_, affected) => {
-                let mut found = Self::keeping(context, run, affected);
-                if child.has_retry && !all.is_empty() {
+            Continuation::Redrive(definition, affected) => {
+                let mut found = Self::keeping(context, run, affected, &definition)?;
+                if child.has_retry && has_standing_work(run) {
                     found.notes.push(format!("if child {id} fails again, `retry` repeats its work in a new child"));
                 }
                 found
@@ -201,22 +213,27 @@ impl ShardRead for FindRepeats {
             Self::Child(child) => (&child.id, None),
             Self::Other { id, .. } => (id, None),
         };
-        let find = |run: Run, record: &RunRecord| match self {
+        let find = |mut run: Run, record: &RunRecord| match self {
             Self::Child(child) => Repeats::of_child(context, &run, record, child),
             Self::Other { except, .. } => {
                 let units = run.state().units.under(ROOT);
                 let units = units
                     .filter(|(key, unit)| except.as_ref().map_or(unit.work.is_some(), |keys| !keys.contains(*key)));
-                Ok(Repeats::new(&run, AffectedWork::of_units(&run.facts(replica.now_ms()), units.map(|(key, _)| key))))
+                Repeats::new(
+                    context,
+                    &run,
+                    AffectedWork::of_units(&run.facts(replica.now_ms()), units.map(|(key, _)| key)),
+                )
             }
             Self::Redrive { request, options, .. } => {
                 let definition = target.unwrap_or_else(|| Arc::clone(run.definition()));
                 let recovery = Some(Recovery::RedriveWith(redrive_command(request)?, options.clone()));
-                let affected =
-                    Migrate { definition, drop_compensations: true, recovery }.affected_work(&run, replica.now_ms());
+                run.lend_history(history_for(context, &run, options)?);
+                let command = Migrate { definition: Arc::clone(&definition), drop_compensations: true, recovery };
+                let affected = command.affected_work(&run, replica.now_ms());
                 let affected = affected.map_err(|reason| Error::new(Code::NotRedrivable, reason))?;
                 let side_effects = SideEffects::of(&affected);
-                Ok(Repeats { side_effects, ..Repeats::keeping(context, &run, affected) })
+                Ok(Repeats { side_effects, ..Repeats::keeping(context, &run, affected, &definition)? })
             }
         };
         prepare_copy(replica, id).await?;
@@ -226,7 +243,8 @@ impl ShardRead for FindRepeats {
 
 impl RecoveryReport {
     fn add(&mut self, id: &str, found: Repeats, may_read: bool) {
-        let Repeats { restart, refusal, notes, has_earlier_runs, mut units, units_omitted, .. } = found;
+        let Repeats { restart, refusal, notes, has_earlier_runs, mut units, units_omitted, harms, .. } = found;
+        self.add_harms(id, &harms, may_read);
         self.warnings.extend(refusal.map(|reason| match may_read {
             true => format!("child {id} cannot continue, because {reason}"),
             false => format!("child {id} cannot continue, so its step fails again"),
@@ -243,11 +261,25 @@ impl RecoveryReport {
         self.warnings
             .push(format!("work of {id} that was not undone runs again with new idempotency keys: {work}{reason}"));
         self.warnings.extend(notes);
-        self.repeats.push(pb::RepeatedWork {
-            execution_id: id.to_owned(),
-            units_omitted: count - units.len() as u64,
-            units,
-        });
+        self.add_repeat(id, count - units.len() as u64, units);
+    }
+
+    fn add_repeat(&mut self, id: &str, units_omitted: u64, units: Vec<String>) {
+        let (execution_id, change) = (id.to_owned(), "repeats".to_owned());
+        self.repeats.push(pb::RepeatedWork { execution_id: id.to_owned(), units_omitted, units: units.clone() });
+        self.if_succeeds.push(pb::ForecastChange { execution_id, change, units, units_omitted });
+    }
+
+    fn add_harms(&mut self, id: &str, harms: &Harms, may_read: bool) {
+        self.if_succeeds.extend(harms.kept_undone.change(id, "keeps_undone", may_read));
+        self.if_succeeds.extend(harms.dropped_signals.change(id, "drops_signal", may_read));
+        let Some(undone) = harms.undone_on_failure.change(id, "undoes", may_read) else { return };
+        if harms.has_completed {
+            let units = unit_names(&undone.units, harms.undone_on_failure.count()).join(", ");
+            self.warnings.push(format!("{id} has completed, but a failure of the rerun undoes its work: {units}"));
+            self.endangers_success = true;
+        }
+        self.if_fails.extend((self.if_fails.len() < LISTED_MAX).then_some(undone));
     }
 
     fn add_side_effects(&mut self, id: &str, effects: SideEffects, may_read: bool) {
@@ -266,7 +298,7 @@ impl RecoveryReport {
 
     pub(crate) fn add_unknown(&mut self, id: &str, reason: &str) {
         self.warnings.push(format!("finished work of {id} may run again with new idempotency keys: {reason}"));
-        self.repeats.push(pb::RepeatedWork { execution_id: id.to_owned(), ..Default::default() });
+        self.add_repeat(id, 0, Vec::new());
     }
 }
 
@@ -290,11 +322,12 @@ impl Router {
     ) -> RecoveryReport {
         let (id, mut report) = (&request.execution_id, RecoveryReport::default());
         let definition = self.definitions.by_hash(&record.definition_hash).ok().flatten();
+        let may_undo = definition.as_ref().is_some_and(|it| it.steps.iter().any(|step| step.compensate.is_some()));
         let may_repeat = definition.is_none_or(|it| AffectedWork::is_possible(&it)) || self.pause.is_restored();
         let definition_hash = migrate.map(|migrate| migrate.definition.hash.clone());
         let options = migrate.map(|migrate| migrate.options.clone()).unwrap_or_default();
-        if !may_repeat && options.is_empty() && request.steps.is_none() && request.action.as_deref() != Some("resolve")
-        {
+        let is_plain = migrate.is_none() && request.steps.is_none() && request.action.as_deref() != Some("resolve");
+        if !may_repeat && !may_undo && is_plain {
             return report;
         }
         match self.shard(id).read(FindRepeats::Redrive { request: request.clone(), definition_hash, options }).await {
@@ -331,9 +364,10 @@ impl Router {
                 report.add_unknown(id, "it is still running");
             }
             except.iter_mut().for_each(|keys| keys.append(&mut found.inherited));
-            let RecoveryReport { warnings, repeats, .. } = self.report_repeats(id, found, may_read).await;
+            let RecoveryReport { warnings, repeats, if_succeeds, .. } = self.report_repeats(id, found, may_read).await;
             report.warnings.extend(warnings);
             report.repeats.extend(repeats);
+            report.if_succeeds.extend(if_succeeds);
         }
         if ids.len() > OTHERS_MAX {
             report.add_unknown(&ids[0], "not all of its reruns were checked");

@@ -1,26 +1,36 @@
 //! Collects the parts of a finished execution that its rerun keeps.
 
+use std::collections::BTreeSet;
+
 use orbit_raft::internal::block_in_place;
 use orbit_raft::state_store::read::Reader;
 use orbit_wire::engine::RunRecord;
 use serde::{Deserialize, Serialize};
 use workflow::command::Start;
 use workflow::event::Parent;
+use workflow::internal::CollectTree;
 use workflow::internal::working::{
     AffectedWork, Recorded, RedriveOptions, Run, StartRun, plan_corrected_rerun, plan_rerun,
 };
+use workflow::key::Key;
 use workflow::key::{self, COMPENSATE};
+use workflow::state::Status;
 use workflow::state::Work;
 use workflow::value::Payload;
 
 use super::repeats::Repeats;
+use super::{fold_of, history_for};
 use super::{prepare_copy, target_definition, with_copy};
+use crate::context::Context;
 use crate::error::{Code, Error, Result};
 use crate::failure::check_trial_start;
 use crate::format;
 use crate::routing::{LocalReplica, ShardRead};
 use crate::storage::read::history::WireEvent;
 use crate::storage::run_snapshot::RunSnapshot;
+
+/// Maximum units whose open items a rerun takes over. The link to the rerun lists them.
+const HANDED_OVER_MAX: usize = 1_000;
 
 #[derive(Serialize, Deserialize)]
 pub(crate) struct PlanRerun {
@@ -58,6 +68,9 @@ pub(crate) struct RerunContext {
     /// The id of a step whose kept work can be compensated.
     pub(crate) compensable_step: Option<String>,
     pub(crate) repeats: Repeats,
+    /// The kept units that have an open item.
+    #[serde(default)]
+    pub(crate) handed_over: Vec<String>,
 }
 
 impl ShardRead for PlanRerun {
@@ -66,6 +79,7 @@ impl ShardRead for PlanRerun {
 
     async fn run(&self, replica: &LocalReplica) -> Result<RerunSource> {
         let definition = target_definition(replica, &self.definition_hash).await?;
+        let shard = &replica.local.context;
         let plan = |run: Run, _: &RunRecord| {
             if !run.state().is_over() {
                 let message = "the execution has not finished; wait for it, or migrate it";
@@ -77,20 +91,28 @@ impl ShardRead for PlanRerun {
             // A run that has begun can have a start time in the future only if the clock was wrong.
             let is_due = head.started_at_ms.is_some() && head.schedule_id.is_none();
             let at_ms = head.scheduled_at_ms.map(|at_ms| if is_due { at_ms.min(replica.now_ms()) } else { at_ms });
-            let rules = format::rules_of(replica.local.context.formats.current());
+            let rules = format::rules_of(shard.formats.current());
             let start = StartRun { at_ms, rules, is_rerun: true, ..start };
             let mut trial = Run::new(std::sync::Arc::clone(&definition), &self.new_id);
             let begun = check_trial_start(trial.begin(replica.now_ms(), start));
             let (from, is_allowed) = (&self.from_step, self.options.change_compensations);
             let plan = match self.options.input.as_ref().and(trial.state().head.input.as_ref()) {
-                Some(input) => plan_corrected_rerun(&run, &definition, from, input, is_allowed),
+                Some(input) => plan_corrected_rerun(
+                    &run,
+                    &history_for(shard, &run, &self.options)?,
+                    &definition,
+                    from,
+                    input,
+                    is_allowed,
+                ),
                 None => plan_rerun(run.state(), run.definition(), &definition, from).map(|plan| (plan, Vec::new())),
             };
             let (plan, uncorrected) = plan.map_err(|message| Error::new(Code::InvalidRequest, message))?;
             begun?;
             if plan.skips_ahead {
-                replica.local.context.formats.allows(format::SAFE_RECOVERY)?;
+                shard.formats.allows(format::SAFE_RECOVERY)?;
             }
+            let affected = AffectedWork::of_units(&run.facts(replica.now_ms()), &plan.repeated_units);
             let context = RerunContext {
                 last_seq: head.seq,
                 traceparent: head.traceparent.clone(),
@@ -98,14 +120,8 @@ impl ShardRead for PlanRerun {
                 scheduled_at_ms: at_ms,
                 parent: head.parent.clone(),
                 compensable_step: plan.compensable_step,
-                repeats: Repeats::keeping(
-                    &replica.local.context,
-                    &run,
-                    AffectedWork {
-                        uncorrected,
-                        ..AffectedWork::of_units(&run.facts(replica.now_ms()), &plan.repeated_units)
-                    },
-                ),
+                repeats: Repeats::keeping(shard, &run, AffectedWork { uncorrected, ..affected }, &definition)?,
+                handed_over: units_with_items(shard, &run, &plan.kept_units)?,
             };
             let events = plan.events.into_iter().map(|event| WireEvent(Recorded { seq: 1, timestamp_ms: 0, event }));
             Ok(RerunSource {
@@ -125,6 +141,17 @@ impl ShardRead for PlanRerun {
     }
 }
 
+/// Those of the `kept` units that lie within an open item. The items of any further ones stay with the origin.
+fn units_with_items(context: &Context, run: &Run, kept: &[Key]) -> Result<Vec<String>> {
+    if context.formats.current() < format::LEDGER {
+        return Ok(Vec::new());
+    }
+    let ledger = run.ledger(fold_of(context, run)?, None);
+    let scopes: BTreeSet<&str> = ledger.open_items().map(|item| &*item.unit).collect_tree();
+    let within = kept.iter().filter(|unit| key::chain(unit).any(|scope| scopes.contains(scope)));
+    Ok(within.take(HANDED_OVER_MAX).map(ToString::to_string).collect())
+}
+
 /// Reads what has become of a child in its parent.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct ReadParentUnit(pub(crate) Parent);
@@ -137,6 +164,9 @@ pub(crate) struct ParentUnit {
     pub(crate) happened: bool,
     /// True if the compensation of the unit, or of a block around it, has begun.
     pub(crate) is_compensated: bool,
+    /// The time at which such a compensation began, if it has succeeded.
+    #[serde(default)]
+    pub(crate) undone_since_ms: Option<u64>,
     /// The execution that supersedes the parent.
     pub(crate) superseded_by: Option<String>,
     pub(crate) grandparent: Option<Parent>,
@@ -156,13 +186,19 @@ impl ShardRead for ReadParentUnit {
                 _ => return Ok(None),
             };
             let (unit, mut is_compensated) = (parent.unit(step)?.unwrap_or_default(), false);
+            let mut undone_since_ms = None;
             for at in key::chain(step) {
-                is_compensated |= parent.unit(&format!("{COMPENSATE}{at}"))?.is_some();
+                let undo = parent.unit(&format!("{COMPENSATE}{at}"))?;
+                // Only the innermost compensation stands for the child.
+                if let Some(undo) = undo.filter(|_| !std::mem::replace(&mut is_compensated, true)) {
+                    undone_since_ms = (undo.status == Status::Succeeded).then_some(undo.started_at_ms);
+                }
             }
             Ok(Some(ParentUnit {
                 happened: unit.happened(),
                 child_id: if let Some(Work::Child(child)) = unit.work { Some(child.id) } else { None },
                 is_compensated,
+                undone_since_ms,
                 superseded_by: parent.record().successor.as_ref().map(|next| next.execution_id.clone()),
                 grandparent: parent.head().parent.clone(),
             }))

@@ -1,6 +1,6 @@
 //! Reads a run's history, or one page of it.
 
-use std::ops::ControlFlow;
+use std::ops::{ControlFlow, RangeInclusive};
 
 use orbit_raft::disk::KeyRange;
 use orbit_raft::internal::GroupHandle;
@@ -107,6 +107,18 @@ pub(crate) fn whole_history(reader: &Reader<'_>, id: &str) -> Result<Option<Vec<
     (bytes <= WHOLE_BYTES_MAX).then(|| decode_events(reader, (id, position.run), &rows)).transpose()
 }
 
+/// The events of a run with these sequence numbers.
+pub(crate) fn events(reader: &Reader<'_>, run: (&str, u32), seqs: RangeInclusive<u64>) -> Result<Vec<Recorded>> {
+    let [from, to] = [*seqs.start(), seqs.end() + 1].map(|seq| key::event(run.0.as_bytes(), run.1, seq));
+    let mut rows = Vec::new();
+    let scanned = reader.scan(&KeyRange { from, to }, |key, value| {
+        rows.push((seq_of(key), value.to_vec()));
+        ControlFlow::Continue(())
+    });
+    scanned.map_err(of_storage)?;
+    decode_events(reader, run, &rows)
+}
+
 pub(super) fn decode_events(reader: &Reader<'_>, run: (&str, u32), rows: &[(u64, Vec<u8>)]) -> Result<Vec<Recorded>> {
     let mut payloads = PayloadCache::default();
     let events = rows.iter().map(|(seq, value)| {
@@ -117,7 +129,7 @@ pub(super) fn decode_events(reader: &Reader<'_>, run: (&str, u32), rows: &[(u64,
     events.collect()
 }
 
-pub(super) fn seq_of(key: &[u8]) -> u64 {
+pub(crate) fn seq_of(key: &[u8]) -> u64 {
     key.last_chunk::<8>().map_or(0, |bytes| u64::from_be_bytes(*bytes))
 }
 
@@ -183,6 +195,7 @@ pub(super) fn clear_payloads(event: &mut Event) {
         Event::SignalReceived(event) => event.payload = Payload::null(),
         Event::StepFanOut(event) => event.items = Vec::new(),
         Event::StepAdded(event) => event.input = None,
+        Event::ItemCorrected(event) => event.item = event.item.as_ref().map(|_| Payload::null()),
         Event::StepScheduled(event) => event.input = None,
         Event::StepSucceeded(event) => event.output = None,
         Event::WorkflowRedriven(event) => (event.output, event.input) = (None, None),

@@ -73,12 +73,11 @@ fn find_by_state(
 ) -> Result<SearchResult> {
     let (kinds, mut inspector) = (query.problem_kinds(), Inspector::for_shard(context));
     let mut candidates = SearchResult::default();
-    let mut sources = Vec::from_iter(if kinds.is_empty() { Some(query.clone()) } else { survey::marked(query, kinds) });
-    for (kind, narrowed) in kinds.iter().filter_map(|kind| Some((*kind, query.narrowed_to(&[*kind])?))) {
-        match survey::unindexed_positions(reader, context, kind)? {
-            Some(hits) => candidates.hits.extend(hits),
-            None => sources.push(narrowed),
-        }
+    let mut sources = Vec::from_iter(kinds.is_empty().then(|| query.clone()));
+    for kind in kinds {
+        let (hits, queries) = survey::list_sources(reader, context, query, *kind)?;
+        candidates.hits.extend(hits);
+        sources.extend(queries);
     }
     for mut source in sources {
         source.filter.limit = inspector.executions;

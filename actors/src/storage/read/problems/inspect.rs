@@ -7,12 +7,14 @@ use orbit_raft::state_store::read::Reader;
 use orbit_wire::api::Problem;
 use orbit_wire::engine::RunRecord;
 use workflow::event::{Compensation, TaskError};
+use workflow::internal::ledger::is_failure_settled;
 use workflow::internal::working::Event;
 use workflow::internal::working::{is_activation, is_inline};
 use workflow::key::{COMPENSATE, ROOT};
 use workflow::state::{RunStatus, Status, Unit, Work};
 
 use super::ProblemContext;
+use super::items::ItemProblems;
 use super::replaced::is_superseded;
 use super::rows::{RowBudget, RunHead};
 use crate::api::query::{ExecutionQuery, ProblemKind};
@@ -20,6 +22,7 @@ use crate::error::{Code, Result};
 use crate::failure::of_storage;
 use crate::storage::annotations::refused_migration;
 use crate::storage::completions::is_deferred;
+use crate::storage::ledger;
 use crate::storage::payloads::event_outline;
 use crate::storage::problem_index::{has_run_problem, is_ahead, is_retrying};
 use crate::storage::read::limits::waiting_claim;
@@ -27,7 +30,6 @@ use crate::storage::read::state::{attributes, status_name};
 use crate::storage::read::{has_ended, search, status};
 use crate::storage::search_index::ListPosition;
 use crate::storage::table;
-use crate::storage::uncertain::UncertainEffects;
 use crate::storage::unit_step::step_of;
 
 /// Maximum executions per scan, over all shards.
@@ -38,8 +40,6 @@ const LONG_PAUSE_MS: u64 = 3_600_000;
 const LONG_ATTEMPT_MS: u64 = 300_000;
 /// Maximum events read to find the start of a pause.
 const PAUSE_EVENTS_MAX: usize = 200;
-/// Maximum units that a problem names.
-const NAMED_UNITS_MAX: usize = 10;
 /// Maximum characters of an error message in a problem.
 const MESSAGE_CHARS_MAX: usize = 200;
 
@@ -52,7 +52,7 @@ pub(crate) struct Inspection {
     pub(crate) problems: BTreeMap<ProblemKind, Problem>,
     /// The steps that have an unresolved unit. The value is true if such a unit has a problem.
     pub(super) steps: BTreeMap<String, bool>,
-    /// True if a rerun or a later attempt has taken the place of this execution.
+    /// True if a rerun or a later attempt has taken the place of this execution, or its failure is settled.
     pub(super) is_replaced: bool,
     /// True if the run has too many units to read them all.
     is_partial: bool,
@@ -76,20 +76,6 @@ impl Inspection {
             since_ms,
             ..Problem::default()
         });
-    }
-
-    fn add_uncertain(&mut self, keys: &[String], unit: Option<String>, since_ms: u64) {
-        let (named, others) = keys.split_at(keys.len().min(NAMED_UNITS_MAX));
-        let message = match (named, others.len()) {
-            ([], _) => return,
-            ([key], _) => format!("Step {key} may have taken effect, and was not undone"),
-            (_, 0) => format!("Steps {} may have taken effect, and were not undone", named.join(", ")),
-            (_, more) => {
-                format!("Steps {} and {more} more may have taken effect, and were not undone", named.join(", "))
-            }
-        };
-        let kind = ProblemKind::UncertainEffects;
-        self.problems.insert(kind, Problem { kind: kind.name().into(), message, unit, since_ms, ..Problem::default() });
     }
 
     fn has_wanted_problem(&self, query: &ExecutionQuery) -> bool {
@@ -165,11 +151,13 @@ impl<'a> Inspector<'a> {
         };
         if query.needs_problems() || step.is_some() {
             match has_ended(&run.state) {
-                true => self.diagnose_finished(reader, query, &run, &mut found)?,
+                true => diagnose_finished(reader, &run, &mut found)?,
                 false => self.diagnose_unfinished(reader, query, &run, &mut found)?,
             }
-            if query.explain || query.problem_kinds().contains(&ProblemKind::UncertainEffects) {
-                self.find_uncertain_effects(reader, &run, &mut found)?;
+            if query.explain || query.problem_kinds().iter().any(|kind| kind.is_open_item()) {
+                let (definitions, code) = (self.context.definitions.as_ref(), query.conditions.error_code.as_ref());
+                let newest = (&run.state.head, &found.record);
+                found.problems.extend(ItemProblems::read(reader, definitions, id, newest, code, &mut self.budget)?);
             }
         }
         self.is_partial |= found.is_partial;
@@ -265,72 +253,26 @@ impl<'a> Inspector<'a> {
         }
         Ok(time_ms)
     }
+}
 
-    fn diagnose_finished(
-        &mut self,
-        reader: &Reader<'_>,
-        query: &ExecutionQuery,
-        run: &RunHead<'_>,
-        found: &mut Inspection,
-    ) -> Result<()> {
-        let head = &run.state.head;
-        match head.status {
-            RunStatus::Failed => {
-                let message = format!("Failed{}", cause("with", head.error.as_ref()));
-                let code = head.error.as_ref().map(|error| error.code.as_str());
-                found.add(ProblemKind::Failed, &message, code, head.updated_at_ms);
-            }
-            RunStatus::TimedOut => found.add(ProblemKind::Failed, "Timed out", Some("TIMED_OUT"), head.updated_at_ms),
-            RunStatus::Cancelled => {}
-            _ => return Ok(()),
+fn diagnose_finished(reader: &Reader<'_>, run: &RunHead<'_>, found: &mut Inspection) -> Result<()> {
+    let head = &run.state.head;
+    let (mut message, code) = match head.status {
+        RunStatus::Failed => {
+            (format!("Failed{}", cause("with", head.error.as_ref())), head.error.as_ref().map(|error| &*error.code))
         }
-        if run.state.compensation() == Compensation::Failed {
-            let kind = ProblemKind::CompensationFailed;
-            found.is_partial = !run.visit_units(reader, COMPENSATE, &mut self.budget, |key, unit| {
-                if unit.status == Status::Failed {
-                    found.add_unit(query, kind, key, unit);
-                }
-            })?;
-            found.add(kind, "The compensation did not finish", None, head.updated_at_ms);
-        }
-        if let Some((failed, next)) = found.problems.get_mut(&ProblemKind::Failed).zip(found.record.successor.as_ref())
-        {
-            failed.message += &format!(" (superseded by {})", next.execution_id);
-        }
-        Ok(())
+        RunStatus::TimedOut => ("Timed out".to_owned(), Some("TIMED_OUT")),
+        _ => return Ok(()),
+    };
+    if let Some(next) = &found.record.successor {
+        message += &format!(" (superseded by {})", next.execution_id);
     }
-
-    /// Reads the newest run if it was unsuccessful, and the marked runs that have ended.
-    fn find_uncertain_effects(
-        &mut self,
-        reader: &Reader<'_>,
-        newest: &RunHead<'_>,
-        found: &mut Inspection,
-    ) -> Result<()> {
-        let is_unsuccessful =
-            matches!(newest.state.head.status, RunStatus::Failed | RunStatus::TimedOut | RunStatus::Cancelled);
-        let mut numbers = found.record.uncertain_runs.clone();
-        numbers.extend(is_unsuccessful.then_some(newest.number));
-        numbers.dedup();
-        let (mut names, mut first_unit, mut since_ms) = (Vec::new(), None, 0);
-        for number in numbers.into_iter().rev() {
-            let run = RunHead::numbered(reader, newest.id, number, &mut self.budget)?;
-            let Some(run) = run.filter(|run| run.state.is_over()) else { continue };
-            let mut uncertain = UncertainEffects::default();
-            found.is_partial |= !run.visit_units(reader, "", &mut self.budget, |key, unit| uncertain.add(key, unit))?;
-            for key in uncertain.into_keys() {
-                since_ms = run.state.head.updated_at_ms;
-                if number == newest.number {
-                    first_unit.get_or_insert_with(|| key.clone());
-                    names.push(key);
-                } else {
-                    names.push(format!("{key} of run {number}"));
-                }
-            }
-        }
-        found.add_uncertain(&names, first_unit, since_ms);
-        Ok(())
+    if is_failure_settled(&ledger::notes(reader, run.id, run.number)?, head.seq) {
+        message += " (settled)";
+        found.is_replaced = true;
     }
+    found.add(ProblemKind::Failed, &message, code, head.updated_at_ms);
+    Ok(())
 }
 
 fn comparisons_hold(query: &ExecutionQuery, record: &RunRecord) -> Result<bool> {
@@ -360,7 +302,7 @@ pub(crate) fn needs_mark(reader: &Reader<'_>, position: &ListPosition, now_ms: u
     Ok(has_problem || !is_complete)
 }
 
-fn unit_problem(kind: ProblemKind, key: &str, unit: &Unit) -> Problem {
+pub(super) fn unit_problem(kind: ProblemKind, key: &str, unit: &Unit) -> Problem {
     let queue = if let Some(Work::Task(queue)) = &unit.work { Some(queue) } else { None };
     let error = unit.error.as_ref().filter(|_| !matches!(kind, ProblemKind::NoWorker | ProblemKind::LongAttempt));
     let last_attempt_ms = unit.at_ms.max(unit.started_at_ms);

@@ -1,18 +1,20 @@
 //! Finds the executions that need an operator. Problems derive from stored state at read time; indexes give candidates.
 //!
 //! - `rows`: reads heads and unresolved units within a budget
-//! - `inspect`: the problems of one execution
+//! - `inspect`: the problems of one execution; `items`: those that follow from its ledgers
 //! - `survey`: visits the matches of a query, taking each kind of problem from its narrowest source
 //! - `counts`: adds up the results of a survey
 //! - `replaced`: failures that need no operator any more; `recovery`: the state that decides which action helps
 
 pub(crate) mod counts;
 mod inspect;
+mod items;
 pub(crate) mod recovery;
 pub(crate) mod replaced;
 mod rows;
 pub(super) mod survey;
 
+use crate::definitions::Definitions;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -33,6 +35,8 @@ pub(crate) struct ProblemContext {
     pub(crate) served: Arc<BTreeSet<Queue>>,
     /// The failed children that a later attempt has replaced.
     pub(crate) replaced: Arc<BTreeSet<String>>,
+    /// They tell which compensations a forced cancel has skipped.
+    pub(crate) definitions: Option<Definitions>,
 }
 
 impl ProblemContext {

@@ -6,6 +6,7 @@ use orbit_raft::state_store::read::Reader;
 use orbit_wire::engine::RunRecord;
 use serde::{Deserialize, Serialize};
 use workflow::event::Parent;
+use workflow::state::Status;
 use workflow::state::{Head, Work};
 
 use super::Inspector;
@@ -67,13 +68,15 @@ pub(crate) fn verdict(reader: &Reader<'_>, child: &str, link: &Parent) -> Result
         Err(error) if error.code != Code::NotFound => return Err(error),
         _ => return Ok(Verdict::Current(None)),
     };
-    let work = parent.unit(&link.step)?.and_then(|unit| unit.work);
+    let unit = parent.unit(&link.step)?.unwrap_or_default();
     let mut is_replaced = is_superseded(parent.record(), parent.head());
     // A rerun may keep a step that the parent went on from, with its failed child.
     for at in workflow::key::chain(&link.step) {
         is_replaced = is_replaced && !parent.unit(at)?.is_some_and(|unit| unit.lets_go());
     }
-    is_replaced |= matches!(work, Some(Work::Child(last)) if last.id != child);
+    // The step of a failed child succeeds only if an operator resolves it.
+    is_replaced |= unit.status == Status::Succeeded && parent.closing(&link.step)?.is_none();
+    is_replaced |= matches!(unit.work, Some(Work::Child(last)) if last.id != child);
     // `b~1.pay` belongs to the first attempt of the block `b`.
     for (at, _) in link.step.match_indices('~') {
         let attempt = link.step[at + 1..].split('.').next().and_then(|number| number.parse::<u32>().ok());

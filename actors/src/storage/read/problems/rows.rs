@@ -38,7 +38,7 @@ impl RowBudget {
         self.rows == 0 || self.bytes == 0
     }
 
-    fn spend(&mut self, row: &[u8]) {
+    pub(super) fn spend(&mut self, row: &[u8]) {
         *self = Self { rows: self.rows.saturating_sub(1), bytes: self.bytes.saturating_sub(row.len()) };
     }
 
@@ -104,12 +104,7 @@ impl<'a> RunHead<'a> {
     }
 
     /// Returns `None` if the shard has no such run.
-    pub(super) fn numbered(
-        reader: &Reader<'_>,
-        id: &'a str,
-        number: u32,
-        budget: &mut RowBudget,
-    ) -> Result<Option<Self>> {
+    fn numbered(reader: &Reader<'_>, id: &'a str, number: u32, budget: &mut RowBudget) -> Result<Option<Self>> {
         let head = budget.get(reader, &table::run_state(id, number, RowKind::Head, &[]))?;
         head.map(|head| Ok(Self { id, number, state: decode(&head, Vec::new())?, head })).transpose()
     }

@@ -7,7 +7,7 @@
 //! | `internal_error` | the executions that are set aside |
 //! | `long_attempt` | the tasks that workers hold |
 //! | `stalled` | the stall detector |
-//! | `uncertain_effects` | the status index, and the executions with a marked run |
+//! | open items | the ledger marks; until those are complete, also the status index and the marks of format 5 |
 //! | `retrying`, `refused_migration`, `time_ahead` | the problem index, or the status index until that is complete |
 //! | others | the status index |
 //!
@@ -23,6 +23,7 @@ use super::inspect::{Inspection, Inspector};
 use crate::api::query::{ExecutionQuery, ProblemKind};
 use crate::error::Result;
 use crate::failure::of_storage;
+use crate::storage::ledger;
 use crate::storage::problem_index;
 use crate::storage::read::{list, queues, search};
 use crate::storage::search_index::{ListPosition, UNCERTAIN_ATTRIBUTE};
@@ -68,11 +69,15 @@ impl<'a, V: FnMut(Inspection)> Survey<'a, V> {
 
     /// Visits the matches of a query that may have this problem. Returns false if some may be missing.
     pub(super) fn problem(&mut self, query: &ExecutionQuery, kind: ProblemKind) -> Result<bool> {
-        let has_all_marked = match marked(query, &[kind]) {
-            Some(marked) => self.inspect(query, self.indexed(&marked)?)?,
-            None => true,
-        };
-        let Some(narrowed) = query.narrowed_to(&[kind]) else { return Ok(has_all_marked) };
+        if kind.is_open_item() {
+            let (marked, sources) = item_candidates(self.reader, self.context, query, kind)?;
+            let mut is_complete = self.inspect(query, marked)?;
+            for source in sources {
+                is_complete &= self.inspect(query, self.indexed(&source)?)?;
+            }
+            return Ok(is_complete);
+        }
+        let Some(narrowed) = query.narrowed_to(&[kind]) else { return Ok(true) };
         let mut is_complete = match unindexed(self.reader, self.context, kind)? {
             Some(candidates) => self.inspect(query, candidates)?,
             None => false,
@@ -83,11 +88,9 @@ impl<'a, V: FnMut(Inspection)> Survey<'a, V> {
         if !is_complete && kind == ProblemKind::Retrying {
             self.inspect(query, retry_hints(self.reader)?)?;
         }
-        let needs_all_units =
-            matches!(kind, ProblemKind::Retrying | ProblemKind::NoWorker | ProblemKind::UncertainEffects)
-                || kind == ProblemKind::LongAttempt
-                || query.conditions.error_code.is_some();
-        Ok(is_complete && has_all_marked && !(needs_all_units && self.has_partial_run))
+        let needs_all_units = matches!(kind, ProblemKind::Retrying | ProblemKind::NoWorker | ProblemKind::LongAttempt)
+            || query.conditions.error_code.is_some();
+        Ok(is_complete && !(needs_all_units && self.has_partial_run))
     }
 
     fn indexed(&self, query: &ExecutionQuery) -> Result<Candidates> {
@@ -116,15 +119,43 @@ impl<'a, V: FnMut(Inspection)> Survey<'a, V> {
     }
 }
 
-/// Limits a query to the executions with a marked run, if it is for uncertain effects. They can have any status.
-pub(crate) fn marked(query: &ExecutionQuery, kinds: &[ProblemKind]) -> Option<ExecutionQuery> {
-    let mut marked = (kinds == [ProblemKind::UncertainEffects]).then(|| query.clone())?;
-    marked.filter.attributes.extend([(UNCERTAIN_ATTRIBUTE.to_owned(), true.to_string())]);
-    Some(marked)
+/// The executions with a ledger mark, and the queries that find the other candidates for a kind of open item.
+fn item_candidates(
+    reader: &Reader<'_>,
+    context: &ProblemContext,
+    query: &ExecutionQuery,
+    kind: ProblemKind,
+) -> Result<(Candidates, Vec<ExecutionQuery>)> {
+    let (ids, is_complete) = ledger::marked_ids(reader, Inspector::for_shard(context).executions)?;
+    let mut sources = Vec::new();
+    if !ledger::is_complete(reader)? {
+        let mut listed = query.clone();
+        listed.filter.attributes.extend([(UNCERTAIN_ATTRIBUTE.to_owned(), true.to_string())]);
+        sources.extend(query.narrowed_to(&[kind]).into_iter().chain([listed]));
+    }
+    Ok((Candidates { ids, is_complete }, sources))
+}
+
+/// The sources of a list of the executions with this problem: known positions, and queries of the search index.
+pub(crate) fn list_sources(
+    reader: &Reader<'_>,
+    context: &ProblemContext,
+    query: &ExecutionQuery,
+    kind: ProblemKind,
+) -> Result<(Vec<ListPosition>, Vec<ExecutionQuery>)> {
+    if kind.is_open_item() {
+        let (marked, sources) = item_candidates(reader, context, query, kind)?;
+        return Ok(
+            positions(reader, context, marked)?.map_or_else(|| (Vec::new(), vec![query.clone()]), |all| (all, sources))
+        );
+    }
+    let Some(narrowed) = query.narrowed_to(&[kind]) else { return Ok(Default::default()) };
+    Ok(unindexed_positions(reader, context, kind)?
+        .map_or_else(|| (Vec::new(), vec![narrowed]), |all| (all, Vec::new())))
 }
 
 /// The positions of all candidates for a problem, if it has a small source outside the search index.
-pub(crate) fn unindexed_positions(
+fn unindexed_positions(
     reader: &Reader<'_>,
     context: &ProblemContext,
     kind: ProblemKind,
@@ -132,7 +163,16 @@ pub(crate) fn unindexed_positions(
     if let Some((positions, is_complete)) = in_problem_index(reader, context, kind)? {
         return Ok(is_complete.then_some(positions));
     }
-    let Some(Candidates { ids, is_complete: true }) = unindexed(reader, context, kind)? else { return Ok(None) };
+    unindexed(reader, context, kind)?.map_or(Ok(None), |candidates| positions(reader, context, candidates))
+}
+
+/// `None` unless the candidates are complete, and few enough.
+fn positions(
+    reader: &Reader<'_>,
+    context: &ProblemContext,
+    candidates: Candidates,
+) -> Result<Option<Vec<ListPosition>>> {
+    let Candidates { ids, is_complete: true } = candidates else { return Ok(None) };
     let (mut inspector, mut positions) = (Inspector::for_shard(context), Vec::new());
     for id in ids {
         if inspector.is_spent() {
