@@ -148,6 +148,8 @@ pub(crate) const ACTIVITY: u32 = 5;
 pub(crate) const NO_ATTENTION_FILTER: u32 = 5;
 /// The first format whose webhooks may have a priority, a fairness key, `start_input`, `slack` or `twilio`.
 pub(crate) const WEBHOOK_OPTIONS: u32 = 5;
+/// The first format whose batches send a precondition with each command, and may skip commands that need consent.
+pub(crate) const BATCH_CONDITIONS: u32 = 6;
 
 /// The first format that marks the runs with open items, and stores late results, settlements and corrected items.
 pub(crate) const LEDGER: u32 = 6;

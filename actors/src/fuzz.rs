@@ -165,7 +165,7 @@ mod tests {
             What::Redrive(node::Redrive { action: "retry".into(), ..Default::default() }),
         ];
         let ask =
-            |what| question::What::Ask(node::Ask { execution_id: "a".into(), what: Some(what), lending_session: None });
+            |what| question::What::Ask(node::Ask { execution_id: "a".into(), what: Some(what), ..Default::default() });
         let tasks = vec![orbit_wire::worker::Task { input: json, ..Default::default() }];
         let result = node::ask_answer::What::Result(orbit_wire::worker::ResultResponse { tasks, ..Default::default() });
         let answer = node::Answer {

@@ -9,7 +9,7 @@ pub use crate::cluster::availability::Outage;
 pub use crate::context::ProgressOptions;
 pub use crate::engine::EngineCore;
 pub use crate::engine::backtest::BacktestReport;
-pub use crate::engine::batches::{BATCH_IDS_MAX, BatchRequest, MigrationTarget, RecoveryAction};
+pub use crate::engine::batches::{BATCH_IDS_MAX, BatchRequest, MigrationTarget, OnRepeat, RecoveryAction};
 pub use crate::engine::clock::TimeWarning;
 pub use crate::engine::limits::{LimitEditor, check_limit_count};
 pub use crate::engine::open::EngineOptions;

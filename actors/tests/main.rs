@@ -3,6 +3,7 @@
 
 mod support;
 
+mod batch_conditions;
 mod batches;
 mod budgets;
 mod bulk_recovery;

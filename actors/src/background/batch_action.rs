@@ -10,14 +10,18 @@ use orbit_wire::engine::{BatchError, BatchMigrate, BatchRecord, BatchRerun};
 use workflow::command;
 use workflow::value::Payload;
 
+use super::batch_selection::ChunkSelection;
 use crate::api::Redrive;
 use crate::error::{Code, Error, Result};
 use crate::execution::Request;
+use crate::execution::condition::Unmet;
 use crate::execution::request::{Migrate, Signal, redrive_command};
 use crate::failure::{describe_refused_migration, of_storage, superseded};
 use crate::format;
+use crate::queries::list::TargetState;
+use crate::queries::migration::{PreviewAction, RecoveryReport};
 use crate::routing::deletion_audit::DeletionCause;
-use crate::routing::{Router, ShardClient};
+use crate::routing::{BatchFindings, BatchTerms, Router, ShardClient};
 use crate::storage::read;
 
 /// Maximum concurrent actions per batch.
@@ -42,15 +46,56 @@ enum Command {
     },
 }
 
-/// The warnings about an applied action, or the response that refuses a migration.
-type Outcome = Result<Vec<String>, pb::MigrateExecutionResponse>;
+enum Outcome {
+    /// The action was applied, unless the findings say that it was withheld.
+    Accepted(BatchFindings),
+    /// The execution no longer matches.
+    Unselected,
+    NotMigratable(Box<pb::MigrateExecutionResponse>),
+}
 
 #[derive(Default)]
 pub(super) struct ChunkResult {
     pub(super) done: u64,
+    pub(super) skipped: u64,
+    pub(super) needed_consent: u64,
     pub(super) errors: Vec<BatchError>,
     /// One per execution whose redrive has warnings.
     pub(super) warnings: Vec<String>,
+}
+
+impl ChunkResult {
+    fn add(&mut self, execution_id: String, outcome: Result<Outcome>) {
+        match outcome {
+            Ok(Outcome::Accepted(BatchFindings { warnings, needs_consent, is_withheld })) => {
+                self.done += u64::from(!is_withheld);
+                self.skipped += u64::from(is_withheld);
+                self.needed_consent += u64::from(needs_consent);
+                let Some((first, others)) = warnings.split_first() else { return };
+                let skipped = if is_withheld { "skipped, because otherwise " } else { "" };
+                let more = if others.is_empty() { String::new() } else { format!(" (and {} more)", others.len()) };
+                self.warnings.push(format!("{execution_id}: {skipped}{first}{more}"));
+            }
+            Ok(Outcome::Unselected) => self.skipped += 1,
+            Ok(Outcome::NotMigratable(refused)) => {
+                let message = describe_refused_migration(&refused);
+                self.errors.push(BatchError { execution_id, code: NOT_MIGRATABLE.to_owned(), message });
+            }
+            Err(error) => {
+                self.errors.push(BatchError { execution_id, code: error.code.to_string(), message: error.message });
+            }
+        }
+    }
+}
+
+/// The action of a batch, and all else that the executions of a chunk share.
+struct Chunk<'a> {
+    router: &'a Arc<Router>,
+    command: Command,
+    selection: ChunkSelection,
+    /// For given ids: the only workflows that the batch may act on.
+    workflows: Option<&'a [String]>,
+    epoch: u64,
 }
 
 /// Applies the action to the stored chunk. `again` is true if a previous leader may have applied a part of it.
@@ -61,40 +106,27 @@ pub(super) async fn apply_chunk(
     again: bool,
     epoch: u64,
 ) -> Result<ChunkResult> {
-    let fault =
-        |execution_id, error: Error| BatchError { execution_id, code: error.code.to_string(), message: error.message };
-    let command = &match command(router, batch, record.action.as_ref()).await {
+    let mut result = ChunkResult::default();
+    let command = match command(router, batch, record.action.as_ref()).await {
         Ok(command) => command,
         Err(error) if is_transient(&error) => return Err(error),
         Err(error) => {
-            let errors = record.under_way.iter().map(|id| fault(id.clone(), error.clone())).collect();
-            return Ok(ChunkResult { errors, ..ChunkResult::default() });
+            record.under_way.iter().for_each(|id| result.add(id.clone(), Err(error.clone())));
+            return Ok(result);
         }
     };
     let workflows = record.filter.is_none().then_some(&record.workflows[..]);
+    let chunk = &Chunk { router, command, selection: ChunkSelection::new(router, record).await?, workflows, epoch };
     let acts = record.under_way.iter().cloned().map(|id: String| async move {
         let _share = router.budgets.background.acquire(1).await;
-        let outcome = apply_with_retries(router, command, &id, workflows, again, epoch).await;
+        let outcome = chunk.apply_with_retries(&id, again).await;
         (id, outcome)
     });
     let outcomes = futures::stream::iter(acts).buffered(CONCURRENT_ACTIONS).collect::<Vec<_>>();
-    let outcomes = DeletionCause::Batch(batch.to_owned()).scope(outcomes).await;
-    let (mut done, mut errors, mut warnings) = (0, Vec::new(), Vec::new());
-    for (execution_id, outcome) in outcomes {
-        match outcome {
-            Ok(Ok(found)) => {
-                done += 1;
-                let more = if found.len() > 1 { format!(" (and {} more)", found.len() - 1) } else { String::new() };
-                warnings.extend(found.first().map(|first| format!("{execution_id}: {first}{more}")));
-            }
-            Ok(Err(refused)) => {
-                let message = describe_refused_migration(&refused);
-                errors.push(BatchError { execution_id, code: NOT_MIGRATABLE.to_owned(), message });
-            }
-            Err(error) => errors.push(fault(execution_id, error)),
-        }
+    for (id, outcome) in DeletionCause::Batch(batch.to_owned()).scope(outcomes).await {
+        result.add(id, outcome);
     }
-    Ok(ChunkResult { done, errors, warnings })
+    Ok(result)
 }
 
 fn is_transient(error: &Error) -> bool {
@@ -114,29 +146,94 @@ async fn was_already_applied(shard: &ShardClient, command: &Command, id: &str, c
     })
 }
 
-/// Applies the action to one execution, and retries transient errors with backoff. First raises the backup epoch of the
-/// execution's shard to `epoch`, so that a backup never has the action without the batch that caused it.
-async fn apply_with_retries(
-    router: &Arc<Router>,
-    command: &Command,
-    id: &str,
-    workflows: Option<&[String]>,
-    mut again: bool,
-    epoch: u64,
-) -> Result<Outcome> {
-    let shard = &router.shard(id);
-    let apply = |again: bool| async move {
-        shard.epochs().raise(epoch).await?;
+/// True if an execution shows the effect of the action. On a repeated action, that may be why it no longer matches.
+async fn shows_effect(shard: &ShardClient, command: &Command, id: &str) -> Result<bool> {
+    let signal = match command {
+        Command::Request(Request::Signal(signal)) => Some(signal.name.clone()).zip(signal.dedup_id.clone()),
+        _ => None,
+    };
+    let state: TargetState = match shard.target_state(id, signal).await {
+        Err(error) if error.code == Code::NotFound => {
+            return Ok(matches!(command, Command::Request(Request::Remove) | Command::DeleteFamily(_)));
+        }
+        state => state?,
+    };
+    Ok(match command {
+        Command::Request(Request::Cancel { .. }) => state.is_cancelled,
+        Command::Request(Request::Pause) => state.is_paused,
+        Command::Request(Request::Resume) => !state.is_paused,
+        Command::Request(Request::Signal(_)) => state.has_signal,
+        Command::Migrate(migrate) => state.position.0.definition_hash == migrate.definition.hash,
+        Command::Redrive(_) | Command::RetryNow => !state.is_superseded,
+        // A rerun recognises its own link before it claims the origin.
+        Command::Request(_) | Command::DeleteFamily(_) | Command::Rerun { .. } => false,
+    })
+}
+
+impl Chunk<'_> {
+    /// Applies the action to one execution, and retries transient errors with backoff.
+    async fn apply_with_retries(&self, id: &str, mut again: bool) -> Result<Outcome> {
+        let mut pause = INITIAL_BACKOFF;
+        for _ in 1..TRIES {
+            match self.apply_if_selected(id, again).await {
+                Err(error) if is_transient(&error) => {
+                    again |= error.code == Code::OutcomeUnknown;
+                    tokio::time::sleep(pause).await;
+                    pause *= 2;
+                }
+                answer => return answer,
+            }
+        }
+        match self.apply_if_selected(id, again).await {
+            // No preview holds for an execution that changes all the time.
+            Err(error) if Unmet::of(&error) == Some(Unmet::Position) => {
+                let warnings = vec!["the command would act on a state that was not previewed".to_owned()];
+                Ok(Outcome::Accepted(BatchFindings { warnings, needs_consent: true, is_withheld: true }))
+            }
+            answer => answer,
+        }
+    }
+
+    /// One attempt. An execution that has left the selection is skipped, whichever step has refused it first.
+    async fn apply_if_selected(&self, id: &str, again: bool) -> Result<Outcome> {
+        let outcome = Box::pin(self.apply(id, again)).await;
+        let is_refused = match &outcome {
+            Ok(Outcome::Accepted(findings)) => findings.is_withheld,
+            Ok(Outcome::NotMigratable(_)) => true,
+            Ok(Outcome::Unselected) => false,
+            Err(error) => !is_transient(error),
+        };
+        let is_unselected = matches!(outcome, Ok(Outcome::Unselected))
+            || is_refused && self.selection.excludes(self.router, id, outcome.as_ref().err()).await?;
+        if !is_unselected {
+            return outcome;
+        }
+        let was_applied = again && shows_effect(&self.router.shard(id), &self.command, id).await?;
+        Ok(if was_applied { Outcome::Accepted(BatchFindings::default()) } else { Outcome::Unselected })
+    }
+
+    /// First raises the backup epoch of the execution's shard, so that a backup never has the action without the batch
+    /// that caused it.
+    async fn apply(&self, id: &str, again: bool) -> Result<Outcome> {
+        let Self { router, command, .. } = self;
+        let terms = self.selection.terms(router, id).await?;
+        let shard = &router.shard(id).with_condition(terms.condition.clone());
+        shard.epochs().raise(self.epoch).await?;
         // Check the execution's workflow again: the id may now belong to an execution of a workflow that the batch's
         // caller may not access.
-        if let Some(workflows) = workflows
+        if let Some(workflows) = self.workflows
             && !workflows.contains(&shard.workflow_of(id).await?)
         {
             return Err(read::not_found(id, None));
         }
-        let warnings = redrive_warnings(router, command, id).await?;
-        let outcome = match command {
+        let mut findings = terms.judge(redrive_report(router, command, id).await?);
+        let refusal = match command {
+            _ if findings.is_withheld => refusal_of_redrive(shard, command, id).await,
             Command::Request(request) => shard.request(id, request.clone()).await.map(|_| None),
+            // The descendants go first, in other commits than the one that tests the condition.
+            Command::DeleteFamily(_) if self.selection.excludes(router, id, None).await? => {
+                return Ok(Outcome::Unselected);
+            }
             Command::DeleteFamily(patterns) => match router.delete_descendants(id, patterns).await {
                 Ok(()) => shard.request(id, Request::Remove).await.map(|_| None),
                 Err(error) => Err(error),
@@ -145,30 +242,44 @@ async fn apply_with_retries(
             Command::RetryNow => retry_now(shard, id).await.map(|()| None),
             Command::Rerun { rerun } => {
                 let reruns = router.reruns.get().ok_or_else(|| Error::new(Code::NoLeader, "the node is starting"))?;
-                return reruns.start(id, rerun).await.map(Ok);
+                return reruns.start(id, rerun, &terms).await.map(Outcome::Accepted);
             }
             Command::Migrate(migrate) => {
                 let response = shard.migrate(id, migrate.clone()).await;
                 response.map(|response| (response.outcome == "refused").then_some(response))
             }
         };
-        match outcome {
-            Err(error) if again && was_already_applied(shard, command, id, error.code).await? => Ok(Ok(warnings)),
-            outcome => Ok(outcome?.map_or(Ok(warnings), Err)),
-        }
-    };
-    let mut pause = INITIAL_BACKOFF;
-    for _ in 1..TRIES {
-        match apply(again).await {
-            Err(error) if is_transient(&error) => {
-                again |= error.code == Code::OutcomeUnknown;
-                tokio::time::sleep(pause).await;
-                pause *= 2;
+        match refusal {
+            Err(error) if again && was_already_applied(shard, command, id, error.code).await? => {
+                // The preview was of the state after the action.
+                (findings.needs_consent, findings.is_withheld) = (false, false);
+                Ok(Outcome::Accepted(findings))
             }
-            answer => return answer,
+            refusal => Ok(refusal?.map(Box::new).map_or(Outcome::Accepted(findings), Outcome::NotMigratable)),
         }
     }
-    apply(again).await
+}
+
+impl BatchTerms {
+    /// Decides whether a command with this report may be sent.
+    pub(crate) fn judge(&self, report: RecoveryReport) -> BatchFindings {
+        let needs_consent = report.needs_consent();
+        BatchFindings { warnings: report.warnings, needs_consent, is_withheld: needs_consent && self.skips_repeats }
+    }
+}
+
+/// The refusal that a withheld redrive would get. Consent would not help such an execution, so it counts as failed.
+async fn refusal_of_redrive(
+    shard: &ShardClient,
+    command: &Command,
+    id: &str,
+) -> Result<Option<pb::MigrateExecutionResponse>> {
+    let previewed = match command {
+        Command::Redrive(redrive) => shard.preview(id, PreviewAction::Redrive(redrive.clone())).await.map(|_| None),
+        Command::Migrate(migrate) => shard.preview_migration(id, migrate).await.map(Result::err),
+        _ => Ok(None),
+    };
+    previewed.or_else(|error| if error.code == Code::NotRedrivable { Err(error) } else { Ok(None) })
 }
 
 async fn send_redrive(shard: &ShardClient, id: &str, redrive: &Redrive) -> Result<()> {
@@ -190,21 +301,27 @@ async fn retry_now(shard: &ShardClient, id: &str) -> Result<()> {
     outcome
 }
 
-/// The warnings about a redrive. They name no units, because reading a batch needs only the `list` right.
-async fn redrive_warnings(router: &Arc<Router>, command: &Command, id: &str) -> Result<Vec<String>> {
+/// The findings that a batch with this action would have now. A rerun has its own preview.
+pub(crate) async fn predict_findings(router: &Arc<Router>, action: &Action, id: &str) -> Result<BatchFindings> {
+    let command = command(router, "", Some(action)).await?;
+    Ok(BatchTerms::default().judge(redrive_report(router, &command, id).await?))
+}
+
+/// The report on a redrive. It names no units, because reading a batch needs only the `list` right.
+async fn redrive_report(router: &Arc<Router>, command: &Command, id: &str) -> Result<RecoveryReport> {
     let (redrive, target) = match command {
         Command::Redrive(redrive) => (redrive, None),
         Command::Migrate(migrate @ Migrate { redrive: Some(redrive), .. }) => (redrive, Some(migrate)),
-        _ => return Ok(Vec::new()),
+        _ => return Ok(RecoveryReport::default()),
     };
     let shard = router.shard(id);
     if shard.require_format(format::SAFE_RECOVERY).is_err() {
-        return Ok(Vec::new());
+        return Ok(RecoveryReport::default());
     }
     let record = shard.run_record(id, None).await?;
     record.successor.as_ref().and_then(|next| superseded(id, next, true)).map_or(Ok(()), Err)?;
     let redrive = Redrive { execution_id: id.to_owned(), ..redrive.clone() };
-    Ok(router.redrive_report(&redrive, &record, target, &|_| false).await.warnings)
+    Ok(router.redrive_report(&redrive, &record, target, &|_| false).await)
 }
 
 async fn command(router: &Router, batch: &str, action: Option<&Action>) -> Result<Command> {

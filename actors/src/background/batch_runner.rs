@@ -5,6 +5,7 @@
 //! ```
 //!
 //! After a restart the stored chunk is applied again. Actions are safe to repeat, so each execution is counted once.
+//! Each command carries the batch's filter, and an execution that no longer matches it is skipped.
 //! The cursor is a position in creation order, so an action that takes executions out of the filter skips no others.
 
 use std::collections::BTreeSet;
@@ -106,10 +107,14 @@ async fn run_batch(router: &Arc<Router>, shard: &Shard, rate: u32, id: &str) -> 
         // A page of given ids can exceed a chunk, and so can the chunk of a leader with a higher rate.
         let rest = record.under_way.split_off(chunk_size.min(record.under_way.len()));
         let own_epochs = router.local_replica(shard.context.shard)?.epochs();
-        let ChunkResult { done, errors, warnings } =
+        let ChunkResult { done, skipped, needed_consent, errors, warnings } =
             apply_chunk(router, id, &record, again, own_epochs.local_epoch()?).await?;
         let mut observed = answering_shards(router, &record, &errors);
         record.done += done;
+        if record.skips_repeats || record.filter_of_ids.is_some() || counts_skips(router) {
+            record.skipped += skipped;
+            record.needed_consent += needed_consent;
+        }
         record.failed += errors.len() as u64;
         record.errors.extend(errors);
         record.errors.truncate(ERRORS_MAX);
@@ -151,6 +156,11 @@ async fn run_batch(router: &Arc<Router>, shard: &Shard, rate: u32, id: &str) -> 
     }
 }
 
+/// True if the cluster can store `skipped` and `needed_consent`.
+fn counts_skips(router: &Router) -> bool {
+    router.formats.current() >= format::BATCH_CONDITIONS
+}
+
 /// The shards that applied or refused the chunk's action.
 fn answering_shards(router: &Router, record: &BatchRecord, errors: &[BatchError]) -> BTreeSet<u16> {
     let is_unavailable =
@@ -173,9 +183,19 @@ async fn save_final_counts(router: &Arc<Router>, shard: &Shard, id: &str, counte
 
 /// Returns `None` if the record has changed because another leader has continued the batch.
 fn with_final_counts(record: BatchRecord, counted: BatchRecord) -> Option<BatchRecord> {
-    let BatchRecord { done, failed, errors, warned, warnings, .. } = counted;
-    let is_newer = record.stopped && done + failed >= record.done + record.failed;
-    is_newer.then(|| BatchRecord { done, failed, errors, warned, warnings, under_way: Vec::new(), ..record })
+    let BatchRecord { done, failed, skipped, needed_consent, errors, warned, warnings, .. } = counted;
+    let is_newer = record.stopped && done + failed + skipped >= record.done + record.failed + record.skipped;
+    is_newer.then(|| BatchRecord {
+        done,
+        failed,
+        skipped,
+        needed_consent,
+        errors,
+        warned,
+        warnings,
+        under_way: Vec::new(),
+        ..record
+    })
 }
 
 /// Finds the next executions and advances the cursor. Returns the shards that it has read.
@@ -203,6 +223,7 @@ async fn next_chunk(
         };
         for ((id, cursor), is_match) in candidates.ids.drain(..matches.len()).zip(matches) {
             record.under_way.extend(is_match.then_some(id));
+            record.skipped += u64::from(!is_match && counts_skips(router));
             record.cursor = Some(cursor);
         }
         if candidates.ids.is_empty() {

@@ -26,8 +26,9 @@ use crate::shard::Shard;
 use crate::task::spawn_boxed;
 
 pub(crate) mod activity_recorder;
-mod batch_action;
+pub(crate) mod batch_action;
 mod batch_runner;
+mod batch_selection;
 mod claim_reviewer;
 mod clock_recorder;
 mod ledger_indexer;

@@ -26,7 +26,7 @@ pub(super) fn scan_chunk(reader: &Reader<'_>, from: Vec<u8>, findings: &mut Find
 
 fn defect(reader: &Reader<'_>, id: &str, row: &[u8]) -> Result<Option<String>> {
     let record: BatchRecord = table::decode("batches", row).map_err(of_storage)?;
-    record.filter.map(batch::query).transpose()?;
+    record.filter.or(record.filter_of_ids).map(batch::query).transpose()?;
     if record.finished_at_ms.is_some() {
         return Ok(batch::ids(reader, id, 0)?.map(|_| "the ids of a finished batch".to_owned()));
     }

@@ -7,13 +7,17 @@ use orbit_wire::engine::BatchRedrive;
 use orbit_wire::engine::batch_record::Action;
 
 use super::EngineCore;
+use crate::background::batch_action::predict_findings;
 use crate::error::{Code, Error, Result};
 use crate::failure::{describe_refused_migration, is_transient};
 use crate::format;
+use crate::routing::{BatchFindings, BatchTerms};
 use crate::storage::read::problems::recovery::{Phase, RecoveryState};
 
 /// Maximum executions that are tested.
 const SAMPLE_MAX: usize = 100;
+/// Maximum warnings in the reason why an execution needs consent.
+const WARNINGS_MAX: usize = 3;
 
 impl EngineCore {
     pub(super) async fn predict_batch(&self, action: &Action, ids: &[String]) -> Result<pb::BatchPrediction> {
@@ -21,8 +25,11 @@ impl EngineCore {
         for id in ids.iter().take(SAMPLE_MAX) {
             prediction.tested += 1;
             let mut new = match self.try_action(action, id).await {
-                Ok(None) => continue,
-                Ok(Some(refusal)) => refusal,
+                Ok(Ok(findings)) => {
+                    add_consent(&mut prediction.needs_consent, id, &findings);
+                    continue;
+                }
+                Ok(Err(refusal)) => refusal,
                 Err(error) if is_transient(&error) => return Err(error),
                 Err(error) => self.with_alternative(action, id, error).await?,
             };
@@ -41,23 +48,24 @@ impl EngineCore {
             }
         }
         prediction.refusals.sort_by_key(|group| Reverse(group.execution_ids.len()));
+        prediction.needs_consent.sort_by_key(|group| Reverse(group.execution_ids.len()));
         Ok(prediction)
     }
 
-    /// Returns a refusal for which no other action helps, or fails with the action's error.
-    async fn try_action(&self, action: &Action, id: &str) -> Result<Option<pb::PredictedRefusal>> {
+    /// Returns the findings or a refusal for which no other action helps, or fails with the action's error.
+    async fn try_action(&self, action: &Action, id: &str) -> Result<Result<BatchFindings, pb::PredictedRefusal>> {
         let shard = self.shard(id)?;
         match action {
-            Action::Rerun(rerun) => self.rerun_once(id, rerun, true).await.map(|_| None),
+            Action::Rerun(rerun) => self.rerun_once(id, rerun, &BatchTerms::default(), true).await.map(Ok),
             _ if shard.run_record(id, None).await?.successor.is_some() => {
-                Ok(Some(refusal(Code::NotRedrivable.as_str(), "a batch skips a superseded execution".to_owned())))
+                Ok(Err(refusal(Code::NotRedrivable.as_str(), "a batch skips a superseded execution".to_owned())))
             }
-            Action::Redrive(redrive) => {
-                let refused = self.preview_as(&preview_request(id, redrive), &|_| false).await?.err();
-                Ok(refused.map(|refused| refusal("NOT_MIGRATABLE", describe_refused_migration(&refused))))
-            }
-            Action::RetryNow(_) => shard.recovery_state(id).await?.backing_off().map(|_| None),
-            _ => Ok(None),
+            Action::Redrive(redrive) => match self.preview_as(&preview_request(id, redrive), &|_| false).await? {
+                Ok(_) => predict_findings(&self.router()?, action, id).await.map(Ok),
+                Err(refused) => Ok(Err(refusal("NOT_MIGRATABLE", describe_refused_migration(&refused)))),
+            },
+            Action::RetryNow(_) => shard.recovery_state(id).await?.backing_off().map(|_| Ok(BatchFindings::default())),
+            _ => Ok(Ok(BatchFindings::default())),
         }
     }
 
@@ -82,6 +90,20 @@ impl EngineCore {
             (Phase::Suspended | Phase::Other, _) => return Ok(refusal),
         };
         Ok(pb::PredictedRefusal { alternative: Some(alternative.to_owned()), ..refusal })
+    }
+}
+
+/// Adds an execution that needs consent to the group with its reason.
+fn add_consent(groups: &mut Vec<pb::PredictedConsent>, id: &str, findings: &BatchFindings) {
+    if !findings.needs_consent {
+        return;
+    }
+    // The id of a child begins with that of its parent.
+    let reason = findings.warnings[..findings.warnings.len().min(WARNINGS_MAX)].join("; ");
+    let message = reason.replace(&format!(" {id} "), " ID ").replace(&format!(" {id}."), " ID.");
+    match groups.iter_mut().find(|group| group.message == message) {
+        Some(group) => group.execution_ids.push(id.to_owned()),
+        None => groups.push(pb::PredictedConsent { message, execution_ids: vec![id.to_owned()] }),
     }
 }
 

@@ -44,6 +44,16 @@ pub struct BatchRequest {
     pub child_workflows: Option<Vec<String>>,
     pub list_ids: bool,
     pub note: Option<String>,
+    pub on_repeat: OnRepeat,
+}
+
+/// The treatment of an execution whose redrive or rerun needs consent.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[allow(missing_docs)] // as in docs/api.md
+pub enum OnRepeat {
+    #[default]
+    Run,
+    Skip,
 }
 
 /// The actions that [`BatchAction`] cannot gain, because it is released API.
@@ -98,6 +108,9 @@ impl EngineCore {
         if request.recovery.is_some() || request.query.conditions.has_newer() {
             self.router()?.formats.allows(format::BULK_RECOVERY)?;
         }
+        if request.on_repeat == OnRepeat::Skip {
+            self.router()?.formats.allows(format::BATCH_CONDITIONS)?;
+        }
         let mut action = self.stored_action(&request).await?;
         if let (Action::Delete(delete), Some(patterns)) = (&mut action, request.child_workflows.take()) {
             self.router()?.formats.allows(format::DEEP_DELETES)?;
@@ -115,6 +128,18 @@ impl EngineCore {
             let execution_ids = ids.into_iter().take(fitting).collect();
             return Ok(pb::StartBatchResponse { batch_id: None, total, at_least, execution_ids, prediction });
         }
+        let id = self.store_batch(request, action, &ids, (total, at_least)).await?;
+        Ok(pb::StartBatchResponse { batch_id: Some(id), total, at_least, ..Default::default() })
+    }
+
+    /// Creates the batch, and returns its id.
+    async fn store_batch(
+        &self,
+        request: BatchRequest,
+        action: Action,
+        ids: &[String],
+        (total, at_least): (u64, bool),
+    ) -> Result<String> {
         let router = self.router()?;
         let id = self.new_id(&router);
         let shard = router.shard(&id);
@@ -144,7 +169,12 @@ impl EngineCore {
             return Err(Error::new(Code::Overloaded, "too many batches are running; retry later"));
         }
         let created_at_ms = shard.now_ms().max(shard_now_ms);
+        let filters_ids = request.execution_ids.is_some()
+            && request.query.has_filter()
+            && shard.require_format(format::BATCH_CONDITIONS).is_ok();
         let record = BatchRecord {
+            filter_of_ids: filters_ids.then(|| batch::stored_filter(&request.query, created_at_ms)),
+            skips_repeats: request.on_repeat == OnRepeat::Skip,
             filter: request.execution_ids.is_none().then(|| batch::stored_filter(&request.query, created_at_ms)),
             // The cast is lossless, because the number of ids is limited.
             id_pages: ids.len().div_ceil(batch::CHUNK_SIZE) as u32,
@@ -156,8 +186,8 @@ impl EngineCore {
             at_least,
             ..BatchRecord::default()
         };
-        shard.create_batch(&id, &record, &ids).await?;
-        Ok(pb::StartBatchResponse { batch_id: Some(id), total, at_least, ..Default::default() })
+        shard.create_batch(&id, &record, ids).await?;
+        Ok(id)
     }
 
     /// An older format cannot store `without_attention`. The condition is then dropped if it excludes no execution now,

@@ -2,7 +2,7 @@
 
 use orbit_wire::api as pb;
 use orbit_wire::engine::{RerunOrigin, RunRecord, Successor};
-use workflow::internal::working::RedriveOptions;
+use workflow::internal::working::{LoadedDefinition, RedriveOptions};
 use workflow::key::child_key_seed;
 
 use super::EngineCore;
@@ -16,6 +16,7 @@ use crate::failure::{is_transient, unexpected_response};
 use crate::format;
 use crate::id::valid_new_id;
 use crate::queries::migration::{PlanRerun, RecoveryReport, RerunSource};
+use crate::routing::{BatchFindings, BatchTerms};
 
 impl EngineCore {
     /// Reruns the newest run of an execution from a step. Idempotent if the request names the new execution.
@@ -30,7 +31,8 @@ impl EngineCore {
         may_read: &(impl Fn(&str) -> bool + Sync),
     ) -> Result<pb::RerunExecutionResponse> {
         let id = &request.execution_id;
-        self.rerun_of(self.shard(id)?.run_record(id, None).await?, request, may_read).await
+        let record = self.shard(id)?.run_record(id, None).await?;
+        Ok(self.rerun_of(record, request, &BatchTerms::default(), may_read).await?.0)
     }
 
     /// If `record` has no successor and the origin has gained one since, this fails with a transient error.
@@ -38,8 +40,9 @@ impl EngineCore {
         &self,
         record: RunRecord,
         request: &pb::RerunExecutionRequest,
+        terms: &BatchTerms,
         may_read: &(impl Fn(&str) -> bool + Sync),
-    ) -> Result<pb::RerunExecutionResponse> {
+    ) -> Result<(pb::RerunExecutionResponse, BatchFindings)> {
         let (router, origin_id) = (self.router()?, &request.execution_id);
         let id = request.new_execution_id.clone().map_or_else(|| Ok(self.new_id(&router)), valid_new_id)?;
         let version = Some(request.version.as_deref().unwrap_or(&record.version)).filter(|name| *name != "latest");
@@ -57,8 +60,9 @@ impl EngineCore {
             return Err(unknown_compensation(missing, step));
         }
         let kept: Vec<_> = events.into_iter().map(|kept| kept.0.event).collect();
-        let RecoveryReport { mut warnings, repeats, if_succeeds, if_fails, .. } =
-            self.rerun_report(origin_id, &chain, &mut context, &kept, may_read).await?;
+        let report = self.rerun_report(origin_id, &chain, &mut context, &kept, may_read).await?;
+        let findings = terms.judge(report.clone());
+        let RecoveryReport { mut warnings, repeats, if_succeeds, if_fails, .. } = report;
         warnings.splice(..0, chain_warning(origin_id, &chain, &id));
         warnings.extend(missing.map(|next| missing_warning(&next.execution_id)));
         warnings.extend(router.definitions.limits()?.start_warning(&record.workflow, "the rerun"));
@@ -69,9 +73,7 @@ impl EngineCore {
         let key_seed = self.rerun_key_seed(origin_id, &record, has_seed, &mut warnings).await?;
         let key_seed = key_seed.map(|seed| if request.input.is_some() { seed_with(seed, &input) } else { seed });
         // After a gap in the chain, only the new execution's results are known to be in effect.
-        let has_compensations =
-            definition.steps.iter().any(|step| step.compensate.is_some()) || !definition.extras.functions.is_empty();
-        let owns_compensation = context.compensable_step.is_some() || missing.is_some() && has_compensations;
+        let owns_compensation = context.compensable_step.is_some() || missing.is_some() && may_compensate(&definition);
         let start = StartExecution {
             workflow: record.workflow,
             version: Some(version.clone()),
@@ -91,10 +93,11 @@ impl EngineCore {
             key_seed,
         };
         let kept_units = if chain.last == chain.owner { context.handed_over } else { Vec::new() };
-        let link =
-            Successor { execution_id: id.clone(), owns_compensation, follows_gap, kept_units, ..Successor::default() };
-        let created = !request.dry_run && self.append_rerun(&chain, link, context.last_seq, rerun).await?;
-        Ok(pb::RerunExecutionResponse {
+        let link = Successor { execution_id: id.clone(), owns_compensation, follows_gap, kept_units, ..Successor::default() };
+        let created = !request.dry_run
+            && !findings.is_withheld
+            && self.append_rerun(&chain, link, context.last_seq, rerun, terms).await?;
+        let response = pb::RerunExecutionResponse {
             execution_id: id,
             version,
             created,
@@ -104,7 +107,8 @@ impl EngineCore {
             repeats,
             if_succeeds,
             if_fails,
-        })
+        };
+        Ok((response, findings))
     }
 
     /// The seed that gives a rerun the same keys when it is repeated with its id after a restore. Warns in a restored
@@ -155,7 +159,14 @@ impl EngineCore {
     }
 
     /// Reserves the end of the chain, starts the rerun, and confirms it. Returns true if the rerun is new.
-    async fn append_rerun(&self, chain: &RerunChain, link: Successor, owner_seq: u64, rerun: Rerun) -> Result<bool> {
+    async fn append_rerun(
+        &self,
+        chain: &RerunChain,
+        link: Successor,
+        owner_seq: u64,
+        rerun: Rerun,
+        terms: &BatchTerms,
+    ) -> Result<bool> {
         let (id, shard) = (&link.execution_id, self.shard(&link.execution_id)?);
         shard.require_format(format::MIGRATIONS)?;
         let reserved = chain.next.as_ref().filter(|next| next.execution_id == *id && next.is_pending);
@@ -167,7 +178,7 @@ impl EngineCore {
         if is_free && rerun.origin.predecessor.is_some() {
             pending = pending.or_else(|| Some(Successor { is_pending: true, ..link.clone() }));
             let expected_seq = (chain.last == chain.owner).then_some(owner_seq);
-            self.set_successor(&chain.last, chain.next.as_ref(), pending.clone(), expected_seq).await?;
+            self.claim_end(chain, pending.clone(), expected_seq, terms).await?;
             // A backup that has the rerun must also have the reservation.
             shard.epochs().raise(self.shard(&chain.last)?.epochs().epoch().await?).await?;
         }
@@ -194,6 +205,10 @@ impl EngineCore {
             _ => Err(unexpected_response()),
         }
     }
+}
+
+fn may_compensate(definition: &LoadedDefinition) -> bool {
+    definition.steps.iter().any(|step| step.compensate.is_some()) || !definition.extras.functions.is_empty()
 }
 
 /// Another input makes other requests, which must not share their keys after a restore.

@@ -8,6 +8,7 @@ use orbit_wire::node::SetSuccessor;
 use super::EngineCore;
 use crate::error::{Code, Error, Result};
 use crate::execution::Request;
+use crate::routing::BatchTerms;
 
 /// Maximum reruns that are followed.
 const LENGTH_MAX: usize = 1_000;
@@ -88,6 +89,19 @@ impl EngineCore {
         };
         let first = record.annotations.into_iter().next().and_then(|first| first.fact);
         Ok(if let Some(Fact::Rerun(origin)) = first { Some(origin) } else { None })
+    }
+
+    /// Reserves the end of a chain for a rerun. The last execution tests a batch's condition in the same commit.
+    pub(super) async fn claim_end(
+        &self,
+        chain: &RerunChain,
+        successor: Option<Successor>,
+        expected_seq: Option<u64>,
+        terms: &BatchTerms,
+    ) -> Result<()> {
+        let expected_id = chain.next.as_ref().map(|next| next.execution_id.clone());
+        let request = Request::SetSuccessor(Box::new(SetSuccessor { expected_id, expected_seq, successor }));
+        self.shard(&chain.last)?.with_condition(terms.condition.clone()).request(&chain.last, request).await.map(drop)
     }
 
     /// Replaces the successor `expected` of an execution.

@@ -11,7 +11,7 @@ use workflow::key::Key;
 
 use super::claims::ClaimBatch;
 use super::failed_commit::Obligation;
-use super::mailbox::{Input, Permit, Reply};
+use super::mailbox::{Envelope, Input, Permit, Reply};
 use super::{Request, Response};
 use crate::budget::Share;
 use crate::context::Context;
@@ -157,8 +157,10 @@ impl CommitBatch {
     }
 
     /// False if the input must wait for the next batch.
-    pub(crate) fn accepts(&self, input: &Input) -> bool {
+    pub(crate) fn accepts(&self, Envelope { input, condition, .. }: &Envelope) -> bool {
         match input {
+            // A condition is tested on the stored rows, which lack the decisions of this batch.
+            _ if condition.is_some() && self.inputs > 0 => false,
             // Once this batch has begun a new run, a task result must wait. It may belong to the previous run, whose
             // stored rows still show it as running.
             Input::Request(Request::Complete { .. } | Request::Fail { .. }) => self.runs_begun == 0,

@@ -111,10 +111,9 @@ impl ExecutionActorState {
         // it is reported when the input is handled.
         let _ = self.load();
         let cancel = self.can_force_cancel().then(|| self.queue.take_first(Input::is_forced_cancel)).flatten();
-        let Some(envelope) = cancel.or_else(|| self.queue.pop_if(Input::is_removal)) else { return };
-        commit.inputs += 1;
+        let Some(envelope) = cancel.or_else(|| self.queue.pop_if(|first| first.input.is_removal())) else { return };
+        let Some(envelope) = self.admit_input(envelope, commit) else { return };
         commit.ending = Some(if envelope.input.is_removal() { Ending::Removal } else { Ending::ForcedCancel });
-        commit.permits.extend(envelope.permit);
         let is_unfinished = self.loaded.as_ref().is_some_and(|loaded| loaded.unfinished);
         self.decide_span(envelope.span, commit).in_scope(|| match envelope.input {
             Input::Request(Request::Cancel { reason, force }) if is_unfinished => {

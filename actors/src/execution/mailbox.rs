@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use orbit_raft::Leadership;
+use orbit_wire::node::BatchCondition;
 use ractor::ActorId;
 use tokio::sync::{OwnedSemaphorePermit, oneshot};
 use workflow::command::Token;
@@ -117,13 +118,15 @@ pub(crate) struct Envelope {
     pub(crate) input: Input,
     pub(crate) reply: Option<Reply>,
     pub(crate) permit: Option<Permit>,
+    /// The precondition of a batch's request.
+    pub(crate) condition: Option<Arc<BatchCondition>>,
     /// The span of the request, if it is sampled.
     pub(crate) span: Option<tracing::Span>,
 }
 
 impl Envelope {
     pub(crate) fn new(input: Input, reply: Option<Reply>, permit: Option<Permit>) -> Self {
-        Self { input, reply, permit, span: request_span() }
+        Self { input, reply, permit, condition: None, span: request_span() }
     }
 
     /// Responds with an error without handling the input.

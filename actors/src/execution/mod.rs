@@ -33,6 +33,7 @@ pub(crate) mod child;
 mod claims;
 mod close;
 mod commit_batch;
+pub(crate) mod condition;
 mod correlation;
 mod decide;
 mod deferred;
@@ -265,11 +266,10 @@ impl ExecutionActorState {
         // Stop once a decision is split over several commits, because it must finish before the next input.
         while !commit.is_full()
             && !self.must_proceed()
-            && let Some(envelope) = self.queue.pop_if(|input| commit.accepts(input))
+            && let Some(envelope) = self.queue.pop_if(|envelope| commit.accepts(envelope))
         {
-            commit.inputs += 1;
-            commit.permits.extend(envelope.permit);
             share_woken_task();
+            let Some(envelope) = self.admit_input(envelope, commit) else { continue };
             self.decide_span(envelope.span, commit)
                 .in_scope(|| self.handle_input(envelope.input, envelope.reply, commit));
         }
@@ -301,8 +301,7 @@ impl ExecutionActorState {
         let Some(envelope) = self.queue.take_first(Input::is_interrupt) else {
             return self.cancel_in_messages(commit).map(Interrupt::Cancel);
         };
-        commit.inputs += 1;
-        commit.permits.extend(envelope.permit);
+        let envelope = self.admit_input(envelope, commit)?;
         commit.respond(envelope.reply, Ok(Response::Done));
         Some(match envelope.input {
             Input::Request(Request::Cancel { reason, force }) => Interrupt::Cancel(Cancel { reason, force }),

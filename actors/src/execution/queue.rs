@@ -56,8 +56,8 @@ impl InputQueue {
         self.inputs().front().is_some_and(|envelope| wanted(&envelope.input))
     }
 
-    pub(super) fn pop_if(&self, wanted: impl FnOnce(&Input) -> bool) -> Option<Envelope> {
-        self.inputs().pop_front_if(|envelope| wanted(&envelope.input))
+    pub(super) fn pop_if(&self, wanted: impl FnOnce(&Envelope) -> bool) -> Option<Envelope> {
+        self.inputs().pop_front_if(|envelope| wanted(envelope))
     }
 
     pub(crate) fn find_map<T>(&self, mut find: impl FnMut(&Input) -> Option<T>) -> Option<T> {

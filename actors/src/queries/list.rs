@@ -23,6 +23,8 @@ use crate::error::Result;
 use crate::id::ShardId;
 use crate::routing::{LocalReplica, ReadRegistry, Router};
 
+pub(crate) use batches::TargetState;
+
 pub(crate) fn register(reads: &mut ReadRegistry) {
     activity::register(reads);
     batches::register(reads);

@@ -34,6 +34,7 @@ use crate::storage::{annotations, read, table};
 use crate::wire_format::Proto;
 
 mod backtest;
+mod consent;
 mod forecast;
 mod held_children;
 mod repeats;

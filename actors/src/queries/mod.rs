@@ -18,7 +18,7 @@ mod history;
 mod inspection;
 pub(crate) mod ledger;
 mod limits;
-mod list;
+pub(crate) mod list;
 pub(crate) mod migration;
 mod queues;
 pub(crate) mod reply;

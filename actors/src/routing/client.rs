@@ -7,7 +7,7 @@ use bytes::Bytes;
 use orbit_raft::failpoint::ignores_local_replicas;
 use orbit_raft::{Leadership, NodeId, Part};
 use orbit_wire::engine::BatchRecord;
-use orbit_wire::node::{answer, question};
+use orbit_wire::node::{BatchCondition, answer, question};
 use tokio::sync::watch;
 use tokio::time::Instant;
 use workflow::internal::CollectTree;
@@ -29,9 +29,15 @@ use crate::storage::{batch, placement};
 pub(crate) struct ShardClient {
     pub(crate) router: Arc<Router>,
     pub(super) shard: ShardId,
+    pub(super) condition: Option<Arc<BatchCondition>>,
 }
 
 impl ShardClient {
+    /// A client that sends a batch's precondition with each request to an execution.
+    pub(crate) fn with_condition(self, condition: Option<Arc<BatchCondition>>) -> Self {
+        Self { condition, ..self }
+    }
+
     /// Sends a request to an execution on the shard's leader.
     pub(crate) async fn request(&self, id: &str, request: Request) -> Result<Response> {
         let until = Instant::now() + self.router.peers.leader_timeout();
@@ -181,11 +187,14 @@ impl Route for ExecutionRoute<'_> {
     }
 
     async fn handle_locally(&self, request: Request) -> Result<Response> {
-        self.shard.router.local_replica(self.shard.id())?.handle_as_leader(self.id, request).await
+        let replica = self.shard.router.local_replica(self.shard.id())?;
+        replica.handle_as_leader(self.id, request, self.shard.condition.clone()).await
     }
 
     async fn call(&self, node: NodeId, request: &Request) -> Result<answer::What, RpcError> {
-        let (router, ask) = (&self.shard.router, wire::encode_request(self.id, request));
+        let router = &self.shard.router;
+        let mut ask = wire::encode_request(self.id, request);
+        ask.condition = self.shard.condition.as_deref().cloned();
         match request {
             Request::Start(start) => router.forward_start(node, start, ask).await,
             _ => router.peers.call(node, question::What::Ask(ask)).await,

@@ -11,6 +11,7 @@ use tokio::time::Instant;
 
 use super::wire;
 use crate::error::{Code, Error, Result};
+use crate::execution::condition::Unmet;
 use crate::execution::{Request, Response};
 use crate::failure::outcome_unknown;
 use crate::peer::{RpcError, remote_leader, until_deposed, wait_for_leader};
@@ -54,6 +55,8 @@ pub(super) async fn forward_to_leader(
     loop {
         match try_once(route, &request).await {
             Attempt::Answered(Err(Error { code: Code::Overloaded, .. })) if unknown => return Err(outcome_unknown(id)),
+            // The earlier attempt may be the reason why the condition fails.
+            Attempt::Answered(Err(error)) if unknown && Unmet::of(&error).is_some() => return Err(outcome_unknown(id)),
             Attempt::Answered(answer) => return answer,
             Attempt::Unknown if !request.is_idempotent() => return Err(outcome_unknown(id)),
             Attempt::Unknown => unknown = true,

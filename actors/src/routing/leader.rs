@@ -17,7 +17,7 @@ use crate::definitions::Definitions;
 use crate::error::{Code, Error, Result};
 use crate::execution::outbox::MessageBatch;
 use crate::execution::{Envelope, Input, Request, Response};
-use crate::failure::{is_transient, not_leader};
+use crate::failure::{is_transient, not_leader, outcome_unknown};
 use crate::peer::encode_fault;
 use crate::storage::correlation;
 
@@ -27,7 +27,7 @@ const LENT_SLOT_WAIT_MAX: Duration = Duration::from_secs(1);
 impl LocalReplica {
     /// Handles a request that another node has forwarded. It is never forwarded again.
     pub(crate) async fn handle_forwarded(&self, forwarded: node::Ask) -> Result<node::AskAnswer> {
-        let node::Ask { execution_id: id, what, lending_session } = forwarded;
+        let node::Ask { execution_id: id, what, lending_session, condition } = forwarded;
         let what = what.ok_or_else(|| Error::new(Code::InvalidRequest, "the request is empty"))?;
         let definitions = &self.router.definitions;
         // Heartbeats bypass the parsing budget, because they must stay timely and in order.
@@ -46,7 +46,7 @@ impl LocalReplica {
         }
         let lending_session = lending_session.filter(|_| self.local.is_leader());
         let poll = lending_session.and_then(|session| self.router.accept_lent_slot(&request, &session));
-        let answer = self.handle_as_leader(&id, request).await.map(wire::encode_response);
+        let answer = self.handle_as_leader(&id, request, condition.map(Arc::new)).await.map(wire::encode_response);
         let Some(mut poll) = poll else { return answer };
         let refusal = |error| node::AskAnswer { fault: Some(encode_fault(&error)), ..Default::default() };
         let tasks = tokio::time::timeout(LENT_SLOT_WAIT_MAX, poll.next(Instant::now())).await.unwrap_or_default();
@@ -58,14 +58,25 @@ impl LocalReplica {
     ///
     /// A response that needed no commit comes from memory, which is stale on a deposed leader. Such a response is
     /// therefore sent only after a quorum has confirmed the leadership.
-    pub(super) async fn handle_as_leader(&self, id: &str, request: Request) -> Result<Response> {
+    pub(super) async fn handle_as_leader(
+        &self,
+        id: &str,
+        request: Request,
+        condition: Option<Arc<node::BatchCondition>>,
+    ) -> Result<Response> {
         let may_be_no_op = matches!(
             request,
             Request::TaskHeartbeat { .. } | Request::Cancel { .. } | Request::Pause | Request::Resume
         );
-        let response = self.submit(id, request).await;
+        let has_condition = condition.is_some();
+        let response = match condition {
+            Some(_) => Box::pin(self.local.submit_if(id, request, condition)).await,
+            None => self.submit(id, request).await,
+        };
         if (may_be_no_op || may_be_from_memory(&response)) && self.group().read_index().await.is_err() {
-            return Err(not_leader());
+            // A retry may fail its condition because of this attempt, so the sender must know that it may have acted.
+            let may_have_acted = response.as_ref().map_or_else(|error| error.code == Code::OutcomeUnknown, |_| true);
+            return Err(if has_condition && may_have_acted { outcome_unknown(id) } else { not_leader() });
         }
         response
     }

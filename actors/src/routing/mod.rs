@@ -14,6 +14,7 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use orbit_wire::engine::BatchRerun;
+use orbit_wire::node::BatchCondition;
 
 use crate::budget::Budgets;
 use crate::context::{ClusterPause, RemoteSessions, RunCounters, Services};
@@ -96,10 +97,32 @@ pub(crate) struct Router {
     retention_ms: u64,
 }
 
+/// The terms on which a batch acts on one execution. The default is that of a single request.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct BatchTerms {
+    pub(crate) condition: Option<Arc<BatchCondition>>,
+    /// True if a command that needs consent must not be sent.
+    pub(crate) skips_repeats: bool,
+}
+
+/// The result of previewing a batch's command on one execution.
+#[derive(Debug, Default)]
+pub(crate) struct BatchFindings {
+    pub(crate) warnings: Vec<String>,
+    pub(crate) needs_consent: bool,
+    /// True if the command was not sent, for lack of consent.
+    pub(crate) is_withheld: bool,
+}
+
 /// Lets the batch runner start reruns, which the engine above it coordinates.
 pub(crate) trait RerunStarter: std::fmt::Debug + Send + Sync {
-    /// Starts the one rerun of an execution for a batch, and returns its warnings. Idempotent.
-    fn start<'a>(&'a self, id: &'a str, rerun: &'a BatchRerun) -> BoxFuture<'a, Result<Vec<String>>>;
+    /// Starts the one rerun of an execution for a batch. Idempotent.
+    fn start<'a>(
+        &'a self,
+        id: &'a str,
+        rerun: &'a BatchRerun,
+        terms: &'a BatchTerms,
+    ) -> BoxFuture<'a, Result<BatchFindings>>;
 }
 
 impl Router {
@@ -148,7 +171,7 @@ impl Router {
 
     /// The client of the given shard. `shard` must be less than [`Self::shard_count`].
     pub(crate) fn shard_at(self: &Arc<Self>, shard: ShardId) -> ShardClient {
-        ShardClient { router: Arc::clone(self), shard }
+        ShardClient { router: Arc::clone(self), shard, condition: None }
     }
 
     /// The current time, which is never earlier than the last timestamp in the metadata log or in a local replica of

@@ -87,7 +87,7 @@ pub(crate) fn encode_request(id: &str, request: &Request) -> wire::Ask {
             What::TakeBack(wire::TakeBack { token: token.to_string(), reason: reason.as_str().to_owned() })
         }
     };
-    wire::Ask { execution_id: id.to_owned(), what: Some(what), lending_session: None }
+    wire::Ask { execution_id: id.to_owned(), what: Some(what), lending_session: None, condition: None }
 }
 
 /// Looks up a workflow definition by the hash in a start request.

@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use orbit_raft::internal::PartKind;
 use orbit_raft::{Applied, Leadership, Part, ProposeError};
+use orbit_wire::node::BatchCondition;
 use orbit_wire::store::write::Op;
 use ractor::ActorRef;
 use tokio::sync::{oneshot, watch};
@@ -72,6 +73,16 @@ impl Shard {
 
     /// Admits a request, queues it for its execution and waits for the response. Returns `NO_LEADER` on a follower.
     pub(crate) async fn submit(&self, id: &str, request: Request) -> Result<Response> {
+        self.submit_if(id, request, None).await
+    }
+
+    /// Like [`Self::submit`]. The execution refuses the request unless the condition holds.
+    pub(crate) async fn submit_if(
+        &self,
+        id: &str,
+        request: Request,
+        condition: Option<Arc<BatchCondition>>,
+    ) -> Result<Response> {
         if !self.is_leader() {
             return Err(not_leader());
         }
@@ -107,7 +118,9 @@ impl Shard {
             let deleted = Box::pin(self.change_topic(topic, |topic| topic.delete_undelivered())).await;
             return deleted.map(Response::SignalsDeleted);
         }
-        self.call(id, input, Some(Permit::new(permit, None))).await
+        let (reply, response) = oneshot::channel();
+        self.send(id, Envelope { condition, ..Envelope::new(input, Some(reply), Some(Permit::new(permit, None))) })?;
+        response.await.unwrap_or_else(|_| Err(outcome_unknown(id)))
     }
 
     /// Passes requests to the owner of the shard's limit keys, and waits until they are committed.

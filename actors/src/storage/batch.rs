@@ -52,6 +52,12 @@ pub struct BatchDetails {
     /// The number of executions with such a warning, unless it is 0.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub warned: Option<u64>,
+    /// The number of executions that were left alone, unless it is 0.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub skipped: Option<u64>,
+    /// The number of executions whose command needed consent, unless it is 0.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub needed_consent: Option<u64>,
     #[serde(skip)]
     workflows: Vec<String>,
 }
@@ -65,7 +71,18 @@ impl BatchDetails {
             action => action.as_ref().and_then(migration).map(|migration| migration.version.clone()),
         };
         let (warnings, warned) = (std::mem::take(&mut record.warnings), Some(record.warned).filter(|count| *count > 0));
-        Self { workflows, version, warnings, warned, note: record.note.take(), state: state(id, record) }
+        let skipped = Some(record.skipped).filter(|count| *count > 0);
+        let needed_consent = Some(record.needed_consent).filter(|count| *count > 0);
+        Self {
+            workflows,
+            version,
+            warnings,
+            warned,
+            skipped,
+            needed_consent,
+            note: record.note.take(),
+            state: state(id, record),
+        }
     }
 
     /// True if the batch is limited to workflows that are all in a scope.
@@ -83,7 +100,7 @@ fn without_values(mut record: BatchRecord) -> BatchRecord {
         _ => {}
     }
     let filter = record.filter.map(|filter| BatchFilter { workflow: filter.workflow, ..BatchFilter::default() });
-    BatchRecord { filter, cursor: None, ..record }
+    BatchRecord { filter, filter_of_ids: None, cursor: None, ..record }
 }
 
 /// Drops the fields that can be large and that a list of batches does not show.

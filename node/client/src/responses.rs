@@ -93,6 +93,10 @@ pub struct Batch {
     pub warnings: Vec<String>,
     #[serde(default)]
     pub warned: u64,
+    #[serde(default)]
+    pub skipped: u64,
+    #[serde(default)]
+    pub needed_consent: u64,
 }
 
 /// The warnings in the response to a redrive or rerun.

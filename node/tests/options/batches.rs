@@ -132,3 +132,15 @@ async fn options_of_an_action_reach_each_execution() {
     let units = shop.state("two")["units"].take();
     assert_eq!((&units["even"]["output"], &units["odd"]["status"]), (&json!(7), &json!("SUSPENDED")));
 }
+
+#[test]
+fn a_filter_reaches_an_execution_that_never_waits() {
+    let shop = Shop::new(&[&document("spin", "steps: [{id: again, continue_as_new: {input: {}}}]")]);
+    for (id, mut request) in [("a", json!({"action": "cancel"})), ("b", json!({"action": "cancel", "force": true}))] {
+        shop.start("spin", id);
+        request["execution_ids"] = json!([id]);
+        request["filter"] = json!({"workflow": "spin", "status": "RUNNING"});
+        assert_eq!(pick(&shop.batch(request), "done skipped"), json!([1, null]));
+        shop.ends(id, "CANCELLED");
+    }
+}

@@ -5,6 +5,7 @@ mod batches;
 mod bounds;
 mod bulk_recovery;
 mod cluster;
+mod consent;
 mod export;
 mod filters;
 mod migrations;

@@ -37,10 +37,10 @@ pub(super) struct PreparedQuery {
     #[serde(with = "EncodedQuery")]
     query: ExecutionQuery,
     /// The queues that have a worker.
-    served: Arc<BTreeSet<Queue>>,
+    pub(super) served: Arc<BTreeSet<Queue>>,
     /// The failed children that a later attempt has replaced.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    replaced: Arc<BTreeSet<String>>,
+    pub(super) replaced: Arc<BTreeSet<String>>,
     /// Nodes whose workers are missing from `served`.
     #[serde(skip)]
     pub(super) unreachable_nodes: Vec<u64>,

@@ -6,9 +6,14 @@ use orbit_server::internal::escape;
 
 use crate::cli::Error;
 
+/// True if a question can be answered.
+pub(crate) fn has_terminal() -> bool {
+    io::stdin().is_terminal()
+}
+
 /// Asks a yes-or-no question at the terminal. Fails unless the answer is yes.
 pub(crate) fn ask(question: String) -> Result<(), Error> {
-    if !io::stdin().is_terminal() {
+    if !has_terminal() {
         return Err(Error::NotConfirmed(question));
     }
     let mut answer = String::new();

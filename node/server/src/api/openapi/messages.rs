@@ -18,7 +18,7 @@ use crate::schema::{comment, is_required};
 /// Fields that were added to released responses. They are not required, because an older node omits them.
 const ADDED_FIELDS: [(&str, &[&str]); 8] = [
     ("BackfillScheduleResponse", &["warnings"]),
-    ("Batch", &["warnings", "warned"]),
+    ("Batch", &["warnings", "warned", "skipped", "needed_consent"]),
     ("Caller", &["ids"]),
     ("Explanation", &["uncertain_effects", "uncertain_effects_omitted"]),
     ("ListProblemsResponse", &["other_stalls", "limit_backlogs"]),

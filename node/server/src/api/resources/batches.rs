@@ -3,7 +3,7 @@
 use axum::http::StatusCode;
 use axum::response::Response;
 use orbit_actors::api::{BatchAction, BatchFault, BatchStarted};
-use orbit_actors::internal::{BATCH_IDS_MAX, BatchDetails, BatchRequest, RecoveryAction};
+use orbit_actors::internal::{BATCH_IDS_MAX, BatchDetails, BatchRequest, OnRepeat, RecoveryAction};
 use orbit_wire::api as pb;
 use serde::{Deserialize, Serialize};
 use workflow::value::Payload;
@@ -109,6 +109,7 @@ struct TargetFields {
     at: Option<String>,
     drop_compensations: Option<bool>,
     update_queued_tasks: Option<bool>,
+    on_repeat: Option<String>,
 }
 
 const ACTIONS: [&str; 9] =
@@ -138,7 +139,7 @@ impl Fields {
     /// Converts the fields to a request that has only its action.
     fn into_request(self, target: TargetFields) -> Result<BatchRequest> {
         self.validate()?;
-        let TargetFields { from_step, version, at, drop_compensations, update_queued_tasks } = target;
+        let TargetFields { from_step, version, at, drop_compensations, update_queued_tasks, on_repeat } = target;
         let owner = if self.action == "redrive" { "redrive" } else { "migrate" };
         let fields = [
             ("from_step", "rerun", from_step.is_some()),
@@ -146,10 +147,11 @@ impl Fields {
             ("at", "migrate", at.is_some()),
             ("update_queued_tasks", "migrate", update_queued_tasks.is_some()),
             ("drop_compensations", owner, drop_compensations.is_some()),
+            ("on_repeat", if self.action == "rerun" { "rerun" } else { "redrive" }, on_repeat.is_some()),
         ];
         validate::own_fields(&self.action, &fields)?;
         let (version, drop_compensations) = (version.as_deref(), drop_compensations.unwrap_or_default());
-        let mut request = BatchRequest::default();
+        let mut request = BatchRequest { on_repeat: parse_on_repeat(on_repeat.as_deref())?, ..BatchRequest::default() };
         match self.action.as_str() {
             "migrate" => {
                 let updates = update_queued_tasks.unwrap_or_default();
@@ -192,6 +194,14 @@ impl Fields {
             "delete" => BatchAction::Delete,
             _ => return self.unknown_action(),
         })
+    }
+}
+
+fn parse_on_repeat(text: Option<&str>) -> Result<OnRepeat> {
+    match text {
+        None | Some("run") => Ok(OnRepeat::Run),
+        Some("skip") => Ok(OnRepeat::Skip),
+        Some(other) => validate::refused(format!("`on_repeat` is {other:?}; expected run or skip")),
     }
 }
 
@@ -306,6 +316,7 @@ struct StartBody {
     at: Option<String>,
     drop_compensations: Option<bool>,
     update_queued_tasks: Option<bool>,
+    on_repeat: Option<String>,
 }
 
 #[derive(Serialize)]
@@ -323,6 +334,8 @@ struct PredictionBody {
     tested: u32,
     #[serde(serialize_with = "transcode::serialize_list")]
     refusals: Vec<pb::PredictedRefusal>,
+    #[serde(serialize_with = "transcode::serialize_list")]
+    needs_consent: Vec<pb::PredictedConsent>,
 }
 
 async fn start_http(service: Service, call: Call) -> Result<Response> {
@@ -351,8 +364,9 @@ async fn start_http(service: Service, call: Call) -> Result<Response> {
     let payload = payload.filter(|payload| action == "signal" || payload.as_str() != "null");
     let output = output.map(|Input(output)| output);
     let fields = Fields { action, reason, force, steps, redrive_action, output, signal, payload };
-    let action =
-        fields.into_request(TargetFields { from_step, version, at, drop_compensations, update_queued_tasks })?;
+    let on_repeat = body.on_repeat;
+    let target = TargetFields { from_step, version, at, drop_compensations, update_queued_tasks, on_repeat };
+    let action = fields.into_request(target)?;
     let request = BatchRequest {
         child_workflows: (body.with_children == Some(true)).then(|| service.workflow_patterns()),
         query,
@@ -365,7 +379,11 @@ async fn start_http(service: Service, call: Call) -> Result<Response> {
     };
     let pb::StartBatchResponse { batch_id, total, at_least, execution_ids, prediction } =
         start(&service, request).await?;
-    let prediction = prediction.map(|pb::BatchPrediction { tested, refusals }| PredictionBody { tested, refusals });
+    let prediction = prediction.map(|pb::BatchPrediction { tested, refusals, needs_consent }| PredictionBody {
+        tested,
+        refusals,
+        needs_consent,
+    });
     let status = if batch_id.is_some() { StatusCode::ACCEPTED } else { StatusCode::OK };
     let started = BatchStarted { batch_id, total, at_least };
     response::json(status, &StartedBody { started, execution_ids: list_ids.then_some(execution_ids), prediction })
@@ -385,8 +403,9 @@ async fn start_grpc(service: Service, request: pb::StartBatchRequest) -> Result<
             payload: request.payload.as_ref().map(|payload| grpc::payload("payload", payload, "{}")).transpose()?,
         };
         let pb::StartBatchRequest { from_step, version, at, drop_compensations, update_queued_tasks, .. } = request;
-        let action =
-            fields.into_request(TargetFields { from_step, version, at, drop_compensations, update_queued_tasks })?;
+        let on_repeat = request.on_repeat;
+        let target = TargetFields { from_step, version, at, drop_compensations, update_queued_tasks, on_repeat };
+        let action = fields.into_request(target)?;
         Ok(BatchRequest {
             query,
             predict: request.predict,
@@ -450,7 +469,8 @@ async fn stop_grpc(service: Service, request: pb::StopBatchRequest) -> Result<pb
     stop(&service, &request.batch_id).await.map(batch_message)
 }
 
-fn batch_message(BatchDetails { state: batch, note, version, warnings, warned, .. }: BatchDetails) -> pb::Batch {
+fn batch_message(details: BatchDetails) -> pb::Batch {
+    let BatchDetails { state: batch, note, version, warnings, warned, skipped, needed_consent, .. } = details;
     let fault = |BatchFault { execution_id, code, message }| pb::BatchFault { execution_id, code, message };
     pb::Batch {
         batch_id: batch.batch_id,
@@ -468,6 +488,8 @@ fn batch_message(BatchDetails { state: batch, note, version, warnings, warned, .
         version,
         warnings,
         warned: warned.unwrap_or_default(),
+        skipped: skipped.unwrap_or_default(),
+        needed_consent: needed_consent.unwrap_or_default(),
     }
 }
 

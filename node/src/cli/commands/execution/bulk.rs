@@ -13,11 +13,12 @@ use tokio::time::sleep;
 use workflow::value::Payload;
 
 use super::migrate::MigrationTarget;
+use super::prediction::{self, OnRepeat};
 use crate::cli::Error;
 use crate::cli::args::filter;
 use crate::cli::args::remote::Remote;
 use crate::cli::output::progress::Progress;
-use crate::cli::output::{Output, OutputFormat, counted, table, wording};
+use crate::cli::output::{Output, OutputFormat, confirm, counted, table, wording};
 
 /// Maximum number of executions listed in a preview, and of errors listed in a result.
 const SHOWN: usize = 5;
@@ -91,6 +92,8 @@ pub(crate) struct BulkAction<'a> {
     pub(crate) payload: Option<Payload>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) from_step: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) on_repeat: Option<OnRepeat>,
     #[serde(flatten)]
     pub(crate) migration: Option<MigrationTarget<'a>>,
     /// Only a preview takes this field and the next.
@@ -176,8 +179,12 @@ impl BulkOptions {
             return Ok(());
         }
         self.preview(client, output, &found).await?;
-        self.confirm(question(action, &found))?;
-        self.start(remote, client, output, action).await
+        let mut action = action.clone();
+        if action.on_repeat.is_none() && !self.yes && confirm::has_terminal() {
+            action.on_repeat = prediction::ask_consent(self, client, output, &action).await?;
+        }
+        self.confirm(question(&action, &found))?;
+        self.start(remote, client, output, &action).await
     }
 
     /// Starts the batch and, without `--no-wait`, follows it.
@@ -239,7 +246,7 @@ impl BulkOptions {
 
     /// Requires confirmation at a terminal, or `--yes`.
     pub(super) fn confirm(&self, question: String) -> Result<(), Error> {
-        if self.yes { Ok(()) } else { crate::cli::output::confirm::ask(question) }
+        if self.yes { Ok(()) } else { confirm::ask(question) }
     }
 }
 
@@ -279,10 +286,11 @@ async fn follow(client: &Client, id: &str) -> Result<Response, Error> {
 
 /// A progress line, such as `cancel: 50 of 120, 2 failed`.
 fn progress(state: &Batch) -> String {
-    let Batch { action, done, failed, total, .. } = state;
+    let Batch { action, done, failed, skipped, total, .. } = state;
     let more = if state.at_least { " or more" } else { "" };
     let failures = if *failed > 0 { format!(", {failed} failed") } else { String::new() };
-    format!("{action}: {} of {total}{more}{failures}", done + failed)
+    let skips = if *skipped > 0 { format!(", {skipped} skipped") } else { String::new() };
+    format!("{action}: {} of {total}{more}{failures}{skips}", done + failed + skipped)
 }
 
 /// Prints the progress or result of a batch.
@@ -295,6 +303,12 @@ pub(crate) fn print(output: &mut Output, state: &Batch) {
     };
     let total = if state.at_least { format!("at least {}", state.total) } else { state.total.to_string() };
     output.line(wording::batch_result(action, done, failed, total) + &suffix);
+    if state.skipped > 0 {
+        output.line(format_args!("  skipped: {}", state.skipped));
+    }
+    if state.needed_consent > 0 {
+        output.note(format_args!("warning: {} needed consent; --on-repeat decides about those", state.needed_consent));
+    }
     if let Some(version) = &state.version {
         output.line(format_args!("  version: {version}"));
     }

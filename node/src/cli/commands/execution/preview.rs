@@ -43,7 +43,7 @@ struct Report {
 }
 
 async fn fetch(client: &Client, id: &str, action: &BulkAction<'_>) -> Result<Response, Error> {
-    let request = BulkAction { reason: None, ..action.clone() };
+    let request = BulkAction { reason: None, on_repeat: None, ..action.clone() };
     Ok(client.send(&Call::read_only_post(["v1", "executions", id, "preview"]).json(&request)).await?)
 }
 
@@ -113,7 +113,7 @@ pub(super) async fn matching(
         OutputFormat::Table => print(&report, action.action, output),
         format => output.value(format, &report),
     }
-    if action.action == "redrive" && !report.refusals.is_empty() {
+    if action.action == "redrive" && report.previewed > 0 {
         super::prediction::note_alternatives(bulk, client, output, action).await;
     }
     match report.refusals.iter().map(|group| group.count).sum() {

@@ -9,7 +9,8 @@ use workflow::value::Payload;
 use super::bulk::{BulkAction, BulkOptions};
 use super::correction::{Correction, CorrectionOptions};
 use super::migrate::MigrationTarget;
-use super::{prediction, preview};
+use super::prediction::{self, OnRepeat};
+use super::preview;
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::{help, values};
@@ -51,6 +52,10 @@ pub(crate) struct Redrive {
     /// uses up one of its attempts.
     #[arg(long, conflicts_with_all = ["id", "steps", "action", "value", "input", "version", "drop_compensations"])]
     retry_now: bool,
+    /// With --filter: what to do with an execution that needs consent, for example because finished work would run
+    /// again. Without it, a terminal asks; otherwise the default is run.
+    #[arg(long, value_enum, value_name = "CHOICE", requires = "filter", conflicts_with_all = ["id", "retry_now"])]
+    on_repeat: Option<OnRepeat>,
     /// Only show what would follow.
     #[arg(long)]
     dry_run: bool,
@@ -115,6 +120,7 @@ impl RemoteCommand for Redrive {
             migration,
             correction: self.correction.read()?,
             end_attempt: self.end_attempt,
+            on_repeat: self.on_repeat,
             ..BulkAction::default()
         };
         let id = match self.bulk.single_id(self.id.as_ref(), "redrive")? {

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::bulk::{BulkAction, BulkOptions};
 use super::correction::{Correction, CorrectionOptions};
 use super::migrate::MigrationTarget;
-use super::prediction;
+use super::prediction::{self, OnRepeat};
 use super::preview::SAMPLE_MAX;
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
@@ -34,6 +34,10 @@ pub(crate) struct Rerun {
     new_id: Option<String>,
     #[command(flatten)]
     correction: CorrectionOptions,
+    /// With --filter: what to do with an execution that needs consent, for example because finished work would run
+    /// again. Without it, a terminal asks; otherwise the default is run.
+    #[arg(long, value_enum, value_name = "CHOICE", requires = "filter", conflicts_with = "id")]
+    on_repeat: Option<OnRepeat>,
     /// Only report which results would be kept.
     #[arg(long)]
     dry_run: bool,
@@ -103,7 +107,13 @@ impl Rerun {
         let target =
             |version| MigrationTarget { version, at: None, drop_compensations: false, update_queued_tasks: false };
         let migration = self.version.as_deref().map(target);
-        let action = BulkAction { action: "rerun", from_step: Some(&self.from), migration, ..BulkAction::default() };
+        let action = BulkAction {
+            action: "rerun",
+            from_step: Some(&self.from),
+            migration,
+            on_repeat: self.on_repeat,
+            ..BulkAction::default()
+        };
         if self.dry_run || !self.bulk.is_unattended() {
             self.warn_of_repeats(&action, client, output).await?;
         }
