@@ -1,7 +1,8 @@
 //! Finds the executions whose due work does not happen, whatever the cause (decision 0484).
 //!
 //! It compares stored rows over time, and so does not depend on the loops that should handle them. Of a backlog, only
-//! the first row counts: a backlog that moves is not a stall.
+//! the first row counts: a backlog that moves is not a stall. On a read-only shard no backlog moves, so every due timer
+//! and every queued task counts.
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
@@ -99,6 +100,7 @@ fn publish(context: &Context, stalled: Vec<(String, String, Instant)>) {
 
 fn find_due_work(context: &Context, reader: &Reader<'_>, due: &mut Vec<DueWork>) -> Result<()> {
     let of_executions = find_split_decisions(reader, due).and(find_timers(context, reader, due));
+    let of_executions = of_executions.and(find_held_tasks(context, reader, due));
     of_executions.and(find_messages(reader, due)).and(find_schedule(context, reader, due))
 }
 
@@ -126,10 +128,11 @@ fn find_split_decisions(reader: &Reader<'_>, due: &mut Vec<DueWork>) -> Result<(
 /// Adds the oldest timer of each execution that has fired without an effect, and the next timer to fire.
 fn find_timers(context: &Context, reader: &Reader<'_>, due: &mut Vec<DueWork>) -> Result<()> {
     let (mut oldest, mut rows, now_ms) = (BTreeMap::new(), 0, context.group.now_ms());
+    let is_held = context.is_read_only();
     let scanned = reader.scan(&table::timers_before(now_ms), |key, _| {
         let Some(timer) = Timer::from_key(key) else { return ControlFlow::Continue(()) };
         rows += 1;
-        let goes_on = rows < ROWS_MAX && context.timers.has_fired(&timer);
+        let goes_on = rows < ROWS_MAX && (is_held || context.timers.has_fired(&timer));
         if context.timers.due_ms(&timer) < now_ms {
             oldest.entry(Arc::clone(&timer.unit.execution_id)).or_insert(timer);
         }
@@ -143,6 +146,24 @@ fn find_timers(context: &Context, reader: &Reader<'_>, due: &mut Vec<DueWork>) -
         DueWork { identity: timer.key(), execution_id: id.to_string(), cause }
     }));
     scanned.map_err(of_storage)
+}
+
+/// Adds a queued task of each execution, if the shard dispatches none because it is read-only.
+fn find_held_tasks(context: &Context, reader: &Reader<'_>, due: &mut Vec<DueWork>) -> Result<()> {
+    if !context.is_read_only() {
+        return Ok(());
+    }
+    let mut first = BTreeMap::new();
+    for (key, _) in reader.range(&table::all_ready(), ROWS_MAX).map_err(of_storage)? {
+        let Some((.., task)) = table::ready_parts(&key) else { continue };
+        first.entry(task.execution_id).or_insert((key, task.unit));
+    }
+    due.extend(first.into_iter().map(|(id, (key, unit))| DueWork {
+        identity: key.to_vec(),
+        execution_id: id.to_string(),
+        cause: format!("the task of {unit} cannot be dispatched"),
+    }));
+    Ok(())
 }
 
 fn find_messages(reader: &Reader<'_>, due: &mut Vec<DueWork>) -> Result<()> {
