@@ -52,7 +52,7 @@ const INVALID_HANDSHAKES: [InvalidHandshake; 6] = [
     InvalidHandshake {
         what: "that does not know the format of the cluster",
         change: |hello| hello.format = 0,
-        answer: "node 7 (version 0.0.1) supports formats up to 1, but the cluster has format 5: \
+        answer: "node 7 (version 0.0.1) supports formats up to 1, but the cluster has format 6: \
                  start it with a newer version",
     },
 ];
