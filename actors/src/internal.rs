@@ -14,6 +14,7 @@ pub use crate::engine::clock::TimeWarning;
 pub use crate::engine::limits::{LimitEditor, check_limit_count};
 pub use crate::engine::open::EngineOptions;
 pub use crate::engine::query_change::QueryChange;
+pub use crate::engine::reports::Coverage;
 pub use crate::engine::schedules::ScheduleScope;
 pub use crate::engine::stream::ExecutionStream;
 pub use crate::execution::function_update::FunctionUpdate;

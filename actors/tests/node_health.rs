@@ -117,6 +117,31 @@ async fn only_new_executions_are_refused_when_all_disks_are_full() {
     cluster.end().await;
 }
 
+#[tokio::test(start_paused = true)]
+async fn problems_lists_every_execution_that_a_read_only_shard_holds() {
+    let cluster = Cluster::start(1, settings(1)).await;
+    let node = cluster.node(1);
+    deploy(node, NAP).await;
+    deploy(node, WORK).await;
+    for (number, id) in ids(12).iter().enumerate() {
+        assert!(begin(node, start(if number < 9 { "nap" } else { "work" }, id, r#"{"for":"20s"}"#)).await);
+    }
+    let stalled = async |count| {
+        let problems = node.problems(ListExecutions::default().into(), None).await.unwrap();
+        let group = problems.groups.iter().find(|group| group.kind == "stalled" && group.count == count)?;
+        Some((group.at_least, problems.read_only_shards.clone()))
+    };
+    cluster.disk(1, 99);
+    // The report says that it is partial before the stall timeout has passed.
+    eventually("the warning", async || stalled(0).await.filter(|found| *found == (true, vec![0]))).await;
+    // Time is paused, so this wait for the stall timeout costs nothing.
+    assert_eq!(node.wait("x0", Duration::from_secs(100)).await.unwrap().summary.status, "RUNNING");
+    eventually("all held executions", async || stalled(12).await).await;
+    cluster.disk(1, 10);
+    eventually("the end of the stalls", async || stalled(0).await.filter(|found| *found == (false, vec![]))).await;
+    cluster.end().await;
+}
+
 fn result(token: String) -> Complete {
     Complete { token, output: json("1"), ..Complete::default() }
 }

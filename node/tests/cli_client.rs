@@ -254,7 +254,7 @@ fn list_follows_cursors() {
         "ID  WORKFLOW  STATUS   CREATED               ERROR\n\
          a   w 1.0.0   RUNNING  1970-01-01 00:00:00Z  NO_STOCK\n"
     );
-    assert_eq!(server.seen()[0].path, "/v1/executions?status=running&limit=1");
+    assert_eq!(server.seen()[0].path, "/v1/executions?status=running&limit=1&partial=true");
     let (out, _, _) = server.orbit(&["list", "--all"]);
     assert_eq!(out.lines().count(), 3, "{out}");
     let (out, _, _) = server.orbit(&["list", "--all", "--output", "json"]);

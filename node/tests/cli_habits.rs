@@ -259,7 +259,10 @@ fn list_sends_several_statuses_in_one_request() {
     against(&server, "list --status failed");
     against(&server, "list --status failed,paused --status running");
     let paths: Vec<_> = server.seen().into_iter().map(|seen| seen.path).collect();
-    assert_eq!(paths, ["/v1/executions?status=failed", "/v1/executions?statuses=failed%2Cpaused%2Crunning"]);
+    assert_eq!(
+        paths,
+        ["status=failed", "statuses=failed%2Cpaused%2Crunning"].map(|it| format!("/v1/executions?{it}&partial=true"))
+    );
     assert_eq!(against(&server, "list --status failed --cursor 00").2, 1);
     assert_eq!(against(&server, "list --status failed,paused --cursor 00").2, 2);
 }

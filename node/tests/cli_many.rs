@@ -160,6 +160,6 @@ fn list_filters_by_attributes_and_prints_them() {
     let (out, err, code) = server.orbit(&["list", "--attr", "customer=c 1", "--attr", "n=12"]);
     assert_eq!((err.as_str(), code), ("", 0));
     assert!(out.contains("ATTRIBUTES") && out.contains("customer=c 1 n=12"), "{out}");
-    assert_eq!(server.seen()[0].path, "/v1/executions?attr.customer=c+1&attr.n=12");
+    assert_eq!(server.seen()[0].path, "/v1/executions?attr.customer=c+1&attr.n=12&partial=true");
     assert_eq!(server.orbit(&["list", "--attr", "customer"]).2, 2);
 }

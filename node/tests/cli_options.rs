@@ -205,3 +205,13 @@ fn bench_measures_each_variant() {
     let has_limit: Vec<_> = reports.iter().map(|report| report["what"].as_str().unwrap().contains("limit")).collect();
     assert_eq!(has_limit, [false, true], "{out}");
 }
+
+#[test]
+fn a_table_works_with_a_node_that_does_not_know_partial_reports() {
+    let server = Fake::new(|seen| match seen.path.contains("partial") {
+        true => refusal(400, "INVALID_REQUEST", "unknown query parameter `partial`"),
+        false => ok(r#"{"batches": []}"#),
+    });
+    assert_eq!(server.orbit(&["batches"]).2, 0);
+    assert_eq!(server.seen().len(), 2);
+}

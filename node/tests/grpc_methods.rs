@@ -87,14 +87,14 @@ async fn grpc_serves_units_runs_workers_queues_and_metrics() {
     let workers = client.list_workers(ListWorkersRequest {}).await.unwrap().into_inner().workers;
     assert_eq!((workers[0].worker_id.as_str(), workers[0].contracts[0].task_name.as_str()), ("w", "work"));
 
-    let queue = client.list_queues(ListQueuesRequest {}).await.unwrap().into_inner().queues.remove(0);
+    let queue = client.list_queues(ListQueuesRequest::default()).await.unwrap().into_inner().queues.remove(0);
     assert_eq!((queue.task_name.as_str(), queue.workers), ("work", 1));
     let mut over_http = get(&node, "/v1/queues").await;
     over_http["queues"][0]["oldest_age_ms"] = 0.into();
     let queue = json!({"task_name": "work", "contract_version": "1.0.0", "backlog": queue.backlog, "at_least": false,
         "oldest_age_ms": 0, "workers": 1, "free_slots": 0, "running": 0, "oldest_running_ms": 0, "limited": 0,
         "oldest_limited_ms": 0});
-    assert_eq!(over_http, json!({"queues": [queue], "unreachable_nodes": []}));
+    assert_eq!(over_http, json!({"queues": [queue], "unreachable_nodes": [], "unavailable_shards": []}));
     let metrics = client.get_metrics(GetMetricsRequest {}).await.unwrap().into_inner().text;
     assert!(metrics.contains("route=\"/orbit.api.v1.OrbitService/ListQueues\"} 1"), "{metrics}");
     node.server.stop().await.unwrap();

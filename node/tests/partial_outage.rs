@@ -30,6 +30,46 @@ fn shards_that_need(nodes: &[NodeProcess]) -> Vec<usize> {
     (0..SHARDS).filter(needs_them).collect()
 }
 
+/// Checks the reports of a node that can read the execution `id`, but not the `lost` shards.
+fn assert_partial_reports(node: &NodeProcess, id: &str, lost: &[usize]) {
+    let get = |path: &str| Ask::new("GET", &format!("/v1/{path}")).send(node.http);
+    let run = |arguments: &str| node.client(arguments).output().unwrap();
+    // Each request waits for the lost shards, so send them together.
+    std::thread::scope(|scope| {
+        for path in ["executions", "executions:count", "problems", "queues", "batches", "workflows/one/1.0.0/steps"] {
+            scope.spawn(move || assert_eq!(get(path).code(), "NO_LEADER", "{path}"));
+            scope.spawn(move || {
+                let report = get(&format!("{path}?partial=true")).json();
+                assert_eq!(report["unavailable_shards"], json!(lost), "{path}: {report}");
+            });
+        }
+        for (arguments, shown) in [
+            ("list", id),
+            ("list --count", "1"),
+            ("list --all -o json --partial", "unavailable_shards"),
+            ("list -o json", "NO_LEADER"),
+            ("problems -o json --partial", "groups"),
+            ("problems", ""),
+            ("queues", ""),
+            ("batches", ""),
+            ("steps one", ""),
+        ] {
+            scope.spawn(move || {
+                let output = run(arguments);
+                assert_eq!(output.status.code(), Some(1), "{arguments}: {output:?}");
+                assert!(String::from_utf8_lossy(&output.stdout).contains(shown), "{arguments}: {output:?}");
+                let is_partial = String::from_utf8_lossy(&output.stderr).contains("the report is partial");
+                assert_eq!(is_partial, shown != "NO_LEADER", "{arguments}: {output:?}");
+            });
+        }
+        for (filter, code) in [(json!({"since": 0}), "NO_LEADER"), (json!({"partial": true}), "INVALID_REQUEST")] {
+            let batch = Ask::new("POST", "/v1/executions:batch");
+            let batch = batch.json(&json!({"action": "delete", "filter": filter}).to_string());
+            scope.spawn(move || assert_eq!(batch.send(node.http).code(), code));
+        }
+    });
+}
+
 #[test]
 fn a_node_that_serves_some_shards_is_ready_and_lists_the_unavailable_ones() {
     let mut nodes = [(); 5].map(|()| NodeProcess::new());
@@ -59,6 +99,7 @@ fn a_node_that_serves_some_shards_is_ready_and_lists_the_unavailable_ones() {
     let shard_of = |id: &str| usize::from(slot_of(id.as_bytes())) * SHARDS / usize::from(SLOTS);
     let id = (0..100).map(|number| format!("x{number}")).find(|id| !lost.contains(&shard_of(id))).unwrap();
     nodes[0].cli(&format!("start one --id {id} --wait --retry-for 60s")).unwrap();
+    assert_partial_reports(&nodes[0], &id, &lost);
 
     nodes[3].start("server", &settings);
     for node in &nodes[..4] {

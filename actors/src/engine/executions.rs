@@ -102,7 +102,7 @@ impl EngineCore {
     pub async fn count_groups(&self, query: &ExecutionQuery, by: GroupBy) -> Result<pb::CountExecutionsResponse> {
         if by.is_empty() {
             let (count, at_least) = self.count_matching(query).await?;
-            return Ok(pb::CountExecutionsResponse { count, at_least, groups: Vec::new() });
+            return Ok(pb::CountExecutionsResponse { count, at_least, ..Default::default() });
         }
         self.router()?.count_groups(query, by).await
     }

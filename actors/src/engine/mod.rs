@@ -57,6 +57,7 @@ pub(crate) mod query_change;
 mod redrive;
 mod replica_manager;
 mod reply;
+pub(crate) mod reports;
 mod rerun;
 mod rerun_chain;
 mod rerun_report;

@@ -3,6 +3,7 @@
 //! - `client`: [`ShardClient`], the interface to one shard; `reads` and `wait` add the basic reads of an execution
 //! - `replicas`: the replicas on this node; `leaders`: the leaders of the other shards
 //! - `shard_read`: runs a read on local replicas or on leaders; `stream`: serves live streams
+//! - `partial`: lets a report leave out unavailable shards
 //! - `read_cancellation`: stops a forwarded read whose caller has left
 //! - `refresh`: the quorum read that unauthenticated requests share
 //! - `forward`: finds the leader and retries; `leader`: handles a request there; `wire`: its protobuf form
@@ -37,6 +38,7 @@ mod function;
 pub(crate) mod golden;
 mod leader;
 mod leaders;
+pub(crate) mod partial;
 mod read_cancellation;
 mod reads;
 mod refresh;

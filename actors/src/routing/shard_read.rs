@@ -16,7 +16,7 @@ use serde::de::DeserializeOwned;
 use tokio::time::Instant;
 
 use super::read_cancellation::CancelOnDrop;
-use super::{LocalReplica, Router, ShardClient};
+use super::{LocalReplica, Router, ShardClient, partial};
 use crate::budget::parse_within_budget;
 use crate::error::{Code, Error, Result};
 use crate::failure::{not_leader, shutting_down, unexpected_response};
@@ -113,7 +113,7 @@ struct Targets {
 }
 
 impl Router {
-    /// Reads all shards. The outputs cover each shard exactly once.
+    /// Reads all shards. The outputs cover each shard exactly once, except those that a [`partial`] report omits.
     pub(crate) async fn scatter<R: ScatterRead>(self: &Arc<Self>, read: R) -> Result<Vec<R::Output>> {
         self.scatter_to(0..self.shard_count(), read).await
     }
@@ -126,6 +126,7 @@ impl Router {
     ) -> Result<Vec<R::Output>> {
         debug_assert!(self.reads.0.contains_key(R::NAME), "the read {} is not registered", R::NAME);
         let (mut pending, mut outputs, mut until) = (Vec::from_iter(shards), Vec::new(), None);
+        pending.retain(|shard| !partial::omits(*shard));
         loop {
             let Targets { local, remote, leaderless } = self.targets(pending);
             pending = leaderless;

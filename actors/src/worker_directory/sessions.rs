@@ -19,7 +19,7 @@ use crate::api::{Register, WorkerSummary};
 use crate::dispatch::{ListPart, ResultCounts};
 use crate::error::Result;
 use crate::id::ShardId;
-use crate::routing::wire;
+use crate::routing::{partial, wire};
 
 /// Interval between reports of live sessions.
 const LIVENESS_INTERVAL: Duration = Duration::from_secs(2);
@@ -169,7 +169,13 @@ impl WorkerDirectory {
 
     /// The sessions of all nodes that take tasks, with their idle slots, and the nodes that did not respond.
     pub(super) async fn all_sessions(&self) -> (Vec<Register>, Vec<u64>) {
-        let responses = self.call_each(self.holdings_calls(None), |_| self.peers.leader_timeout()).await;
+        // A partial report has already waited for the shards of a silent node.
+        let is_partial = partial::is_allowed();
+        let timeout = |node| match is_partial && self.peers.health.is_silent(node) {
+            true => Duration::ZERO,
+            false => self.peers.leader_timeout(),
+        };
+        let responses = self.call_each(self.holdings_calls(None), timeout).await;
         let ((mut sessions, unreachable), drained) =
             (self.with_local_sessions(responses), self.dispatcher.drained_workers());
         sessions.retain(|session| !drained.contains(&session.worker_id));

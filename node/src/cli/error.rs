@@ -29,6 +29,8 @@ pub(crate) enum Error {
     NotCompleted { id: String, status: String, why: String },
     #[error("OUTCOME_UNKNOWN: {message}; the request may have been applied: {next}")]
     OutcomeUnknown { message: String, next: String },
+    #[error("NO_LEADER: the report is partial; it omits these shards: {0}. `orbit cluster` shows which nodes are down")]
+    PartialReport(String),
     #[error("NO_REPLY: {0}")]
     NoReply(String),
     #[error("STILL_NULL: {query} of {id} was still null after {waited}; wait longer, or check `orbit show {id}`")]

@@ -6,7 +6,7 @@ use orbit_wire::api as pb;
 use serde::{Deserialize, Serialize};
 
 use super::scan::{Scan, ScanRequest};
-use crate::api::query::{ExecutionQuery, GroupBy};
+use crate::api::query::{ExecutionQuery, GroupBy, ProblemKind};
 use crate::error::Result;
 use crate::routing::{ReadRegistry, Router};
 use crate::storage::read::problems::counts::{GroupCounts, Matches, ProblemCounts, StepCounts};
@@ -54,7 +54,13 @@ impl Router {
         let replaced = self.replaced_children(&recent, None).await?;
         let prepared = self.with_workers(ExecutionQuery { explain: true, ..query }, replaced).await;
         let parts = self.scan(&prepared, CountProblems { failed_since_ms }).await?;
-        Ok(ProblemCounts::merge(parts, prepared.unreachable_nodes.clone()))
+        let mut problems = ProblemCounts::merge(parts, prepared.unreachable_nodes.clone());
+        let read_only = (0..self.shard_count()).filter(|shard| self.shard_at(*shard).is_read_only());
+        problems.read_only_shards = read_only.map(u32::from).collect();
+        for group in problems.groups.iter_mut().filter(|group| group.kind == ProblemKind::Stalled.name()) {
+            group.at_least |= !problems.read_only_shards.is_empty();
+        }
+        Ok(problems)
     }
 
     /// The ids of the matches, newest first, and true if some may be missing.

@@ -4,7 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use orbit_actors::api::{ListExecutions, StatusWord};
-use orbit_actors::internal::{Comparison, Conditions, ExecutionQuery, GroupBy, ProblemFilter, SCHEDULE_ATTRIBUTE};
+use orbit_actors::internal::{
+    Comparison, Conditions, Coverage, ExecutionQuery, GroupBy, ProblemFilter, SCHEDULE_ATTRIBUTE,
+};
 use orbit_wire::api as pb;
 use serde::de::{self, Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
 use workflow::internal::parse_rfc3339_ms;
@@ -20,7 +22,7 @@ const STEP: &str = "$step";
 const FINISHED_SINCE: &str = "$finished_since";
 
 /// The keys of a filter over HTTP.
-const NAMES: [&str; 22] = [
+const NAMES: [&str; 23] = [
     "status",
     "statuses",
     "workflow",
@@ -43,6 +45,7 @@ const NAMES: [&str; 22] = [
     "step",
     "finished_since",
     "compare",
+    "partial",
 ];
 
 /// The filter of an HTTP request, with its values still as text.
@@ -64,6 +67,7 @@ pub(super) struct Filter {
     oldest_first: Option<String>,
     explain: Option<String>,
     group_by: Option<String>,
+    partial: Option<String>,
     attributes: BTreeMap<String, String>,
     pub(super) limit: Option<Number>,
     pub(super) cursor: Option<String>,
@@ -75,6 +79,11 @@ impl Filter {
             None => Ok(()),
             Some(_) => Err(E::custom(format_args!("duplicate field `attr.{name}`"))),
         }
+    }
+
+    /// Removes `partial`, which only a list or a count may have.
+    pub(super) fn take_coverage(&mut self) -> Result<Coverage> {
+        flag("partial", self.partial.take().as_deref()).map(Coverage::of_flag)
     }
 
     /// The query of a list.
@@ -103,6 +112,7 @@ impl Filter {
             ("oldest_first", "list", self.oldest_first),
             ("explain", "list", self.explain),
             ("group_by", "count", self.group_by),
+            ("partial", "list or a count", self.partial),
         ];
         if let Some((name, operation, _)) = options.iter().find(|(.., value)| value.is_some()) {
             return Err(Error::invalid(format!("`{name}` applies only to a {operation}; remove it")));
@@ -268,6 +278,7 @@ impl<'de> Visitor<'de> for Reader {
                 "oldest_first" => filter.oldest_first = optional()?,
                 "explain" => filter.explain = optional()?,
                 "group_by" => filter.group_by = optional()?,
+                "partial" => filter.partial = optional()?,
                 "cursor" => filter.cursor = optional()?,
                 "limit" => filter.limit = members.next_value()?,
                 "attr" | "compare" => {

@@ -2,6 +2,7 @@
 
 pub(crate) mod filter;
 pub(crate) mod help;
+pub(crate) mod partial;
 pub(crate) mod remote;
 pub(crate) mod secret;
 pub(crate) mod source;

@@ -25,7 +25,7 @@ pub(crate) struct Remote {
     credentials: Credentials,
     /// Maximum time to retry a request while no node can accept it.
     #[arg(long, default_value = "5s", value_parser = duration, value_name = "DURATION", help_heading = GLOBAL_OPTIONS)]
-    retry_for: Duration,
+    pub(super) retry_for: Duration,
     /// Output format.
     #[arg(short, long, value_enum, default_value_t = OutputFormat::Table, help_heading = GLOBAL_OPTIONS)]
     pub(crate) output: OutputFormat,

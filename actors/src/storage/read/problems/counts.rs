@@ -90,7 +90,7 @@ impl GroupCounts {
         let mut groups: Vec<_> = counts.into_iter().filter(|_| !by.is_empty()).map(group).collect();
         groups.sort_by_key(|group| Reverse(group.count));
         groups.truncate(GROUPS_MAX);
-        pb::CountExecutionsResponse { count, at_least, groups }
+        pb::CountExecutionsResponse { count, at_least, groups, ..Default::default() }
     }
 }
 
@@ -126,7 +126,7 @@ impl StepCounts {
             part.steps.into_iter().for_each(|(step, Proto(count))| sum.add(step, count.executions, count.stuck));
         }
         let steps = sum.steps.into_iter().map(|(step, Proto(count))| pb::StepCount { step, ..count }).collect();
-        pb::CountStepsResponse { steps, executions: sum.executions, at_least: sum.at_least }
+        pb::CountStepsResponse { steps, executions: sum.executions, at_least: sum.at_least, ..Default::default() }
     }
 }
 
@@ -192,7 +192,14 @@ impl ProblemCounts {
         let waiters = parts.iter_mut().flat_map(|part| std::mem::take(&mut part.limit_backlogs));
         let limit_backlogs = limit_backlogs::merge(waiters.map(|one| one.0).collect());
         let other_stalls = other_stalls::oldest(parts.into_iter().flat_map(|part| part.other_stalls).map(|one| one.0));
-        pb::ListProblemsResponse { groups: groups.into(), unreachable_nodes, as_of_ms, other_stalls, limit_backlogs }
+        pb::ListProblemsResponse {
+            groups: groups.into(),
+            unreachable_nodes,
+            as_of_ms,
+            other_stalls,
+            limit_backlogs,
+            ..Default::default()
+        }
     }
 }
 

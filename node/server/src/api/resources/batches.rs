@@ -3,7 +3,7 @@
 use axum::http::StatusCode;
 use axum::response::Response;
 use orbit_actors::api::{BatchAction, BatchFault, BatchStarted};
-use orbit_actors::internal::{BATCH_IDS_MAX, BatchDetails, BatchRequest, OnRepeat, RecoveryAction};
+use orbit_actors::internal::{BATCH_IDS_MAX, BatchDetails, BatchRequest, Coverage, OnRepeat, RecoveryAction};
 use orbit_wire::api as pb;
 use serde::{Deserialize, Serialize};
 use workflow::value::Payload;
@@ -425,11 +425,12 @@ async fn list(service: Service, request: pb::ListBatchesRequest) -> Result<pb::L
     if request.cursor.as_ref().is_some_and(|cursor| uuid::Uuid::try_parse(cursor).is_err()) {
         return Err(Error::invalid("invalid cursor for this list; start again without one"));
     }
-    let found = service.engine().batches(request.cursor, limit + 1, service.visible_workflows().await?).await?;
+    let report = service.engine().batches(request.cursor, limit + 1, service.visible_workflows().await?);
+    let (found, unavailable_shards) = service.engine().report(Coverage::of_flag(request.partial), report).await?;
     let has_more = found.len() > limit;
     let batches: Vec<_> = found.into_iter().take(limit).map(batch_message).collect();
     let next_cursor = batches.last().filter(|_| has_more).map(|last| last.batch_id.clone());
-    Ok(pb::ListBatchesResponse { batches, next_cursor })
+    Ok(pb::ListBatchesResponse { batches, next_cursor, unavailable_shards })
 }
 
 pub(crate) async fn get(service: &Service, id: &str) -> Result<BatchDetails> {

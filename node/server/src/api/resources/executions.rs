@@ -3,7 +3,7 @@
 use axum::http::StatusCode;
 use axum::response::Response;
 use orbit_actors::api::{ExecutionState, StartExecution, Started, Summary};
-use orbit_actors::internal::{ExecutionQuery, ExplainedPage, GroupBy, RecoveryReport, StartTime};
+use orbit_actors::internal::{Coverage, ExecutionQuery, ExplainedPage, GroupBy, RecoveryReport, StartTime};
 use orbit_wire::api as pb;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -108,6 +108,7 @@ pub(super) fn register(registry: &mut Registry<Service>) {
         "at_step",
         "finished_since",
         "compare",
+        "partial",
     ];
     let list = &[
         "status",
@@ -130,6 +131,7 @@ pub(super) fn register(registry: &mut Registry<Service>) {
         "at_step",
         "finished_since",
         "compare",
+        "partial",
     ];
     registry
         .add_http(&START, start_http)
@@ -263,6 +265,8 @@ struct PageBody {
     #[serde(skip_serializing_if = "Option::is_none")]
     next_cursor: Option<String>,
     as_of_ms: u64,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    unavailable_shards: Vec<u32>,
 }
 
 #[derive(Serialize)]
@@ -280,12 +284,20 @@ fn to_json(messages: &[impl prost::Name]) -> Result<Vec<Value>> {
 }
 
 async fn list_http(service: Service, call: Call) -> Result<Response> {
-    let filter: Filter = call.query()?;
+    let mut filter: Filter = call.query()?;
     let limit = filter.limit.map(|limit| limit.0);
-    let ExplainedPage { executions, next_cursor, as_of_ms } = list(&service, filter.list_query()?, limit).await?;
+    let coverage = filter.take_coverage()?;
+    let report = list(&service, filter.list_query()?, limit);
+    let (page, unavailable_shards) = service.engine().report(coverage, report).await?;
+    let ExplainedPage { executions, next_cursor, as_of_ms } = page;
     let executions =
         executions.into_iter().map(|(summary, problems)| Ok(SummaryBody { summary, problems: to_json(&problems)? }));
-    response::ok(&PageBody { executions: executions.collect::<Result<_>>()?, next_cursor, as_of_ms })
+    response::ok(&PageBody {
+        executions: executions.collect::<Result<_>>()?,
+        next_cursor,
+        as_of_ms,
+        unavailable_shards,
+    })
 }
 
 async fn list_grpc(service: Service, request: pb::ListExecutionsRequest) -> Result<pb::ListExecutionsResponse> {
@@ -306,10 +318,16 @@ async fn list_grpc(service: Service, request: pb::ListExecutionsRequest) -> Resu
     };
     let mut query = filter::from_message(filter, &request.statuses)?;
     (query.filter.cursor, query.oldest_first, query.explain) = (request.cursor, request.oldest_first, request.explain);
-    let page = list(&service, query, request.limit.map(u64::from)).await?;
+    let report = list(&service, query, request.limit.map(u64::from));
+    let (page, unavailable_shards) = service.engine().report(Coverage::of_flag(request.partial), report).await?;
     let message = |(summary, problems)| Ok(pb::ExecutionSummary { problems, ..state::summary(&summary)? });
     let executions = page.executions.into_iter().map(message).collect::<Result<_>>()?;
-    Ok(pb::ListExecutionsResponse { executions, next_cursor: page.next_cursor, as_of_ms: page.as_of_ms })
+    Ok(pb::ListExecutionsResponse {
+        executions,
+        next_cursor: page.next_cursor,
+        as_of_ms: page.as_of_ms,
+        unavailable_shards,
+    })
 }
 
 pub(crate) async fn count(
@@ -321,15 +339,19 @@ pub(crate) async fn count(
 }
 
 async fn count_http(service: Service, call: Call) -> Result<Response> {
-    let filter: Filter = call.query()?;
+    let mut filter: Filter = call.query()?;
+    let coverage = filter.take_coverage()?;
     if filter.limit.is_some() || filter.cursor.is_some() {
         return Err(Error::invalid("a count is not paginated; remove `limit` and `cursor`"));
     }
     let (query, by) = filter.count_query()?;
-    let counted = count(&service, query, by).await?;
+    let (counted, unavailable_shards) = service.engine().report(coverage, count(&service, query, by)).await?;
     let mut body = json!({"count": counted.count});
     if counted.at_least {
         body["at_least"] = true.into();
+    }
+    if !unavailable_shards.is_empty() {
+        body["unavailable_shards"] = unavailable_shards.into();
     }
     if !by.is_empty() {
         body["groups"] = to_json(&counted.groups)?.into();
@@ -339,7 +361,9 @@ async fn count_http(service: Service, call: Call) -> Result<Response> {
 
 async fn count_grpc(service: Service, request: pb::CountExecutionsRequest) -> Result<pb::CountExecutionsResponse> {
     let query = filter::from_message(request.filter.unwrap_or_default(), &request.statuses)?;
-    count(&service, query, filter::group_by(request.group_by.iter().map(String::as_str))?).await
+    let report = count(&service, query, filter::group_by(request.group_by.iter().map(String::as_str))?);
+    let (counted, unavailable_shards) = service.engine().report(Coverage::of_flag(request.partial), report).await?;
+    Ok(pb::CountExecutionsResponse { unavailable_shards, ..counted })
 }
 
 pub(crate) async fn show(service: &Service, id: &str, run: Option<u32>) -> Result<ExecutionState> {

@@ -1,6 +1,7 @@
 //! Overviews of where executions are stuck: by kind of problem, by step, and over time.
 
 use orbit_actors::api::ListExecutions;
+use orbit_actors::internal::Coverage;
 use orbit_wire::api as pb;
 
 use crate::api::{Registry, Service, validate};
@@ -50,14 +51,18 @@ pub(super) fn register(registry: &mut Registry<Service>) {
 async fn list(service: Service, request: pb::ListProblemsRequest) -> Result<pb::ListProblemsResponse> {
     let filter = ListExecutions { workflow: request.workflow, ..ListExecutions::default() };
     let query = service.scoped_query(filter.into()).await?;
-    Ok(service.engine().problems(query, request.failed_since_ms).await?)
+    let report = service.engine().problems(query, request.failed_since_ms);
+    let (problems, unavailable_shards) = service.engine().report(Coverage::of_flag(request.partial), report).await?;
+    Ok(pb::ListProblemsResponse { unavailable_shards, ..problems })
 }
 
 async fn count_steps(service: Service, request: pb::CountStepsRequest) -> Result<pb::CountStepsResponse> {
     validate::name("name", &request.name)?;
     validate::name("version", &request.version)?;
     service.check_workflow(&request.name)?;
-    Ok(service.engine().count_steps(request.name, request.version).await?)
+    let report = service.engine().count_steps(request.name, request.version);
+    let (counts, unavailable_shards) = service.engine().report(Coverage::of_flag(request.partial), report).await?;
+    Ok(pb::CountStepsResponse { unavailable_shards, ..counts })
 }
 
 async fn activity(service: Service, request: pb::GetActivityRequest) -> Result<pb::GetActivityResponse> {

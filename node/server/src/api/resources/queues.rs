@@ -1,6 +1,7 @@
 //! Task queues.
 
 use orbit_actors::api::QueueSummary;
+use orbit_actors::internal::Coverage;
 use orbit_wire::api as pb;
 
 use crate::api::{Registry, Service};
@@ -23,10 +24,11 @@ pub(super) fn register(registry: &mut Registry<Service>) {
     registry.add(&LIST, list);
 }
 
-async fn list(service: Service, _: pb::ListQueuesRequest) -> Result<pb::ListQueuesResponse> {
-    let found = service.engine().queues().await?;
+async fn list(service: Service, request: pb::ListQueuesRequest) -> Result<pb::ListQueuesResponse> {
+    let report = service.engine().queues();
+    let (found, unavailable_shards) = service.engine().report(Coverage::of_flag(request.partial), report).await?;
     let queues = found.queues.into_iter().map(queue_message).collect();
-    Ok(pb::ListQueuesResponse { queues, unreachable_nodes: found.unreachable_nodes })
+    Ok(pb::ListQueuesResponse { queues, unreachable_nodes: found.unreachable_nodes, unavailable_shards })
 }
 
 fn queue_message(queue: QueueSummary) -> pb::QueueSummary {

@@ -5,6 +5,7 @@ use orbit_client::{Call, Client};
 use serde::Deserialize;
 
 use crate::cli::Error;
+use crate::cli::args::partial::PartialOption;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::output::{Output, table, time};
 
@@ -17,6 +18,8 @@ pub(crate) struct Batches {
     /// Cursor returned with the previous page.
     #[arg(long)]
     cursor: Option<String>,
+    #[command(flatten)]
+    partial: PartialOption,
     #[command(flatten)]
     remote: Remote,
 }
@@ -42,7 +45,9 @@ impl RemoteCommand for Batches {
 
     async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
         let call = Call::get(["v1", "batches"]).query("limit", self.limit).query("cursor", self.cursor.as_ref());
-        self.remote.show(&client.send(&call).await?, output, print)
+        let report = self.partial.report(client, &self.remote);
+        self.remote.show(&report.send(&call).await?, output, print)?;
+        report.finish()
     }
 }
 

@@ -7,6 +7,7 @@ use serde_json::value::RawValue;
 
 use super::problems::{self, Problem};
 use crate::cli::Error;
+use crate::cli::args::partial::{PartialOption, Report};
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::{help, values};
 use crate::cli::output::{Output, OutputFormat, table, time, wording};
@@ -85,6 +86,8 @@ pub(crate) struct List {
     #[arg(long)]
     all: bool,
     #[command(flatten)]
+    partial: PartialOption,
+    #[command(flatten)]
     remote: Remote,
 }
 
@@ -110,6 +113,8 @@ struct Joined {
     #[serde(skip_serializing_if = "Option::is_none")]
     next_cursor: Option<String>,
     as_of_ms: u64,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    unavailable_shards: Vec<u32>,
 }
 
 /// The part of a summary that `explain` adds.
@@ -169,12 +174,12 @@ impl List {
         self.unindexed_filters().into_iter().fold(call, |call, (name, value)| call.query(name, value))
     }
 
-    async fn page(&self, client: &Client, cursor: Option<&String>, limit: Option<u32>) -> Result<Response, Error> {
+    async fn page(&self, report: &Report<'_>, cursor: Option<&String>, limit: Option<u32>) -> Result<Response, Error> {
         let call = self
             .call("executions", limit)
             .query("oldest_first", self.oldest_first.then_some("true"))
             .query("explain", self.explain.then_some("true"));
-        client.send(&call.query("cursor", cursor)).await.map_err(|error| match error {
+        report.send(&call.query("cursor", cursor)).await.map_err(|error| match error {
             // If several statuses were given, report an invalid cursor as a usage error, so that the exit code is the
             // same as in earlier releases.
             client::Error::Refused(refusal)
@@ -186,7 +191,7 @@ impl List {
         })
     }
 
-    fn show(&self, page: ExecutionPage, output: &mut Output) -> Result<(), Error> {
+    fn show(&self, page: ExecutionPage, report: &Report<'_>, output: &mut Output) -> Result<(), Error> {
         if self.remote.output == OutputFormat::Table {
             let is_empty = page.executions.is_empty() && page.next_cursor.is_none();
             match self.explain || self.stuck || self.problem.is_some() {
@@ -201,7 +206,12 @@ impl List {
             }
             return Ok(());
         }
-        let joined = Joined { executions: page.executions, next_cursor: page.next_cursor, as_of_ms: page.as_of_ms };
+        let joined = Joined {
+            executions: page.executions,
+            next_cursor: page.next_cursor,
+            as_of_ms: page.as_of_ms,
+            unavailable_shards: report.omitted(),
+        };
         let text = serde_json::to_string(&joined).map_err(|error| Error::System(error.to_string()))?;
         self.remote.show_text(self.remote.output, &text, output);
         Ok(())
@@ -214,7 +224,8 @@ impl RemoteCommand for List {
     }
 
     async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
-        let listed = self.list(client, output).await;
+        let report = self.partial.report(client, &self.remote);
+        let listed = self.list(&report, output).await.and_then(|()| report.finish());
         let is_guess = |status: &String| STUCK_STATUSES.iter().any(|guess| status.eq_ignore_ascii_case(guess));
         if self.status.iter().any(is_guess) {
             return listed.map_err(|error| error.with_hint("INVALID_REQUEST", help::STUCK));
@@ -224,18 +235,18 @@ impl RemoteCommand for List {
 }
 
 impl List {
-    async fn list(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
+    async fn list(&self, report: &Report<'_>, output: &mut Output) -> Result<(), Error> {
         if self.count || !self.group_by.is_empty() {
             let fields = (!self.group_by.is_empty()).then(|| self.group_by.join(","));
-            let response = client.send(&self.call("executions:count", None).query("group_by", fields)).await?;
+            let response = report.send(&self.call("executions:count", None).query("group_by", fields)).await?;
             return self.remote.show(&response, output, print_counts);
         }
         let limit = self.limit.or(self.all.then_some(PAGE_SIZE_MAX));
-        let response = self.page(client, self.cursor.as_ref(), limit).await?;
+        let response = self.page(report, self.cursor.as_ref(), limit).await?;
         let compares = self.attributes.iter().any(|(name, _)| name.contains('.'));
         if !self.all && !compares && self.unindexed_filters().iter().all(|(_, value)| value.is_none()) {
             match self.remote.output {
-                OutputFormat::Table => self.show(response.read()?, output)?,
+                OutputFormat::Table => self.show(response.read()?, report, output)?,
                 format => self.remote.show_text(format, &response.text, output),
             }
             return Ok(());
@@ -247,11 +258,11 @@ impl List {
             if missing == 0 {
                 break;
             }
-            let next: ExecutionPage = self.page(client, Some(cursor), Some(missing)).await?.read()?;
+            let next: ExecutionPage = self.page(report, Some(cursor), Some(missing)).await?.read()?;
             page.executions.extend(next.executions);
             page.next_cursor = next.next_cursor;
         }
-        self.show(page, output)
+        self.show(page, report, output)
     }
 }
 

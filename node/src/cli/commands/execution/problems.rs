@@ -4,9 +4,10 @@ use orbit_client::{Call, Client};
 use serde::Deserialize;
 
 use crate::cli::Error;
+use crate::cli::args::partial::PartialOption;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::values;
-use crate::cli::output::{Output, table, time};
+use crate::cli::output::{Output, counted, table, time};
 
 /// Count the executions that are stuck or have failed, by cause.
 #[derive(Debug, clap::Args)]
@@ -18,6 +19,8 @@ pub(crate) struct Problems {
     /// an age (`24h`).
     #[arg(long, value_name = "TIME", value_parser = values::moment_ms)]
     failed_since: Option<u64>,
+    #[command(flatten)]
+    partial: PartialOption,
     #[command(flatten)]
     remote: Remote,
 }
@@ -46,6 +49,10 @@ struct Response {
     other_stalls: Vec<StalledWork>,
     #[serde(default)]
     limit_backlogs: Vec<LimitBacklog>,
+    #[serde(default)]
+    unavailable_shards: Vec<u32>,
+    #[serde(default)]
+    read_only_shards: Vec<u32>,
 }
 
 #[derive(Deserialize)]
@@ -100,7 +107,9 @@ impl RemoteCommand for Problems {
         let call = Call::get(["v1", "problems"])
             .query("workflow", self.workflow.as_ref())
             .query("failed_since_ms", self.failed_since);
-        self.remote.show(&client.send(&call).await?, output, print)
+        let report = self.partial.report(client, &self.remote);
+        self.remote.show(&report.send(&call).await?, output, print)?;
+        report.finish()
     }
 }
 
@@ -111,11 +120,22 @@ pub(super) fn note_remedies(output: &mut Output, was_found: impl Fn(&str) -> boo
     }
 }
 
-fn print(output: &mut Output, Response { groups, unreachable_nodes, other_stalls, limit_backlogs }: Response) {
+fn print(output: &mut Output, response: Response) {
+    let Response { groups, unreachable_nodes, other_stalls, limit_backlogs, unavailable_shards, read_only_shards } =
+        response;
     let headings = ["PROBLEM", "COUNT", "WORKFLOW", "OLDEST", "SINCE", "WHY"];
     let all = groups.iter().flat_map(rows).chain(other_stalls.iter().map(stall_row));
-    table::print(output, &headings, all.collect(), "no problems found");
-    for Group { kind, .. } in groups.iter().filter(|group| group.at_least) {
+    let none = if unavailable_shards.is_empty() { "no problems found" } else { "no problems in the available shards" };
+    table::print(output, &headings, all.collect(), none);
+    if !read_only_shards.is_empty() {
+        output.note(format_args!(
+            "warning: this report may be partial: nearly full disks hold all work of {}, and it is listed as stalled \
+             only after the stall timeout; free up space",
+            counted(read_only_shards.len(), "shard")
+        ));
+    }
+    let stopped_early = |group: &&Group| group.at_least && (group.kind != "stalled" || read_only_shards.is_empty());
+    for Group { kind, .. } in groups.iter().filter(stopped_early) {
         output.note(format_args!("{kind}: counting stopped early; `orbit list --problem {kind} --all` looks further"));
     }
     for LimitBacklog { limit, workflow, count, at_least, execution_id, since_ms } in limit_backlogs {

@@ -7,6 +7,7 @@ use orbit_client::responses::{State, Workflows};
 use orbit_client::{Call, Client};
 
 use crate::cli::Error;
+use crate::cli::args::partial::PartialOption;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::output::{Output, table, wording};
 
@@ -17,6 +18,8 @@ const NOTE_TIMEOUT: Duration = Duration::from_secs(2);
 #[derive(Debug, clap::Args)]
 pub(crate) struct Queues {
     #[command(flatten)]
+    partial: PartialOption,
+    #[command(flatten)]
     remote: Remote,
 }
 
@@ -26,7 +29,9 @@ impl RemoteCommand for Queues {
     }
 
     async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
-        self.remote.show(&client.send(&Call::get(["v1", "queues"])).await?, output, print)
+        let report = self.partial.report(client, &self.remote);
+        self.remote.show(&report.send(&Call::get(["v1", "queues"])).await?, output, print)?;
+        report.finish()
     }
 }
 

@@ -4,6 +4,7 @@ use orbit_client::{Call, Client};
 use serde::Deserialize;
 
 use crate::cli::Error;
+use crate::cli::args::partial::PartialOption;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::values;
 use crate::cli::output::{Output, table};
@@ -17,6 +18,8 @@ pub(crate) struct Steps {
     /// Workflow version; the latest by default.
     #[arg(long, value_parser = values::name)]
     version: Option<String>,
+    #[command(flatten)]
+    partial: PartialOption,
     #[command(flatten)]
     remote: Remote,
 }
@@ -50,8 +53,10 @@ impl RemoteCommand for Steps {
             Some(version) => version.clone(),
             None => client.send(&Call::get(["v1", "workflows", &self.workflow])).await?.read::<Document>()?.version,
         };
-        let response = client.send(&Call::get(["v1", "workflows", &self.workflow, &version, "steps"])).await?;
-        self.remote.show(&response, output, |output, counts| print(output, &counts, &self.workflow, &version))
+        let report = self.partial.report(client, &self.remote);
+        let response = report.send(&Call::get(["v1", "workflows", &self.workflow, &version, "steps"])).await?;
+        self.remote.show(&response, output, |output, counts| print(output, &counts, &self.workflow, &version))?;
+        report.finish()
     }
 }
 
