@@ -88,7 +88,7 @@ fn newer_schema_features_need_format_5() {
 fn node_is_admitted_only_if_it_supports_the_format_and_rules() {
     let old = SupportedFormats { version: "0.2.0".to_owned(), format: 1, rules: vec![RULES] };
     let message = incompatibility("node 3", &old, &newest(4, &knows())).unwrap().message;
-    assert!(message.contains("node 3 (version 0.2.0)") && message.contains("version 0.9.0"), "{message}");
+    assert!(message.contains("node 3 (version 0.2.0)") && message.contains("version 0.10.0"), "{message}");
     assert_eq!(incompatibility("node 3", &knows(), &newest(4, &knows())), None);
     assert_eq!(incompatibility("node 3", &old, &of_format(0)), None);
     let other = SupportedFormats { rules: vec![7], ..knows() };
