@@ -139,6 +139,15 @@ impl Definitions {
         })
     }
 
+    /// The definition that a run has now.
+    pub(crate) fn of_run(&self, record: &orbit_wire::engine::RunRecord) -> Result<Arc<LoadedDefinition>> {
+        self.by_hash(&record.definition_hash)?.ok_or_else(|| {
+            let (name, version) = (&record.workflow, &record.version);
+            let message = format!("the definition {name} {version} has not reached this node yet; retry the request");
+            Error::new(Code::NoLeader, message)
+        })
+    }
+
     async fn find(&self, name: &str, version: Option<&str>) -> Result<(String, DefinitionRecord)> {
         if let Some(version) = version
             && let Some(record) = self.record(name, version)?

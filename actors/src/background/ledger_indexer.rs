@@ -9,7 +9,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use orbit_raft::disk::KeyRange;
 use orbit_raft::internal::PartKind;
-use orbit_raft::state_store::Reader;
+use orbit_raft::state_store::read::Reader;
 use orbit_raft::{Part, Write};
 use orbit_wire::engine::{FoldedItems, LedgerMark, Successor};
 use orbit_wire::node::{CloseItems, SetSuccessor};
@@ -59,9 +59,10 @@ struct MarkedRun {
 
 /// Runs whenever this node leads the shard. The engine aborts this task at shutdown.
 pub(super) async fn run(router: Arc<Router>, shard: Arc<Shard>) {
-    shard
-        .while_leader(|| async { drop(tokio::join!(maintain(&router, &shard.context), backfill(&shard.context))) })
-        .await;
+    let both = || async {
+        tokio::join!(maintain(&router, &shard.context), backfill(&shard.context));
+    };
+    shard.while_leader(both).await;
 }
 
 async fn maintain(router: &Arc<Router>, context: &Arc<Context>) {

@@ -200,7 +200,7 @@ async fn waits_for_items(shard: &Arc<Shard>, id: &str, run: u32) -> Result<bool>
     let (own, id) = (Arc::clone(context), id.to_owned());
     let has_items = move |reader: &Reader<'_>| {
         let newest = RunSnapshot::open(reader, &id, None)?;
-        let definition = own.definitions.find(&newest.record().definition_hash)?;
+        let definition = own.definitions.of_run(newest.record())?;
         if !own.retains_open_items && !definition.extras.retains_open_items {
             return Ok(false);
         }

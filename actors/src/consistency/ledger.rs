@@ -1,6 +1,6 @@
 //! Checks the notes and marks of ledgers.
 
-use orbit_raft::state_store::Reader;
+use orbit_raft::state_store::read::Reader;
 
 use super::{Findings, Rule, Scope};
 use crate::definitions::Definitions;

@@ -103,6 +103,7 @@ pub(crate) struct Services {
     pub(crate) pause: ClusterPause,
     pub(crate) counters: Arc<RunCounters>,
     pub(crate) progress: ProgressOptions,
+    pub(crate) retains_open_items: bool,
 }
 
 /// State that a shard shares with its executions.
@@ -153,6 +154,8 @@ pub(crate) struct Context {
     pub(crate) output_bytes_max: usize,
     /// Retention for workflows that set none.
     pub(crate) retention_ms: u64,
+    /// True if retention waits for the open items of every workflow.
+    pub(crate) retains_open_items: bool,
     /// Limits the number of requests that are queued on the shard.
     pub(crate) permits: Arc<Semaphore>,
     health: ClusterHealth,
@@ -212,6 +215,7 @@ impl Context {
             telemetry: Arc::clone(&services.telemetry),
             trace_progress: ExportProgress::default(),
             retention_ms: millis(settings.retention),
+            retains_open_items: services.retains_open_items,
             output_bytes_max: settings.output_bytes_max,
             permits: Arc::new(Semaphore::new(settings.in_flight_max)),
             health: services.health.clone(),

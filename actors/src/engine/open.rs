@@ -60,6 +60,8 @@ pub struct EngineOptions {
     pub progress: ProgressOptions,
     /// Time between automatic erasures.
     pub erase_interval: Option<Duration>,
+    /// Retention waits until a run has no open item.
+    pub retains_open_items: bool,
     /// Records the executions that batches and deletions with children remove.
     pub audit: Option<Arc<dyn DeletionAudit>>,
 }
@@ -84,8 +86,8 @@ impl EngineCore {
         create: Option<PeerAddress>,
         options: EngineOptions,
     ) -> Result<Self> {
-        let EngineOptions { tracing, cache_bytes, data_dir, backup, placement, progress, erase_interval, audit } =
-            options;
+        let EngineOptions { tracing, cache_bytes, data_dir, backup, placement, erase_interval, audit, .. } = options;
+        let shard_options = (options.progress, options.retains_open_items);
         let telemetry = Arc::new(Telemetry::new(node.instruments().clone(), tracing));
         let (identity, stale, pool) = (*node.identity(), node.stale(), node.blocking_pool());
         let health = ClusterHealth::new(identity.node, settings.disk_limits);
@@ -97,7 +99,7 @@ impl EngineCore {
         let groups = bootstrap::open(&node, &settings, &placement, &formats, create).await?;
         let journal = data_dir.as_deref().map(CrashJournal::open).unwrap_or_default();
         let (router, workers, services) =
-            build_router(peers, groups, Arc::clone(&telemetry), journal, progress, &formats, &settings)?;
+            build_router(peers, groups, Arc::clone(&telemetry), journal, shard_options, &formats, &settings)?;
         if let Some(audit) = audit {
             router.deletion_audit.get_or_init(|| audit);
         }
@@ -155,7 +157,7 @@ fn build_router(
     groups: bootstrap::Groups,
     telemetry: Arc<Telemetry>,
     journal: CrashJournal,
-    progress: ProgressOptions,
+    (progress, retains_open_items): (ProgressOptions, bool),
     formats: &Formats,
     settings: &Settings,
 ) -> Result<(Arc<Router>, Arc<WorkerDirectory>, Services)> {
@@ -182,6 +184,7 @@ fn build_router(
         pause,
         counters: Arc::default(),
         progress,
+        retains_open_items,
     };
     let mut reads = routing::read_registry();
     queries::register(&mut reads);

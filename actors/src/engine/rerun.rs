@@ -49,7 +49,6 @@ impl EngineCore {
         let definition = self.definition_to_start(&record.workflow, version, Some(&id)).await?;
         let version = definition.version.to_string();
         let chain = self.rerun_chain(origin_id, &record, &id).await?;
-        chain.require_unreleased()?;
         let RerunSource { run, input, fairness_key, priority, events, kept_steps, repeated_steps, context } =
             self.plan_rerun(request, &chain, &id, &definition.hash).await?;
         let mut context = context.unwrap_or_default();
@@ -74,15 +73,8 @@ impl EngineCore {
         let key_seed = key_seed.map(|seed| if request.input.is_some() { seed_with(seed, &input) } else { seed });
         // After a gap in the chain, only the new execution's results are known to be in effect.
         let owns_compensation = context.compensable_step.is_some() || missing.is_some() && may_compensate(&definition);
-        let start = StartExecution {
-            workflow: record.workflow,
-            version: Some(version.clone()),
-            input,
-            execution_id: None,
-            fairness_key,
-            priority,
-            traceparent: context.traceparent,
-        };
+        let start =
+            StartExecution { fairness_key, priority, traceparent: context.traceparent, ..start_of(&definition, input) };
         let (from_step, with_input) = (request.from_step.clone(), request.input.is_some());
         let predecessor = existing.map_or_else(|| is_linked.then(|| chain.last.clone()), |origin| origin.predecessor);
         let rerun = Rerun {
@@ -93,7 +85,8 @@ impl EngineCore {
             key_seed,
         };
         let kept_units = if chain.last == chain.owner { context.handed_over } else { Vec::new() };
-        let link = Successor { execution_id: id.clone(), owns_compensation, follows_gap, kept_units, ..Successor::default() };
+        let link =
+            Successor { execution_id: id.clone(), owns_compensation, follows_gap, kept_units, ..Successor::default() };
         let created = !request.dry_run
             && !findings.is_withheld
             && self.append_rerun(&chain, link, context.last_seq, rerun, terms).await?;
@@ -143,6 +136,7 @@ impl EngineCore {
         new_id: &str,
         definition_hash: &str,
     ) -> Result<RerunSource> {
+        chain.require_unreleased()?;
         let (id, from_step) = (chain.owner.clone(), request.from_step.clone());
         let (input, change_compensations) = (payload(request.input.as_ref())?, request.change_compensations);
         let options = RedriveOptions { input, change_compensations, end_attempt: false };
@@ -209,6 +203,18 @@ impl EngineCore {
 
 fn may_compensate(definition: &LoadedDefinition) -> bool {
     definition.steps.iter().any(|step| step.compensate.is_some()) || !definition.extras.functions.is_empty()
+}
+
+fn start_of(definition: &LoadedDefinition, input: workflow::value::Payload) -> StartExecution {
+    StartExecution {
+        workflow: definition.name.clone(),
+        version: Some(definition.version.to_string()),
+        input,
+        execution_id: None,
+        fairness_key: None,
+        priority: None,
+        traceparent: None,
+    }
 }
 
 /// Another input makes other requests, which must not share their keys after a restore.

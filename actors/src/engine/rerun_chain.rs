@@ -100,7 +100,8 @@ impl EngineCore {
         terms: &BatchTerms,
     ) -> Result<()> {
         let expected_id = chain.next.as_ref().map(|next| next.execution_id.clone());
-        let request = Request::SetSuccessor(Box::new(SetSuccessor { expected_id, expected_seq, successor }));
+        let request =
+            Request::SetSuccessor(Box::new(SetSuccessor { expected_id, expected_seq, successor, releases: false }));
         self.shard(&chain.last)?.with_condition(terms.condition.clone()).request(&chain.last, request).await.map(drop)
     }
 

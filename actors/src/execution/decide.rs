@@ -8,7 +8,7 @@ use workflow::command::{
 };
 use workflow::decide::Limits;
 use workflow::event::{Queue, UncertainReason};
-use workflow::internal::working::{Event, Recorded, RowKind, Run, RunCommand, StepScheduled};
+use workflow::internal::working::{Event, Recorded, Run, RunCommand, StepScheduled};
 use workflow::internal::{START_TIMER, is_carrying_signals};
 use workflow::key::Key;
 use workflow::state::{RunStatus, Status};
@@ -19,7 +19,7 @@ use super::failed_commit::Obligation;
 use super::loaded::LoadedRun;
 use super::mailbox::{Envelope, Input, Reply, ShardMsg};
 use super::remove::Removal;
-use super::{ExecutionActorState, Request, Response, close, migrate};
+use super::{ExecutionActorState, Request, Response, migrate};
 use crate::dispatch::flow_control::task_bytes;
 use crate::dispatch::{BURST_MIN, Slot, TaskResult};
 use crate::error::{Code, Error, Result};

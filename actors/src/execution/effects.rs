@@ -45,6 +45,9 @@ impl ExecutionActorState {
             }
         }
         drop(effects.unused_slots);
+        if effects.marks_ledger {
+            self.context.ledger_marks.notify_one();
+        }
         if effects.needs_review {
             self.context.limits.needs_review.notify_one();
         }

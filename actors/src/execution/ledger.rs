@@ -12,7 +12,7 @@ use super::decide::not_found;
 use super::loaded::LoadedRun;
 use super::{ExecutionActorState, close};
 use crate::error::{Code, Error, Result};
-use crate::failure::{of_command, of_storage};
+use crate::failure::of_storage;
 use crate::format;
 use crate::storage::ledger;
 

@@ -9,7 +9,7 @@ use workflow::internal::working::{LoadedDefinition, Run};
 use super::ExecutionActorState;
 use super::loaded::LoadedRun;
 use super::pending_rows::PendingRows;
-use crate::error::{Code, Error, Result};
+use crate::error::Result;
 use crate::failure::of_storage;
 use crate::format;
 use crate::storage::rows::RunRows;
@@ -59,14 +59,6 @@ impl ExecutionActorState {
     fn definition_and_record(&self, run: u32) -> Result<(Arc<LoadedDefinition>, engine::RunRecord)> {
         let record = self.stored_record(run)?;
         format::check_rules(record.rules)?;
-        let definition = self.context.definitions.by_hash(&record.definition_hash)?;
-        let definition = definition.ok_or_else(|| {
-            let what = format!(
-                "the definition {} {} has not reached this node yet; retry the request",
-                record.workflow, record.version
-            );
-            Error::new(Code::NoLeader, what)
-        })?;
-        Ok((definition, record))
+        Ok((self.context.definitions.of_run(&record)?, record))
     }
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use orbit_raft::state_store::Reader;
+use orbit_raft::state_store::read::Reader;
 use orbit_wire::api as pb;
 use orbit_wire::engine::run_annotation::Fact;
 use orbit_wire::engine::{Migration, RefusedMigration, RunAnnotation};

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use orbit_raft::state_store::Reader;
+use orbit_raft::state_store::read::Reader;
 use orbit_wire::api as pb;
 use orbit_wire::node::{self, CloseItems};
 use serde::{Deserialize, Serialize};
@@ -294,7 +294,7 @@ impl PrepareRedelivery {
         }
         let rows = RowSubset::new(workflow::internal::RowDetail::Outline);
         rows.load_head(reader, id, number).map_err(of_storage)?;
-        let definition = definitions.find(&snapshot.record().definition_hash)?;
+        let definition = definitions.of_run(snapshot.record())?;
         let run = Run::asleep(definition, id, &(std::sync::Arc::new(rows) as _), false).map_err(of_storage)?;
         let run = annotations::restore(run.ok_or_else(|| read::not_found(id, Some(number)))?, snapshot.record());
         let seq = item.signal.unwrap_or(1);

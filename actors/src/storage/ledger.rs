@@ -15,8 +15,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 use orbit_raft::Write;
 use orbit_raft::disk::KeyRange;
-use orbit_raft::state_store::key::{self, hashed, ordered};
-use orbit_raft::state_store::{Reader, Table};
+use orbit_raft::state_store::key::{self, Table, hashed, ordered};
+use orbit_raft::state_store::read::Reader;
 use orbit_wire::engine::run_annotation::Fact;
 use orbit_wire::engine::{FoldedItems, LedgerMark, OpenItem, RerunOrigin, RunAnnotation, RunRecord};
 use workflow::internal::ledger::{Handover, ItemKind, Ledger, LedgerFold, Note, stored_notes};
@@ -24,6 +24,7 @@ use workflow::internal::working::{ReadRows, RowKind};
 use workflow::internal::{CollectTree, RowDetail};
 use workflow::state::{Head, RunStatus};
 
+use super::payloads::event_outline;
 use super::read::history::seq_of;
 use super::rows::RowSubset;
 use super::run_snapshot::RunSnapshot;
@@ -31,7 +32,6 @@ use super::table;
 use crate::definitions::Definitions;
 use crate::error::Result;
 use crate::failure::of_storage;
-use crate::history::event_outline;
 
 const LEDGER: Table = table::table(27);
 /// Maximum items of one kind in a mark.
@@ -140,7 +140,7 @@ pub(crate) fn read(
     if rerun_origin(&record.annotations).is_some() {
         fold.set_rerun();
     }
-    let definition = definitions.filter(|_| head.force).map(|all| all.find(&record.definition_hash)).transpose()?;
+    let definition = definitions.filter(|_| head.force).map(|all| all.of_run(record)).transpose()?;
     let kinds: &[_] = if head.force { &[RowKind::LedgerNote, RowKind::AddedStep] } else { &[RowKind::LedgerNote] };
     let rows = load(reader, id, head.run, kinds)?;
     fold.finish_stored(&rows, handover(record, head).as_ref(), definition.as_deref()).map_err(of_storage)

@@ -3,8 +3,8 @@
 use super::RecoveryReport;
 
 impl RecoveryReport {
-    /// True if the command may repeat finished work, or could not be previewed.
+    /// True if the command harms earlier work even if it succeeds, could undo a success, or could not be previewed.
     pub(crate) fn needs_consent(&self) -> bool {
-        !self.repeats.is_empty()
+        !self.if_succeeds.is_empty() || self.endangers_success
     }
 }

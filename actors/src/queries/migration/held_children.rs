@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use orbit_raft::state_store::Reader;
+use orbit_raft::state_store::read::Reader;
 use orbit_wire::api as pb;
 use serde::{Deserialize, Serialize};
 use workflow::key::{COMPENSATE, Key};
@@ -38,7 +38,7 @@ impl ShardRead for ReadOpenWork {
             let mut work = OpenWork { workflow: run.record().workflow.clone(), ..OpenWork::default() };
             let visit = |key: Key, unit: Unit| match (key.strip_prefix(COMPENSATE), &unit.work) {
                 (Some(undone), _) if unit.status == Status::Suspended => {
-                    drop(work.suspended.get_or_insert(undone.into()))
+                    work.suspended.get_or_insert_with(|| undone.into());
                 }
                 (_, Some(Work::Child(child))) if unit.is_in_flight() && work.children.len() < EXECUTIONS_MAX => {
                     work.children.push(child.id.clone());

@@ -6,11 +6,11 @@ use orbit_raft::state_store::key;
 use orbit_raft::state_store::read::Reader;
 use orbit_wire::api::Problem;
 use orbit_wire::engine::RunRecord;
-use workflow::event::{Compensation, TaskError};
+use workflow::event::TaskError;
 use workflow::internal::ledger::is_failure_settled;
 use workflow::internal::working::Event;
 use workflow::internal::working::{is_activation, is_inline};
-use workflow::key::{COMPENSATE, ROOT};
+use workflow::key::ROOT;
 use workflow::state::{RunStatus, Status, Unit, Work};
 
 use super::ProblemContext;

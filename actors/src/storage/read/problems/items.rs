@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use orbit_raft::state_store::Reader;
+use orbit_raft::state_store::read::Reader;
 use orbit_wire::api::Problem;
 use orbit_wire::engine::{OpenItem, RunRecord};
 use workflow::internal::ledger::ItemKind;
