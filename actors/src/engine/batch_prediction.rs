@@ -1,16 +1,20 @@
 //! Predicts which executions would refuse the action of a batch, and names the action that fits them.
 
 use std::cmp::Reverse;
+use std::time::Duration;
 
 use orbit_wire::api as pb;
 use orbit_wire::engine::BatchRedrive;
 use orbit_wire::engine::batch_record::Action;
+use tokio::time::timeout;
 
 use super::EngineCore;
+use crate::api::Redrive;
 use crate::background::batch_action::predict_findings;
 use crate::error::{Code, Error, Result};
 use crate::failure::{describe_refused_migration, is_transient};
 use crate::format;
+use crate::queries::migration::PreviewAction;
 use crate::routing::{BatchFindings, BatchTerms};
 use crate::storage::read::problems::recovery::{Phase, RecoveryState};
 
@@ -19,7 +23,36 @@ const SAMPLE_MAX: usize = 100;
 /// Maximum warnings in the reason why an execution needs consent.
 const WARNINGS_MAX: usize = 3;
 
+/// Maximum causes of failures that get advice.
+const ADVISED_MAX: usize = 5;
+/// Maximum time that a report of problems waits for advice.
+const ADVICE_TIMEOUT: Duration = Duration::from_secs(2);
+
 impl EngineCore {
+    /// Previews a redrive of one execution per cause of failure, so that a report never advises one that is refused.
+    pub async fn add_advice(&self, problems: &mut pb::ListProblemsResponse) {
+        let Some(failed) = problems.groups.iter_mut().find(|group| group.kind == "failed") else { return };
+        let causes = failed.causes.iter().take(ADVISED_MAX);
+        let previews = Vec::from_iter(causes.map(|cause| timeout(ADVICE_TIMEOUT, self.advice(&cause.execution_id))));
+        let found = futures::future::join_all(previews).await;
+        for (cause, advice) in failed.causes.iter_mut().zip(found) {
+            cause.advice = advice.ok().and_then(Result::ok);
+        }
+    }
+
+    async fn advice(&self, id: &str) -> Result<String> {
+        let shard = self.shard(id)?;
+        let redrive = Redrive { execution_id: id.to_owned(), steps: None, action: None, output: None };
+        match shard.preview(id, PreviewAction::Redrive(redrive)).await {
+            Ok(_) => Ok("redrive".to_owned()),
+            Err(error) if error.code == Code::NotRedrivable => match shard.recovery_state(id).await? {
+                RecoveryState { parent: None, phase: Phase::Failed } => Ok("rerun".to_owned()),
+                _ => Err(error),
+            },
+            Err(error) => Err(error),
+        }
+    }
+
     pub(super) async fn predict_batch(&self, action: &Action, ids: &[String]) -> Result<pb::BatchPrediction> {
         let mut prediction = pb::BatchPrediction::default();
         for id in ids.iter().take(SAMPLE_MAX) {

@@ -27,6 +27,7 @@ const ALWAYS_LOGGED: &[&str] = &[
     "delete-signals",
     "force-cancel",
     "delete",
+    "settle",
     "batch-start",
     "batch-stop",
     "withdraw",
@@ -77,6 +78,8 @@ pub(crate) struct Change {
     pub(crate) with_input: bool,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) end_attempt: bool,
+    /// The comma-separated ids of the first open items that the request names.
+    pub(crate) items: Option<String>,
     pub(crate) signal: Option<String>,
     pub(crate) batch_id: Option<String>,
     pub(crate) schedule_id: Option<String>,

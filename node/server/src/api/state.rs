@@ -34,7 +34,7 @@ pub(super) struct FullState {
 
 impl FullState {
     pub(super) async fn new(service: &Service, state: ExecutionState, report: RecoveryReport) -> Result<Self> {
-        let RecoveryReport { warnings, repeats, also_redriven } = report;
+        let RecoveryReport { warnings, repeats, also_redriven, .. } = report;
         let (engine, Summary { execution_id, run, .. }) = (service.engine(), &state.summary);
         let may_read = service.access().allows(Right::Read);
         let trace_id = if may_read { engine.find_trace_id(execution_id, *run).await? } else { None };

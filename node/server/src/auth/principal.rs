@@ -17,6 +17,7 @@ pub(crate) enum Right {
     Pause,
     Redrive,
     Correct,
+    Settle,
     Delete,
     Deploy,
     Inspect,
@@ -50,6 +51,7 @@ pub(crate) const CLIENT_RIGHTS: &[(&str, Right)] = &[
     ("limit", Right::Limit),
     ("webhook", Right::Webhook),
     ("correct", Right::Correct),
+    ("settle", Right::Settle),
 ];
 
 #[derive(Debug, PartialEq, Eq)]

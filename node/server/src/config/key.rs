@@ -277,6 +277,13 @@ pub(super) const GENERAL_KEYS: &[Key<NodeConfig>] = &[
         set: |config, text| duration(text).map(|time| config.retention = time),
     },
     Key {
+        name: "retain_open_items",
+        kind: Kind::Switch,
+        default: "false",
+        help: "Keep a finished run past its retention period until its open items are closed",
+        set: |config, text| switch(text).map(|on| config.retain_open_items = on == Some(true)),
+    },
+    Key {
         name: "limits.memory_bytes",
         kind: Kind::Number,
         default: "",

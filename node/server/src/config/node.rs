@@ -51,6 +51,7 @@ pub struct NodeConfig {
     pub(crate) http_task_secrets_dir: Option<PathBuf>,
     pub(crate) batch_rate: u32,
     pub(crate) retention: Duration,
+    pub(crate) retain_open_items: bool,
     pub(crate) stall_timeout: Duration,
     pub(crate) erase_interval: Option<Duration>,
     /// Size of the block cache, and of the cache of executions.
@@ -100,6 +101,7 @@ impl Default for NodeConfig {
             http_task_secrets_dir: None,
             batch_rate: 0,
             retention: Duration::ZERO,
+            retain_open_items: false,
             stall_timeout: Duration::ZERO,
             erase_interval: None,
             cache_bytes: None,

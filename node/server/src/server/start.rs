@@ -218,6 +218,7 @@ impl<'a> Startup<'a> {
             backup: self.backup.clone(),
             audit: Some(self.security.access.audit.clone()),
             erase_interval: config.erase_interval,
+            retains_open_items: config.retain_open_items,
             placement,
             progress: ProgressOptions { stall_timeout: config.stall_timeout, ..ProgressOptions::default() },
         };

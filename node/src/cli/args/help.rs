@@ -69,6 +69,20 @@ Examples:
   orbit redrive order-17 --step charge               # also ends a retry delay
   orbit redrive --filter workflow=order,problem=suspended --version 1.0.1";
 
+pub(crate) const EFFECTS: &str = "\
+Examples:
+  orbit effects order-17
+  orbit effects order-17 --open
+
+An open item is work in doubt, a failed undo, a success after its undo, a dropped signal, or a failure.";
+
+pub(crate) const SETTLE: &str = "\
+Examples:
+  orbit settle order-17 --item 1/failed_undo:charge --reason 'refunded by hand'
+  orbit settle order-18 order-19 --reason 'the customers were told'
+
+Settled items leave `orbit problems`. A settlement cannot be taken back.";
+
 pub(crate) const MIGRATE: &str = "\
 Examples:
   orbit migrate --filter workflow=subscription --to 1.0.1 --dry-run
@@ -91,6 +105,7 @@ Examples:
   orbit explore order.yaml
   orbit explore order.yaml --input @order.json --harmless mail.send
   orbit explore order.yaml --depth 3 --write
+  orbit explore order.yaml --operators
 
 It needs no node, and no task runs. The exit code is 1 if it finds an error. Notes do not change the exit code.";
 

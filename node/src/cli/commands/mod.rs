@@ -77,6 +77,7 @@ commands! {
         #[command(visible_alias = "describe", alias = "view")]
         Show(execution::show::Show),
         Units(execution::units::Units),
+        Effects(execution::effects::Effects),
         #[command(visible_alias = "logs")]
         History(execution::history::History),
         Watch(execution::watch::Watch),
@@ -90,6 +91,7 @@ commands! {
         Redrive(execution::redrive::Redrive),
         Migrate(execution::migrate::Migrate),
         Rerun(execution::rerun::Rerun),
+        Settle(execution::settle::Settle),
         Signal(execution::signal::Signal),
         Signals(execution::signals::Signals),
         Task(task::Task),

@@ -25,9 +25,9 @@ const ADDED_FIELDS: [(&str, &[&str]); 11] = [
     ("ListBatchesResponse", &["unavailable_shards"]),
     ("ListProblemsResponse", &["other_stalls", "limit_backlogs", "unavailable_shards", "read_only_shards"]),
     ("ListQueuesResponse", &["unavailable_shards"]),
-    ("PreviewCommandResponse", &["warnings", "repeats", "also_redriven"]),
+    ("PreviewCommandResponse", &["warnings", "repeats", "also_redriven", "if_succeeds", "if_fails"]),
     ("QueueSummary", &["running", "oldest_running_ms", "limited", "oldest_limited_ms"]),
-    ("RerunExecutionResponse", &["warnings", "repeats"]),
+    ("RerunExecutionResponse", &["warnings", "repeats", "if_succeeds", "if_fails"]),
 ];
 
 /// The direction of a message. Requests and responses need separate schemas, because an unset field may be null in a

@@ -14,21 +14,21 @@ pub const HIDDEN: &str = "(hidden)";
 
 /// Fields whose texts, numbers and flags are shown, alone or in a list.
 const VALUES: &str = "\
-    action also_redriven batch_id catch_up_window cause change child_execution_id code compensation cron \
-    definition_hash error_code execution_id execution_ids from_definition_hash from_step from_version hash \
-    id idempotency_key interval jitter kind language limit max_delay max_failures more name next_attempt next_cursor \
-    next_version oldest_execution_id omitted origin_execution_id outcome overlap parent_attempt parent_execution_id \
-    parent_unit queue_timeout quiet_period rate redelivery reply_to revised_steps rules running schedule_id \
-    scheduled_at signal signal_seq signals state status step steps superseded_by task task_name timezone trace_id \
-    traceparent type uncertain_effects unconsumed_signals unit units version waiting_for warnings when_full within \
-    worker_id worker_session workflow";
+    action advice also_redriven batch_id catch_up_window cause change child_execution_id code compensation cron \
+    definition_hash error_code execution_id execution_ids from_definition_hash from_step from_version hash id \
+    idempotency_key interval jitter kind language limit max_delay max_failures more name next_attempt next_cursor \
+    next_version oldest_execution_id omitted origin_execution_id outcome overlap owner_execution_id parent_attempt \
+    parent_execution_id parent_unit queue_timeout quiet_period rate redelivery reply_to revised_steps rules running \
+    schedule_id scheduled_at settled_by signal signal_seq signals state status step steps superseded_by task \
+    task_name timezone trace_id traceparent type unavailable_execution_ids uncertain_effects unconsumed_signals unit \
+    units version waiting_for warnings when_full within worker_id worker_session workflow";
 
 /// Fields with objects, alone or in a list, whose own fields are checked in turn.
 const OBJECTS: &str = "\
-    annotations backlog batches causes child counts error errors events executions failure groups holders \
-    internal_error keys limit limit_backlogs limits other_stalls parent problem problems queue recent repeats \
-    root_cause schedules settings signal signals state steps summary unit units unmatched usage wait waiters waits \
-    warnings";
+    annotations backlog batches causes child closed_items counts effects error errors events executions failure \
+    groups holders internal_error keys ledgers limit limit_backlogs limits open_items other_stalls parent problem \
+    problems queue recent repeats root_cause schedules settings signal signals state steps summary unit units \
+    unmatched usage wait waiters waits warnings";
 
 /// The fields of events that hold a payload, besides those that are `bytes` fields of the API.
 const EVENT_PAYLOADS: [&str; 1] = ["result"];
@@ -86,6 +86,9 @@ fn object(owner: &str, fields: &Fields<'_>) -> Result<Value> {
             }
             // A `signal` step computes its target from payloads.
             ("signal", "name") if fields.contains_key("execution") => Some(HIDDEN.into()),
+            ("effects", "execution_ids") if fields.get("kind").is_some_and(|kind| kind.get() == r#""signal""#) => {
+                Some(json!([HIDDEN]))
+            }
             ("settings", "overrides") => Some(json!({})),
             _ => field(name, raw.get())?,
         };

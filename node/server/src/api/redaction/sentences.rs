@@ -1,4 +1,4 @@
-//! The messages of explanations and problems, built only from fields that are already redacted.
+//! The messages of explanations, problems and items, built only from fields that are already redacted.
 
 use serde_json::Value;
 
@@ -7,7 +7,7 @@ pub(super) fn describe(owner: &str, shown: &Value) -> Option<String> {
     match owner {
         "" => headline(shown),
         "wait" => Some(format!("It is {}.", wait(shown))),
-        "problem" | "problems" => {
+        "problem" | "problems" | "open_items" | "closed_items" => {
             let (unit, task) = (part(" at step ", &shown["unit"]), part(", task ", &shown["task_name"]));
             Some(format!("{}{unit}{task}{}", words(&shown["kind"])?, part(", error ", &shown["error_code"])))
         }

@@ -218,6 +218,32 @@ async fn redrive_on(
     Ok((service.redacted(service.engine().show(id, None).await?), report))
 }
 
+/// Delivers the dropped signal of an open item again if the request names one, and otherwise redrives.
+async fn redrive_or_redeliver(
+    service: &Service,
+    request: Redrive,
+    target: Option<MigrationTarget>,
+    options: RedriveOptions,
+    item: Option<String>,
+) -> Result<FullState> {
+    let Some(item) = item else {
+        let (state, report) = redrive_on(service, request, target, options).await?;
+        return FullState::new(service, state, report).await;
+    };
+    let Redrive { execution_id: id, steps, action, output } = &request;
+    let RedriveOptions { input, change_compensations, end_attempt } = options;
+    let redeliver = async {
+        let is_retry = matches!(action.as_deref(), None | Some("retry")) && output.is_none();
+        if !is_retry || steps.is_some() || target.is_some() || input.is_some() || change_compensations || end_attempt {
+            return validate::refused("`item_id` cannot be combined with other fields");
+        }
+        validate::text("item_id", &item)?;
+        Ok(service.engine().redeliver(id, &item).await?)
+    };
+    audited(service, Change { items: Some(item.clone()), ..Change::of_execution(&REDRIVE, id) }, redeliver).await?;
+    FullState::new(service, service.redacted(service.engine().show(id, None).await?), RecoveryReport::default()).await
+}
+
 pub(super) fn check_correction(service: &Service, input: &Payload) -> Result<()> {
     service.access().require(Right::Correct)?;
     service.check_payload("input", input)
@@ -244,9 +270,11 @@ async fn redrive_http(service: Service, call: Call) -> Result<Response> {
         input: Option<Input>,
         change_compensations: Option<bool>,
         end_attempt: Option<bool>,
+        item_id: Option<String>,
     }
-    let (Empty {}, body) = (call.query()?, call.json().await?);
-    let Body { steps, action, output, version, drop_compensations, input, change_compensations, end_attempt } = body;
+    let (Empty {}, body): (_, Body) = (call.query()?, call.json().await?);
+    let Body { steps, action, output, version, drop_compensations, input, change_compensations, end_attempt, .. } =
+        body;
     let options = RedriveOptions {
         input: input.map(|Input(input)| input),
         change_compensations: change_compensations.unwrap_or_default(),
@@ -255,12 +283,12 @@ async fn redrive_http(service: Service, call: Call) -> Result<Response> {
     let target = migrations::redrive_target(version.as_deref(), drop_compensations.unwrap_or_default())?;
     let output = output.map(|Input(output)| output);
     let request = Redrive { execution_id: call.path("id").to_owned(), steps, action, output };
-    let (state, report) = redrive_on(&service, request, target, options).await?;
-    response::ok(&FullState::new(&service, state, report).await?)
+    response::ok(&redrive_or_redeliver(&service, request, target, options, body.item_id).await?)
 }
 
 async fn redrive_grpc(service: Service, request: pb::RedriveExecutionRequest) -> Result<pb::ExecutionState> {
     let target = migrations::redrive_target(request.version.as_deref(), request.drop_compensations)?;
+    let item_id = request.item_id.clone();
     let convert = |request: pb::RedriveExecutionRequest| {
         let pb::RedriveExecutionRequest { change_compensations, end_attempt, .. } = request;
         let input = request.input.as_ref().map(|input| grpc::payload("input", input, "null")).transpose()?;
@@ -274,8 +302,7 @@ async fn redrive_grpc(service: Service, request: pb::RedriveExecutionRequest) ->
         Ok((redrive, options))
     };
     let (request, options) = grpc::within_budget(request, convert).await?;
-    let (state, report) = redrive_on(&service, request, target, options).await?;
-    state::full_message(FullState::new(&service, state, report).await?)
+    state::full_message(redrive_or_redeliver(&service, request, target, options, item_id).await?)
 }
 
 pub(crate) async fn delete(service: &Service, id: &str) -> Result<()> {

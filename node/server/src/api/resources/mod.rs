@@ -17,6 +17,7 @@ pub(crate) mod cluster;
 pub(crate) mod commands;
 mod correlation;
 pub(crate) mod deferrals;
+mod effects;
 mod erasure;
 pub(crate) mod executions;
 pub(crate) mod functions;
@@ -65,6 +66,7 @@ pub(crate) fn all() -> Registry<Service> {
     schedules::register(&mut registry);
     problems::register(&mut registry);
     inspection::register(&mut registry);
+    effects::register(&mut registry);
     caller::register(&mut registry);
     versions::register(&mut registry);
     migrations::register(&mut registry);

@@ -52,7 +52,9 @@ async fn list(service: Service, request: pb::ListProblemsRequest) -> Result<pb::
     let filter = ListExecutions { workflow: request.workflow, ..ListExecutions::default() };
     let query = service.scoped_query(filter.into()).await?;
     let report = service.engine().problems(query, request.failed_since_ms);
-    let (problems, unavailable_shards) = service.engine().report(Coverage::of_flag(request.partial), report).await?;
+    let (mut problems, unavailable_shards) =
+        service.engine().report(Coverage::of_flag(request.partial), report).await?;
+    service.engine().add_advice(&mut problems).await;
     Ok(pb::ListProblemsResponse { unavailable_shards, ..problems })
 }
 

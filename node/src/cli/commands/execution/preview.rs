@@ -62,13 +62,16 @@ pub(super) async fn one(
     output: &mut Output,
     action: &BulkAction<'_>,
 ) -> Result<(), Error> {
-    remote.show(&fetch(client, id, action).await?, output, |output, preview: Preview| {
+    let response = fetch(client, id, action).await?;
+    remote.show(&response, output, |output, preview: Preview| {
         output.line(format_args!("If you {} {id}, Orbit:", action.action));
         for Finding { message, .. } in preview.findings() {
             output.line(format_args!("  {message}"));
         }
         output.line("Nothing was changed.");
-    })
+    })?;
+    super::forecast::note_undone_work(&response, output);
+    Ok(())
 }
 
 /// Counts the executions that match the filter, and previews the action on a sample of them.

@@ -26,7 +26,7 @@ pub(crate) struct Problems {
 }
 
 /// The next step for each kind of problem.
-const REMEDIES: [(&str, &str); 12] = [
+const REMEDIES: [(&str, &str); 15] = [
     ("internal_error", "`orbit show ID` has the error, and `orbit cancel --force ID` ends the execution"),
     ("stalled", "check `orbit cluster` and the log; the work continues once the cause is gone"),
     ("time_ahead", "their timers count from the wrong time; see \"A clock that was far ahead\" in the manual"),
@@ -36,8 +36,11 @@ const REMEDIES: [(&str, &str); 12] = [
     ("long_attempt", "if the handler hangs, run `orbit redrive ID --step KEY --end-attempt`; give the task a timeout"),
     ("long_pause", "run `orbit resume ID` or `orbit resume --filter problem=long_pause`"),
     ("refused_migration", "deploy a version that fits, then run `orbit migrate ID --to VERSION`"),
-    ("compensation_failed", "`orbit show ID` lists the steps that were not undone"),
+    ("compensation_failed", "`orbit effects ID` lists what was not undone; undo it by hand, then `orbit settle ID`"),
     ("uncertain_effects", "check these steps in the systems that they call; a redrive keeps their idempotency keys"),
+    ("late_success", "`orbit effects ID` lists what succeeded after its undo; check it, then `orbit settle ID`"),
+    ("dropped_signal", "`orbit effects ID` lists the signals, and `orbit redrive ID --item ITEM` delivers one again"),
+    ("cancelled_rerun", "`orbit effects ID` shows what the rerun has done; rerun it, or run `orbit settle ID`"),
     ("failed", "fix the cause, then run `orbit redrive ID` or `orbit redrive --filter problem=failed,error_code=CODE`"),
 ];
 
@@ -88,6 +91,7 @@ struct Cause {
     count: u64,
     execution_id: String,
     problem: Problem,
+    advice: Option<String>,
 }
 
 /// A reason why an execution needs an operator.
@@ -147,8 +151,20 @@ fn print(output: &mut Output, response: Response) {
     for node in unreachable_nodes {
         output.note(format_args!("node {node} did not respond, so its workers are not counted"));
     }
-    let has_group = |kind: &str| groups.iter().any(|group| group.kind == kind && group.count > 0);
+    // The usual remedy of a failure is a redrive, so it applies unless a preview has refused that for every cause.
+    let has_remedy =
+        |group: &Group| group.causes.iter().filter(needs_rerun).map(|it| it.count).sum::<u64>() < group.count;
+    let has_group = |kind: &str| groups.iter().any(|group| group.kind == kind && has_remedy(group));
     note_remedies(output, |kind| has_group(kind) || (kind == "stalled" && !other_stalls.is_empty()));
+    for Cause { execution_id: id, .. } in groups.iter().flat_map(|group| &group.causes).filter(needs_rerun) {
+        output.note(format_args!(
+            "tip: failed: {id} cannot be redriven; fix the cause, then run `orbit rerun {id} --from STEP --dry-run`"
+        ));
+    }
+}
+
+fn needs_rerun(cause: &&Cause) -> bool {
+    cause.advice.as_deref() == Some("rerun")
 }
 
 fn stall_row(StalledWork { kind, id, workflow, message, since_ms }: &StalledWork) -> Vec<String> {
@@ -162,7 +178,7 @@ fn rows(group: &Group) -> Vec<Vec<String>> {
         let count = format!("{count}{}", if group.at_least { "+" } else { "" });
         [group.kind.clone(), count].into_iter().chain(cells.map(str::to_owned)).collect()
     };
-    let causes = group.causes.iter().map(|Cause { workflow, count, execution_id, problem }| {
+    let causes = group.causes.iter().map(|Cause { workflow, count, execution_id, problem, .. }| {
         row(*count, [workflow, execution_id, &time::seconds(problem.since_ms), &problem.message])
     });
     let others = group.count.saturating_sub(group.causes.iter().map(|cause| cause.count).sum());

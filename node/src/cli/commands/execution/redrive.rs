@@ -31,6 +31,10 @@ pub(crate) struct Redrive {
     /// again.
     #[arg(long = "step", value_name = "KEY")]
     steps: Vec<String>,
+    /// Deliver the dropped signal of this open item again, as `orbit effects` names it.
+    #[arg(long, value_name = "ITEM", requires = "id")]
+    #[arg(conflicts_with_all = ["steps", "action", "value", "version", "input", "filter", "retry_now", "dry_run"])]
+    item: Option<String>,
     /// Action to apply to the units.
     #[arg(long, value_enum, default_value_t = Action::Retry)]
     action: Action,
@@ -98,7 +102,9 @@ impl RemoteCommand for Redrive {
     }
 
     async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
-        if self.retry_now {
+        if let (Some(id), Some(item)) = (&self.id, &self.item) {
+            return self.redeliver(id, item, client, output).await;
+        } else if self.retry_now {
             let action = BulkAction { action: "retry_now", ..BulkAction::default() };
             return match self.dry_run {
                 true => prediction::show(&self.bulk, &self.remote, client, output, &action).await,
@@ -156,6 +162,16 @@ impl RemoteCommand for Redrive {
 }
 
 impl Redrive {
+    async fn redeliver(&self, id: &str, item: &str, client: &Client, output: &mut Output) -> Result<(), Error> {
+        let call = Call::post(["v1", "executions", id, "redrive"], Idempotency::NotIdempotent);
+        let next = || format!("check with `orbit effects {id}`; retrying is safe");
+        let response = client.send(&call.json(&serde_json::json!({"item_id": item}))).await;
+        let response = response.map_err(|error| Error::from(error).with_next_step(next))?;
+        self.remote.show(&response, output, |output, _: State| {
+            output.line(format_args!("Delivered the signal of {item} to {id} again."));
+        })
+    }
+
     /// Prints a note if the redriven execution failed again immediately. The typical cause is a wrong expression that
     /// only a newer workflow version has corrected.
     fn note_new_failures(&self, state: &State, output: &mut Output) {

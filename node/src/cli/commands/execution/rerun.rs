@@ -95,6 +95,9 @@ impl RemoteCommand for Rerun {
         for warning in response.read::<Warnings>().unwrap_or_default().warnings {
             output.note(format_args!("warning: {warning}"));
         }
+        if self.dry_run {
+            super::forecast::note_undone_work(&response, output);
+        }
         Ok(())
     }
 }

@@ -39,45 +39,54 @@ impl Targets {
         Ok(self.bulk.single_id(self.ids.first(), action)?.is_none().then_some(&self.bulk))
     }
 
-    /// Calls `one` for each execution id.
-    ///
-    /// After an error that concerns only one execution, the remaining ids are still processed. Any other error stops
-    /// the command, because every remaining id would fail in the same way.
     pub(crate) async fn each(
         &self,
         remote: &Remote,
         output: &mut Output,
         one: impl AsyncFn(&str, &mut Output) -> Result<(), Error>,
     ) -> Result<(), Error> {
-        self.refuse_a_kind_of_object()?;
-        let mut errors = Vec::new();
-        for (index, id) in self.ids.iter().enumerate() {
-            if self.ids.len() > 1 && remote.output == OutputFormat::Yaml {
-                output.line("---");
-            }
-            let Err(error) = one(id, output).await else { continue };
-            let may_continue = concerns_one_execution(&error);
-            remote.show_refusal(&error, output);
-            let error = if self.ids.len() > 1 { naming(id, error) } else { error };
-            errors.push(error.with_id_hint());
-            let rest = &self.ids[index + 1..];
-            if !may_continue && let Some(next) = rest.first() {
-                output.note(format_args!("skipped {}, starting at {next}", counted(rest.len(), "execution")));
-                break;
-            }
-        }
-        if errors.is_empty() { Ok(()) } else { Err(Error::Several(errors)) }
+        each(&self.ids, remote, output, one).await
     }
+}
 
-    /// Refuses an id list that starts with a resource type such as `workflow`. Otherwise `orbit delete workflow order`
-    /// would delete the execution with the id `order`.
-    fn refuse_a_kind_of_object(&self) -> Result<(), Error> {
-        match &self.ids[..] {
-            [first, _, ..] if first == "batch" || syntax::list_command(first).is_some() => Err(Error::Usage(format!(
-                "expected execution ids or --filter, not a kind of object; if `{first}` is an id, pass it alone"
-            ))),
-            _ => Ok(()),
+/// Calls `one` for each execution id.
+///
+/// After an error that concerns only one execution, the remaining ids are still processed. Any other error stops
+/// the command, because every remaining id would fail in the same way.
+pub(super) async fn each(
+    ids: &[String],
+    remote: &Remote,
+    output: &mut Output,
+    one: impl AsyncFn(&str, &mut Output) -> Result<(), Error>,
+) -> Result<(), Error> {
+    refuse_a_kind_of_object(ids)?;
+    let mut errors = Vec::new();
+    for (index, id) in ids.iter().enumerate() {
+        if ids.len() > 1 && remote.output == OutputFormat::Yaml {
+            output.line("---");
         }
+        let Err(error) = one(id, output).await else { continue };
+        let may_continue = concerns_one_execution(&error);
+        remote.show_refusal(&error, output);
+        let error = if ids.len() > 1 { naming(id, error) } else { error };
+        errors.push(error.with_id_hint());
+        let rest = &ids[index + 1..];
+        if !may_continue && let Some(next) = rest.first() {
+            output.note(format_args!("skipped {}, starting at {next}", counted(rest.len(), "execution")));
+            break;
+        }
+    }
+    if errors.is_empty() { Ok(()) } else { Err(Error::Several(errors)) }
+}
+
+/// Refuses an id list that starts with a resource type such as `workflow`. Otherwise `orbit delete workflow order`
+/// would delete the execution with the id `order`.
+fn refuse_a_kind_of_object(ids: &[String]) -> Result<(), Error> {
+    match ids {
+        [first, _, ..] if first == "batch" || syntax::list_command(first).is_some() => Err(Error::Usage(format!(
+            "expected execution ids or --filter, not a kind of object; if `{first}` is an id, pass it alone"
+        ))),
+        _ => Ok(()),
     }
 }
 

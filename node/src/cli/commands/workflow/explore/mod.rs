@@ -37,6 +37,9 @@ pub(crate) struct Explore {
     /// Tasks or steps whose effect may stay or repeat, separated by commas.
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     harmless: Vec<String>,
+    /// Also try an operator's actions: pauses, forced cancels, redrives, ended attempts, corrections and reruns.
+    #[arg(long)]
+    operators: bool,
     /// Maximum number of deviations in one run.
     #[arg(long, value_name = "N", default_value_t = ExploreOptions::default().depth)]
     depth: usize,
@@ -90,6 +93,8 @@ impl Explore {
                 workers: workers.handles(),
                 harmless: self.harmless.clone(),
                 until_ms: self.until.map(|until| u64::try_from(until.as_millis()).unwrap_or(u64::MAX)),
+                operators: self.operators,
+                observer: None,
             },
             Err(error) => return vec![error],
         };
