@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { after, afterEach } from "node:test";
 import type { Route } from "playwright-core";
 import { startShop } from "./fixture/shop.ts";
-import { fill } from "./support/browser.ts";
+import { fill, type Tab } from "./support/browser.ts";
 import { eventually } from "./support/eventually.ts";
 
 const { client, worker, uiTest, stop } = await startShop();
@@ -55,28 +55,32 @@ uiTest("a count on the graph opens its list, which comparisons narrow for a bulk
   await client.reaches("Smythe", "PAUSED");
 });
 
-uiTest("a refused bulk redrive offers a rerun, which takes the failures off the overview", async (tab) => {
-  const charge = { id: "charge", task: "payments.charge", compensate: { task: "payments.refund" } };
-  await deploy("parcel", [charge, { ...book, after: ["charge"] }]);
-  for (const id of ["parcel-1", "parcel-2"]) {
-    await client.start("parcel", id);
-    await client.reaches(id, "FAILED");
-  }
-  await tab.open("?workflow=parcel");
-  await tab.button("Redrive all…", tab.region("Failed")).click();
-  await tab.sees(/2 executions would refuse it: .*compensations have already run/);
-  assert.ok(await tab.button("Redrive", tab.dialog).isDisabled());
-  await tab.audit();
-  worker.repaired = true;
-  await tab.button("Rerun 2 executions instead…").click();
-  await fill(tab.dialog, { "From step": "charge", "Reason (required)": "The carrier knows the postcode now" });
-  await tab.sees("2 executions would accept it");
-  await tab.audit();
-  await tab.confirm("Rerun 2 executions");
-  await tab.sees("2 of 2 done");
-  await tab.open("?workflow=parcel");
-  await tab.link("Failed 0").waitFor();
-});
+uiTest(
+  "the overview and a refused bulk redrive offer a rerun, which takes the failures off the overview",
+  async (tab) => {
+    const charge = { id: "charge", task: "payments.charge", compensate: { task: "payments.refund" } };
+    await deploy("parcel", [charge, { ...book, after: ["charge"] }]);
+    for (const id of ["parcel-1", "parcel-2"]) {
+      await client.start("parcel", id);
+      await client.reaches(id, "FAILED");
+    }
+    await tab.open("?workflow=parcel");
+    await tab.button("Rerun all…", tab.region("Failed")).and(tab.page.locator(".primary")).waitFor();
+    await tab.button("Redrive all…", tab.region("Failed")).click();
+    await tab.sees(/2 executions would refuse it: .*compensations have already run/);
+    assert.ok(await tab.button("Redrive", tab.dialog).isDisabled());
+    await tab.audit();
+    worker.repaired = true;
+    await tab.button("Rerun 2 executions instead…").click();
+    await fill(tab.dialog, { "From step": "charge", "Reason (required)": "The carrier knows the postcode now" });
+    await tab.sees("2 executions would accept it");
+    await tab.audit();
+    await tab.confirm("Rerun 2 executions");
+    await tab.sees("2 of 2 done");
+    await tab.open("?workflow=parcel");
+    await tab.link("Failed 0").waitFor();
+  },
+);
 
 uiTest("a bulk rerun shows the repeated work of a sample before it can start", async (tab) => {
   const charge = { id: "charge", task: "payments.charge", when: "input.due" };
@@ -96,9 +100,63 @@ uiTest("a bulk rerun shows the repeated work of a sample before it can start", a
   await tab.sees(/18 of 20: repeats charge/);
   await tab.sees(/18 of 20: work that was not undone runs again with new idempotency keys: charge/);
   await tab.sees(/1 of 20: the repeated work is unknown/);
+  await tab.sees("20 executions would need consent");
+  await tab.button("Rerun 1 execution").waitFor();
   await tab.audit();
+  await tab.dialog.getByLabel("need consent").selectOption("Include them");
   await tab.confirm("Rerun 21 executions");
   await tab.sees("21 of 21 done");
+  await tab.sees("Needed consent");
+});
+
+/** Completes two executions, of which only the first has charged, and fills in their bulk rerun. */
+async function prepareRerun(tab: Tab, name: string) {
+  await deploy(name, [{ id: "charge", task: "payments.charge", when: "input.due" }]);
+  for (const due of [true, false]) {
+    await client.start(name, `${name}-${due}`, { due });
+    await client.reaches(`${name}-${due}`, "COMPLETED");
+  }
+  await tab.open(`executions?workflow=${name}&status=completed`);
+  await tab.button("Rerun…").click();
+  await fill(tab.dialog, { "From step": "charge", "Reason (required)": "It is due again" });
+  await tab.sees("1 execution would need consent");
+}
+
+uiTest("a bulk rerun skips executions that need consent by default", async (tab) => {
+  await prepareRerun(tab, "toll");
+  await tab.confirm("Rerun 1 execution");
+  await tab.sees("1 of 2 done, 1 skipped");
+  await tab.sees("toll-true");
+  await tab.audit();
+});
+
+uiTest(
+  "before cluster format 6, a bulk rerun leaves out the executions that are known to need consent",
+  async (tab) => {
+    tab.expectedFailures = /status of 409/;
+    const json = { error: { code: "CLUSTER_FORMAT", message: "this needs cluster format 6" } };
+    await tab.page.route("**/executions:batch", (route) =>
+      route.request().postDataJSON().on_repeat === "skip" ? route.fulfill({ status: 409, json }) : route.continue(),
+    );
+    await prepareRerun(tab, "levy");
+    await tab.sees("Skipping all needs cluster format 6");
+    await tab.confirm("Rerun 1 execution");
+    await tab.sees("1 of 1 done");
+  },
+);
+
+uiTest("a bulk action on selected rows leaves one that no longer matches the list's filter", async (tab) => {
+  await deploy("hold", [{ id: "nap", sleep: "1h" }]);
+  for (const id of ["hold-1", "hold-2"]) await client.start("hold", id);
+  await tab.open("executions?workflow=hold&status=running");
+  await tab.page.getByLabel("Select all on this page").check();
+  await tab.button("Cancel…").click();
+  await tab.sees("Dry run: 2 executions");
+  await client.post("executions/hold-2/pause");
+  await tab.dialog.getByLabel("Reason").fill("Expired");
+  await tab.confirm("Cancel 2 executions");
+  await tab.sees("The action was applied to 1 execution");
+  assert.equal((await client.state("hold-2")).status, "PAUSED");
 });
 
 uiTest("the overview retries all waiting steps now", async (tab) => {

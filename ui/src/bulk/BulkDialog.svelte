@@ -15,7 +15,9 @@
   import { targetFields, type MigrationTarget } from "../migration/target";
   import TargetFields from "../migration/TargetFields.svelte";
   import { ACTIONS, actionOn, executionCount, isPermitted, type BulkAction } from "./actions";
-  import { dryRun, predict, refusedIds, type BulkRequest, type Preview } from "./preview";
+  import { consentFields, consentIds, mayNeedConsent, type OnRepeat } from "./consent";
+  import ConsentField from "./ConsentField.svelte";
+  import { clusterCanSkip, dryRun, predict, refusedIds, type BulkRequest, type Preview } from "./preview";
   import Prediction from "./Prediction.svelte";
   import RerunFields from "./RerunFields.svelte";
   import PreviewSummary from "./PreviewSummary.svelte";
@@ -30,7 +32,8 @@
   const { label, effect, danger } = $derived(ACTIONS[action]);
   const isMigration = initial.action === "migrate";
   const isPredictable = $derived(seesPayloads() && ["redrive", "retry_now", "rerun"].includes(action));
-  const filter = "filter" in initial.target ? initial.target.filter : undefined;
+  const mayRepeat = $derived(action === "redrive" || action === "rerun");
+  const { filter } = initial.target;
   const knownWorkflow = filter?.workflow ?? initial.workflow;
 
   let preview = $state.raw<Preview>();
@@ -39,6 +42,7 @@
   let note = $state("");
   let force = $state(initial.force ?? false);
   let withChildren = $state(false);
+  let onRepeat = $state<OnRepeat>("skip");
   let fromStep = $state("");
   let signal = $state("");
   let payload = $state("{}");
@@ -59,9 +63,27 @@
     () => (isPredictable && ids.length && batch.from_step !== "" ? batch : undefined),
     predict,
   );
-  const refused = $derived(prediction.data && !prediction.loading ? refusedIds(prediction.data) : []);
-  const awaitsWarnings = $derived(action === "rerun" && isPredictable && (prediction.loading || !prediction.data));
-  const count = $derived(isMigration ? !check.loading && check.data?.movable : ids.length - refused.length);
+  const skipSupport = watchDryRun(
+    () => (mayRepeat && ids.length ? ids[0] : undefined),
+    (id) => clusterCanSkip(action, id),
+  );
+  // While this is unknown, the batch asks the cluster to skip. One that cannot will refuse the batch.
+  const canSkip = $derived(skipSupport.data !== false);
+  const predicted = $derived(prediction.loading ? undefined : prediction.data);
+  const refused = $derived(predicted ? refusedIds(predicted) : []);
+  const skipped = $derived(onRepeat === "skip" ? consentIds(predicted) : []);
+  const awaitsPrediction = $derived(isPredictable && !prediction.data && !prediction.error);
+  const asksConsent = $derived(
+    mayRepeat &&
+      ids.length > 0 &&
+      (onRepeat === "run" || (!awaitsPrediction && mayNeedConsent(prediction.data, ids.length))),
+  );
+  const awaitsWarnings = $derived(
+    isPredictable && (action === "rerun" ? !predicted : mayRepeat && !canSkip && prediction.loading),
+  );
+  const count = $derived(
+    isMigration ? !check.loading && check.data?.movable : ids.length - refused.length - skipped.length,
+  );
 
   async function load() {
     const requested = workflow;
@@ -83,16 +105,23 @@
   }
 
   function onswitch(next: BulkAction, chosen: string[]) {
-    // Parents can belong to any workflow.
-    if (!ids.includes(chosen[0])) workflow = undefined;
-    [action, target, migration] = [next, { ids: chosen }, { version: "" }];
+    // Parents can belong to any workflow, and need not match the filter.
+    const isSubset = chosen.every((id) => ids.includes(id));
+    if (!isSubset) workflow = undefined;
+    action = next;
+    target = { ids: chosen, filter: isSubset ? target.filter : undefined };
+    migration = { version: "" };
+    onRepeat = "skip";
     preview = { execution_ids: chosen, total: chosen.length };
   }
 
   async function onconfirm() {
+    const accepted = ids.filter((id) => !refused.includes(id));
     const body = {
       ...batch,
-      execution_ids: ids.filter((id) => !refused.includes(id)),
+      ...(mayRepeat ? consentFields(accepted, skipped, onRepeat, { canSkip }) : { execution_ids: accepted }),
+      // The batch skips an execution that no longer matches.
+      filter: target.filter,
       note: note.trim(),
       ...(action === "cancel" && { reason: note.trim(), force }),
       ...(withChildren && { with_children: true }),
@@ -155,6 +184,7 @@
       {#snippet children(prediction)}<Prediction {prediction} {ids} {onswitch} />{/snippet}
     </DryRun>
   {/if}
+  {#if asksConsent}<ConsentField {canSkip} bind:value={onRepeat} />{/if}
   <label class="field">
     Reason (required)
     <input

@@ -4,6 +4,7 @@
   import { plural } from "../lib/format";
   import type { PredictedRefusal } from "../lib/schemas";
   import { ACTIONS, actionOn, executionCount, isPermitted, type BulkAction } from "./actions";
+  import { consentIds } from "./consent";
   import { refusedIds, type Prediction } from "./preview";
 
   interface Props {
@@ -14,7 +15,7 @@
   let { prediction, ids, onswitch }: Props = $props();
 
   const EXAMPLES = 3;
-  const accepted = $derived(prediction.tested - refusedIds(prediction).length);
+  const accepted = $derived(prediction.tested - refusedIds(prediction).length - consentIds(prediction).length);
 
   function offerFor({ alternative, execution_ids, parent_ids }: PredictedRefusal) {
     const action = alternative as BulkAction;
@@ -30,6 +31,11 @@
 {/snippet}
 
 {#if accepted}<Finding status="succeeded" message="{executionCount(accepted)} would accept it" />{/if}
+{#each prediction.needs_consent ?? [] as { message, execution_ids } (message)}
+  <Finding status="warning" message="{executionCount(execution_ids.length)} would need consent: {message}">
+    {@render examples(execution_ids)}
+  </Finding>
+{/each}
 {#each prediction.refusals as refusal (refusal)}
   {const offer = $derived(offerFor(refusal))}
   {const refused = $derived(refusal.execution_ids)}

@@ -11,8 +11,8 @@
   const SHOWN = 5;
   const ids = $derived(preview.execution_ids ?? []);
   const scope = $derived.by(() => {
-    if ("ids" in target) return "Your selection";
-    const parts = Object.entries(target.filter).map(([name, value]) => describeFilter(name, value));
+    const parts = Object.entries(target.filter ?? {}).map(([name, value]) => describeFilter(name, value));
+    if ("ids" in target) return ["Your selection", ...parts].join(" · ");
     return [...parts, ...(target.task ? [`Task: ${target.task}`] : [])].join(" · ");
   });
 </script>
@@ -31,7 +31,11 @@
     <div class="mono">
       {ids.slice(0, SHOWN).join(", ")}{ids.length > SHOWN ? ` and ${formatCount(ids.length - SHOWN)} more` : ""}
     </div>
-    <div class="muted">Nothing has changed yet. The action applies only to these ids.</div>
+    <div class="muted">
+      Nothing has changed yet. The action applies only to these ids{Object.keys(target.filter ?? {}).length
+        ? ", if they still match"
+        : ""}.
+    </div>
   {:else if !preview.at_least}
     <div>No execution matches any more, so there is nothing to do.</div>
   {/if}

@@ -1,5 +1,5 @@
 // The dry run of a bulk action. It fixes the ids that the batch acts on.
-import { get, send } from "../lib/api";
+import { ApiError, get, send } from "../lib/api";
 import type { BatchPrediction, BatchStarted, Executions } from "../lib/schemas";
 import { session } from "../lib/session.svelte";
 import type { Filter } from "../pages/executions/filter";
@@ -8,8 +8,11 @@ import { sampleReruns, type RerunSample } from "./rerunSample";
 
 export interface BulkRequest {
   action: BulkAction;
-  /** `task` keeps only the executions in which the filter's problem concerns that task. */
-  target: { filter: Filter; task?: string } | { ids: string[] };
+  /**
+   * `task` keeps only the executions in which the filter's problem concerns that task. With `ids`, the filter is that of
+   * the list in which they were selected.
+   */
+  target: { filter: Filter; task?: string } | { ids: string[]; filter?: Filter };
   /** Initial choice for a cancellation. */
   force?: boolean;
   /** The workflow of all the executions, if it is known although no filter names it. */
@@ -35,14 +38,15 @@ export function commonWorkflow(rows: { workflow: string }[]): string | undefined
 }
 
 export function dryRun({ action, target, workflow }: BulkRequest): Promise<Preview> {
-  const filter = "filter" in target ? target.filter : undefined;
-  if ("filter" in target && action !== "migrate") {
+  const { filter } = target;
+  if (!("ids" in target) && action !== "migrate") {
     // A batch filter cannot express a task, nor the set of workflows that a scoped caller sees. A list can.
     const needsScope = !target.filter.workflow && !session.caller?.workflows?.includes("*");
     if (target.task || needsScope) return listMatches(target.filter, target.task);
   }
   return send<Preview>("POST", "executions:batch", {
-    ...("ids" in target ? { execution_ids: target.ids } : { filter }),
+    ...("ids" in target && { execution_ids: target.ids }),
+    filter,
     // The API requires a signal name, a step or a version, although the matches do not depend on it.
     ...(action === "signal" && { signal: "preview" }),
     ...(action === "rerun" && { from_step: "preview" }),
@@ -51,6 +55,18 @@ export function dryRun({ action, target, workflow }: BulkRequest): Promise<Previ
     dry_run: true,
     list_ids: true,
   });
+}
+
+/** False before cluster format 6. A dry run tells this even to a caller who may not read the format. */
+export async function clusterCanSkip(action: BulkAction, id: string): Promise<boolean> {
+  const body = { action, execution_ids: [id], on_repeat: "skip", ...(action === "rerun" && { from_step: "preview" }) };
+  try {
+    await send("POST", "executions:batch", { ...body, dry_run: true });
+    return true;
+  } catch (error) {
+    if (error instanceof ApiError && error.code === "CLUSTER_FORMAT") return false;
+    throw error;
+  }
 }
 
 /** The refusals that a batch request would meet, and the work that a rerun would repeat. */

@@ -1,5 +1,6 @@
 // What a bulk rerun repeats, according to the dry runs of its first executions.
 import { send, type ApiError } from "../lib/api";
+import { undoneOnFailure } from "../lib/forecast";
 import type { RerunExecutionResponse } from "../lib/schemas";
 
 const SAMPLE_SIZE = 20;
@@ -35,6 +36,7 @@ async function findingsOf(id: string, request: object): Promise<Finding[]> {
     return [
       ...(steps ? [{ status: "retry", message: `repeats ${steps}` }] : []),
       ...(plan.warnings ?? []).map((warning) => ({ status: "warning", message: withoutId(warning, id) })),
+      ...undoneOnFailure(id, plan.if_fails).map((text) => ({ status: "compensating", message: withoutId(text, id) })),
     ];
   } catch (error) {
     return [
@@ -48,5 +50,8 @@ async function findingsOf(id: string, request: object): Promise<Finding[]> {
 
 /** Lets equal warnings form a group. An id can be any word, so only known phrases change. */
 function withoutId(warning: string, id: string): string {
-  return warning.replace(`work of ${id} `, "work ").replace(`reran ${id},`, "reran it,");
+  return warning
+    .replace(`work of ${id} `, "work ")
+    .replace(`reran ${id},`, "reran it,")
+    .replace(` of ${id}.`, " of ID.");
 }

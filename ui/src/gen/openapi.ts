@@ -87,7 +87,9 @@ export interface components {
             errors: components["schemas"]["BatchFault"][];
             failed: components["schemas"]["Count"];
             finished_at_ms?: components["schemas"]["Time"];
+            needed_consent?: components["schemas"]["Count"];
             note?: string;
+            skipped?: components["schemas"]["Count"];
             status: "RUNNING" | "DONE";
             stopped?: boolean;
             total: components["schemas"]["Count"];
@@ -106,6 +108,7 @@ export interface components {
             from_step?: string | null;
             list_ids?: boolean | null;
             note?: string | null;
+            on_repeat?: "run" | "skip" | null;
             output?: unknown;
             payload?: unknown;
             predict?: boolean | null;
@@ -135,7 +138,7 @@ export interface components {
             finished_since?: string | number | null;
             id_prefix?: string | null;
             parent?: string | null;
-            problem?: "stuck" | "internal_error" | "suspended" | "no_worker" | "retrying" | "long_pause" | "refused_migration" | "compensation_failed" | "failed" | null | "stalled" | "uncertain_effects" | "time_ahead" | "long_attempt";
+            problem?: "stuck" | "internal_error" | "suspended" | "no_worker" | "retrying" | "long_pause" | "refused_migration" | "compensation_failed" | "failed" | null | "stalled" | "uncertain_effects" | "time_ahead" | "long_attempt" | "late_success" | "dropped_signal" | "cancelled_rerun";
             schedule?: string | null;
             since?: string | number | null;
             status?: string | null;
@@ -155,7 +158,9 @@ export interface components {
             errors: components["schemas"]["BatchFaultMessage"][];
             failed: number;
             finished_at_ms?: number;
+            needed_consent?: number;
             note?: string;
+            skipped?: number;
             status: string;
             stopped: boolean;
             total: number;
@@ -164,6 +169,7 @@ export interface components {
             warnings?: string[];
         };
         BatchPrediction: {
+            needs_consent?: components["schemas"]["PredictedConsent"][];
             refusals: components["schemas"]["PredictedRefusal"][];
             tested: components["schemas"]["Count"];
         };
@@ -272,11 +278,13 @@ export interface components {
             at_least: boolean;
             executions: number;
             steps: components["schemas"]["StepCount"][];
+            unavailable_shards?: number[];
         };
         Counted: {
             at_least?: boolean;
             count: components["schemas"]["Count"];
             groups?: components["schemas"]["ExecutionCount"][];
+            unavailable_shards?: components["schemas"]["Count"][];
         };
         CreateBackupRequest: {
             target?: string | null;
@@ -451,6 +459,7 @@ export interface components {
             as_of_ms: components["schemas"]["Time"];
             executions: components["schemas"]["Summary"][];
             next_cursor?: string;
+            unavailable_shards?: components["schemas"]["Count"][];
         };
         Explanation: {
             annotations: components["schemas"]["Annotation"][];
@@ -508,6 +517,12 @@ export interface components {
             message: string;
             step?: string;
         };
+        ForecastChange: {
+            change: string;
+            execution_id: string;
+            units: string[];
+            units_omitted: number;
+        };
         Founded: {
             cluster: string;
             node_id: number;
@@ -537,6 +552,11 @@ export interface components {
             deployments: components["schemas"]["Deployment"][];
             interval_ms: number;
             intervals: components["schemas"]["ActivityInterval"][];
+        };
+        GetEffectsResponse: {
+            ledgers: components["schemas"]["RunLedger"][];
+            truncated: boolean;
+            unavailable_execution_ids: string[];
         };
         GetLimitResponse: {
             keys: components["schemas"]["LimitKey"][];
@@ -626,6 +646,35 @@ export interface components {
             lost?: boolean | null;
             node_id: number;
         };
+        LedgerEffect: {
+            execution_ids: string[];
+            idempotency_key: string;
+            kind: string;
+            owner_execution_id?: string;
+            state: string;
+            task_name?: string;
+            unit: string;
+            updated_at_ms: number;
+        };
+        LedgerItem: {
+            id: string;
+            kind: string;
+            message: string;
+            owner_execution_id?: string;
+            reason?: string;
+            settled_at_ms?: number;
+            settled_by?: string;
+            since_ms: number;
+            state: string;
+            unit?: string;
+        };
+        LedgerSignal: {
+            name: string;
+            received_at_ms: number;
+            seq: number;
+            state: string;
+            unit?: string;
+        };
         Limit: {
             created_at_ms: number;
             name: string;
@@ -702,6 +751,7 @@ export interface components {
         ListBatchesResponse: {
             batches: components["schemas"]["BatchMessage"][];
             next_cursor?: string;
+            unavailable_shards?: number[];
         };
         ListKeyedSignalsResponse: {
             signals: components["schemas"]["KeyedSignal"][];
@@ -719,10 +769,13 @@ export interface components {
             groups: components["schemas"]["ProblemGroup"][];
             limit_backlogs?: components["schemas"]["LimitBacklog"][];
             other_stalls?: components["schemas"]["StalledWork"][];
+            read_only_shards?: number[];
+            unavailable_shards?: number[];
             unreachable_nodes: number[];
         };
         ListQueuesResponse: {
             queues: components["schemas"]["QueueSummary"][];
+            unavailable_shards?: number[];
             unreachable_nodes: number[];
         };
         ListSchedulesResponse: {
@@ -809,6 +862,10 @@ export interface components {
             wait_ms?: number | null;
             worker_session_id: string;
         };
+        PredictedConsent: {
+            execution_ids: components["schemas"]["ExecutionId"][];
+            message: string;
+        };
         PredictedRefusal: {
             alternative?: string;
             code: string;
@@ -837,6 +894,8 @@ export interface components {
             event_count: number;
             events: components["schemas"]["Json"][];
             execution_id: string;
+            if_fails?: components["schemas"]["ForecastChange"][];
+            if_succeeds?: components["schemas"]["ForecastChange"][];
             repeats?: components["schemas"]["RepeatedWork"][];
             run: number;
             status: string;
@@ -864,6 +923,7 @@ export interface components {
             unit?: string;
         };
         ProblemCause: {
+            advice?: string;
             count: number;
             execution_id: string;
             problem: components["schemas"]["Problem"];
@@ -921,6 +981,7 @@ export interface components {
             drop_compensations?: boolean | null;
             end_attempt?: boolean | null;
             input?: unknown;
+            item_id?: string | null;
             output?: unknown;
             steps?: string[] | null;
             version?: string | null;
@@ -982,6 +1043,8 @@ export interface components {
         RerunExecutionResponse: {
             created: boolean;
             execution_id: string;
+            if_fails?: components["schemas"]["ForecastChange"][];
+            if_succeeds?: components["schemas"]["ForecastChange"][];
             kept_steps: string[];
             repeated_steps: string[];
             repeats?: components["schemas"]["RepeatedWork"][];
@@ -1038,6 +1101,21 @@ export interface components {
             finished_at_ms?: components["schemas"]["Time"];
             run: components["schemas"]["Count"];
             status: components["schemas"]["Status"];
+        };
+        RunLedger: {
+            closed_items: components["schemas"]["LedgerItem"][];
+            effects: components["schemas"]["LedgerEffect"][];
+            effects_omitted: number;
+            execution_id: string;
+            items_omitted: number;
+            open_items: components["schemas"]["LedgerItem"][];
+            parent_execution_id?: string;
+            parent_unit?: string;
+            run: number;
+            signals: components["schemas"]["LedgerSignal"][];
+            signals_omitted: number;
+            status: string;
+            workflow: string;
         };
         Runs: {
             next?: components["schemas"]["Count"];
@@ -1122,6 +1200,15 @@ export interface components {
         };
         SetLogLevelResponse: {
             level: string;
+        };
+        SettleItemsRequest: {
+            has_item_ids?: boolean | null;
+            item_ids?: string[] | null;
+            reason: string;
+        };
+        SettleItemsResponse: {
+            execution_id: string;
+            item_ids: string[];
         };
         Shard: {
             applied: components["schemas"]["Count"];
@@ -1654,10 +1741,12 @@ export type FailDeferredRequest = components['schemas']['FailDeferredRequest'];
 export type FailRequest = components['schemas']['FailRequest'];
 export type Finding = components['schemas']['Finding'];
 export type FindingGroup = components['schemas']['FindingGroup'];
+export type ForecastChange = components['schemas']['ForecastChange'];
 export type Founded = components['schemas']['Founded'];
 export type FunctionEntryInput = components['schemas']['FunctionEntryInput'];
 export type FunctionStep = components['schemas']['FunctionStep'];
 export type GetActivityResponse = components['schemas']['GetActivityResponse'];
+export type GetEffectsResponse = components['schemas']['GetEffectsResponse'];
 export type GetLimitResponse = components['schemas']['GetLimitResponse'];
 export type Health = components['schemas']['Health'];
 export type HeartbeatRequest = components['schemas']['HeartbeatRequest'];
@@ -1672,6 +1761,9 @@ export type Json = components['schemas']['Json'];
 export type KeyedSignal = components['schemas']['KeyedSignal'];
 export type KeyedWait = components['schemas']['KeyedWait'];
 export type LeaveBody = components['schemas']['LeaveBody'];
+export type LedgerEffect = components['schemas']['LedgerEffect'];
+export type LedgerItem = components['schemas']['LedgerItem'];
+export type LedgerSignal = components['schemas']['LedgerSignal'];
 export type Limit = components['schemas']['Limit'];
 export type LimitBacklog = components['schemas']['LimitBacklog'];
 export type LimitKey = components['schemas']['LimitKey'];
@@ -1703,6 +1795,7 @@ export type PendingWork = components['schemas']['PendingWork'];
 export type Permit = components['schemas']['Permit'];
 export type PlannedMove = components['schemas']['PlannedMove'];
 export type PollRequest = components['schemas']['PollRequest'];
+export type PredictedConsent = components['schemas']['PredictedConsent'];
 export type PredictedRefusal = components['schemas']['PredictedRefusal'];
 export type PreviewCommandRequest = components['schemas']['PreviewCommandRequest'];
 export type PreviewCommandResponse = components['schemas']['PreviewCommandResponse'];
@@ -1737,6 +1830,7 @@ export type ResumeScheduleRequest = components['schemas']['ResumeScheduleRequest
 export type RootCause = components['schemas']['RootCause'];
 export type RotateWebhookSecretRequest = components['schemas']['RotateWebhookSecretRequest'];
 export type Run = components['schemas']['Run'];
+export type RunLedger = components['schemas']['RunLedger'];
 export type Runs = components['schemas']['Runs'];
 export type Schedule = components['schemas']['Schedule'];
 export type ScheduleBacklog = components['schemas']['ScheduleBacklog'];
@@ -1747,6 +1841,8 @@ export type SetLimitRequest = components['schemas']['SetLimitRequest'];
 export type SetLimitResponse = components['schemas']['SetLimitResponse'];
 export type SetLogLevelRequest = components['schemas']['SetLogLevelRequest'];
 export type SetLogLevelResponse = components['schemas']['SetLogLevelResponse'];
+export type SettleItemsRequest = components['schemas']['SettleItemsRequest'];
+export type SettleItemsResponse = components['schemas']['SettleItemsResponse'];
 export type Shard = components['schemas']['Shard'];
 export type ShardCheck = components['schemas']['ShardCheck'];
 export type ShardReplica = components['schemas']['ShardReplica'];

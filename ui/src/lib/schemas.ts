@@ -40,6 +40,8 @@ export interface HistoryEvent extends Pick<api.Event, "seq" | "timestamp_ms" | "
   signal_seq?: number;
   payload?: Json;
   input?: Json;
+  /** The new item of `ItemCorrected`. Without one, the list now ends before the element `step`. */
+  item?: Json;
   reply_to?: string;
   delay_ms?: number;
   fire_at_ms?: number;

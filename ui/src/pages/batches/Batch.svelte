@@ -46,7 +46,7 @@
   <Loaded resource={batch}>
     {#snippet children(data)}
       {const errors = $derived(data.errors ?? [])}
-      <Banner tone={running ? "info" : data.failed || data.stopped ? "warning" : "ok"}>
+      <Banner tone={running ? "info" : data.failed || data.stopped || data.skipped ? "warning" : "ok"}>
         <p>
           {#if running}
             The batch runs in the cluster, and continues if you leave this page.
@@ -59,6 +59,7 @@
                 ? `, and failed for ${formatCount(data.failed)}`
                 : ""}.
             {/if}
+            {#if data.skipped}It skipped {executionCount(data.skipped)}.{/if}
             {#if data.action === "redrive" && data.done}A step fails again if its cause remains.{/if}
             <a href={href([])}>See what still needs an operator</a>
           {/if}
@@ -69,6 +70,12 @@
         <dl class="facts">
           {#if data.version}<dt>Target version</dt>
             <dd>{data.version}</dd>{/if}
+          {#if data.skipped}<dt>Skipped</dt>
+            <dd>
+              {executionCount(data.skipped)} that no longer matched{data.needed_consent ? ", or needed consent" : ""}
+            </dd>{/if}
+          {#if data.needed_consent}<dt>Needed consent</dt>
+            <dd>{executionCount(data.needed_consent)}</dd>{/if}
           <dt>Reason</dt>
           <dd>{data.note || "–"}</dd>
           <dt>Started</dt>

@@ -4,7 +4,8 @@
 
   let { batch }: { batch: BatchMessage } = $props();
 
-  const processed = $derived(batch.done + batch.failed);
+  const skipped = $derived(batch.skipped ?? 0);
+  const processed = $derived(batch.done + batch.failed + skipped);
   // The total is counted at the start, and can be a lower bound.
   const total = $derived(Math.max(batch.total, processed));
   const share = (count: number) => `${(100 * count) / (total || 1)}%`;
@@ -14,10 +15,11 @@
   <div class="bar" role="progressbar" aria-label="Processed executions" aria-valuenow={processed} aria-valuemax={total}>
     <span data-tone="ok" style:width={share(batch.done)}></span>
     <span data-tone="danger" style:width={share(batch.failed)}></span>
+    <span data-tone="neutral" style:width={share(skipped)}></span>
   </div>
   {formatCount(batch.done)} of {formatCount(total, batch.at_least)} done{batch.failed
     ? `, ${formatCount(batch.failed)} failed`
-    : ""}
+    : ""}{skipped ? `, ${formatCount(skipped)} skipped` : ""}
 </div>
 
 <style>

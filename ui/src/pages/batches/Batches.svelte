@@ -3,6 +3,7 @@
   import Empty from "../../components/Empty.svelte";
   import Loaded from "../../components/Loaded.svelte";
   import Page from "../../components/Page.svelte";
+  import PartialReport from "../../components/PartialReport.svelte";
   import Table from "../../components/Table.svelte";
   import Time from "../../components/Time.svelte";
   import { get } from "../../lib/api";
@@ -14,13 +15,16 @@
   import BatchStatus from "./BatchStatus.svelte";
 
   const cursor = $derived(route.query.get("cursor") ?? undefined);
-  const page = resource((signal) => get<ListBatchesResponse>("batches", { cursor }, signal), { intervalMs: 3000 });
+  const page = resource((signal) => get<ListBatchesResponse>("batches", { cursor, partial: true }, signal), {
+    intervalMs: 3000,
+  });
 </script>
 
 <Page title="Batches" subtitle="Bulk actions on executions, newest first.">
+  <PartialReport shards={page.data?.unavailable_shards}>Batches that are stored there are missing.</PartialReport>
   <div class="card">
     <Loaded resource={page}>
-      {#snippet children({ batches = [], next_cursor })}
+      {#snippet children({ batches = [], next_cursor, unavailable_shards })}
         {#if batches.length > 0}
           <Table label="Batches">
             <thead>
@@ -47,6 +51,8 @@
               {/each}
             </tbody>
           </Table>
+        {:else if unavailable_shards?.length}
+          <Empty title="No batches on the available shards" />
         {:else}
           <Empty title={cursor || next_cursor ? "No batches on this page" : "No batches yet"}>
             <p>To start one, filter or select <a href={href(["executions"])}>executions</a> and choose an action.</p>

@@ -2,15 +2,16 @@
 <script lang="ts">
   import Icon from "../../components/Icon.svelte";
   import { get } from "../../lib/api";
-  import { formatCount } from "../../lib/format";
+  import { formatCount, plural } from "../../lib/format";
   import { href } from "../../lib/router.svelte";
   import type { Explanation } from "../../lib/schemas";
   import { canCall } from "../../lib/session.svelte";
-  import { statusStyle } from "../../lib/status";
+  import { statusStyle, type StatusStyle } from "../../lib/status";
   import AwaitedLimit from "../limits/AwaitedLimit.svelte";
   import CorrelationKey from "../signals/CorrelationKey.svelte";
   import ActionButton from "./actions/ActionButton.svelte";
   import { hasFailed, suggestedAction, wasCompensated } from "./actions/rules";
+  import { countOpenItems } from "./effects/ledger";
   import FunctionError from "./FunctionError.svelte";
   import { isActivation, parentOf } from "./keys";
   import { getRun } from "./run.svelte";
@@ -23,7 +24,6 @@
     message,
     units_omitted = 0,
     root_cause,
-
     parent_execution_id,
     parent_unit,
     superseded_by,
@@ -35,6 +35,8 @@
   const activation = $derived(first?.status === "SUSPENDED" && isActivation(first.key) ? first : undefined);
   const limit = $derived(run.explanation.limit ?? first?.wait?.limit);
   const action = $derived(superseded_by ? undefined : suggestedAction(run.explanation));
+  const items = $derived(countOpenItems(run.id, run.effects.data?.ledgers ?? []));
+  const itemCount = $derived(items.own + items.children);
 
   // A parent that waits for a stuck child must not look healthy. Only the child's own explanation has its reason.
   const awaitedId = $derived(condition(run.explanation) === "child" ? root_cause?.execution_id : undefined);
@@ -45,8 +47,14 @@
   );
   const style = $derived.by(() => {
     const child = awaitedId && awaited.data && statusStyle(awaited.data);
-    return child && ["warning", "danger"].includes(child.tone) ? child : statusStyle(condition(run.explanation));
+    if (child && isAlarming(child)) return child;
+    const own = statusStyle(condition(run.explanation));
+    return itemCount > 0 && !isAlarming(own) ? statusStyle("warning") : own;
   });
+
+  function isAlarming({ tone }: StatusStyle): boolean {
+    return tone === "warning" || tone === "danger";
+  }
 
   /** The problem, wait reason or status that best describes a run. */
   function condition({ summary, units, internal_error, compensation, limit }: Explanation): string {
@@ -79,6 +87,14 @@
         <strong>This work may have taken effect, and was not undone:</strong>
         <span class="mono">{uncertain_effects.join(", ")}</span>
         {#if uncertain_effects_omitted}and {formatCount(uncertain_effects_omitted)} more{/if}
+      </p>
+    {/if}
+    {#if itemCount > 0}
+      <p>
+        <a href={href(["executions", run.id], { run: run.pinned, tab: "effects" })}>{plural(itemCount, "open item")}</a>
+        {itemCount === 1 ? "needs" : "need"} an operator{items.children
+          ? `, ${items.own ? formatCount(items.children) + " of them " : ""}in its children`
+          : ""}.
       </p>
     {/if}
     {#if superseded_by}

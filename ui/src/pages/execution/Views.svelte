@@ -2,6 +2,8 @@
 <script lang="ts">
   import Tabs from "../../components/Tabs.svelte";
   import { route, setQuery } from "../../lib/router.svelte";
+  import { canCall } from "../../lib/session.svelte";
+  import EffectsTab from "./effects/EffectsTab.svelte";
   import History from "./history/History.svelte";
   import { getRun } from "./run.svelte";
   import { selection } from "./selection.svelte";
@@ -17,6 +19,7 @@
   const tabs = $derived([
     { id: "timeline", label: "Timeline" },
     { id: "payloads", label: "Input and output" },
+    ...(canCall("getEffects") ? [{ id: "effects", label: "Effects" }] : []),
     { id: "history", label: "History" },
     { id: "queries", label: "Queries" },
     ...(run.explanation.latest_run > 1 ? [{ id: "runs", label: "Runs" }] : []),
@@ -37,6 +40,8 @@
       <RunGraph />
     {:else if tab.id === "payloads"}
       {#key run.identity}<Payloads />{/key}
+    {:else if tab.id === "effects"}
+      <EffectsTab />
     {:else if tab.id === "history"}
       {#key run.identity}<History />{/key}
     {:else if tab.id === "queries"}

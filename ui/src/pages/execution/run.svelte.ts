@@ -9,6 +9,7 @@ import { route } from "../../lib/router.svelte";
 import type { Explanation } from "../../lib/schemas";
 import { canCall } from "../../lib/session.svelte";
 import { isPossible, operationOf, type Action } from "./actions/rules";
+import { watchLedgers, type Ledgers } from "./effects/watch.svelte";
 import { LiveUpdates } from "./live.svelte";
 import { indexSteps } from "./steps";
 
@@ -28,6 +29,8 @@ export class Run {
   readonly source: Resource<Explanation>;
   readonly document: Resource<WorkflowDocument | undefined>;
   readonly live: LiveUpdates;
+  /** The ledgers of all runs and descendants. */
+  readonly effects: Resource<Ledgers | undefined>;
   /** The action whose dialog is open. */
   action = $state.raw<Action>();
 
@@ -63,6 +66,7 @@ export class Run {
       intervalMs: () => this.#pollMs(),
     });
     this.live = new LiveUpdates(this);
+    this.effects = watchLedgers(this);
     this.document = resource(async (signal) =>
       this.documentPath && canCall("workflow") ? get<WorkflowDocument>(this.documentPath, {}, signal) : undefined,
     );

@@ -3,11 +3,11 @@
   import { href } from "../../lib/router.svelte";
   import { can } from "../../lib/session.svelte";
 
-  let { id, unit, row = false }: { id: string; unit?: string; row?: boolean } = $props();
+  let { id, unit, tab, row = false }: { id: string; unit?: string; tab?: string; row?: boolean } = $props();
 </script>
 
 {#if can("read")}
-  <a class="mono" href={href(["executions", id], { unit })} data-row={row ? "" : undefined}>{id}</a>
+  <a class="mono" href={href(["executions", id], { tab, unit })} data-row={row ? "" : undefined}>{id}</a>
 {:else}
   <span class="mono">{id}</span>
 {/if}

@@ -6,8 +6,10 @@
   import Empty from "../../components/Empty.svelte";
   import Loaded from "../../components/Loaded.svelte";
   import Page from "../../components/Page.svelte";
+  import PartialReport from "../../components/PartialReport.svelte";
   import { get } from "../../lib/api";
   import { formatCount } from "../../lib/format";
+  import { asLowerBound, unavailableShards } from "../../lib/partial";
   import { resource } from "../../lib/resource.svelte";
   import { href, route } from "../../lib/router.svelte";
   import type { Counted, Summary } from "../../lib/schemas";
@@ -36,7 +38,10 @@
   const page = resource((signal) => loadPage({ ...filter, cursor, oldest_first: String(oldestFirst) }, signal), {
     intervalMs: () => (selection.size > 0 || request ? undefined : 5000),
   });
-  const count = resource((signal) => get<Counted>("executions:count", filter, signal), { intervalMs: 10_000 });
+  const count = resource(
+    (signal) => get<Counted>("executions:count", { ...filter, partial: true }, signal).then(asLowerBound),
+    { intervalMs: 10_000 },
+  );
 
   const rows = $derived(page.data?.executions ?? []);
   const attributes = $derived(
@@ -50,12 +55,15 @@
 
   function begin(action: BulkAction) {
     const workflow = commonWorkflow([...selection.values()]);
-    request = { action, workflow, target: selection.size > 0 ? { ids: [...selection.keys()] } : { filter } };
+    request = { action, workflow, target: selection.size > 0 ? { ids: [...selection.keys()], filter } : { filter } };
   }
 </script>
 
 <Page title="Executions">
   <Filters {filter} {attributes} {columns} />
+  <PartialReport shards={unavailableShards(page.data, count.data)}>
+    Executions that are stored there are missing. Afterwards, start again from the first page.
+  </PartialReport>
   <div class="card">
     <div class="card-header">
       <div class="row">
@@ -90,13 +98,15 @@
       {/if}
     </div>
     <Loaded resource={page}>
-      {#snippet children({ next_cursor })}
+      {#snippet children({ next_cursor, unavailable_shards })}
         {#if rows.length > 0}
           <ExecutionTable {rows} {columns} {oldestFirst} selection={canAct ? selection : undefined} />
         {:else if next_cursor}
           <Empty title="No matches so far">
             Not all executions have been searched. Choose Next to continue, or add a status or a workflow.
           </Empty>
+        {:else if unavailable_shards?.length}
+          <Empty title="No matches on the available shards" />
         {:else if cursor}
           <Empty title="No more executions">This is the end of the list.</Empty>
         {:else if isFiltered}

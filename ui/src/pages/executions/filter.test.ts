@@ -1,10 +1,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { readFilter } from "./filter";
+import { possibleStatuses, readFilter, STATUSES } from "./filter";
 
 test("a filter has no paging or display parameters", () => {
   const query = new URLSearchParams("status=failed&cursor=c&columns=a&oldest_first=true&workflow=&constructor=x");
   assert.deepEqual(readFilter(query), { status: "FAILED" });
+});
+
+test("an open item can occur with any status", () => {
+  for (const problem of ["compensation_failed", "uncertain_effects", "late_success", "dropped_signal"]) {
+    assert.deepEqual(possibleStatuses({ problem }), STATUSES);
+  }
 });
 
 test("an empty attribute value still narrows the filter", () => {

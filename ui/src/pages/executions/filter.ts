@@ -40,7 +40,15 @@ export const STUCK_KINDS = [
   "long_pause",
   "refused_migration",
 ];
-export const FAILURE_KINDS = ["compensation_failed", "uncertain_effects", "failed"];
+/** The problems that come from open items. They can occur with any status. */
+export const ITEM_KINDS = [
+  "compensation_failed",
+  "late_success",
+  "uncertain_effects",
+  "dropped_signal",
+  "cancelled_rerun",
+];
+export const FAILURE_KINDS = [...ITEM_KINDS, "failed"];
 
 export function readFilter(query: URLSearchParams): Filter {
   const filter: Filter = {};
@@ -55,8 +63,8 @@ export function readFilter(query: URLSearchParams): Filter {
 export function possibleStatuses({ status, problem, step }: Filter): string[] {
   if (status) return [status];
   if (step) return ["RUNNING", "PAUSED"];
-  if (!problem || problem === "uncertain_effects") return STATUSES;
+  if (!problem || ITEM_KINDS.includes(problem)) return STATUSES;
   if (problem === "long_pause") return ["PAUSED"];
   if (problem === "no_worker" || problem === "retrying") return ["RUNNING"];
-  return FAILURE_KINDS.includes(problem) ? ["FAILED", "TIMED_OUT", "CANCELLED"] : ["RUNNING", "PAUSED"];
+  return problem === "failed" ? ["FAILED", "TIMED_OUT"] : ["RUNNING", "PAUSED"];
 }

@@ -5,8 +5,10 @@
   import Loaded from "../../components/Loaded.svelte";
   import Banner from "../../components/Banner.svelte";
   import Page from "../../components/Page.svelte";
+  import PartialReport from "../../components/PartialReport.svelte";
   import { get } from "../../lib/api";
   import { formatCount } from "../../lib/format";
+  import { shardsAre } from "../../lib/partial";
   import { resource } from "../../lib/resource.svelte";
   import { href, route, setQuery } from "../../lib/router.svelte";
   import type { Cluster, QueueSummary } from "../../lib/schemas";
@@ -20,7 +22,7 @@
   import OtherStalls from "./OtherStalls.svelte";
   import ProblemCard from "./ProblemCard.svelte";
   import Tiles from "./Tiles.svelte";
-  import { byUrgency, isComplete, isStuck } from "./triage";
+  import { byUrgency, describeConcerns, isComplete, isStuck, stoppedEarly } from "./triage";
 
   const PERIODS = [
     { id: "", label: "Failures of any age" },
@@ -36,7 +38,7 @@
   const groups = $derived(overview.data ? byUrgency(overview.data.problems) : []);
   const affected = $derived(groups.filter((group) => group.count > 0));
   const hasStuckWork = $derived(affected.some(isStuck) || Boolean(overview.data?.problems.other_stalls?.length));
-  const concerns = $derived(affected.every(({ kind }) => kind === "long_attempt") ? "long attempts" : "failures");
+  const concerns = $derived(describeConcerns(affected));
   const needsQueues = $derived(can("inspect") && affected.some((group) => group.kind === "no_worker"));
 
   const workflows = resource(loadWorkflows, { intervalMs: 30_000 });
@@ -44,7 +46,7 @@
     intervalMs: 15_000,
   });
   const queues = resource<{ queues?: QueueSummary[] }>(
-    async (signal) => (needsQueues ? get("queues", {}, signal) : {}),
+    async (signal) => (needsQueues ? get("queues", { partial: true }, signal) : {}),
     {
       intervalMs: 15_000,
     },
@@ -85,6 +87,16 @@
   <Loaded resource={overview}>
     {#snippet children({ scope, problems, stuck, unfinished, latest, isEmpty })}
       {const unreachable = $derived(problems.unreachable_nodes ?? [])}
+      <PartialReport shards={problems.unavailable_shards}>
+        Executions that are stored there are not counted, and may have problems.
+      </PartialReport>
+      {#if problems.read_only_shards?.length}
+        <Banner tone="danger">
+          <strong>{shardsAre(problems.read_only_shards)} read-only, because a disk is nearly full.</strong>
+          All work there is held until space is freed. It counts as stalled only after the stall timeout.
+          {#if can("inspect")}<a href={href(["cluster"])}>Check the cluster</a>{/if}
+        </Banner>
+      {/if}
       {#if unreachable.length > 0}
         <Banner tone="warning">
           <p>
@@ -94,7 +106,7 @@
           </p>
         </Banner>
       {/if}
-      {#if groups.some((group) => group.at_least)}
+      {#if stoppedEarly(problems)}
         <Banner tone="warning">
           <strong>Counting stopped early.</strong> Counts with a + are lower bounds, and there may be more problems. {workflow
             ? ""

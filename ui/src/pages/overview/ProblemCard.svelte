@@ -9,9 +9,9 @@
   import type { ProblemCause, ProblemGroup, QueueSummary } from "../../lib/schemas";
   import { statusStyle } from "../../lib/status";
   import ExecutionLink from "../executions/ExecutionLink.svelte";
-  import type { Filter } from "../executions/filter";
+  import { ITEM_KINDS, type Filter } from "../executions/filter";
   import MissingWorker from "./MissingWorker.svelte";
-  import { REMEDIES } from "./remedies";
+  import { causeActions, groupActions, REMEDIES } from "./remedies";
 
   interface Props {
     group: ProblemGroup;
@@ -24,8 +24,9 @@
   const FIRST_CAUSES = 3;
   let expanded = $state(false);
   const style = $derived(statusStyle(group.kind));
-  const remedy = $derived(REMEDIES[group.kind]);
-  const actions = $derived([remedy?.fix ?? [], remedy?.others ?? []].flat().filter(isPermitted));
+  const { fix, others } = $derived(groupActions(group));
+  const actions = $derived([fix ?? [], others].flat().filter(isPermitted));
+  const tab = $derived(ITEM_KINDS.includes(group.kind) ? "effects" : undefined);
   const causes = $derived(group.causes ?? []);
   const unlisted = $derived(causes.reduce((rest, cause) => rest - cause.count, group.count));
 
@@ -50,16 +51,16 @@
         <a href={href(["executions"], filter)} data-row>{executionCount(group.count, group.at_least)}</a>
         {#if group.oldest_execution_id}
           <small class="muted">
-            Oldest: <ExecutionLink id={group.oldest_execution_id} />, <Time ms={group.oldest_since_ms} relative />
+            Oldest: <ExecutionLink id={group.oldest_execution_id} {tab} />, <Time ms={group.oldest_since_ms} relative />
           </small>
         {/if}
       </div>
-      <p class="muted">{remedy?.advice}</p>
+      <p class="muted">{REMEDIES[group.kind]?.advice}</p>
     </div>
     <div class="row">
       {#each actions as action (action)}
         <button
-          class={["button", { primary: action === remedy?.fix, danger: ACTIONS[action].danger }]}
+          class={["button", { primary: action === fix, danger: ACTIONS[action].danger }]}
           onclick={() => begin(action, { filter })}
         >
           {actionOn(action, "all")}…
@@ -72,23 +73,23 @@
       {const { problem } = $derived(cause)}
       {const target = $derived(targetOf(cause))}
       {const title = $derived([problem.error_code ?? problem.task_name, cause.workflow].filter(Boolean).join(" in "))}
+      {const action = $derived(causeActions(group.kind, cause).find(isPermitted))}
       <li>
         <strong class="number">{formatCount(cause.count, group.at_least)}</strong>
         <div class="text">
           <a href={href(["executions"], target.filter)} data-row><strong>{title}</strong></a>
           <p>
             {problem.message}
-            <span class="muted">· Example: <ExecutionLink id={cause.execution_id} unit={problem.unit} /></span>
+            <span class="muted">
+              · Example: <ExecutionLink id={cause.execution_id} unit={tab ? undefined : problem.unit} {tab} />
+            </span>
           </p>
           {#if group.kind === "no_worker" && problem.task_name}<MissingWorker task={problem.task_name} {queues} />{/if}
         </div>
         <!-- For the only cause, this would repeat the button above. -->
-        {#if actions.length > 0 && cause.count < group.count}
-          <button
-            class={["button small", { danger: ACTIONS[actions[0]].danger }]}
-            onclick={() => begin(actions[0], target)}
-          >
-            {actionOn(actions[0], formatCount(cause.count, group.at_least))}…<span class="visually-hidden">
+        {#if action && cause.count < group.count}
+          <button class={["button small", { danger: ACTIONS[action].danger }]} onclick={() => begin(action, target)}>
+            {actionOn(action, formatCount(cause.count, group.at_least))}…<span class="visually-hidden">
               ({title})
             </span>
           </button>

@@ -13,9 +13,9 @@
 <div>
   {#each groups as { kind, count, at_least } (kind)}
     {const { label, icon, tone } = $derived(statusStyle(kind))}
-    <a class="card" href={href(["executions"], filterOf(kind))} data-tone={count > 0 || at_least ? tone : "neutral"}>
+    <a class="card" href={href(["executions"], filterOf(kind))} data-tone={count > 0 ? tone : "neutral"}>
       <span><Icon name={icon} size={14} />{label}</span>
-      <strong class={{ zero: !count && !at_least }}>
+      <strong class={{ zero: !count }}>
         {!count && at_least ? "Unknown" : formatCount(count, at_least)}
       </strong>
     </a>
@@ -24,13 +24,11 @@
 
 <style>
   div {
-    display: flex;
-    flex-wrap: wrap;
+    display: grid;
+    grid-template-columns: repeat(auto-fill, minmax(min(13rem, 45%), 1fr));
     gap: 8px;
   }
   a {
-    flex: 1 1 7rem;
-    min-width: max-content;
     padding: 10px 14px 6px;
     color: var(--tone);
     text-decoration: none;

@@ -1,4 +1,5 @@
 import { get } from "../../lib/api";
+import { asLowerBound, unavailableShards } from "../../lib/partial";
 import type { Counted, Executions, ListProblemsResponse } from "../../lib/schemas";
 import type { Filter } from "../executions/filter";
 
@@ -6,15 +7,25 @@ const LATEST = 8;
 
 export async function loadOverview(workflow: string | undefined, periodMs: number | undefined, signal: AbortSignal) {
   const scope: Filter = workflow ? { workflow } : {};
+  const query = { ...scope, partial: true };
   const failedSinceMs = periodMs && Date.now() - periodMs;
   const [problems, stuck, unfinished, newest] = await Promise.all([
-    get<ListProblemsResponse>("problems", { ...scope, failed_since_ms: failedSinceMs }, signal),
+    get<ListProblemsResponse>("problems", { ...query, failed_since_ms: failedSinceMs }, signal),
     // An execution can be in several groups, so their sum would be too high.
-    get<Counted>("executions:count", { ...scope, problem: "stuck" }, signal),
-    get<Counted>("executions:count", { ...scope, statuses: "RUNNING,PAUSED" }, signal),
-    get<Executions>("executions", { ...scope, limit: LATEST }, signal),
+    get<Counted>("executions:count", { ...query, problem: "stuck" }, signal).then(asLowerBound),
+    get<Counted>("executions:count", { ...query, statuses: "RUNNING,PAUSED" }, signal).then(asLowerBound),
+    get<Executions>("executions", { ...query, limit: LATEST }, signal),
   ]);
   const latest = newest.executions ?? [];
-  const isEmpty = !workflow && !latest.length && !newest.next_cursor;
-  return { scope, failedSinceMs, problems, stuck, unfinished, latest, isEmpty };
+  const unavailable = unavailableShards(problems, stuck, unfinished, newest);
+  const isEmpty = !workflow && !latest.length && !newest.next_cursor && !unavailable.length;
+  return {
+    scope,
+    failedSinceMs,
+    problems: { ...problems, unavailable_shards: unavailable },
+    stuck,
+    unfinished,
+    latest,
+    isEmpty,
+  };
 }

@@ -1,4 +1,5 @@
 import type { BulkAction } from "../../bulk/actions";
+import type { ProblemCause, ProblemGroup } from "../../lib/schemas";
 
 interface Remedy {
   advice: string;
@@ -49,11 +50,25 @@ export const REMEDIES: Record<string, Remedy | undefined> = {
     others: [],
   },
   compensation_failed: {
-    advice: "Some work was not undone. Open each execution, undo the rest manually, then delete it.",
-    others: ["delete"],
+    advice: "Some work was not undone. Open each execution, undo the rest manually, then settle its item.",
+    others: [],
+  },
+  late_success: {
+    advice:
+      "A step succeeded after its compensation was sent. Undo it manually if it is still in effect, then settle it.",
+    others: [],
+  },
+  dropped_signal: {
+    advice: "A signal was accepted, but its handling failed or was stopped. Deliver it again, or settle it.",
+    others: [],
+  },
+  cancelled_rerun: {
+    advice: "A rerun was cancelled after it had changed something. Check its effects, then rerun or settle it.",
+    others: [],
   },
   uncertain_effects: {
-    advice: "Some work may have taken effect, and was not undone. Check it in the system that the step calls.",
+    advice:
+      "Some work may have taken effect, and was not undone. Check it in the system that the step calls, then settle it.",
     others: [],
   },
   failed: {
@@ -62,3 +77,17 @@ export const REMEDIES: Record<string, Remedy | undefined> = {
     others: ["rerun", "delete"],
   },
 };
+
+/** The actions for one cause, the best first. */
+export function causeActions(kind: string, { advice }: ProblemCause): BulkAction[] {
+  const { fix = [], others = [] } = REMEDIES[kind] ?? {};
+  return advice === "rerun" ? others : [fix, others].flat();
+}
+
+/** The actions for a whole group. The advice of a cause comes from one execution, so others may accept a redrive. */
+export function groupActions({ kind, count, at_least, causes = [] }: ProblemGroup): Omit<Remedy, "advice"> {
+  const { fix, others = [] } = REMEDIES[kind] ?? {};
+  if (!causes.length || causes.some(({ advice }) => advice !== "rerun")) return { fix, others };
+  const rest = others.filter((action) => action !== "rerun");
+  return { fix: "rerun", others: at_least || count > causes.length ? ["redrive", ...rest] : rest };
+}

@@ -6,6 +6,7 @@
   import Loaded from "../../components/Loaded.svelte";
   import Banner from "../../components/Banner.svelte";
   import Page from "../../components/Page.svelte";
+  import PartialReport from "../../components/PartialReport.svelte";
   import { get } from "../../lib/api";
   import { orbit } from "../../lib/cli";
   import { formatCount, formatDuration, plural } from "../../lib/format";
@@ -20,12 +21,17 @@
 
   const snapshot = resource(
     async (signal) => {
-      const [{ queues = [], unreachable_nodes = [] }, { workers = [] }] = await Promise.all([
-        get<ListQueuesResponse>("queues", {}, signal),
+      const [{ queues = [], unreachable_nodes = [], unavailable_shards = [] }, { workers = [] }] = await Promise.all([
+        get<ListQueuesResponse>("queues", { partial: true }, signal),
         get<{ workers?: WorkerSummary[] }>("workers", {}, signal),
       ]);
       workers.sort((a, b) => Number(!a.online) - Number(!b.online));
-      return { queues: queues.sort(byUrgency), workers, unreachable: unreachable_nodes };
+      return {
+        queues: queues.sort(byUrgency),
+        workers,
+        unreachable: unreachable_nodes,
+        unavailable: unavailable_shards,
+      };
     },
     { intervalMs: 3000 },
   );
@@ -35,14 +41,15 @@
   const setFilter = (task: string) => setQuery({ task: task || undefined }, { replace: true });
   const matches = (item: { task_name: string }) => item.task_name.toLowerCase().includes(filter.trim().toLowerCase());
 
-  function figures(queues: QueueSummary[], workers: WorkerSummary[]) {
-    const atLeast = queues.some((queue) => queue.at_least);
+  function figures(queues: QueueSummary[], workers: WorkerSummary[], unavailable: number[]) {
+    const isPartial = unavailable.length > 0;
+    const atLeast = isPartial || queues.some((queue) => queue.at_least);
     const waiting = queues.reduce((sum, queue) => sum + queue.backlog, 0);
     const longest = queues.reduce((max, queue) => Math.max(max, queue.oldest_age_ms), 0);
     return {
       "Tasks waiting": formatCount(waiting, atLeast),
       "Longest wait": waiting ? formatDuration(longest) + (atLeast ? "+" : "") : undefined,
-      "Queues with a backlog": formatCount(queues.filter((queue) => queue.backlog).length),
+      "Queues with a backlog": formatCount(queues.filter((queue) => queue.backlog).length, isPartial),
       "Workers on this node": formatCount(workers.filter((worker) => worker.online).length),
     };
   }
@@ -53,10 +60,11 @@
     <input aria-label="Filter by task" placeholder="Filter by task" bind:value={() => filter, setFilter} />
   {/snippet}
   <Loaded resource={snapshot}>
-    {#snippet children({ queues, workers, unreachable })}
+    {#snippet children({ queues, workers, unreachable, unavailable })}
       {const unserved = $derived(queues.filter(lacksWorker).length)}
       {const shownQueues = $derived(queues.filter(matches))}
       {const shownWorkers = $derived(workers.filter((worker) => !filter || worker.contracts?.some(matches)))}
+      <PartialReport shards={unavailable}>Tasks that wait there are not counted.</PartialReport>
       {#if unreachable.length}
         <Banner tone="warning">
           <strong>{plural(unreachable.length, "node")} did not respond ({unreachable.join(", ")}).</strong>
@@ -70,7 +78,7 @@
           {#if can("list")}<a href={href(["executions"], { problem: "no_worker" })}>See what waits</a>{/if}
         </Banner>
       {/if}
-      <Figures figures={figures(queues, workers)} />
+      <Figures figures={figures(queues, workers, unavailable)} />
       <Card title="Queues" note="Most urgent first">
         {#if shownQueues.length}
           <QueueTable queues={shownQueues} />

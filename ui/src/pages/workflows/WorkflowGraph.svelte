@@ -2,6 +2,7 @@
 <script lang="ts">
   import { executionCount } from "../../bulk/actions";
   import Loaded from "../../components/Loaded.svelte";
+  import PartialReport from "../../components/PartialReport.svelte";
   import Payload from "../../components/Payload.svelte";
   import Status from "../../components/Status.svelte";
   import type { WorkflowDocument } from "../../graph/document";
@@ -9,6 +10,7 @@
   import { flatten, outline } from "../../graph/outline";
   import { get } from "../../lib/api";
   import { formatCount } from "../../lib/format";
+  import { asLowerBound } from "../../lib/partial";
   import { resource } from "../../lib/resource.svelte";
   import { href, route, setQuery } from "../../lib/router.svelte";
   import type { CountStepsResponse, StepCount } from "../../lib/schemas";
@@ -22,7 +24,9 @@
   const { name, version } = $derived(document);
   const counts = resource(
     async (signal) =>
-      canCall("countSteps") ? get<CountStepsResponse>(`${workflowPath(name, version)}/steps`, {}, signal) : undefined,
+      canCall("countSteps")
+        ? get<CountStepsResponse>(`${workflowPath(name, version)}/steps`, { partial: true }, signal).then(asLowerBound)
+        : undefined,
     { intervalMs: 5000 },
   );
   const steps = $derived(
@@ -74,9 +78,10 @@
         <Loaded resource={counts}>
           {#snippet children(data)}
             <div class="card-body stack">
+              <PartialReport shards={data?.unavailable_shards}>Other steps may have executions too.</PartialReport>
               <p class="muted">
                 Unfinished in this version: {executionCount(data?.executions ?? 0, data?.at_least)}.
-                {#if data?.at_least}
+                {#if data?.at_least && !data.unavailable_shards?.length}
                   Counting stopped early, so other steps may have some too.
                 {/if}
               </p>

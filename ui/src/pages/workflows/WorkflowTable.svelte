@@ -2,10 +2,12 @@
 <script lang="ts">
   import type { Snippet } from "svelte";
   import Banner from "../../components/Banner.svelte";
+  import PartialReport from "../../components/PartialReport.svelte";
   import Status from "../../components/Status.svelte";
   import Table from "../../components/Table.svelte";
   import { get } from "../../lib/api";
   import { formatCount } from "../../lib/format";
+  import { asLowerBound, unavailableShards } from "../../lib/partial";
   import { resource } from "../../lib/resource.svelte";
   import { href } from "../../lib/router.svelte";
   import type { Counted, WorkflowSummary } from "../../lib/schemas";
@@ -37,7 +39,9 @@
     (signal) =>
       Promise.all(
         COLUMNS.map(({ filter }) =>
-          get<Counted>("executions:count", { ...filter, workflow, group_by: groupBy }, signal),
+          get<Counted>("executions:count", { ...filter, workflow, group_by: groupBy, partial: true }, signal).then(
+            asLowerBound,
+          ),
         ),
       ),
     { intervalMs: 15_000 },
@@ -55,6 +59,7 @@
 </script>
 
 {#if counts.error}<Banner tone="warning">The executions could not be counted. {counts.error.message}</Banner>{/if}
+<PartialReport shards={unavailableShards(...(counts.data ?? []))}>The counts are lower bounds.</PartialReport>
 <Table label={workflow ? "Versions" : "Workflows"}>
   <thead>
     <tr>

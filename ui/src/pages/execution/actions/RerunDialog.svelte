@@ -8,6 +8,7 @@
   import TextField from "../../../components/TextField.svelte";
   import { send } from "../../../lib/api";
   import { watchDryRun } from "../../../lib/dryRun.svelte";
+  import { undoneOnFailure } from "../../../lib/forecast";
   import { resource } from "../../../lib/resource.svelte";
   import { href, navigate } from "../../../lib/router.svelte";
   import type { RerunExecutionResponse, SearchUnitsResponse, UnitSummary } from "../../../lib/schemas";
@@ -84,7 +85,7 @@
   <TextField label="New execution id" placeholder={generatedId} bind:value={id} />
   <CorrectionFields bind:correction />
   <DryRun {result} hint="{step ? 'Complete the input' : 'Choose a step'} to see which results are kept.">
-    {#snippet children({ kept_steps = [], repeated_steps = [], warnings = [] })}
+    {#snippet children({ kept_steps = [], repeated_steps = [], warnings = [], if_fails })}
       {#if kept_steps.length}
         <Finding status="succeeded" message="Keeps the results of {list(kept_steps)}">
           <p class="muted">If the new execution fails or is cancelled, it compensates this work.</p>
@@ -94,6 +95,10 @@
       {/if}
       {#if repeated_steps.length}<Finding status="retry" message="Repeats {list(repeated_steps)}" />{/if}
       {#each warnings as message, index (index)}<Finding status="warning" {message} />{/each}
+      {#each undoneOnFailure(run.id, if_fails) as message, index (index)}<Finding
+          status="compensating"
+          {message}
+        />{/each}
     {/snippet}
   </DryRun>
   {#if step}<Command text={run.command("rerun", ["--from", step, ...flags, ...correction.flags])} />{/if}

@@ -26,6 +26,8 @@ export function describeEvent(event: HistoryEvent, maxLength = 200): string {
     event.signal_seq && `signal of event ${event.signal_seq}`,
     event.reply_to && `reply to ${event.reply_to}`,
     fire_at_ms && `due after ${formatDuration(fire_at_ms - event.timestamp_ms)}`,
+    // An omitted payload is `null`, so an absent item is still told apart.
+    event.type === "ItemCorrected" && (event.item === undefined ? "the list now ends before this element" : "new item"),
     event.action,
     event.reason,
     event.unknown && "outcome unknown",
