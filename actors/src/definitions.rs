@@ -31,6 +31,7 @@ use crate::format;
 use crate::limit::Catalog;
 use crate::peer::PeerClient;
 use crate::storage::catalog::CatalogCache;
+use crate::storage::ledger::RunDefinitions;
 use crate::storage::table;
 use cache::Cache;
 use index::Index;
@@ -64,6 +65,16 @@ pub(crate) struct Definitions {
 impl fmt::Debug for Definitions {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Definitions")
+    }
+}
+
+impl RunDefinitions for Definitions {
+    fn of_run(&self, record: &orbit_wire::engine::RunRecord) -> Result<Arc<LoadedDefinition>> {
+        self.by_hash(&record.definition_hash)?.ok_or_else(|| {
+            let (name, version) = (&record.workflow, &record.version);
+            let message = format!("the definition {name} {version} has not reached this node yet; retry the request");
+            Error::new(Code::NoLeader, message)
+        })
     }
 }
 
@@ -136,15 +147,6 @@ impl Definitions {
             definition_hash: record.hash,
             normal_form: record.normal_form,
             source: record.source,
-        })
-    }
-
-    /// The definition that a run has now.
-    pub(crate) fn of_run(&self, record: &orbit_wire::engine::RunRecord) -> Result<Arc<LoadedDefinition>> {
-        self.by_hash(&record.definition_hash)?.ok_or_else(|| {
-            let (name, version) = (&record.workflow, &record.version);
-            let message = format!("the definition {name} {version} has not reached this node yet; retry the request");
-            Error::new(Code::NoLeader, message)
         })
     }
 

@@ -57,7 +57,9 @@ pub(crate) mod world;
 
 pub use crate::released::case::{parse_for, run};
 pub use file::{Case, parse};
-pub use report::{Difference, Report, TimelineEvent, duration};
+pub use report::{Difference, Report, TimelineEvent};
+
+pub use crate::duration_text::duration;
 
 #[allow(deprecated)]
 #[doc(hidden)]

@@ -6,8 +6,8 @@ use crate::command::recovery::AffectedWork;
 use crate::command::run::Run;
 use crate::definition::extras::LoadedDefinition;
 use crate::event::Seq;
-use crate::key::Key;
-use crate::ledger::{EffectRow, EffectState, Handover, ItemKind, Ledger, LedgerFold};
+use crate::key::{self, Key};
+use crate::ledger::{EffectRow, EffectState, Handover, ItemKind, Ledger, LedgerFold, SignalState};
 
 /// The changes in one run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -47,10 +47,14 @@ impl Forecast {
             rows.iter().filter(|row| matches(row)).map(|row| row.unit.clone()).collect()
         };
         affected.events.iter().for_each(|event| fold.assume(event.clone()));
+        let dropped_signals = match affected.events.is_empty() {
+            true => left_behind(&before, &restarted),
+            false => newly_dropped(&before, &run.ledger(fold, None)),
+        };
         Self {
             repeated: units(&again, &|row| row.may_be_in_force),
             kept_undone: units(&kept, &|row| row.state == EffectState::PossiblyUndone),
-            dropped_signals: newly_dropped(&before, &run.ledger(fold, None)),
+            dropped_signals,
             undone_on_failure: units(&kept, &is_undone_on_failure),
         }
     }
@@ -62,10 +66,21 @@ impl Forecast {
     }
 }
 
+/// The signals that are already items.
+fn reported_signals(ledger: &Ledger) -> HashSet<Seq> {
+    ledger.items.iter().filter(|item| item.kind == ItemKind::DroppedSignal).filter_map(|item| item.signal).collect()
+}
+
 fn newly_dropped(before: &Ledger, after: &Ledger) -> Vec<(Seq, String)> {
-    let dropped = |ledger: &Ledger| -> HashSet<Seq> {
-        ledger.items.iter().filter(|item| item.kind == ItemKind::DroppedSignal).filter_map(|item| item.signal).collect()
-    };
-    let new = &dropped(after) - &dropped(before);
+    let new = &reported_signals(after) - &reported_signals(before);
     after.signals.iter().filter(|row| new.contains(&row.seq)).map(|row| (row.seq, row.name.clone())).collect()
+}
+
+/// The signals that the run did not handle to the end, and that a rerun does not get. It keeps no event handler.
+fn left_behind(ledger: &Ledger, restarted: &HashSet<&Key>) -> Vec<(Seq, String)> {
+    let reported = reported_signals(ledger);
+    let unhandled =
+        ledger.signals.iter().filter(|row| row.state == SignalState::Dropped && !reported.contains(&row.seq));
+    let is_lost = |unit: &Key| key::is_handler(unit) || restarted.contains(unit);
+    unhandled.filter(|row| row.receiver.as_ref().is_some_and(is_lost)).map(|row| (row.seq, row.name.clone())).collect()
 }

@@ -10,7 +10,8 @@
 //!
 //! - `collect`: builds B-trees without a sort
 //! - [`value`]: JSON values for expressions, and payloads that are kept byte for byte
-//! - `excerpt`, `suggestion`: parts of messages; `sparse`: JSON without absent fields; [`failpoint`]: deliberate bugs
+//! - `excerpt`, `suggestion`, `duration_text`: parts of messages
+//! - `sparse`: JSON without absent fields; [`failpoint`]: deliberate bugs
 //! - `stop`: ends costly work early; `size_limit`: the size limits of a run
 //! - `rfc3339`, `calendar`: times, time zones and cron expressions
 //! - `pattern`: regular expressions; `footprint`: the estimated memory of a definition
@@ -57,6 +58,7 @@ pub mod definition;
 mod deprecated;
 mod diff;
 pub mod document;
+mod duration_text;
 pub mod event;
 mod excerpt;
 pub mod expression;

@@ -27,6 +27,7 @@ use crate::failure::{of_proposal, of_storage};
 use crate::shard::Shard;
 use crate::storage::expiry::{self, Subject};
 use crate::storage::ledger;
+use crate::storage::ledger::RunDefinitions;
 use crate::storage::read::{self, attribute_rows};
 use crate::storage::run_snapshot::RunSnapshot;
 use crate::storage::search_index::{self, ListPosition};
@@ -188,7 +189,7 @@ async fn expire(shard: &Arc<Shard>, key: &Bytes, value: &Bytes) -> Result<Vec<Wr
     }
 }
 
-/// True if the node or the document asks retention to wait, and the removal of this run would take an open item with it.
+/// True if the node or the document asks retention to wait, and removing this run would remove an open item.
 async fn waits_for_items(shard: &Arc<Shard>, id: &str, run: u32) -> Result<bool> {
     let context = &shard.context;
     let has_marks = |reader: &Reader<'_>| -> Result<bool> {

@@ -97,7 +97,7 @@ impl ExecutionActorState {
             stalls: stall.into_iter().map(|stall| (self.id.to_string(), stall)).collect_tree(),
             served: Arc::new(condition.served.iter().cloned().map(queue).collect_tree()),
             replaced: Arc::new(condition.is_replaced.then(|| self.id.to_string()).into_iter().collect_tree()),
-            definitions: Some(self.context.definitions.clone()),
+            definitions: Some(std::sync::Arc::new(self.context.definitions.clone())),
         }
     }
 }

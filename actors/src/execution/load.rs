@@ -12,6 +12,7 @@ use super::pending_rows::PendingRows;
 use crate::error::Result;
 use crate::failure::of_storage;
 use crate::format;
+use crate::storage::ledger::RunDefinitions;
 use crate::storage::rows::RunRows;
 use crate::storage::{annotations, table};
 

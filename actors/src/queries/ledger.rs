@@ -16,6 +16,7 @@ use crate::execution::request::Request;
 use crate::failure::{of_command, of_storage};
 use crate::format;
 use crate::routing::{LocalReplica, ReadRegistry, ShardClient, ShardRead};
+use crate::storage::ledger::RunDefinitions;
 use crate::storage::rows::RowSubset;
 use crate::storage::run_snapshot::RunSnapshot;
 use crate::storage::{annotations, ledger, read};
@@ -285,7 +286,9 @@ impl ShardRead for PrepareRedelivery {
 impl PrepareRedelivery {
     fn read(&self, reader: &Reader<'_>, definitions: &Definitions) -> Result<(Proto<CloseItems>, Vec<String>)> {
         let (id, number) = (&*self.id, run_of(&self.id, &self.item)?);
-        let snapshot = RunSnapshot::open(reader, id, Some(number))?;
+        RunSnapshot::open(reader, id, None)?;
+        let snapshot = open_runs(reader, id, BTreeSet::from([number]))?.pop();
+        let snapshot = snapshot.ok_or_else(|| unknown_item(id, &self.item))?;
         let ledger = ledger::read(reader, Some(definitions), &snapshot, &mut |_| {})?;
         let item = ledger.items.iter().find(|item| item.id(number) == self.item);
         let item = item.ok_or_else(|| unknown_item(id, &self.item))?;

@@ -5,8 +5,8 @@
 //!           ordered  (nothing)    present once every run from before the marks has been folded
 //! ```
 //!
-//! A commit writes a mark without reading anything. The leader then folds the run, and either removes the mark or stores
-//! the open items in it. So a healthy run costs nothing, and an item that stays open is folded once.
+//! A commit writes a mark without reading anything. The leader then folds the run, and either removes the mark or
+//! stores the open items in it. So a healthy run costs nothing, and an item that stays open is folded once.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
@@ -20,7 +20,7 @@ use orbit_raft::state_store::read::Reader;
 use orbit_wire::engine::run_annotation::Fact;
 use orbit_wire::engine::{FoldedItems, LedgerMark, OpenItem, RerunOrigin, RunAnnotation, RunRecord};
 use workflow::internal::ledger::{Handover, ItemKind, Ledger, LedgerFold, Note, stored_notes};
-use workflow::internal::working::{ReadRows, RowKind};
+use workflow::internal::working::{LoadedDefinition, ReadRows, RowKind};
 use workflow::internal::{CollectTree, RowDetail};
 use workflow::state::{Head, RunStatus};
 
@@ -29,13 +29,17 @@ use super::read::history::seq_of;
 use super::rows::RowSubset;
 use super::run_snapshot::RunSnapshot;
 use super::table;
-use crate::definitions::Definitions;
 use crate::error::Result;
 use crate::failure::of_storage;
 
 const LEDGER: Table = table::table(27);
 /// Maximum items of one kind in a mark.
 const STORED_ITEMS_MAX: usize = 100;
+
+/// Finds the definition that a run has now.
+pub(crate) trait RunDefinitions: std::fmt::Debug + Send + Sync {
+    fn of_run(&self, record: &RunRecord) -> Result<Arc<LoadedDefinition>>;
+}
 
 pub(crate) fn mark_key(id: &str, run: u32) -> Vec<u8> {
     hashed(LEDGER, id.as_bytes(), &run.to_be_bytes())
@@ -88,8 +92,8 @@ pub(crate) fn marked_ids(reader: &Reader<'_>, limit: usize) -> Result<(Vec<Strin
     Ok((ids, is_complete))
 }
 
-/// The runs of an execution that may have an open item, each with what is stored about it. `head` and `record` are those
-/// of its newest run. Until the marks are complete, the runs that earlier releases examined are among them.
+/// The runs of an execution that may have an open item, each with what is stored about it. `head` and `record` are
+/// those of its newest run. Until the marks are complete, the runs that earlier releases examined are among them.
 pub(crate) fn candidate_runs(
     reader: &Reader<'_>,
     id: &str,
@@ -131,7 +135,7 @@ pub(crate) fn fold(
 /// The ledger of a run. Without `definitions`, it lacks the compensations that a forced cancel has skipped.
 pub(crate) fn read(
     reader: &Reader<'_>,
-    definitions: Option<&Definitions>,
+    definitions: Option<&dyn RunDefinitions>,
     run: &RunSnapshot<'_>,
     on_row: &mut dyn FnMut(&[u8]),
 ) -> Result<Ledger> {

@@ -72,7 +72,9 @@ pub fn business(tape: &mut Tape) -> Business {
         json!({
             "name": format!("{amount} to {payee}"),
             "input": {"amount": amount, "to": ["a", "b", payee]},
-            "mocks": {"pay": [{"when": "input.ref.contains('typo')", "error": {"code": "UNKNOWN", "retryable": false}}]},
+            "mocks": {
+                "pay": [{"when": "input.ref.contains('typo')", "error": {"code": "UNKNOWN", "retryable": false}}],
+            },
             "signals": generator.signals,
             "checks": ["function_error"],
         })

@@ -5,7 +5,7 @@ use super::inputs::Input;
 use super::recording::Call;
 use super::report::{change, is_same, payload_change};
 use super::simulation::{Simulation, UNRECORDED};
-use crate::case::duration;
+use crate::duration_text::duration;
 use crate::event::working::{Event, Recorded, StepScheduled};
 use crate::key::{DEADLINE, GRACE, Key};
 use crate::state::delay::{timeout_origin_ms, waits_to_start};

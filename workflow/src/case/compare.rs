@@ -1,7 +1,8 @@
 //! Compares the results of a case with its expectations.
 
+use super::duration;
 use super::file::{Case, Expect};
-use super::report::{Difference, Report, TimelineEvent, duration};
+use super::report::{Difference, Report, TimelineEvent};
 use super::script::MAIN;
 use super::simulated_run::SimulatedRun;
 use super::waiting::waiting_for;

@@ -2,7 +2,7 @@
 
 use super::file::Case;
 use super::rejection::Rejection;
-use super::report::{self, Difference};
+use super::report::Difference;
 use super::request::{
     CancelStep, ExpectedReply, MigrateStep, PlainStep, QueryStep, RedriveStep, RerunStep, SignalStep, StartStep,
 };
@@ -96,7 +96,7 @@ impl Step {
         };
         match &self.trigger {
             Some(trigger) => format!("{what} after {}", trigger.line),
-            None => format!("{what} at {}", report::duration(self.at_ms)),
+            None => format!("{what} at {}", super::duration(self.at_ms)),
         }
     }
 

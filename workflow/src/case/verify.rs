@@ -1,6 +1,6 @@
 //! Engine invariants, which hold for every run of every document.
 
-use super::report::{self, Difference};
+use super::report::Difference;
 use super::simulated_run::SimulatedRun;
 use crate::decide::facts::Facts;
 use crate::state::run_state::RunState;
@@ -17,7 +17,7 @@ pub(super) fn is_check_due(simulated: &SimulatedRun) -> bool {
 pub(super) fn fault(simulated: &SimulatedRun, now_ms: u64) -> Option<Difference> {
     let (run, state) = (&simulated.run, simulated.run.state());
     let fault = |expected: &str, actual: String| {
-        let what = format!("the engine, {} at {}", run.execution_id(), report::duration(now_ms));
+        let what = format!("the engine, {} at {}", run.execution_id(), super::duration(now_ms));
         Some(Difference::new(what, expected, actual))
     };
     if RunState::fold(&simulated.history) != *state {

@@ -174,7 +174,7 @@ impl<'c> World<'c> {
             self.now_ms = at_ms;
             steps += 1;
             if steps > STEPS_MAX {
-                let actual = format!("{STEPS_MAX} steps until {} and no end in sight", report::duration(self.now_ms));
+                let actual = format!("{STEPS_MAX} steps until {} and no end in sight", super::duration(self.now_ms));
                 return self.stop(Difference::new("the end", "an execution that ends by itself, or `until`", actual));
             }
             let first_event = self.timeline.len();
@@ -261,7 +261,7 @@ impl<'c> World<'c> {
                 break;
             }
             if sizes.len() >= BATCHES_MAX || self.timeline.len() >= EVENTS_MAX {
-                let (batches, events, at) = (sizes.len(), self.timeline.len(), report::duration(now_ms));
+                let (batches, events, at) = (sizes.len(), self.timeline.len(), super::duration(now_ms));
                 let actual = format!("{batches} batches at {at}, {events} events in all and no end in sight");
                 self.stop(Difference::new("the end", "a command after which the execution comes to rest", actual));
                 break;

@@ -1,4 +1,4 @@
-//! Delivers a dropped signal again. Its handler gets the same idempotency keys, so work that it finished is not repeated.
+//! Delivers a dropped signal again. Its handler gets the same idempotency keys, so finished work is not repeated.
 
 use super::idempotency::{REDELIVERED, signal_identity};
 use super::run::Run;

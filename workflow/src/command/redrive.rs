@@ -99,7 +99,7 @@ impl Redrive {
         }
         if !state.undo_lists.is_empty() {
             return Err(Refusal::NotRedrivable(
-                "compensations have already run; rerun it from a step instead (orbit rerun)",
+                "compensations have already run; use `orbit rerun --from STEP` instead",
             ));
         }
         if state.head.parent.is_some() {

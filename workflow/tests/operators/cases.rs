@@ -47,10 +47,12 @@ fn correction_is_refused_after_any_decision_that_would_differ() {
         ("compute: 1 / 0, on_failure: [{when: input.cents < 500, then: continue}]", ""),
     ] {
         let body = format!(
-            "steps: [{{id: check, {decision}}}, {{id: pay, after: [check], task: pay, input: {{cents: '${{input.cents}}'}}}}]"
+            "steps: [{{id: check, {decision}}}, \
+             {{id: pay, after: [check], task: pay, input: {{cents: '${{input.cents}}'}}}}]"
         );
         let case = format!(
-            "input: {{cents: 100}}, mocks: {{pay: {FAILS_ONCE}}}, signals: [{{name: ok, {signal}payload: {{cents: 100}}}}]"
+            "input: {{cents: 100}}, mocks: {{pay: {FAILS_ONCE}}}, \
+             signals: [{{name: ok, {signal}payload: {{cents: 100}}}}]"
         );
         let refused = "expect: {status: failed, inputs: {pay: [{cents: 100}]}}";
         assert_passes(
@@ -73,7 +75,8 @@ fn correction_is_refused_after_any_decision_that_would_differ() {
 #[test]
 fn correction_of_a_rerun_is_refused_after_an_approval_in_its_origin() {
     assert_passes(
-        "steps: [{id: check, await: {signal: ok, where: payload.cents == input.cents}}, {id: pay, after: [check], task: pay}]",
+        "steps: [{id: check, await: {signal: ok, where: payload.cents == input.cents}}, \
+         {id: pay, after: [check], task: pay}]",
         "input: {cents: 100}, mocks: {pay: {error: {code: NO, retryable: false}}}, \
          signals: [{name: ok, payload: {cents: 100}}], rerun: [{at: 1s, from: pay}], \
          redrive: [{at: 2s, to: x-rerun, input: {cents: 900000}, refused: NOT_REDRIVABLE}], \
@@ -141,7 +144,8 @@ fn dropped_signal_is_delivered_again_once_unless_its_handler_compensated() {
     assert_passes(
         &body(", compensate: {task: refund}"),
         &format!(
-            "{case}, redrive: [{{at: 2s, {item}, refused: NOT_REDRIVABLE}}], expect: {{status: completed, calls: {{pay: 1}}}}"
+            "{case}, redrive: [{{at: 2s, {item}, refused: NOT_REDRIVABLE}}], \
+             expect: {{status: completed, calls: {{pay: 1}}}}"
         ),
     );
 }
@@ -158,7 +162,8 @@ fn redrive_without_consent_skips_work_that_a_failure_handler_may_have_undone() {
 #[test]
 fn explore_with_operators_finds_a_rerun_that_refunds_a_finished_order() {
     let definitions = definitions(
-        "steps: [{id: pay, task: pay, compensate: {task: refund}}, {id: mail, after: [pay], task: mail, retry: {max_attempts: 1}}]",
+        "steps: [{id: pay, task: pay, compensate: {task: refund}}, \
+         {id: mail, after: [pay], task: mail, retry: {max_attempts: 1}}]",
     );
     let cases = "- {name: it, harmless: [mail], took_effect: [], \
                  invariants: {stays: \"status != 'failed' || effects.mail.all(m, m.output == null)\"}}";

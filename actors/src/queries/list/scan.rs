@@ -96,7 +96,7 @@ async fn current_shards(replicas: &[LocalReplica], prepared: &PreparedQuery) -> 
             stalls,
             served,
             replaced,
-            definitions: Some(router.definitions.clone()),
+            definitions: Some(Arc::new(router.definitions.clone())),
         },
         // The limits only give names to stalls, so a list must not fail with them.
         limits: router.definitions.limits().unwrap_or_default(),

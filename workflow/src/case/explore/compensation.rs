@@ -8,7 +8,7 @@ use crate::case::ancestry::{bare, step_name};
 use crate::case::ledger::lacks_compensation;
 use crate::case::world::World;
 use crate::event::working::Event;
-use crate::key::COMPENSATE;
+use crate::key::{self, COMPENSATE};
 use crate::state::Work;
 
 /// A compensation that has failed, by its task or else its step.
@@ -41,10 +41,15 @@ pub(super) fn is_excused(base: &Base<'_>, world: &World<'_>, path: &[Arc<Deviati
         return false;
     }
     let failed = failures(world);
+    let has_failed_child = failed.iter().any(|it| matches!(it, FailedCompensation::Child(_)));
     let may_be_cause = |deviation: &Arc<Deviation>| match &deviation.change {
         Change::Task(call, _) => call.compensates,
-        Change::Signal(..) => failed.iter().any(|it| matches!(it, FailedCompensation::Child(_))),
-        Change::Cancel { .. } | Change::Requests(_) => false,
+        Change::Signal(..) => has_failed_child,
+        Change::Requests(requests) => requests.list.iter().any(|(_, request)| {
+            let is_undo = request["steps"][0].as_str().is_some_and(key::is_undo);
+            request["end_attempt"] == true && (is_undo || has_failed_child)
+        }),
+        Change::Cancel { .. } => false,
     };
     failed.is_empty()
         || world.runs.iter().any(|it| it.run.state().head.force)

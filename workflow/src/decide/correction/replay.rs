@@ -186,8 +186,11 @@ fn has_other_wait(old: &Facts<'_>, new: &Facts<'_>, key: &str, event: &Event) ->
             && (members.peek().is_none() || members.any(|name| member(old, name) != member(new, name)))
     };
     let is_kept = old.state.head.started_at_ms.is_none();
-    correlation_key(old) != correlation_key(new)
-        || matches!(&step.step.kind, Kind::Await(wait) if is_kept && wait.accept.iter().chain(&wait.until).any(reads_change))
+    let has_changed_condition = match &step.step.kind {
+        Kind::Await(wait) => is_kept && wait.accept.iter().chain(&wait.until).any(reads_change),
+        _ => false,
+    };
+    correlation_key(old) != correlation_key(new) || has_changed_condition
 }
 
 fn refusal(key: &str, before: Option<&Event>, after: Option<&Event>) -> String {

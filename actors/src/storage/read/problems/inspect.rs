@@ -155,7 +155,7 @@ impl<'a> Inspector<'a> {
                 false => self.diagnose_unfinished(reader, query, &run, &mut found)?,
             }
             if query.explain || query.problem_kinds().iter().any(|kind| kind.is_open_item()) {
-                let (definitions, code) = (self.context.definitions.as_ref(), query.conditions.error_code.as_ref());
+                let (definitions, code) = (self.context.definitions.as_deref(), query.conditions.error_code.as_ref());
                 let newest = (&run.state.head, &found.record);
                 found.problems.extend(ItemProblems::read(reader, definitions, id, newest, code, &mut self.budget)?);
             }

@@ -12,7 +12,6 @@ use workflow::state::{Head, Status};
 use super::inspect::unit_problem;
 use super::rows::RowBudget;
 use crate::api::query::ProblemKind;
-use crate::definitions::Definitions;
 use crate::error::{Code, Result};
 use crate::storage::ledger;
 use crate::storage::run_snapshot::RunSnapshot;
@@ -42,7 +41,7 @@ impl<'a> ItemProblems<'a> {
     /// `newest` is the head and the record of the execution's newest run.
     pub(super) fn read(
         reader: &Reader<'_>,
-        definitions: Option<&Definitions>,
+        definitions: Option<&dyn ledger::RunDefinitions>,
         id: &str,
         (newest, record): (&Head, &RunRecord),
         error_code: Option<&'a String>,

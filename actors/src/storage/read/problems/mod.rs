@@ -14,7 +14,7 @@ pub(crate) mod replaced;
 mod rows;
 pub(super) mod survey;
 
-use crate::definitions::Definitions;
+use crate::storage::ledger::RunDefinitions;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -36,7 +36,7 @@ pub(crate) struct ProblemContext {
     /// The failed children that a later attempt has replaced.
     pub(crate) replaced: Arc<BTreeSet<String>>,
     /// They tell which compensations a forced cancel has skipped.
-    pub(crate) definitions: Option<Definitions>,
+    pub(crate) definitions: Option<Arc<dyn RunDefinitions>>,
 }
 
 impl ProblemContext {
