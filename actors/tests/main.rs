@@ -24,6 +24,7 @@ mod history;
 mod join;
 mod large_cluster_dispatch;
 mod late_results;
+mod ledger;
 mod limits;
 mod lists;
 mod migration;

@@ -228,11 +228,13 @@ async fn migrations(fixture: &mut Fixture) {
         ("cancel", json!({})),
         ("rerun", json!({"from_step": "s", "dry_run": true})),
         ("rerun", json!({"from_step": "s"})),
+        ("settle", json!({"reason": "checked"})),
     ] {
         let path = format!("/v1/executions/{{id}}/{action}");
         fixture.ask("POST", &path, &path.replace("{id}", "m"), Some(body)).await;
     }
     fixture.get("/v1/executions/{id}/history", "/v1/executions/m/history").await;
+    fixture.get("/v1/executions/{id}/effects", "/v1/executions/m/effects").await;
     let batch = json!({"filter": {"workflow": "m"}, "action": "migrate", "version": "1.0.0", "at": "next_run"});
     let id = text(&fixture.post("/v1/executions:batch", batch).await["batch_id"]);
     fixture.get("/v1/batches/{id}", &format!("/v1/batches/{id}")).await;

@@ -18,7 +18,7 @@ use crate::support::routes::{Route, resolve, routes};
 const MARKER: &str = "PLANTED";
 const EXECUTIONS: [&str; 4] = ["suspend", "fail", "complete", "cancel"];
 const RIGHTS: &str = "workflows = ['*'];actions = ['start', 'read', 'list', 'signal', 'query', 'cancel', 'pause', \
-    'redrive', 'delete', 'inspect', 'backup', 'schedule', 'migrate']";
+    'redrive', 'delete', 'inspect', 'backup', 'schedule', 'migrate', 'settle']";
 /// The workflow, its task, signal and query, the schedule and the limit all have the name `x`.
 const WORKFLOW: &str = "
 name: x
@@ -93,6 +93,7 @@ fn argument(name: &str, id: &str) -> Option<Value> {
     Some(match name {
         "id" | "execution_id" | "batch_id" => id.into(),
         "name" | "workflow" | "signal" | "query" | "schedule_id" | "token" | "from_step" => "x".into(),
+        "reason" => MARKER.into(),
         "version" => "1.0.0".into(),
         "expression" => "input".into(),
         "timeout_ms" => 1.into(),

@@ -8,6 +8,7 @@ mod cluster;
 mod consent;
 mod export;
 mod filters;
+mod ledger;
 mod migrations;
 mod pins;
 mod redrives;

@@ -142,7 +142,7 @@ fn rerun_and_redrive_warn_of_what_handlers_have_done_and_left() {
     shop.succeed("on:failure.refund");
     for warnings in [shop.run("rerun o --from mail --dry-run"), shop.run("redrive o")] {
         assert_says(&warnings, "even if its end handlers have undone them");
-        assert_says(&warnings, "1 of the event handlers of o did not finish");
+        assert_says(&warnings, "1 of the signals of o were not handled to the end");
     }
 }
 

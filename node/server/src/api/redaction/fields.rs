@@ -31,7 +31,7 @@ const OBJECTS: &str = "\
     unmatched usage wait waiters waits warnings";
 
 /// The fields of events that hold a payload, besides those that are `bytes` fields of the API.
-const EVENT_PAYLOADS: [&str; 1] = ["result"];
+const EVENT_PAYLOADS: [&str; 2] = ["item", "result"];
 /// The events whose `reason` is a fixed word.
 const FIXED_REASONS: [&str; 4] = ["StepSkipped", "StepAttemptUncertain", "StepClosing", "CompensationStarted"];
 

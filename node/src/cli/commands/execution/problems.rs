@@ -36,11 +36,11 @@ const REMEDIES: [(&str, &str); 15] = [
     ("long_attempt", "if the handler hangs, run `orbit redrive ID --step KEY --end-attempt`; give the task a timeout"),
     ("long_pause", "run `orbit resume ID` or `orbit resume --filter problem=long_pause`"),
     ("refused_migration", "deploy a version that fits, then run `orbit migrate ID --to VERSION`"),
-    ("compensation_failed", "`orbit effects ID` lists what was not undone; undo it by hand, then `orbit settle ID`"),
+    ("compensation_failed", "`orbit effects ID` lists what was not undone; undo it by hand, then settle its item"),
     ("uncertain_effects", "check these steps in the systems that they call; a redrive keeps their idempotency keys"),
-    ("late_success", "`orbit effects ID` lists what succeeded after its undo; check it, then `orbit settle ID`"),
+    ("late_success", "`orbit effects ID` lists what succeeded after its undo; check it, then settle its item"),
     ("dropped_signal", "`orbit effects ID` lists the signals, and `orbit redrive ID --item ITEM` delivers one again"),
-    ("cancelled_rerun", "`orbit effects ID` shows what the rerun has done; rerun it, or run `orbit settle ID`"),
+    ("cancelled_rerun", "`orbit effects ID` shows what the rerun has done; rerun it, or settle its item"),
     ("failed", "fix the cause, then run `orbit redrive ID` or `orbit redrive --filter problem=failed,error_code=CODE`"),
 ];
 
