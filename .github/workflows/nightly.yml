@@ -24,7 +24,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [sim, chaos, power, kill, compat, roll, differential, properties, fuzz, sdk-packages]
+        part: [sim, chaos, power, kill, compat, roll, differential, properties, search, fuzz, sdk-packages]
     container:
       image: rust:1.95.0-bookworm
       # The fault tests need network namespaces and loop devices.
