@@ -816,6 +816,7 @@ type ListExecutionsRequest struct {
 	IdPrefix      *string                `protobuf:"bytes,15,opt,name=id_prefix,json=idPrefix,proto3,oneof" json:"id_prefix,omitempty"`
 	OldestFirst   bool                   `protobuf:"varint,16,opt,name=oldest_first,json=oldestFirst,proto3" json:"oldest_first,omitempty"`
 	Explain       bool                   `protobuf:"varint,17,opt,name=explain,proto3" json:"explain,omitempty"`
+	Partial       bool                   `protobuf:"varint,40,opt,name=partial,proto3" json:"partial,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -969,13 +970,21 @@ func (x *ListExecutionsRequest) GetExplain() bool {
 	return false
 }
 
+func (x *ListExecutionsRequest) GetPartial() bool {
+	if x != nil {
+		return x.Partial
+	}
+	return false
+}
+
 type ListExecutionsResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Executions    []*ExecutionSummary    `protobuf:"bytes,1,rep,name=executions,proto3" json:"executions,omitempty"`
-	NextCursor    *string                `protobuf:"bytes,2,opt,name=next_cursor,json=nextCursor,proto3,oneof" json:"next_cursor,omitempty"`
-	AsOfMs        uint64                 `protobuf:"varint,3,opt,name=as_of_ms,json=asOfMs,proto3" json:"as_of_ms,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state             protoimpl.MessageState `protogen:"open.v1"`
+	Executions        []*ExecutionSummary    `protobuf:"bytes,1,rep,name=executions,proto3" json:"executions,omitempty"`
+	NextCursor        *string                `protobuf:"bytes,2,opt,name=next_cursor,json=nextCursor,proto3,oneof" json:"next_cursor,omitempty"`
+	AsOfMs            uint64                 `protobuf:"varint,3,opt,name=as_of_ms,json=asOfMs,proto3" json:"as_of_ms,omitempty"`
+	UnavailableShards []uint32               `protobuf:"varint,40,rep,packed,name=unavailable_shards,json=unavailableShards,proto3" json:"unavailable_shards,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *ListExecutionsResponse) Reset() {
@@ -1027,6 +1036,13 @@ func (x *ListExecutionsResponse) GetAsOfMs() uint64 {
 		return x.AsOfMs
 	}
 	return 0
+}
+
+func (x *ListExecutionsResponse) GetUnavailableShards() []uint32 {
+	if x != nil {
+		return x.UnavailableShards
+	}
+	return nil
 }
 
 type ExecutionSummary struct {
@@ -2345,6 +2361,7 @@ type RedriveExecutionRequest struct {
 	Input               []byte                 `protobuf:"bytes,8,opt,name=input,proto3,oneof" json:"input,omitempty"`
 	ChangeCompensations bool                   `protobuf:"varint,9,opt,name=change_compensations,json=changeCompensations,proto3" json:"change_compensations,omitempty"`
 	EndAttempt          bool                   `protobuf:"varint,10,opt,name=end_attempt,json=endAttempt,proto3" json:"end_attempt,omitempty"`
+	ItemId              *string                `protobuf:"bytes,11,opt,name=item_id,json=itemId,proto3,oneof" json:"item_id,omitempty"`
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
 }
@@ -2447,6 +2464,13 @@ func (x *RedriveExecutionRequest) GetEndAttempt() bool {
 		return x.EndAttempt
 	}
 	return false
+}
+
+func (x *RedriveExecutionRequest) GetItemId() string {
+	if x != nil && x.ItemId != nil {
+		return *x.ItemId
+	}
+	return ""
 }
 
 type DeleteExecutionRequest struct {
@@ -2701,6 +2725,7 @@ type StartBatchRequest struct {
 	WithChildren      bool                   `protobuf:"varint,20,opt,name=with_children,json=withChildren,proto3" json:"with_children,omitempty"`
 	FromStep          *string                `protobuf:"bytes,21,opt,name=from_step,json=fromStep,proto3,oneof" json:"from_step,omitempty"`
 	Predict           bool                   `protobuf:"varint,22,opt,name=predict,proto3" json:"predict,omitempty"`
+	OnRepeat          *string                `protobuf:"bytes,40,opt,name=on_repeat,json=onRepeat,proto3,oneof" json:"on_repeat,omitempty"`
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -2889,6 +2914,13 @@ func (x *StartBatchRequest) GetPredict() bool {
 	return false
 }
 
+func (x *StartBatchRequest) GetOnRepeat() string {
+	if x != nil && x.OnRepeat != nil {
+		return *x.OnRepeat
+	}
+	return ""
+}
+
 type StartBatchResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	BatchId       *string                `protobuf:"bytes,1,opt,name=batch_id,json=batchId,proto3,oneof" json:"batch_id,omitempty"`
@@ -2969,6 +3001,7 @@ type BatchPrediction struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tested        uint32                 `protobuf:"varint,1,opt,name=tested,proto3" json:"tested,omitempty"`
 	Refusals      []*PredictedRefusal    `protobuf:"bytes,2,rep,name=refusals,proto3" json:"refusals,omitempty"`
+	NeedsConsent  []*PredictedConsent    `protobuf:"bytes,40,rep,name=needs_consent,json=needsConsent,proto3" json:"needs_consent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3013,6 +3046,13 @@ func (x *BatchPrediction) GetTested() uint32 {
 func (x *BatchPrediction) GetRefusals() []*PredictedRefusal {
 	if x != nil {
 		return x.Refusals
+	}
+	return nil
+}
+
+func (x *BatchPrediction) GetNeedsConsent() []*PredictedConsent {
+	if x != nil {
+		return x.NeedsConsent
 	}
 	return nil
 }
@@ -3093,6 +3133,58 @@ func (x *PredictedRefusal) GetParentIds() []string {
 	return nil
 }
 
+type PredictedConsent struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Message       string                 `protobuf:"bytes,1,opt,name=message,proto3" json:"message,omitempty"`
+	ExecutionIds  []string               `protobuf:"bytes,2,rep,name=execution_ids,json=executionIds,proto3" json:"execution_ids,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PredictedConsent) Reset() {
+	*x = PredictedConsent{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[40]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PredictedConsent) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PredictedConsent) ProtoMessage() {}
+
+func (x *PredictedConsent) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[40]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PredictedConsent.ProtoReflect.Descriptor instead.
+func (*PredictedConsent) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{40}
+}
+
+func (x *PredictedConsent) GetMessage() string {
+	if x != nil {
+		return x.Message
+	}
+	return ""
+}
+
+func (x *PredictedConsent) GetExecutionIds() []string {
+	if x != nil {
+		return x.ExecutionIds
+	}
+	return nil
+}
+
 type GetBatchRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	BatchId       string                 `protobuf:"bytes,1,opt,name=batch_id,json=batchId,proto3" json:"batch_id,omitempty"`
@@ -3102,7 +3194,7 @@ type GetBatchRequest struct {
 
 func (x *GetBatchRequest) Reset() {
 	*x = GetBatchRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[40]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3114,7 +3206,7 @@ func (x *GetBatchRequest) String() string {
 func (*GetBatchRequest) ProtoMessage() {}
 
 func (x *GetBatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[40]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3127,7 +3219,7 @@ func (x *GetBatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBatchRequest.ProtoReflect.Descriptor instead.
 func (*GetBatchRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{40}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *GetBatchRequest) GetBatchId() string {
@@ -3146,7 +3238,7 @@ type StopBatchRequest struct {
 
 func (x *StopBatchRequest) Reset() {
 	*x = StopBatchRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[41]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3158,7 +3250,7 @@ func (x *StopBatchRequest) String() string {
 func (*StopBatchRequest) ProtoMessage() {}
 
 func (x *StopBatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[41]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3171,7 +3263,7 @@ func (x *StopBatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopBatchRequest.ProtoReflect.Descriptor instead.
 func (*StopBatchRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{41}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *StopBatchRequest) GetBatchId() string {
@@ -3198,13 +3290,15 @@ type Batch struct {
 	Version       *string                `protobuf:"bytes,13,opt,name=version,proto3,oneof" json:"version,omitempty"`
 	Warnings      []string               `protobuf:"bytes,14,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	Warned        uint64                 `protobuf:"varint,15,opt,name=warned,proto3" json:"warned,omitempty"`
+	Skipped       uint64                 `protobuf:"varint,40,opt,name=skipped,proto3" json:"skipped,omitempty"`
+	NeededConsent uint64                 `protobuf:"varint,41,opt,name=needed_consent,json=neededConsent,proto3" json:"needed_consent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Batch) Reset() {
 	*x = Batch{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[42]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3216,7 +3310,7 @@ func (x *Batch) String() string {
 func (*Batch) ProtoMessage() {}
 
 func (x *Batch) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[42]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3229,7 +3323,7 @@ func (x *Batch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Batch.ProtoReflect.Descriptor instead.
 func (*Batch) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{42}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Batch) GetBatchId() string {
@@ -3337,6 +3431,20 @@ func (x *Batch) GetWarned() uint64 {
 	return 0
 }
 
+func (x *Batch) GetSkipped() uint64 {
+	if x != nil {
+		return x.Skipped
+	}
+	return 0
+}
+
+func (x *Batch) GetNeededConsent() uint64 {
+	if x != nil {
+		return x.NeededConsent
+	}
+	return 0
+}
+
 type BatchFault struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	ExecutionId   string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
@@ -3348,7 +3456,7 @@ type BatchFault struct {
 
 func (x *BatchFault) Reset() {
 	*x = BatchFault{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[43]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3360,7 +3468,7 @@ func (x *BatchFault) String() string {
 func (*BatchFault) ProtoMessage() {}
 
 func (x *BatchFault) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[43]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3373,7 +3481,7 @@ func (x *BatchFault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchFault.ProtoReflect.Descriptor instead.
 func (*BatchFault) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{43}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *BatchFault) GetExecutionId() string {
@@ -3405,7 +3513,7 @@ type GetClusterRequest struct {
 
 func (x *GetClusterRequest) Reset() {
 	*x = GetClusterRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[44]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3417,7 +3525,7 @@ func (x *GetClusterRequest) String() string {
 func (*GetClusterRequest) ProtoMessage() {}
 
 func (x *GetClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[44]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3430,7 +3538,7 @@ func (x *GetClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetClusterRequest.ProtoReflect.Descriptor instead.
 func (*GetClusterRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{44}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{45}
 }
 
 type Cluster struct {
@@ -3445,7 +3553,7 @@ type Cluster struct {
 
 func (x *Cluster) Reset() {
 	*x = Cluster{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[45]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3457,7 +3565,7 @@ func (x *Cluster) String() string {
 func (*Cluster) ProtoMessage() {}
 
 func (x *Cluster) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[45]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3470,7 +3578,7 @@ func (x *Cluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cluster.ProtoReflect.Descriptor instead.
 func (*Cluster) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{45}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Cluster) GetCluster() string {
@@ -3520,7 +3628,7 @@ type ClusterNode struct {
 
 func (x *ClusterNode) Reset() {
 	*x = ClusterNode{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[46]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3532,7 +3640,7 @@ func (x *ClusterNode) String() string {
 func (*ClusterNode) ProtoMessage() {}
 
 func (x *ClusterNode) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[46]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3545,7 +3653,7 @@ func (x *ClusterNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterNode.ProtoReflect.Descriptor instead.
 func (*ClusterNode) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{46}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ClusterNode) GetId() uint64 {
@@ -3637,7 +3745,7 @@ type NodeCondition struct {
 
 func (x *NodeCondition) Reset() {
 	*x = NodeCondition{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[47]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3649,7 +3757,7 @@ func (x *NodeCondition) String() string {
 func (*NodeCondition) ProtoMessage() {}
 
 func (x *NodeCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[47]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3662,7 +3770,7 @@ func (x *NodeCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeCondition.ProtoReflect.Descriptor instead.
 func (*NodeCondition) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{47}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *NodeCondition) GetDisk() string {
@@ -3703,7 +3811,7 @@ type GetClusterPlanRequest struct {
 
 func (x *GetClusterPlanRequest) Reset() {
 	*x = GetClusterPlanRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[48]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3715,7 +3823,7 @@ func (x *GetClusterPlanRequest) String() string {
 func (*GetClusterPlanRequest) ProtoMessage() {}
 
 func (x *GetClusterPlanRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[48]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3728,7 +3836,7 @@ func (x *GetClusterPlanRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetClusterPlanRequest.ProtoReflect.Descriptor instead.
 func (*GetClusterPlanRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{48}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *GetClusterPlanRequest) GetWithout() uint64 {
@@ -3757,7 +3865,7 @@ type ClusterPlan struct {
 
 func (x *ClusterPlan) Reset() {
 	*x = ClusterPlan{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[49]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3769,7 +3877,7 @@ func (x *ClusterPlan) String() string {
 func (*ClusterPlan) ProtoMessage() {}
 
 func (x *ClusterPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[49]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3782,7 +3890,7 @@ func (x *ClusterPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterPlan.ProtoReflect.Descriptor instead.
 func (*ClusterPlan) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{49}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ClusterPlan) GetWithout() uint64 {
@@ -3827,7 +3935,7 @@ type PlannedMove struct {
 
 func (x *PlannedMove) Reset() {
 	*x = PlannedMove{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[50]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3839,7 +3947,7 @@ func (x *PlannedMove) String() string {
 func (*PlannedMove) ProtoMessage() {}
 
 func (x *PlannedMove) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[50]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3852,7 +3960,7 @@ func (x *PlannedMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlannedMove.ProtoReflect.Descriptor instead.
 func (*PlannedMove) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{50}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *PlannedMove) GetShard() uint32 {
@@ -3908,7 +4016,7 @@ type HeldLeadership struct {
 
 func (x *HeldLeadership) Reset() {
 	*x = HeldLeadership{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[51]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3920,7 +4028,7 @@ func (x *HeldLeadership) String() string {
 func (*HeldLeadership) ProtoMessage() {}
 
 func (x *HeldLeadership) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[51]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3933,7 +4041,7 @@ func (x *HeldLeadership) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeldLeadership.ProtoReflect.Descriptor instead.
 func (*HeldLeadership) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{51}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *HeldLeadership) GetShard() uint32 {
@@ -3965,7 +4073,7 @@ type GetClusterPlacementRequest struct {
 
 func (x *GetClusterPlacementRequest) Reset() {
 	*x = GetClusterPlacementRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[52]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3977,7 +4085,7 @@ func (x *GetClusterPlacementRequest) String() string {
 func (*GetClusterPlacementRequest) ProtoMessage() {}
 
 func (x *GetClusterPlacementRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[52]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3990,7 +4098,7 @@ func (x *GetClusterPlacementRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetClusterPlacementRequest.ProtoReflect.Descriptor instead.
 func (*GetClusterPlacementRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{52}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{53}
 }
 
 type SetClusterReplicasRequest struct {
@@ -4003,7 +4111,7 @@ type SetClusterReplicasRequest struct {
 
 func (x *SetClusterReplicasRequest) Reset() {
 	*x = SetClusterReplicasRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[53]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4015,7 +4123,7 @@ func (x *SetClusterReplicasRequest) String() string {
 func (*SetClusterReplicasRequest) ProtoMessage() {}
 
 func (x *SetClusterReplicasRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[53]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4028,7 +4136,7 @@ func (x *SetClusterReplicasRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetClusterReplicasRequest.ProtoReflect.Descriptor instead.
 func (*SetClusterReplicasRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{53}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *SetClusterReplicasRequest) GetReplicas() uint32 {
@@ -4058,7 +4166,7 @@ type ClusterPlacement struct {
 
 func (x *ClusterPlacement) Reset() {
 	*x = ClusterPlacement{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[54]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4070,7 +4178,7 @@ func (x *ClusterPlacement) String() string {
 func (*ClusterPlacement) ProtoMessage() {}
 
 func (x *ClusterPlacement) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[54]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4083,7 +4191,7 @@ func (x *ClusterPlacement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterPlacement.ProtoReflect.Descriptor instead.
 func (*ClusterPlacement) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{54}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *ClusterPlacement) GetReplicas() uint32 {
@@ -4135,7 +4243,7 @@ type NodePlacement struct {
 
 func (x *NodePlacement) Reset() {
 	*x = NodePlacement{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[55]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4147,7 +4255,7 @@ func (x *NodePlacement) String() string {
 func (*NodePlacement) ProtoMessage() {}
 
 func (x *NodePlacement) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[55]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4160,7 +4268,7 @@ func (x *NodePlacement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodePlacement.ProtoReflect.Descriptor instead.
 func (*NodePlacement) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{55}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *NodePlacement) GetNode() uint64 {
@@ -4216,7 +4324,7 @@ type ShardReplicas struct {
 
 func (x *ShardReplicas) Reset() {
 	*x = ShardReplicas{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[56]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4228,7 +4336,7 @@ func (x *ShardReplicas) String() string {
 func (*ShardReplicas) ProtoMessage() {}
 
 func (x *ShardReplicas) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[56]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4241,7 +4349,7 @@ func (x *ShardReplicas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardReplicas.ProtoReflect.Descriptor instead.
 func (*ShardReplicas) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{56}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *ShardReplicas) GetShard() uint32 {
@@ -4276,7 +4384,7 @@ type ShardReplica struct {
 
 func (x *ShardReplica) Reset() {
 	*x = ShardReplica{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[57]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4288,7 +4396,7 @@ func (x *ShardReplica) String() string {
 func (*ShardReplica) ProtoMessage() {}
 
 func (x *ShardReplica) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[57]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4301,7 +4409,7 @@ func (x *ShardReplica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardReplica.ProtoReflect.Descriptor instead.
 func (*ShardReplica) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{57}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ShardReplica) GetNode() uint64 {
@@ -4336,7 +4444,7 @@ type TransferLeadershipRequest struct {
 
 func (x *TransferLeadershipRequest) Reset() {
 	*x = TransferLeadershipRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[58]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4348,7 +4456,7 @@ func (x *TransferLeadershipRequest) String() string {
 func (*TransferLeadershipRequest) ProtoMessage() {}
 
 func (x *TransferLeadershipRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[58]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4361,7 +4469,7 @@ func (x *TransferLeadershipRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeadershipRequest.ProtoReflect.Descriptor instead.
 func (*TransferLeadershipRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{58}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *TransferLeadershipRequest) GetShard() uint32 {
@@ -4397,7 +4505,7 @@ type TransferLeadershipResponse struct {
 
 func (x *TransferLeadershipResponse) Reset() {
 	*x = TransferLeadershipResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[59]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4409,7 +4517,7 @@ func (x *TransferLeadershipResponse) String() string {
 func (*TransferLeadershipResponse) ProtoMessage() {}
 
 func (x *TransferLeadershipResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[59]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4422,7 +4530,7 @@ func (x *TransferLeadershipResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeadershipResponse.ProtoReflect.Descriptor instead.
 func (*TransferLeadershipResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{59}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *TransferLeadershipResponse) GetShard() uint32 {
@@ -4462,7 +4570,7 @@ type RaiseClusterRequest struct {
 
 func (x *RaiseClusterRequest) Reset() {
 	*x = RaiseClusterRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[60]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4474,7 +4582,7 @@ func (x *RaiseClusterRequest) String() string {
 func (*RaiseClusterRequest) ProtoMessage() {}
 
 func (x *RaiseClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[60]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4487,7 +4595,7 @@ func (x *RaiseClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaiseClusterRequest.ProtoReflect.Descriptor instead.
 func (*RaiseClusterRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{60}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *RaiseClusterRequest) GetDryRun() bool {
@@ -4508,7 +4616,7 @@ type RaiseClusterResponse struct {
 
 func (x *RaiseClusterResponse) Reset() {
 	*x = RaiseClusterResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[61]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4520,7 +4628,7 @@ func (x *RaiseClusterResponse) String() string {
 func (*RaiseClusterResponse) ProtoMessage() {}
 
 func (x *RaiseClusterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[61]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4533,7 +4641,7 @@ func (x *RaiseClusterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaiseClusterResponse.ProtoReflect.Descriptor instead.
 func (*RaiseClusterResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{61}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *RaiseClusterResponse) GetFrom() uint32 {
@@ -4567,7 +4675,7 @@ type LeaveClusterRequest struct {
 
 func (x *LeaveClusterRequest) Reset() {
 	*x = LeaveClusterRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[62]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4579,7 +4687,7 @@ func (x *LeaveClusterRequest) String() string {
 func (*LeaveClusterRequest) ProtoMessage() {}
 
 func (x *LeaveClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[62]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4592,7 +4700,7 @@ func (x *LeaveClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveClusterRequest.ProtoReflect.Descriptor instead.
 func (*LeaveClusterRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{62}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *LeaveClusterRequest) GetNodeId() uint64 {
@@ -4617,7 +4725,7 @@ type DrainNodeRequest struct {
 
 func (x *DrainNodeRequest) Reset() {
 	*x = DrainNodeRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[63]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4629,7 +4737,7 @@ func (x *DrainNodeRequest) String() string {
 func (*DrainNodeRequest) ProtoMessage() {}
 
 func (x *DrainNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[63]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4642,7 +4750,7 @@ func (x *DrainNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainNodeRequest.ProtoReflect.Descriptor instead.
 func (*DrainNodeRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{63}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{64}
 }
 
 type DrainNodeResponse struct {
@@ -4653,7 +4761,7 @@ type DrainNodeResponse struct {
 
 func (x *DrainNodeResponse) Reset() {
 	*x = DrainNodeResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[64]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4665,7 +4773,7 @@ func (x *DrainNodeResponse) String() string {
 func (*DrainNodeResponse) ProtoMessage() {}
 
 func (x *DrainNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[64]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4678,7 +4786,7 @@ func (x *DrainNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainNodeResponse.ProtoReflect.Descriptor instead.
 func (*DrainNodeResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{64}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{65}
 }
 
 type CheckClusterRequest struct {
@@ -4690,7 +4798,7 @@ type CheckClusterRequest struct {
 
 func (x *CheckClusterRequest) Reset() {
 	*x = CheckClusterRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[65]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4702,7 +4810,7 @@ func (x *CheckClusterRequest) String() string {
 func (*CheckClusterRequest) ProtoMessage() {}
 
 func (x *CheckClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[65]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4715,7 +4823,7 @@ func (x *CheckClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckClusterRequest.ProtoReflect.Descriptor instead.
 func (*CheckClusterRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{65}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *CheckClusterRequest) GetShard() uint32 {
@@ -4735,7 +4843,7 @@ type CheckReport struct {
 
 func (x *CheckReport) Reset() {
 	*x = CheckReport{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[66]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4747,7 +4855,7 @@ func (x *CheckReport) String() string {
 func (*CheckReport) ProtoMessage() {}
 
 func (x *CheckReport) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[66]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4760,7 +4868,7 @@ func (x *CheckReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckReport.ProtoReflect.Descriptor instead.
 func (*CheckReport) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{66}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *CheckReport) GetFindingsTotal() uint64 {
@@ -4795,7 +4903,7 @@ type ShardCheck struct {
 
 func (x *ShardCheck) Reset() {
 	*x = ShardCheck{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[67]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4807,7 +4915,7 @@ func (x *ShardCheck) String() string {
 func (*ShardCheck) ProtoMessage() {}
 
 func (x *ShardCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[67]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4820,7 +4928,7 @@ func (x *ShardCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardCheck.ProtoReflect.Descriptor instead.
 func (*ShardCheck) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{67}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *ShardCheck) GetShard() uint32 {
@@ -4908,7 +5016,7 @@ type Finding struct {
 
 func (x *Finding) Reset() {
 	*x = Finding{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[68]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4920,7 +5028,7 @@ func (x *Finding) String() string {
 func (*Finding) ProtoMessage() {}
 
 func (x *Finding) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[68]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4933,7 +5041,7 @@ func (x *Finding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Finding.ProtoReflect.Descriptor instead.
 func (*Finding) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{68}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *Finding) GetRule() string {
@@ -4997,7 +5105,7 @@ type ReplicaCheck struct {
 
 func (x *ReplicaCheck) Reset() {
 	*x = ReplicaCheck{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[69]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5009,7 +5117,7 @@ func (x *ReplicaCheck) String() string {
 func (*ReplicaCheck) ProtoMessage() {}
 
 func (x *ReplicaCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[69]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5022,7 +5130,7 @@ func (x *ReplicaCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaCheck.ProtoReflect.Descriptor instead.
 func (*ReplicaCheck) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{69}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *ReplicaCheck) GetNode() uint64 {
@@ -5061,7 +5169,7 @@ type StartErasureRequest struct {
 
 func (x *StartErasureRequest) Reset() {
 	*x = StartErasureRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[70]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5073,7 +5181,7 @@ func (x *StartErasureRequest) String() string {
 func (*StartErasureRequest) ProtoMessage() {}
 
 func (x *StartErasureRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[70]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5086,7 +5194,7 @@ func (x *StartErasureRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartErasureRequest.ProtoReflect.Descriptor instead.
 func (*StartErasureRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{70}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{71}
 }
 
 type GetErasureRequest struct {
@@ -5097,7 +5205,7 @@ type GetErasureRequest struct {
 
 func (x *GetErasureRequest) Reset() {
 	*x = GetErasureRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[71]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5109,7 +5217,7 @@ func (x *GetErasureRequest) String() string {
 func (*GetErasureRequest) ProtoMessage() {}
 
 func (x *GetErasureRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[71]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5122,7 +5230,7 @@ func (x *GetErasureRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetErasureRequest.ProtoReflect.Descriptor instead.
 func (*GetErasureRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{71}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{72}
 }
 
 type Erasure struct {
@@ -5137,7 +5245,7 @@ type Erasure struct {
 
 func (x *Erasure) Reset() {
 	*x = Erasure{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[72]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5149,7 +5257,7 @@ func (x *Erasure) String() string {
 func (*Erasure) ProtoMessage() {}
 
 func (x *Erasure) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[72]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5162,7 +5270,7 @@ func (x *Erasure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Erasure.ProtoReflect.Descriptor instead.
 func (*Erasure) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{72}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *Erasure) GetRunning() bool {
@@ -5206,7 +5314,7 @@ type NodeErasure struct {
 
 func (x *NodeErasure) Reset() {
 	*x = NodeErasure{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[73]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5218,7 +5326,7 @@ func (x *NodeErasure) String() string {
 func (*NodeErasure) ProtoMessage() {}
 
 func (x *NodeErasure) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[73]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5231,7 +5339,7 @@ func (x *NodeErasure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeErasure.ProtoReflect.Descriptor instead.
 func (*NodeErasure) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{73}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *NodeErasure) GetNode() uint64 {
@@ -5277,7 +5385,7 @@ type GetUsageRequest struct {
 
 func (x *GetUsageRequest) Reset() {
 	*x = GetUsageRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[74]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5289,7 +5397,7 @@ func (x *GetUsageRequest) String() string {
 func (*GetUsageRequest) ProtoMessage() {}
 
 func (x *GetUsageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[74]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5302,7 +5410,7 @@ func (x *GetUsageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUsageRequest.ProtoReflect.Descriptor instead.
 func (*GetUsageRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{74}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{75}
 }
 
 type Usage struct {
@@ -5315,7 +5423,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[75]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5327,7 +5435,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[75]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5340,7 +5448,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{75}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *Usage) GetWorkflows() []*WorkflowUsage {
@@ -5371,7 +5479,7 @@ type WorkflowUsage struct {
 
 func (x *WorkflowUsage) Reset() {
 	*x = WorkflowUsage{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[76]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5383,7 +5491,7 @@ func (x *WorkflowUsage) String() string {
 func (*WorkflowUsage) ProtoMessage() {}
 
 func (x *WorkflowUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[76]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5396,7 +5504,7 @@ func (x *WorkflowUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkflowUsage.ProtoReflect.Descriptor instead.
 func (*WorkflowUsage) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{76}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *WorkflowUsage) GetWorkflow() string {
@@ -5446,13 +5554,14 @@ type CountExecutionsRequest struct {
 	Filter        *ExecutionFilter       `protobuf:"bytes,1,opt,name=filter,proto3" json:"filter,omitempty"`
 	Statuses      []string               `protobuf:"bytes,2,rep,name=statuses,proto3" json:"statuses,omitempty"`
 	GroupBy       []string               `protobuf:"bytes,3,rep,name=group_by,json=groupBy,proto3" json:"group_by,omitempty"`
+	Partial       bool                   `protobuf:"varint,40,opt,name=partial,proto3" json:"partial,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CountExecutionsRequest) Reset() {
 	*x = CountExecutionsRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[77]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5464,7 +5573,7 @@ func (x *CountExecutionsRequest) String() string {
 func (*CountExecutionsRequest) ProtoMessage() {}
 
 func (x *CountExecutionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[77]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5477,7 +5586,7 @@ func (x *CountExecutionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountExecutionsRequest.ProtoReflect.Descriptor instead.
 func (*CountExecutionsRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{77}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *CountExecutionsRequest) GetFilter() *ExecutionFilter {
@@ -5501,18 +5610,26 @@ func (x *CountExecutionsRequest) GetGroupBy() []string {
 	return nil
 }
 
+func (x *CountExecutionsRequest) GetPartial() bool {
+	if x != nil {
+		return x.Partial
+	}
+	return false
+}
+
 type CountExecutionsResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Count         uint64                 `protobuf:"varint,1,opt,name=count,proto3" json:"count,omitempty"`
-	AtLeast       bool                   `protobuf:"varint,2,opt,name=at_least,json=atLeast,proto3" json:"at_least,omitempty"`
-	Groups        []*ExecutionCount      `protobuf:"bytes,3,rep,name=groups,proto3" json:"groups,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state             protoimpl.MessageState `protogen:"open.v1"`
+	Count             uint64                 `protobuf:"varint,1,opt,name=count,proto3" json:"count,omitempty"`
+	AtLeast           bool                   `protobuf:"varint,2,opt,name=at_least,json=atLeast,proto3" json:"at_least,omitempty"`
+	Groups            []*ExecutionCount      `protobuf:"bytes,3,rep,name=groups,proto3" json:"groups,omitempty"`
+	UnavailableShards []uint32               `protobuf:"varint,40,rep,packed,name=unavailable_shards,json=unavailableShards,proto3" json:"unavailable_shards,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *CountExecutionsResponse) Reset() {
 	*x = CountExecutionsResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[78]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5524,7 +5641,7 @@ func (x *CountExecutionsResponse) String() string {
 func (*CountExecutionsResponse) ProtoMessage() {}
 
 func (x *CountExecutionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[78]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5537,7 +5654,7 @@ func (x *CountExecutionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountExecutionsResponse.ProtoReflect.Descriptor instead.
 func (*CountExecutionsResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{78}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *CountExecutionsResponse) GetCount() uint64 {
@@ -5561,6 +5678,13 @@ func (x *CountExecutionsResponse) GetGroups() []*ExecutionCount {
 	return nil
 }
 
+func (x *CountExecutionsResponse) GetUnavailableShards() []uint32 {
+	if x != nil {
+		return x.UnavailableShards
+	}
+	return nil
+}
+
 type ListUnitsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	ExecutionId   string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
@@ -5573,7 +5697,7 @@ type ListUnitsRequest struct {
 
 func (x *ListUnitsRequest) Reset() {
 	*x = ListUnitsRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[79]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5585,7 +5709,7 @@ func (x *ListUnitsRequest) String() string {
 func (*ListUnitsRequest) ProtoMessage() {}
 
 func (x *ListUnitsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[79]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5598,7 +5722,7 @@ func (x *ListUnitsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUnitsRequest.ProtoReflect.Descriptor instead.
 func (*ListUnitsRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{79}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *ListUnitsRequest) GetExecutionId() string {
@@ -5639,7 +5763,7 @@ type ListUnitsResponse struct {
 
 func (x *ListUnitsResponse) Reset() {
 	*x = ListUnitsResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[80]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5651,7 +5775,7 @@ func (x *ListUnitsResponse) String() string {
 func (*ListUnitsResponse) ProtoMessage() {}
 
 func (x *ListUnitsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[80]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5664,7 +5788,7 @@ func (x *ListUnitsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUnitsResponse.ProtoReflect.Descriptor instead.
 func (*ListUnitsResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{80}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *ListUnitsResponse) GetUnits() []byte {
@@ -5692,7 +5816,7 @@ type ListRunsRequest struct {
 
 func (x *ListRunsRequest) Reset() {
 	*x = ListRunsRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[81]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5704,7 +5828,7 @@ func (x *ListRunsRequest) String() string {
 func (*ListRunsRequest) ProtoMessage() {}
 
 func (x *ListRunsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[81]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5717,7 +5841,7 @@ func (x *ListRunsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRunsRequest.ProtoReflect.Descriptor instead.
 func (*ListRunsRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{81}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *ListRunsRequest) GetExecutionId() string {
@@ -5751,7 +5875,7 @@ type ListRunsResponse struct {
 
 func (x *ListRunsResponse) Reset() {
 	*x = ListRunsResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[82]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5763,7 +5887,7 @@ func (x *ListRunsResponse) String() string {
 func (*ListRunsResponse) ProtoMessage() {}
 
 func (x *ListRunsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[82]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5776,7 +5900,7 @@ func (x *ListRunsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRunsResponse.ProtoReflect.Descriptor instead.
 func (*ListRunsResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{82}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *ListRunsResponse) GetRuns() []*RunSummary {
@@ -5805,7 +5929,7 @@ type RunSummary struct {
 
 func (x *RunSummary) Reset() {
 	*x = RunSummary{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[83]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5817,7 +5941,7 @@ func (x *RunSummary) String() string {
 func (*RunSummary) ProtoMessage() {}
 
 func (x *RunSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[83]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5830,7 +5954,7 @@ func (x *RunSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunSummary.ProtoReflect.Descriptor instead.
 func (*RunSummary) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{83}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *RunSummary) GetRun() uint32 {
@@ -5869,7 +5993,7 @@ type ListWorkersRequest struct {
 
 func (x *ListWorkersRequest) Reset() {
 	*x = ListWorkersRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[84]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5881,7 +6005,7 @@ func (x *ListWorkersRequest) String() string {
 func (*ListWorkersRequest) ProtoMessage() {}
 
 func (x *ListWorkersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[84]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5894,7 +6018,7 @@ func (x *ListWorkersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWorkersRequest.ProtoReflect.Descriptor instead.
 func (*ListWorkersRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{84}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{85}
 }
 
 type ListWorkersResponse struct {
@@ -5906,7 +6030,7 @@ type ListWorkersResponse struct {
 
 func (x *ListWorkersResponse) Reset() {
 	*x = ListWorkersResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[85]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5918,7 +6042,7 @@ func (x *ListWorkersResponse) String() string {
 func (*ListWorkersResponse) ProtoMessage() {}
 
 func (x *ListWorkersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[85]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5931,7 +6055,7 @@ func (x *ListWorkersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWorkersResponse.ProtoReflect.Descriptor instead.
 func (*ListWorkersResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{85}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *ListWorkersResponse) GetWorkers() []*WorkerSummary {
@@ -5960,7 +6084,7 @@ type WorkerSummary struct {
 
 func (x *WorkerSummary) Reset() {
 	*x = WorkerSummary{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[86]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5972,7 +6096,7 @@ func (x *WorkerSummary) String() string {
 func (*WorkerSummary) ProtoMessage() {}
 
 func (x *WorkerSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[86]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5985,7 +6109,7 @@ func (x *WorkerSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerSummary.ProtoReflect.Descriptor instead.
 func (*WorkerSummary) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{86}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *WorkerSummary) GetWorkerId() string {
@@ -6075,7 +6199,7 @@ type DrainWorkerRequest struct {
 
 func (x *DrainWorkerRequest) Reset() {
 	*x = DrainWorkerRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[87]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6087,7 +6211,7 @@ func (x *DrainWorkerRequest) String() string {
 func (*DrainWorkerRequest) ProtoMessage() {}
 
 func (x *DrainWorkerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[87]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6100,7 +6224,7 @@ func (x *DrainWorkerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainWorkerRequest.ProtoReflect.Descriptor instead.
 func (*DrainWorkerRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{87}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *DrainWorkerRequest) GetWorkerId() string {
@@ -6129,7 +6253,7 @@ type DrainWorkerResponse struct {
 
 func (x *DrainWorkerResponse) Reset() {
 	*x = DrainWorkerResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[88]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6141,7 +6265,7 @@ func (x *DrainWorkerResponse) String() string {
 func (*DrainWorkerResponse) ProtoMessage() {}
 
 func (x *DrainWorkerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[88]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6154,7 +6278,7 @@ func (x *DrainWorkerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainWorkerResponse.ProtoReflect.Descriptor instead.
 func (*DrainWorkerResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{88}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *DrainWorkerResponse) GetWorkerId() string {
@@ -6195,7 +6319,7 @@ type WorkerContract struct {
 
 func (x *WorkerContract) Reset() {
 	*x = WorkerContract{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[89]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6207,7 +6331,7 @@ func (x *WorkerContract) String() string {
 func (*WorkerContract) ProtoMessage() {}
 
 func (x *WorkerContract) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[89]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6220,7 +6344,7 @@ func (x *WorkerContract) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerContract.ProtoReflect.Descriptor instead.
 func (*WorkerContract) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{89}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *WorkerContract) GetTaskName() string {
@@ -6239,13 +6363,14 @@ func (x *WorkerContract) GetContractVersion() string {
 
 type ListQueuesRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
+	Partial       bool                   `protobuf:"varint,40,opt,name=partial,proto3" json:"partial,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListQueuesRequest) Reset() {
 	*x = ListQueuesRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[90]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6257,7 +6382,7 @@ func (x *ListQueuesRequest) String() string {
 func (*ListQueuesRequest) ProtoMessage() {}
 
 func (x *ListQueuesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[90]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6270,20 +6395,28 @@ func (x *ListQueuesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListQueuesRequest.ProtoReflect.Descriptor instead.
 func (*ListQueuesRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{90}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{91}
+}
+
+func (x *ListQueuesRequest) GetPartial() bool {
+	if x != nil {
+		return x.Partial
+	}
+	return false
 }
 
 type ListQueuesResponse struct {
-	state            protoimpl.MessageState `protogen:"open.v1"`
-	Queues           []*QueueSummary        `protobuf:"bytes,1,rep,name=queues,proto3" json:"queues,omitempty"`
-	UnreachableNodes []uint64               `protobuf:"varint,2,rep,packed,name=unreachable_nodes,json=unreachableNodes,proto3" json:"unreachable_nodes,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	state             protoimpl.MessageState `protogen:"open.v1"`
+	Queues            []*QueueSummary        `protobuf:"bytes,1,rep,name=queues,proto3" json:"queues,omitempty"`
+	UnreachableNodes  []uint64               `protobuf:"varint,2,rep,packed,name=unreachable_nodes,json=unreachableNodes,proto3" json:"unreachable_nodes,omitempty"`
+	UnavailableShards []uint32               `protobuf:"varint,40,rep,packed,name=unavailable_shards,json=unavailableShards,proto3" json:"unavailable_shards,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *ListQueuesResponse) Reset() {
 	*x = ListQueuesResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[91]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6295,7 +6428,7 @@ func (x *ListQueuesResponse) String() string {
 func (*ListQueuesResponse) ProtoMessage() {}
 
 func (x *ListQueuesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[91]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6308,7 +6441,7 @@ func (x *ListQueuesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListQueuesResponse.ProtoReflect.Descriptor instead.
 func (*ListQueuesResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{91}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *ListQueuesResponse) GetQueues() []*QueueSummary {
@@ -6321,6 +6454,13 @@ func (x *ListQueuesResponse) GetQueues() []*QueueSummary {
 func (x *ListQueuesResponse) GetUnreachableNodes() []uint64 {
 	if x != nil {
 		return x.UnreachableNodes
+	}
+	return nil
+}
+
+func (x *ListQueuesResponse) GetUnavailableShards() []uint32 {
+	if x != nil {
+		return x.UnavailableShards
 	}
 	return nil
 }
@@ -6345,7 +6485,7 @@ type QueueSummary struct {
 
 func (x *QueueSummary) Reset() {
 	*x = QueueSummary{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[92]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6357,7 +6497,7 @@ func (x *QueueSummary) String() string {
 func (*QueueSummary) ProtoMessage() {}
 
 func (x *QueueSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[92]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6370,7 +6510,7 @@ func (x *QueueSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueueSummary.ProtoReflect.Descriptor instead.
 func (*QueueSummary) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{92}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *QueueSummary) GetTaskName() string {
@@ -6465,7 +6605,7 @@ type InitClusterRequest struct {
 
 func (x *InitClusterRequest) Reset() {
 	*x = InitClusterRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[93]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6477,7 +6617,7 @@ func (x *InitClusterRequest) String() string {
 func (*InitClusterRequest) ProtoMessage() {}
 
 func (x *InitClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[93]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6490,7 +6630,7 @@ func (x *InitClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitClusterRequest.ProtoReflect.Descriptor instead.
 func (*InitClusterRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{93}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{94}
 }
 
 type InitClusterResponse struct {
@@ -6504,7 +6644,7 @@ type InitClusterResponse struct {
 
 func (x *InitClusterResponse) Reset() {
 	*x = InitClusterResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[94]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6516,7 +6656,7 @@ func (x *InitClusterResponse) String() string {
 func (*InitClusterResponse) ProtoMessage() {}
 
 func (x *InitClusterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[94]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6529,7 +6669,7 @@ func (x *InitClusterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitClusterResponse.ProtoReflect.Descriptor instead.
 func (*InitClusterResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{94}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *InitClusterResponse) GetCluster() string {
@@ -6562,7 +6702,7 @@ type JoinClusterRequest struct {
 
 func (x *JoinClusterRequest) Reset() {
 	*x = JoinClusterRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[95]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6574,7 +6714,7 @@ func (x *JoinClusterRequest) String() string {
 func (*JoinClusterRequest) ProtoMessage() {}
 
 func (x *JoinClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[95]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6587,7 +6727,7 @@ func (x *JoinClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinClusterRequest.ProtoReflect.Descriptor instead.
 func (*JoinClusterRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{95}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *JoinClusterRequest) GetSeeds() []string {
@@ -6606,7 +6746,7 @@ type JoinClusterResponse struct {
 
 func (x *JoinClusterResponse) Reset() {
 	*x = JoinClusterResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[96]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6618,7 +6758,7 @@ func (x *JoinClusterResponse) String() string {
 func (*JoinClusterResponse) ProtoMessage() {}
 
 func (x *JoinClusterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[96]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6631,7 +6771,7 @@ func (x *JoinClusterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinClusterResponse.ProtoReflect.Descriptor instead.
 func (*JoinClusterResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{96}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *JoinClusterResponse) GetSeeds() []string {
@@ -6650,7 +6790,7 @@ type SetLogLevelRequest struct {
 
 func (x *SetLogLevelRequest) Reset() {
 	*x = SetLogLevelRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[97]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6662,7 +6802,7 @@ func (x *SetLogLevelRequest) String() string {
 func (*SetLogLevelRequest) ProtoMessage() {}
 
 func (x *SetLogLevelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[97]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6675,7 +6815,7 @@ func (x *SetLogLevelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLogLevelRequest.ProtoReflect.Descriptor instead.
 func (*SetLogLevelRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{97}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *SetLogLevelRequest) GetLevel() string {
@@ -6694,7 +6834,7 @@ type SetLogLevelResponse struct {
 
 func (x *SetLogLevelResponse) Reset() {
 	*x = SetLogLevelResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[98]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6706,7 +6846,7 @@ func (x *SetLogLevelResponse) String() string {
 func (*SetLogLevelResponse) ProtoMessage() {}
 
 func (x *SetLogLevelResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[98]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6719,7 +6859,7 @@ func (x *SetLogLevelResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLogLevelResponse.ProtoReflect.Descriptor instead.
 func (*SetLogLevelResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{98}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *SetLogLevelResponse) GetLevel() string {
@@ -6737,7 +6877,7 @@ type GetMetricsRequest struct {
 
 func (x *GetMetricsRequest) Reset() {
 	*x = GetMetricsRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[99]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6749,7 +6889,7 @@ func (x *GetMetricsRequest) String() string {
 func (*GetMetricsRequest) ProtoMessage() {}
 
 func (x *GetMetricsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[99]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6762,7 +6902,7 @@ func (x *GetMetricsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMetricsRequest.ProtoReflect.Descriptor instead.
 func (*GetMetricsRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{99}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{100}
 }
 
 type GetMetricsResponse struct {
@@ -6774,7 +6914,7 @@ type GetMetricsResponse struct {
 
 func (x *GetMetricsResponse) Reset() {
 	*x = GetMetricsResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[100]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6786,7 +6926,7 @@ func (x *GetMetricsResponse) String() string {
 func (*GetMetricsResponse) ProtoMessage() {}
 
 func (x *GetMetricsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[100]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6799,7 +6939,7 @@ func (x *GetMetricsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMetricsResponse.ProtoReflect.Descriptor instead.
 func (*GetMetricsResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{100}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *GetMetricsResponse) GetText() string {
@@ -6818,7 +6958,7 @@ type CreateBackupRequest struct {
 
 func (x *CreateBackupRequest) Reset() {
 	*x = CreateBackupRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[101]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6830,7 +6970,7 @@ func (x *CreateBackupRequest) String() string {
 func (*CreateBackupRequest) ProtoMessage() {}
 
 func (x *CreateBackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[101]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6843,7 +6983,7 @@ func (x *CreateBackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateBackupRequest.ProtoReflect.Descriptor instead.
 func (*CreateBackupRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{101}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *CreateBackupRequest) GetTarget() string {
@@ -6872,7 +7012,7 @@ type Backup struct {
 
 func (x *Backup) Reset() {
 	*x = Backup{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[102]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6884,7 +7024,7 @@ func (x *Backup) String() string {
 func (*Backup) ProtoMessage() {}
 
 func (x *Backup) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[102]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6897,7 +7037,7 @@ func (x *Backup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Backup.ProtoReflect.Descriptor instead.
 func (*Backup) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{102}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *Backup) GetId() string {
@@ -6986,7 +7126,7 @@ type ListBackupsRequest struct {
 
 func (x *ListBackupsRequest) Reset() {
 	*x = ListBackupsRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[103]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6998,7 +7138,7 @@ func (x *ListBackupsRequest) String() string {
 func (*ListBackupsRequest) ProtoMessage() {}
 
 func (x *ListBackupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[103]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7011,7 +7151,7 @@ func (x *ListBackupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBackupsRequest.ProtoReflect.Descriptor instead.
 func (*ListBackupsRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{103}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *ListBackupsRequest) GetTarget() string {
@@ -7032,7 +7172,7 @@ type ListBackupsResponse struct {
 
 func (x *ListBackupsResponse) Reset() {
 	*x = ListBackupsResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[104]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7044,7 +7184,7 @@ func (x *ListBackupsResponse) String() string {
 func (*ListBackupsResponse) ProtoMessage() {}
 
 func (x *ListBackupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[104]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7057,7 +7197,7 @@ func (x *ListBackupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBackupsResponse.ProtoReflect.Descriptor instead.
 func (*ListBackupsResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{104}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *ListBackupsResponse) GetBackups() []*Backup {
@@ -7091,7 +7231,7 @@ type GetBackupRequest struct {
 
 func (x *GetBackupRequest) Reset() {
 	*x = GetBackupRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[105]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7103,7 +7243,7 @@ func (x *GetBackupRequest) String() string {
 func (*GetBackupRequest) ProtoMessage() {}
 
 func (x *GetBackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[105]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7116,7 +7256,7 @@ func (x *GetBackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBackupRequest.ProtoReflect.Descriptor instead.
 func (*GetBackupRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{105}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *GetBackupRequest) GetBackupId() string {
@@ -7143,7 +7283,7 @@ type VerifyBackupRequest struct {
 
 func (x *VerifyBackupRequest) Reset() {
 	*x = VerifyBackupRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[106]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7155,7 +7295,7 @@ func (x *VerifyBackupRequest) String() string {
 func (*VerifyBackupRequest) ProtoMessage() {}
 
 func (x *VerifyBackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[106]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7168,7 +7308,7 @@ func (x *VerifyBackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyBackupRequest.ProtoReflect.Descriptor instead.
 func (*VerifyBackupRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{106}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *VerifyBackupRequest) GetBackupId() string {
@@ -7199,7 +7339,7 @@ type VerifyBackupResponse struct {
 
 func (x *VerifyBackupResponse) Reset() {
 	*x = VerifyBackupResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[107]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7211,7 +7351,7 @@ func (x *VerifyBackupResponse) String() string {
 func (*VerifyBackupResponse) ProtoMessage() {}
 
 func (x *VerifyBackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[107]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7224,7 +7364,7 @@ func (x *VerifyBackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyBackupResponse.ProtoReflect.Descriptor instead.
 func (*VerifyBackupResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{107}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *VerifyBackupResponse) GetId() string {
@@ -7280,7 +7420,7 @@ type PruneBackupsRequest struct {
 
 func (x *PruneBackupsRequest) Reset() {
 	*x = PruneBackupsRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[108]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7292,7 +7432,7 @@ func (x *PruneBackupsRequest) String() string {
 func (*PruneBackupsRequest) ProtoMessage() {}
 
 func (x *PruneBackupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[108]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7305,7 +7445,7 @@ func (x *PruneBackupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PruneBackupsRequest.ProtoReflect.Descriptor instead.
 func (*PruneBackupsRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{108}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *PruneBackupsRequest) GetTarget() string {
@@ -7338,7 +7478,7 @@ type PruneBackupsResponse struct {
 
 func (x *PruneBackupsResponse) Reset() {
 	*x = PruneBackupsResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[109]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7350,7 +7490,7 @@ func (x *PruneBackupsResponse) String() string {
 func (*PruneBackupsResponse) ProtoMessage() {}
 
 func (x *PruneBackupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[109]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7363,7 +7503,7 @@ func (x *PruneBackupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PruneBackupsResponse.ProtoReflect.Descriptor instead.
 func (*PruneBackupsResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{109}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *PruneBackupsResponse) GetDeleted() []string {
@@ -7385,7 +7525,7 @@ type RestoreClusterRequest struct {
 
 func (x *RestoreClusterRequest) Reset() {
 	*x = RestoreClusterRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[110]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7397,7 +7537,7 @@ func (x *RestoreClusterRequest) String() string {
 func (*RestoreClusterRequest) ProtoMessage() {}
 
 func (x *RestoreClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[110]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7410,7 +7550,7 @@ func (x *RestoreClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreClusterRequest.ProtoReflect.Descriptor instead.
 func (*RestoreClusterRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{110}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *RestoreClusterRequest) GetTarget() string {
@@ -7449,7 +7589,7 @@ type GetRestoreRequest struct {
 
 func (x *GetRestoreRequest) Reset() {
 	*x = GetRestoreRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[111]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7461,7 +7601,7 @@ func (x *GetRestoreRequest) String() string {
 func (*GetRestoreRequest) ProtoMessage() {}
 
 func (x *GetRestoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[111]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7474,7 +7614,7 @@ func (x *GetRestoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRestoreRequest.ProtoReflect.Descriptor instead.
 func (*GetRestoreRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{111}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{112}
 }
 
 type Restore struct {
@@ -7495,7 +7635,7 @@ type Restore struct {
 
 func (x *Restore) Reset() {
 	*x = Restore{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[112]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7507,7 +7647,7 @@ func (x *Restore) String() string {
 func (*Restore) ProtoMessage() {}
 
 func (x *Restore) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[112]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7520,7 +7660,7 @@ func (x *Restore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Restore.ProtoReflect.Descriptor instead.
 func (*Restore) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{112}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *Restore) GetStatus() string {
@@ -7603,7 +7743,7 @@ type ResumeClusterRequest struct {
 
 func (x *ResumeClusterRequest) Reset() {
 	*x = ResumeClusterRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[113]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7615,7 +7755,7 @@ func (x *ResumeClusterRequest) String() string {
 func (*ResumeClusterRequest) ProtoMessage() {}
 
 func (x *ResumeClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[113]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7628,7 +7768,7 @@ func (x *ResumeClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeClusterRequest.ProtoReflect.Descriptor instead.
 func (*ResumeClusterRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{113}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *ResumeClusterRequest) GetDryRun() bool {
@@ -7659,7 +7799,7 @@ type ResumeClusterResponse struct {
 
 func (x *ResumeClusterResponse) Reset() {
 	*x = ResumeClusterResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[114]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7671,7 +7811,7 @@ func (x *ResumeClusterResponse) String() string {
 func (*ResumeClusterResponse) ProtoMessage() {}
 
 func (x *ResumeClusterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[114]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7684,7 +7824,7 @@ func (x *ResumeClusterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeClusterResponse.ProtoReflect.Descriptor instead.
 func (*ResumeClusterResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{114}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *ResumeClusterResponse) GetWasPaused() bool {
@@ -7739,7 +7879,7 @@ type PendingWork struct {
 
 func (x *PendingWork) Reset() {
 	*x = PendingWork{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[115]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7751,7 +7891,7 @@ func (x *PendingWork) String() string {
 func (*PendingWork) ProtoMessage() {}
 
 func (x *PendingWork) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[115]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7764,7 +7904,7 @@ func (x *PendingWork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PendingWork.ProtoReflect.Descriptor instead.
 func (*PendingWork) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{115}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *PendingWork) GetCount() uint64 {
@@ -7803,7 +7943,7 @@ type CreateScheduleRequest struct {
 
 func (x *CreateScheduleRequest) Reset() {
 	*x = CreateScheduleRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[116]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7815,7 +7955,7 @@ func (x *CreateScheduleRequest) String() string {
 func (*CreateScheduleRequest) ProtoMessage() {}
 
 func (x *CreateScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[116]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7828,7 +7968,7 @@ func (x *CreateScheduleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateScheduleRequest.ProtoReflect.Descriptor instead.
 func (*CreateScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{116}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *CreateScheduleRequest) GetScheduleId() string {
@@ -7960,7 +8100,7 @@ type Schedule struct {
 
 func (x *Schedule) Reset() {
 	*x = Schedule{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[117]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7972,7 +8112,7 @@ func (x *Schedule) String() string {
 func (*Schedule) ProtoMessage() {}
 
 func (x *Schedule) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[117]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7985,7 +8125,7 @@ func (x *Schedule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Schedule.ProtoReflect.Descriptor instead.
 func (*Schedule) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{117}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *Schedule) GetScheduleId() string {
@@ -8160,7 +8300,7 @@ type ScheduleBacklog struct {
 
 func (x *ScheduleBacklog) Reset() {
 	*x = ScheduleBacklog{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[118]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8172,7 +8312,7 @@ func (x *ScheduleBacklog) String() string {
 func (*ScheduleBacklog) ProtoMessage() {}
 
 func (x *ScheduleBacklog) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[118]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8185,7 +8325,7 @@ func (x *ScheduleBacklog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScheduleBacklog.ProtoReflect.Descriptor instead.
 func (*ScheduleBacklog) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{118}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *ScheduleBacklog) GetCause() string {
@@ -8225,7 +8365,7 @@ type ScheduleOccurrence struct {
 
 func (x *ScheduleOccurrence) Reset() {
 	*x = ScheduleOccurrence{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[119]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8237,7 +8377,7 @@ func (x *ScheduleOccurrence) String() string {
 func (*ScheduleOccurrence) ProtoMessage() {}
 
 func (x *ScheduleOccurrence) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[119]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8250,7 +8390,7 @@ func (x *ScheduleOccurrence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScheduleOccurrence.ProtoReflect.Descriptor instead.
 func (*ScheduleOccurrence) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{119}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *ScheduleOccurrence) GetScheduledAtMs() uint64 {
@@ -8320,7 +8460,7 @@ type ListSchedulesRequest struct {
 
 func (x *ListSchedulesRequest) Reset() {
 	*x = ListSchedulesRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[120]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8332,7 +8472,7 @@ func (x *ListSchedulesRequest) String() string {
 func (*ListSchedulesRequest) ProtoMessage() {}
 
 func (x *ListSchedulesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[120]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8345,7 +8485,7 @@ func (x *ListSchedulesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSchedulesRequest.ProtoReflect.Descriptor instead.
 func (*ListSchedulesRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{120}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *ListSchedulesRequest) GetWorkflow() string {
@@ -8379,7 +8519,7 @@ type ListSchedulesResponse struct {
 
 func (x *ListSchedulesResponse) Reset() {
 	*x = ListSchedulesResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[121]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8391,7 +8531,7 @@ func (x *ListSchedulesResponse) String() string {
 func (*ListSchedulesResponse) ProtoMessage() {}
 
 func (x *ListSchedulesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[121]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8404,7 +8544,7 @@ func (x *ListSchedulesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSchedulesResponse.ProtoReflect.Descriptor instead.
 func (*ListSchedulesResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{121}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *ListSchedulesResponse) GetSchedules() []*Schedule {
@@ -8430,7 +8570,7 @@ type GetScheduleRequest struct {
 
 func (x *GetScheduleRequest) Reset() {
 	*x = GetScheduleRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[122]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8442,7 +8582,7 @@ func (x *GetScheduleRequest) String() string {
 func (*GetScheduleRequest) ProtoMessage() {}
 
 func (x *GetScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[122]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8455,7 +8595,7 @@ func (x *GetScheduleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetScheduleRequest.ProtoReflect.Descriptor instead.
 func (*GetScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{122}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *GetScheduleRequest) GetScheduleId() string {
@@ -8487,7 +8627,7 @@ type UpdateScheduleRequest struct {
 
 func (x *UpdateScheduleRequest) Reset() {
 	*x = UpdateScheduleRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[123]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8499,7 +8639,7 @@ func (x *UpdateScheduleRequest) String() string {
 func (*UpdateScheduleRequest) ProtoMessage() {}
 
 func (x *UpdateScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[123]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8512,7 +8652,7 @@ func (x *UpdateScheduleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateScheduleRequest.ProtoReflect.Descriptor instead.
 func (*UpdateScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{123}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *UpdateScheduleRequest) GetScheduleId() string {
@@ -8622,7 +8762,7 @@ type DeleteScheduleRequest struct {
 
 func (x *DeleteScheduleRequest) Reset() {
 	*x = DeleteScheduleRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[124]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8634,7 +8774,7 @@ func (x *DeleteScheduleRequest) String() string {
 func (*DeleteScheduleRequest) ProtoMessage() {}
 
 func (x *DeleteScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[124]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8647,7 +8787,7 @@ func (x *DeleteScheduleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteScheduleRequest.ProtoReflect.Descriptor instead.
 func (*DeleteScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{124}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *DeleteScheduleRequest) GetScheduleId() string {
@@ -8665,7 +8805,7 @@ type DeleteScheduleResponse struct {
 
 func (x *DeleteScheduleResponse) Reset() {
 	*x = DeleteScheduleResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[125]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8677,7 +8817,7 @@ func (x *DeleteScheduleResponse) String() string {
 func (*DeleteScheduleResponse) ProtoMessage() {}
 
 func (x *DeleteScheduleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[125]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8690,7 +8830,7 @@ func (x *DeleteScheduleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteScheduleResponse.ProtoReflect.Descriptor instead.
 func (*DeleteScheduleResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{125}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{126}
 }
 
 type PauseScheduleRequest struct {
@@ -8702,7 +8842,7 @@ type PauseScheduleRequest struct {
 
 func (x *PauseScheduleRequest) Reset() {
 	*x = PauseScheduleRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[126]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8714,7 +8854,7 @@ func (x *PauseScheduleRequest) String() string {
 func (*PauseScheduleRequest) ProtoMessage() {}
 
 func (x *PauseScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[126]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8727,7 +8867,7 @@ func (x *PauseScheduleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseScheduleRequest.ProtoReflect.Descriptor instead.
 func (*PauseScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{126}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *PauseScheduleRequest) GetScheduleId() string {
@@ -8746,7 +8886,7 @@ type ResumeScheduleRequest struct {
 
 func (x *ResumeScheduleRequest) Reset() {
 	*x = ResumeScheduleRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[127]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8758,7 +8898,7 @@ func (x *ResumeScheduleRequest) String() string {
 func (*ResumeScheduleRequest) ProtoMessage() {}
 
 func (x *ResumeScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[127]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8771,7 +8911,7 @@ func (x *ResumeScheduleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeScheduleRequest.ProtoReflect.Descriptor instead.
 func (*ResumeScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{127}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *ResumeScheduleRequest) GetScheduleId() string {
@@ -8790,7 +8930,7 @@ type TriggerScheduleRequest struct {
 
 func (x *TriggerScheduleRequest) Reset() {
 	*x = TriggerScheduleRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[128]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8802,7 +8942,7 @@ func (x *TriggerScheduleRequest) String() string {
 func (*TriggerScheduleRequest) ProtoMessage() {}
 
 func (x *TriggerScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[128]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8815,7 +8955,7 @@ func (x *TriggerScheduleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TriggerScheduleRequest.ProtoReflect.Descriptor instead.
 func (*TriggerScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{128}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *TriggerScheduleRequest) GetScheduleId() string {
@@ -8834,7 +8974,7 @@ type TriggerScheduleResponse struct {
 
 func (x *TriggerScheduleResponse) Reset() {
 	*x = TriggerScheduleResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[129]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8846,7 +8986,7 @@ func (x *TriggerScheduleResponse) String() string {
 func (*TriggerScheduleResponse) ProtoMessage() {}
 
 func (x *TriggerScheduleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[129]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8859,7 +8999,7 @@ func (x *TriggerScheduleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TriggerScheduleResponse.ProtoReflect.Descriptor instead.
 func (*TriggerScheduleResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{129}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *TriggerScheduleResponse) GetExecutionId() string {
@@ -8881,7 +9021,7 @@ type BackfillScheduleRequest struct {
 
 func (x *BackfillScheduleRequest) Reset() {
 	*x = BackfillScheduleRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[130]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8893,7 +9033,7 @@ func (x *BackfillScheduleRequest) String() string {
 func (*BackfillScheduleRequest) ProtoMessage() {}
 
 func (x *BackfillScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[130]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8906,7 +9046,7 @@ func (x *BackfillScheduleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackfillScheduleRequest.ProtoReflect.Descriptor instead.
 func (*BackfillScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{130}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *BackfillScheduleRequest) GetScheduleId() string {
@@ -8947,7 +9087,7 @@ type BackfillScheduleResponse struct {
 
 func (x *BackfillScheduleResponse) Reset() {
 	*x = BackfillScheduleResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[131]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8959,7 +9099,7 @@ func (x *BackfillScheduleResponse) String() string {
 func (*BackfillScheduleResponse) ProtoMessage() {}
 
 func (x *BackfillScheduleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[131]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8972,7 +9112,7 @@ func (x *BackfillScheduleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackfillScheduleResponse.ProtoReflect.Descriptor instead.
 func (*BackfillScheduleResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{131}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *BackfillScheduleResponse) GetOccurrences() uint64 {
@@ -9002,7 +9142,7 @@ type PreviewScheduleRequest struct {
 
 func (x *PreviewScheduleRequest) Reset() {
 	*x = PreviewScheduleRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[132]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9014,7 +9154,7 @@ func (x *PreviewScheduleRequest) String() string {
 func (*PreviewScheduleRequest) ProtoMessage() {}
 
 func (x *PreviewScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[132]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9027,7 +9167,7 @@ func (x *PreviewScheduleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewScheduleRequest.ProtoReflect.Descriptor instead.
 func (*PreviewScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{132}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *PreviewScheduleRequest) GetCron() string {
@@ -9075,7 +9215,7 @@ type PreviewScheduleResponse struct {
 
 func (x *PreviewScheduleResponse) Reset() {
 	*x = PreviewScheduleResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[133]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9087,7 +9227,7 @@ func (x *PreviewScheduleResponse) String() string {
 func (*PreviewScheduleResponse) ProtoMessage() {}
 
 func (x *PreviewScheduleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[133]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9100,7 +9240,7 @@ func (x *PreviewScheduleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewScheduleResponse.ProtoReflect.Descriptor instead.
 func (*PreviewScheduleResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{133}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *PreviewScheduleResponse) GetNextAtMs() []uint64 {
@@ -9121,13 +9261,14 @@ type ListProblemsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Workflow      *string                `protobuf:"bytes,1,opt,name=workflow,proto3,oneof" json:"workflow,omitempty"`
 	FailedSinceMs *uint64                `protobuf:"varint,2,opt,name=failed_since_ms,json=failedSinceMs,proto3,oneof" json:"failed_since_ms,omitempty"`
+	Partial       bool                   `protobuf:"varint,40,opt,name=partial,proto3" json:"partial,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListProblemsRequest) Reset() {
 	*x = ListProblemsRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[134]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9139,7 +9280,7 @@ func (x *ListProblemsRequest) String() string {
 func (*ListProblemsRequest) ProtoMessage() {}
 
 func (x *ListProblemsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[134]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9152,7 +9293,7 @@ func (x *ListProblemsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListProblemsRequest.ProtoReflect.Descriptor instead.
 func (*ListProblemsRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{134}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *ListProblemsRequest) GetWorkflow() string {
@@ -9169,20 +9310,29 @@ func (x *ListProblemsRequest) GetFailedSinceMs() uint64 {
 	return 0
 }
 
+func (x *ListProblemsRequest) GetPartial() bool {
+	if x != nil {
+		return x.Partial
+	}
+	return false
+}
+
 type ListProblemsResponse struct {
-	state            protoimpl.MessageState `protogen:"open.v1"`
-	Groups           []*ProblemGroup        `protobuf:"bytes,1,rep,name=groups,proto3" json:"groups,omitempty"`
-	UnreachableNodes []uint64               `protobuf:"varint,2,rep,packed,name=unreachable_nodes,json=unreachableNodes,proto3" json:"unreachable_nodes,omitempty"`
-	AsOfMs           uint64                 `protobuf:"varint,3,opt,name=as_of_ms,json=asOfMs,proto3" json:"as_of_ms,omitempty"`
-	OtherStalls      []*StalledWork         `protobuf:"bytes,4,rep,name=other_stalls,json=otherStalls,proto3" json:"other_stalls,omitempty"`
-	LimitBacklogs    []*LimitBacklog        `protobuf:"bytes,5,rep,name=limit_backlogs,json=limitBacklogs,proto3" json:"limit_backlogs,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	state             protoimpl.MessageState `protogen:"open.v1"`
+	Groups            []*ProblemGroup        `protobuf:"bytes,1,rep,name=groups,proto3" json:"groups,omitempty"`
+	UnreachableNodes  []uint64               `protobuf:"varint,2,rep,packed,name=unreachable_nodes,json=unreachableNodes,proto3" json:"unreachable_nodes,omitempty"`
+	AsOfMs            uint64                 `protobuf:"varint,3,opt,name=as_of_ms,json=asOfMs,proto3" json:"as_of_ms,omitempty"`
+	OtherStalls       []*StalledWork         `protobuf:"bytes,4,rep,name=other_stalls,json=otherStalls,proto3" json:"other_stalls,omitempty"`
+	LimitBacklogs     []*LimitBacklog        `protobuf:"bytes,5,rep,name=limit_backlogs,json=limitBacklogs,proto3" json:"limit_backlogs,omitempty"`
+	UnavailableShards []uint32               `protobuf:"varint,40,rep,packed,name=unavailable_shards,json=unavailableShards,proto3" json:"unavailable_shards,omitempty"`
+	ReadOnlyShards    []uint32               `protobuf:"varint,41,rep,packed,name=read_only_shards,json=readOnlyShards,proto3" json:"read_only_shards,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *ListProblemsResponse) Reset() {
 	*x = ListProblemsResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[135]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9194,7 +9344,7 @@ func (x *ListProblemsResponse) String() string {
 func (*ListProblemsResponse) ProtoMessage() {}
 
 func (x *ListProblemsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[135]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9207,7 +9357,7 @@ func (x *ListProblemsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListProblemsResponse.ProtoReflect.Descriptor instead.
 func (*ListProblemsResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{135}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *ListProblemsResponse) GetGroups() []*ProblemGroup {
@@ -9245,6 +9395,20 @@ func (x *ListProblemsResponse) GetLimitBacklogs() []*LimitBacklog {
 	return nil
 }
 
+func (x *ListProblemsResponse) GetUnavailableShards() []uint32 {
+	if x != nil {
+		return x.UnavailableShards
+	}
+	return nil
+}
+
+func (x *ListProblemsResponse) GetReadOnlyShards() []uint32 {
+	if x != nil {
+		return x.ReadOnlyShards
+	}
+	return nil
+}
+
 type LimitBacklog struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Limit         string                 `protobuf:"bytes,1,opt,name=limit,proto3" json:"limit,omitempty"`
@@ -9259,7 +9423,7 @@ type LimitBacklog struct {
 
 func (x *LimitBacklog) Reset() {
 	*x = LimitBacklog{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[136]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9271,7 +9435,7 @@ func (x *LimitBacklog) String() string {
 func (*LimitBacklog) ProtoMessage() {}
 
 func (x *LimitBacklog) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[136]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9284,7 +9448,7 @@ func (x *LimitBacklog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitBacklog.ProtoReflect.Descriptor instead.
 func (*LimitBacklog) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{136}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *LimitBacklog) GetLimit() string {
@@ -9342,7 +9506,7 @@ type StalledWork struct {
 
 func (x *StalledWork) Reset() {
 	*x = StalledWork{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[137]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9354,7 +9518,7 @@ func (x *StalledWork) String() string {
 func (*StalledWork) ProtoMessage() {}
 
 func (x *StalledWork) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[137]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9367,7 +9531,7 @@ func (x *StalledWork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StalledWork.ProtoReflect.Descriptor instead.
 func (*StalledWork) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{137}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *StalledWork) GetKind() string {
@@ -9419,7 +9583,7 @@ type Problem struct {
 
 func (x *Problem) Reset() {
 	*x = Problem{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[138]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9431,7 +9595,7 @@ func (x *Problem) String() string {
 func (*Problem) ProtoMessage() {}
 
 func (x *Problem) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[138]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9444,7 +9608,7 @@ func (x *Problem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Problem.ProtoReflect.Descriptor instead.
 func (*Problem) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{138}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *Problem) GetKind() string {
@@ -9503,7 +9667,7 @@ type ProblemGroup struct {
 
 func (x *ProblemGroup) Reset() {
 	*x = ProblemGroup{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[139]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9515,7 +9679,7 @@ func (x *ProblemGroup) String() string {
 func (*ProblemGroup) ProtoMessage() {}
 
 func (x *ProblemGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[139]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9528,7 +9692,7 @@ func (x *ProblemGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProblemGroup.ProtoReflect.Descriptor instead.
 func (*ProblemGroup) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{139}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *ProblemGroup) GetKind() string {
@@ -9579,13 +9743,14 @@ type ProblemCause struct {
 	Count         uint64                 `protobuf:"varint,2,opt,name=count,proto3" json:"count,omitempty"`
 	ExecutionId   string                 `protobuf:"bytes,3,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
 	Problem       *Problem               `protobuf:"bytes,4,opt,name=problem,proto3" json:"problem,omitempty"`
+	Advice        *string                `protobuf:"bytes,5,opt,name=advice,proto3,oneof" json:"advice,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ProblemCause) Reset() {
 	*x = ProblemCause{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[140]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9597,7 +9762,7 @@ func (x *ProblemCause) String() string {
 func (*ProblemCause) ProtoMessage() {}
 
 func (x *ProblemCause) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[140]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9610,7 +9775,7 @@ func (x *ProblemCause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProblemCause.ProtoReflect.Descriptor instead.
 func (*ProblemCause) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{140}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *ProblemCause) GetWorkflow() string {
@@ -9641,6 +9806,13 @@ func (x *ProblemCause) GetProblem() *Problem {
 	return nil
 }
 
+func (x *ProblemCause) GetAdvice() string {
+	if x != nil && x.Advice != nil {
+		return *x.Advice
+	}
+	return ""
+}
+
 type ExecutionCount struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Workflow      *string                `protobuf:"bytes,1,opt,name=workflow,proto3,oneof" json:"workflow,omitempty"`
@@ -9653,7 +9825,7 @@ type ExecutionCount struct {
 
 func (x *ExecutionCount) Reset() {
 	*x = ExecutionCount{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[141]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9665,7 +9837,7 @@ func (x *ExecutionCount) String() string {
 func (*ExecutionCount) ProtoMessage() {}
 
 func (x *ExecutionCount) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[141]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9678,7 +9850,7 @@ func (x *ExecutionCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecutionCount.ProtoReflect.Descriptor instead.
 func (*ExecutionCount) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{141}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *ExecutionCount) GetWorkflow() string {
@@ -9713,13 +9885,14 @@ type ListBatchesRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Limit         *uint32                `protobuf:"varint,1,opt,name=limit,proto3,oneof" json:"limit,omitempty"`
 	Cursor        *string                `protobuf:"bytes,2,opt,name=cursor,proto3,oneof" json:"cursor,omitempty"`
+	Partial       bool                   `protobuf:"varint,40,opt,name=partial,proto3" json:"partial,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListBatchesRequest) Reset() {
 	*x = ListBatchesRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[142]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9731,7 +9904,7 @@ func (x *ListBatchesRequest) String() string {
 func (*ListBatchesRequest) ProtoMessage() {}
 
 func (x *ListBatchesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[142]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9744,7 +9917,7 @@ func (x *ListBatchesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBatchesRequest.ProtoReflect.Descriptor instead.
 func (*ListBatchesRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{142}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *ListBatchesRequest) GetLimit() uint32 {
@@ -9761,17 +9934,25 @@ func (x *ListBatchesRequest) GetCursor() string {
 	return ""
 }
 
+func (x *ListBatchesRequest) GetPartial() bool {
+	if x != nil {
+		return x.Partial
+	}
+	return false
+}
+
 type ListBatchesResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Batches       []*Batch               `protobuf:"bytes,1,rep,name=batches,proto3" json:"batches,omitempty"`
-	NextCursor    *string                `protobuf:"bytes,2,opt,name=next_cursor,json=nextCursor,proto3,oneof" json:"next_cursor,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state             protoimpl.MessageState `protogen:"open.v1"`
+	Batches           []*Batch               `protobuf:"bytes,1,rep,name=batches,proto3" json:"batches,omitempty"`
+	NextCursor        *string                `protobuf:"bytes,2,opt,name=next_cursor,json=nextCursor,proto3,oneof" json:"next_cursor,omitempty"`
+	UnavailableShards []uint32               `protobuf:"varint,40,rep,packed,name=unavailable_shards,json=unavailableShards,proto3" json:"unavailable_shards,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *ListBatchesResponse) Reset() {
 	*x = ListBatchesResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[143]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9783,7 +9964,7 @@ func (x *ListBatchesResponse) String() string {
 func (*ListBatchesResponse) ProtoMessage() {}
 
 func (x *ListBatchesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[143]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9796,7 +9977,7 @@ func (x *ListBatchesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBatchesResponse.ProtoReflect.Descriptor instead.
 func (*ListBatchesResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{143}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *ListBatchesResponse) GetBatches() []*Batch {
@@ -9813,6 +9994,13 @@ func (x *ListBatchesResponse) GetNextCursor() string {
 	return ""
 }
 
+func (x *ListBatchesResponse) GetUnavailableShards() []uint32 {
+	if x != nil {
+		return x.UnavailableShards
+	}
+	return nil
+}
+
 type ExplainExecutionRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	ExecutionId   string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
@@ -9823,7 +10011,7 @@ type ExplainExecutionRequest struct {
 
 func (x *ExplainExecutionRequest) Reset() {
 	*x = ExplainExecutionRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[144]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9835,7 +10023,7 @@ func (x *ExplainExecutionRequest) String() string {
 func (*ExplainExecutionRequest) ProtoMessage() {}
 
 func (x *ExplainExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[144]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9848,7 +10036,7 @@ func (x *ExplainExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainExecutionRequest.ProtoReflect.Descriptor instead.
 func (*ExplainExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{144}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *ExplainExecutionRequest) GetExecutionId() string {
@@ -9894,7 +10082,7 @@ type Explanation struct {
 
 func (x *Explanation) Reset() {
 	*x = Explanation{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[145]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9906,7 +10094,7 @@ func (x *Explanation) String() string {
 func (*Explanation) ProtoMessage() {}
 
 func (x *Explanation) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[145]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9919,7 +10107,7 @@ func (x *Explanation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Explanation.ProtoReflect.Descriptor instead.
 func (*Explanation) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{145}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *Explanation) GetSummary() *ExecutionSummary {
@@ -10080,7 +10268,7 @@ type RootCause struct {
 
 func (x *RootCause) Reset() {
 	*x = RootCause{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[146]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10092,7 +10280,7 @@ func (x *RootCause) String() string {
 func (*RootCause) ProtoMessage() {}
 
 func (x *RootCause) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[146]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10105,7 +10293,7 @@ func (x *RootCause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RootCause.ProtoReflect.Descriptor instead.
 func (*RootCause) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{146}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *RootCause) GetExecutionId() string {
@@ -10144,7 +10332,7 @@ type StepSummary struct {
 
 func (x *StepSummary) Reset() {
 	*x = StepSummary{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[147]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10156,7 +10344,7 @@ func (x *StepSummary) String() string {
 func (*StepSummary) ProtoMessage() {}
 
 func (x *StepSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[147]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10169,7 +10357,7 @@ func (x *StepSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepSummary.ProtoReflect.Descriptor instead.
 func (*StepSummary) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{147}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *StepSummary) GetStep() string {
@@ -10231,7 +10419,7 @@ type StatusCount struct {
 
 func (x *StatusCount) Reset() {
 	*x = StatusCount{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[148]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10243,7 +10431,7 @@ func (x *StatusCount) String() string {
 func (*StatusCount) ProtoMessage() {}
 
 func (x *StatusCount) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[148]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10256,7 +10444,7 @@ func (x *StatusCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusCount.ProtoReflect.Descriptor instead.
 func (*StatusCount) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{148}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *StatusCount) GetStatus() string {
@@ -10296,7 +10484,7 @@ type UnitSummary struct {
 
 func (x *UnitSummary) Reset() {
 	*x = UnitSummary{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[149]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10308,7 +10496,7 @@ func (x *UnitSummary) String() string {
 func (*UnitSummary) ProtoMessage() {}
 
 func (x *UnitSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[149]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10321,7 +10509,7 @@ func (x *UnitSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnitSummary.ProtoReflect.Descriptor instead.
 func (*UnitSummary) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{149}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *UnitSummary) GetKey() string {
@@ -10445,7 +10633,7 @@ type Wait struct {
 
 func (x *Wait) Reset() {
 	*x = Wait{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[150]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10457,7 +10645,7 @@ func (x *Wait) String() string {
 func (*Wait) ProtoMessage() {}
 
 func (x *Wait) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[150]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10470,7 +10658,7 @@ func (x *Wait) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Wait.ProtoReflect.Descriptor instead.
 func (*Wait) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{150}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *Wait) GetReason() string {
@@ -10539,7 +10727,7 @@ type BufferedSignal struct {
 
 func (x *BufferedSignal) Reset() {
 	*x = BufferedSignal{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[151]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10551,7 +10739,7 @@ func (x *BufferedSignal) String() string {
 func (*BufferedSignal) ProtoMessage() {}
 
 func (x *BufferedSignal) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[151]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10564,7 +10752,7 @@ func (x *BufferedSignal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BufferedSignal.ProtoReflect.Descriptor instead.
 func (*BufferedSignal) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{151}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *BufferedSignal) GetSignal() string {
@@ -10597,7 +10785,7 @@ type SearchUnitsRequest struct {
 
 func (x *SearchUnitsRequest) Reset() {
 	*x = SearchUnitsRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[152]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10609,7 +10797,7 @@ func (x *SearchUnitsRequest) String() string {
 func (*SearchUnitsRequest) ProtoMessage() {}
 
 func (x *SearchUnitsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[152]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10622,7 +10810,7 @@ func (x *SearchUnitsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchUnitsRequest.ProtoReflect.Descriptor instead.
 func (*SearchUnitsRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{152}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *SearchUnitsRequest) GetExecutionId() string {
@@ -10691,7 +10879,7 @@ type SearchUnitsResponse struct {
 
 func (x *SearchUnitsResponse) Reset() {
 	*x = SearchUnitsResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[153]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10703,7 +10891,7 @@ func (x *SearchUnitsResponse) String() string {
 func (*SearchUnitsResponse) ProtoMessage() {}
 
 func (x *SearchUnitsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[153]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10716,7 +10904,7 @@ func (x *SearchUnitsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchUnitsResponse.ProtoReflect.Descriptor instead.
 func (*SearchUnitsResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{153}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *SearchUnitsResponse) GetUnits() []*UnitSummary {
@@ -10745,7 +10933,7 @@ type GetUnitRequest struct {
 
 func (x *GetUnitRequest) Reset() {
 	*x = GetUnitRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[154]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10757,7 +10945,7 @@ func (x *GetUnitRequest) String() string {
 func (*GetUnitRequest) ProtoMessage() {}
 
 func (x *GetUnitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[154]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10770,7 +10958,7 @@ func (x *GetUnitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUnitRequest.ProtoReflect.Descriptor instead.
 func (*GetUnitRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{154}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *GetUnitRequest) GetExecutionId() string {
@@ -10816,7 +11004,7 @@ type Unit struct {
 
 func (x *Unit) Reset() {
 	*x = Unit{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[155]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10828,7 +11016,7 @@ func (x *Unit) String() string {
 func (*Unit) ProtoMessage() {}
 
 func (x *Unit) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[155]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10841,7 +11029,7 @@ func (x *Unit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unit.ProtoReflect.Descriptor instead.
 func (*Unit) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{155}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *Unit) GetSummary() *UnitSummary {
@@ -10903,7 +11091,7 @@ type EvaluateExpressionRequest struct {
 
 func (x *EvaluateExpressionRequest) Reset() {
 	*x = EvaluateExpressionRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[156]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10915,7 +11103,7 @@ func (x *EvaluateExpressionRequest) String() string {
 func (*EvaluateExpressionRequest) ProtoMessage() {}
 
 func (x *EvaluateExpressionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[156]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10928,7 +11116,7 @@ func (x *EvaluateExpressionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EvaluateExpressionRequest.ProtoReflect.Descriptor instead.
 func (*EvaluateExpressionRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{156}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *EvaluateExpressionRequest) GetExecutionId() string {
@@ -10954,7 +11142,7 @@ type EvaluateExpressionResponse struct {
 
 func (x *EvaluateExpressionResponse) Reset() {
 	*x = EvaluateExpressionResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[157]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10966,7 +11154,7 @@ func (x *EvaluateExpressionResponse) String() string {
 func (*EvaluateExpressionResponse) ProtoMessage() {}
 
 func (x *EvaluateExpressionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[157]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10979,7 +11167,7 @@ func (x *EvaluateExpressionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EvaluateExpressionResponse.ProtoReflect.Descriptor instead.
 func (*EvaluateExpressionResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{157}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *EvaluateExpressionResponse) GetValue() []byte {
@@ -10993,13 +11181,14 @@ type CountStepsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Version       string                 `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
+	Partial       bool                   `protobuf:"varint,40,opt,name=partial,proto3" json:"partial,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CountStepsRequest) Reset() {
 	*x = CountStepsRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[158]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11011,7 +11200,7 @@ func (x *CountStepsRequest) String() string {
 func (*CountStepsRequest) ProtoMessage() {}
 
 func (x *CountStepsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[158]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11024,7 +11213,7 @@ func (x *CountStepsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountStepsRequest.ProtoReflect.Descriptor instead.
 func (*CountStepsRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{158}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *CountStepsRequest) GetName() string {
@@ -11041,18 +11230,26 @@ func (x *CountStepsRequest) GetVersion() string {
 	return ""
 }
 
+func (x *CountStepsRequest) GetPartial() bool {
+	if x != nil {
+		return x.Partial
+	}
+	return false
+}
+
 type CountStepsResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Steps         []*StepCount           `protobuf:"bytes,1,rep,name=steps,proto3" json:"steps,omitempty"`
-	Executions    uint64                 `protobuf:"varint,2,opt,name=executions,proto3" json:"executions,omitempty"`
-	AtLeast       bool                   `protobuf:"varint,3,opt,name=at_least,json=atLeast,proto3" json:"at_least,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state             protoimpl.MessageState `protogen:"open.v1"`
+	Steps             []*StepCount           `protobuf:"bytes,1,rep,name=steps,proto3" json:"steps,omitempty"`
+	Executions        uint64                 `protobuf:"varint,2,opt,name=executions,proto3" json:"executions,omitempty"`
+	AtLeast           bool                   `protobuf:"varint,3,opt,name=at_least,json=atLeast,proto3" json:"at_least,omitempty"`
+	UnavailableShards []uint32               `protobuf:"varint,40,rep,packed,name=unavailable_shards,json=unavailableShards,proto3" json:"unavailable_shards,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *CountStepsResponse) Reset() {
 	*x = CountStepsResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[159]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11064,7 +11261,7 @@ func (x *CountStepsResponse) String() string {
 func (*CountStepsResponse) ProtoMessage() {}
 
 func (x *CountStepsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[159]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11077,7 +11274,7 @@ func (x *CountStepsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountStepsResponse.ProtoReflect.Descriptor instead.
 func (*CountStepsResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{159}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *CountStepsResponse) GetSteps() []*StepCount {
@@ -11101,6 +11298,13 @@ func (x *CountStepsResponse) GetAtLeast() bool {
 	return false
 }
 
+func (x *CountStepsResponse) GetUnavailableShards() []uint32 {
+	if x != nil {
+		return x.UnavailableShards
+	}
+	return nil
+}
+
 type StepCount struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Step          string                 `protobuf:"bytes,1,opt,name=step,proto3" json:"step,omitempty"`
@@ -11112,7 +11316,7 @@ type StepCount struct {
 
 func (x *StepCount) Reset() {
 	*x = StepCount{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[160]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11124,7 +11328,7 @@ func (x *StepCount) String() string {
 func (*StepCount) ProtoMessage() {}
 
 func (x *StepCount) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[160]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11137,7 +11341,7 @@ func (x *StepCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepCount.ProtoReflect.Descriptor instead.
 func (*StepCount) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{160}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *StepCount) GetStep() string {
@@ -11171,7 +11375,7 @@ type GetActivityRequest struct {
 
 func (x *GetActivityRequest) Reset() {
 	*x = GetActivityRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[161]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11183,7 +11387,7 @@ func (x *GetActivityRequest) String() string {
 func (*GetActivityRequest) ProtoMessage() {}
 
 func (x *GetActivityRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[161]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11196,7 +11400,7 @@ func (x *GetActivityRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetActivityRequest.ProtoReflect.Descriptor instead.
 func (*GetActivityRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{161}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *GetActivityRequest) GetName() string {
@@ -11224,7 +11428,7 @@ type GetActivityResponse struct {
 
 func (x *GetActivityResponse) Reset() {
 	*x = GetActivityResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[162]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11236,7 +11440,7 @@ func (x *GetActivityResponse) String() string {
 func (*GetActivityResponse) ProtoMessage() {}
 
 func (x *GetActivityResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[162]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11249,7 +11453,7 @@ func (x *GetActivityResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetActivityResponse.ProtoReflect.Descriptor instead.
 func (*GetActivityResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{162}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *GetActivityResponse) GetIntervalMs() uint64 {
@@ -11288,7 +11492,7 @@ type ActivityInterval struct {
 
 func (x *ActivityInterval) Reset() {
 	*x = ActivityInterval{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[163]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11300,7 +11504,7 @@ func (x *ActivityInterval) String() string {
 func (*ActivityInterval) ProtoMessage() {}
 
 func (x *ActivityInterval) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[163]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11313,7 +11517,7 @@ func (x *ActivityInterval) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivityInterval.ProtoReflect.Descriptor instead.
 func (*ActivityInterval) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{163}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *ActivityInterval) GetStartMs() uint64 {
@@ -11375,7 +11579,7 @@ type Deployment struct {
 
 func (x *Deployment) Reset() {
 	*x = Deployment{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[164]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11387,7 +11591,7 @@ func (x *Deployment) String() string {
 func (*Deployment) ProtoMessage() {}
 
 func (x *Deployment) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[164]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11400,7 +11604,7 @@ func (x *Deployment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Deployment.ProtoReflect.Descriptor instead.
 func (*Deployment) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{164}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *Deployment) GetVersion() string {
@@ -11427,7 +11631,7 @@ type ListPinsRequest struct {
 
 func (x *ListPinsRequest) Reset() {
 	*x = ListPinsRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[165]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11439,7 +11643,7 @@ func (x *ListPinsRequest) String() string {
 func (*ListPinsRequest) ProtoMessage() {}
 
 func (x *ListPinsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[165]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11452,7 +11656,7 @@ func (x *ListPinsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPinsRequest.ProtoReflect.Descriptor instead.
 func (*ListPinsRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{165}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *ListPinsRequest) GetChild() string {
@@ -11478,7 +11682,7 @@ type ListPinsResponse struct {
 
 func (x *ListPinsResponse) Reset() {
 	*x = ListPinsResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[166]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11490,7 +11694,7 @@ func (x *ListPinsResponse) String() string {
 func (*ListPinsResponse) ProtoMessage() {}
 
 func (x *ListPinsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[166]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11503,7 +11707,7 @@ func (x *ListPinsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPinsResponse.ProtoReflect.Descriptor instead.
 func (*ListPinsResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{166}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *ListPinsResponse) GetPins() []*ChildPin {
@@ -11527,7 +11731,7 @@ type ChildPin struct {
 
 func (x *ChildPin) Reset() {
 	*x = ChildPin{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[167]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11539,7 +11743,7 @@ func (x *ChildPin) String() string {
 func (*ChildPin) ProtoMessage() {}
 
 func (x *ChildPin) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[167]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11552,7 +11756,7 @@ func (x *ChildPin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChildPin.ProtoReflect.Descriptor instead.
 func (*ChildPin) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{167}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *ChildPin) GetParent() string {
@@ -11605,7 +11809,7 @@ type GetCallerRequest struct {
 
 func (x *GetCallerRequest) Reset() {
 	*x = GetCallerRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[168]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11617,7 +11821,7 @@ func (x *GetCallerRequest) String() string {
 func (*GetCallerRequest) ProtoMessage() {}
 
 func (x *GetCallerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[168]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11630,7 +11834,7 @@ func (x *GetCallerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetCallerRequest.ProtoReflect.Descriptor instead.
 func (*GetCallerRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{168}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{169}
 }
 
 type Caller struct {
@@ -11647,7 +11851,7 @@ type Caller struct {
 
 func (x *Caller) Reset() {
 	*x = Caller{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[169]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11659,7 +11863,7 @@ func (x *Caller) String() string {
 func (*Caller) ProtoMessage() {}
 
 func (x *Caller) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[169]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11672,7 +11876,7 @@ func (x *Caller) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Caller.ProtoReflect.Descriptor instead.
 func (*Caller) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{169}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *Caller) GetName() string {
@@ -11738,7 +11942,7 @@ type Annotation struct {
 
 func (x *Annotation) Reset() {
 	*x = Annotation{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[170]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11750,7 +11954,7 @@ func (x *Annotation) String() string {
 func (*Annotation) ProtoMessage() {}
 
 func (x *Annotation) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[170]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11763,7 +11967,7 @@ func (x *Annotation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Annotation.ProtoReflect.Descriptor instead.
 func (*Annotation) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{170}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *Annotation) GetType() string {
@@ -11871,7 +12075,7 @@ type MigrateExecutionRequest struct {
 
 func (x *MigrateExecutionRequest) Reset() {
 	*x = MigrateExecutionRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[171]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11883,7 +12087,7 @@ func (x *MigrateExecutionRequest) String() string {
 func (*MigrateExecutionRequest) ProtoMessage() {}
 
 func (x *MigrateExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[171]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11896,7 +12100,7 @@ func (x *MigrateExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrateExecutionRequest.ProtoReflect.Descriptor instead.
 func (*MigrateExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{171}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *MigrateExecutionRequest) GetExecutionId() string {
@@ -11957,7 +12161,7 @@ type MigrateExecutionResponse struct {
 
 func (x *MigrateExecutionResponse) Reset() {
 	*x = MigrateExecutionResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[172]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11969,7 +12173,7 @@ func (x *MigrateExecutionResponse) String() string {
 func (*MigrateExecutionResponse) ProtoMessage() {}
 
 func (x *MigrateExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[172]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11982,7 +12186,7 @@ func (x *MigrateExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrateExecutionResponse.ProtoReflect.Descriptor instead.
 func (*MigrateExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{172}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *MigrateExecutionResponse) GetExecutionId() string {
@@ -12051,7 +12255,7 @@ type MigrationFinding struct {
 
 func (x *MigrationFinding) Reset() {
 	*x = MigrationFinding{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[173]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12063,7 +12267,7 @@ func (x *MigrationFinding) String() string {
 func (*MigrationFinding) ProtoMessage() {}
 
 func (x *MigrationFinding) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[173]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12076,7 +12280,7 @@ func (x *MigrationFinding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationFinding.ProtoReflect.Descriptor instead.
 func (*MigrationFinding) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{173}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *MigrationFinding) GetStep() string {
@@ -12109,7 +12313,7 @@ type CheckMigrationRequest struct {
 
 func (x *CheckMigrationRequest) Reset() {
 	*x = CheckMigrationRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[174]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12121,7 +12325,7 @@ func (x *CheckMigrationRequest) String() string {
 func (*CheckMigrationRequest) ProtoMessage() {}
 
 func (x *CheckMigrationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[174]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12134,7 +12338,7 @@ func (x *CheckMigrationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckMigrationRequest.ProtoReflect.Descriptor instead.
 func (*CheckMigrationRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{174}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *CheckMigrationRequest) GetFilter() *ExecutionFilter {
@@ -12208,7 +12412,7 @@ type CheckMigrationResponse struct {
 
 func (x *CheckMigrationResponse) Reset() {
 	*x = CheckMigrationResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[175]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12220,7 +12424,7 @@ func (x *CheckMigrationResponse) String() string {
 func (*CheckMigrationResponse) ProtoMessage() {}
 
 func (x *CheckMigrationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[175]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12233,7 +12437,7 @@ func (x *CheckMigrationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckMigrationResponse.ProtoReflect.Descriptor instead.
 func (*CheckMigrationResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{175}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *CheckMigrationResponse) GetVersion() string {
@@ -12297,7 +12501,7 @@ type FindingGroup struct {
 
 func (x *FindingGroup) Reset() {
 	*x = FindingGroup{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[176]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12309,7 +12513,7 @@ func (x *FindingGroup) String() string {
 func (*FindingGroup) ProtoMessage() {}
 
 func (x *FindingGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[176]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12322,7 +12526,7 @@ func (x *FindingGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindingGroup.ProtoReflect.Descriptor instead.
 func (*FindingGroup) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{176}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *FindingGroup) GetStep() string {
@@ -12368,7 +12572,7 @@ type RerunExecutionRequest struct {
 
 func (x *RerunExecutionRequest) Reset() {
 	*x = RerunExecutionRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[177]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12380,7 +12584,7 @@ func (x *RerunExecutionRequest) String() string {
 func (*RerunExecutionRequest) ProtoMessage() {}
 
 func (x *RerunExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[177]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12393,7 +12597,7 @@ func (x *RerunExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RerunExecutionRequest.ProtoReflect.Descriptor instead.
 func (*RerunExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{177}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *RerunExecutionRequest) GetExecutionId() string {
@@ -12454,13 +12658,15 @@ type RerunExecutionResponse struct {
 	RepeatedSteps []string               `protobuf:"bytes,5,rep,name=repeated_steps,json=repeatedSteps,proto3" json:"repeated_steps,omitempty"`
 	Warnings      []string               `protobuf:"bytes,6,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	Repeats       []*RepeatedWork        `protobuf:"bytes,7,rep,name=repeats,proto3" json:"repeats,omitempty"`
+	IfSucceeds    []*ForecastChange      `protobuf:"bytes,8,rep,name=if_succeeds,json=ifSucceeds,proto3" json:"if_succeeds,omitempty"`
+	IfFails       []*ForecastChange      `protobuf:"bytes,9,rep,name=if_fails,json=ifFails,proto3" json:"if_fails,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RerunExecutionResponse) Reset() {
 	*x = RerunExecutionResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[178]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12472,7 +12678,7 @@ func (x *RerunExecutionResponse) String() string {
 func (*RerunExecutionResponse) ProtoMessage() {}
 
 func (x *RerunExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[178]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12485,7 +12691,7 @@ func (x *RerunExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RerunExecutionResponse.ProtoReflect.Descriptor instead.
 func (*RerunExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{178}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *RerunExecutionResponse) GetExecutionId() string {
@@ -12537,6 +12743,20 @@ func (x *RerunExecutionResponse) GetRepeats() []*RepeatedWork {
 	return nil
 }
 
+func (x *RerunExecutionResponse) GetIfSucceeds() []*ForecastChange {
+	if x != nil {
+		return x.IfSucceeds
+	}
+	return nil
+}
+
+func (x *RerunExecutionResponse) GetIfFails() []*ForecastChange {
+	if x != nil {
+		return x.IfFails
+	}
+	return nil
+}
+
 type RepeatedWork struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	ExecutionId   string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
@@ -12548,7 +12768,7 @@ type RepeatedWork struct {
 
 func (x *RepeatedWork) Reset() {
 	*x = RepeatedWork{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[179]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12560,7 +12780,7 @@ func (x *RepeatedWork) String() string {
 func (*RepeatedWork) ProtoMessage() {}
 
 func (x *RepeatedWork) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[179]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12573,7 +12793,7 @@ func (x *RepeatedWork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RepeatedWork.ProtoReflect.Descriptor instead.
 func (*RepeatedWork) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{179}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *RepeatedWork) GetExecutionId() string {
@@ -12619,7 +12839,7 @@ type PreviewCommandRequest struct {
 
 func (x *PreviewCommandRequest) Reset() {
 	*x = PreviewCommandRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[180]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12631,7 +12851,7 @@ func (x *PreviewCommandRequest) String() string {
 func (*PreviewCommandRequest) ProtoMessage() {}
 
 func (x *PreviewCommandRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[180]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12644,7 +12864,7 @@ func (x *PreviewCommandRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewCommandRequest.ProtoReflect.Descriptor instead.
 func (*PreviewCommandRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{180}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *PreviewCommandRequest) GetExecutionId() string {
@@ -12758,13 +12978,15 @@ type PreviewCommandResponse struct {
 	Repeats       []*RepeatedWork        `protobuf:"bytes,9,rep,name=repeats,proto3" json:"repeats,omitempty"`
 	SupersededBy  *string                `protobuf:"bytes,10,opt,name=superseded_by,json=supersededBy,proto3,oneof" json:"superseded_by,omitempty"`
 	AlsoRedriven  []string               `protobuf:"bytes,11,rep,name=also_redriven,json=alsoRedriven,proto3" json:"also_redriven,omitempty"`
+	IfSucceeds    []*ForecastChange      `protobuf:"bytes,12,rep,name=if_succeeds,json=ifSucceeds,proto3" json:"if_succeeds,omitempty"`
+	IfFails       []*ForecastChange      `protobuf:"bytes,13,rep,name=if_fails,json=ifFails,proto3" json:"if_fails,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PreviewCommandResponse) Reset() {
 	*x = PreviewCommandResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[181]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12776,7 +12998,7 @@ func (x *PreviewCommandResponse) String() string {
 func (*PreviewCommandResponse) ProtoMessage() {}
 
 func (x *PreviewCommandResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[181]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12789,7 +13011,7 @@ func (x *PreviewCommandResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewCommandResponse.ProtoReflect.Descriptor instead.
 func (*PreviewCommandResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{181}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *PreviewCommandResponse) GetExecutionId() string {
@@ -12869,6 +13091,20 @@ func (x *PreviewCommandResponse) GetAlsoRedriven() []string {
 	return nil
 }
 
+func (x *PreviewCommandResponse) GetIfSucceeds() []*ForecastChange {
+	if x != nil {
+		return x.IfSucceeds
+	}
+	return nil
+}
+
+func (x *PreviewCommandResponse) GetIfFails() []*ForecastChange {
+	if x != nil {
+		return x.IfFails
+	}
+	return nil
+}
+
 type Effect struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Kind          string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
@@ -12881,7 +13117,7 @@ type Effect struct {
 
 func (x *Effect) Reset() {
 	*x = Effect{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[182]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12893,7 +13129,7 @@ func (x *Effect) String() string {
 func (*Effect) ProtoMessage() {}
 
 func (x *Effect) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[182]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12906,7 +13142,7 @@ func (x *Effect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Effect.ProtoReflect.Descriptor instead.
 func (*Effect) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{182}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *Effect) GetKind() string {
@@ -12947,7 +13183,7 @@ type WithdrawWorkflowRequest struct {
 
 func (x *WithdrawWorkflowRequest) Reset() {
 	*x = WithdrawWorkflowRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[183]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12959,7 +13195,7 @@ func (x *WithdrawWorkflowRequest) String() string {
 func (*WithdrawWorkflowRequest) ProtoMessage() {}
 
 func (x *WithdrawWorkflowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[183]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12972,7 +13208,7 @@ func (x *WithdrawWorkflowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawWorkflowRequest.ProtoReflect.Descriptor instead.
 func (*WithdrawWorkflowRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{183}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *WithdrawWorkflowRequest) GetName() string {
@@ -13001,7 +13237,7 @@ type WithdrawWorkflowResponse struct {
 
 func (x *WithdrawWorkflowResponse) Reset() {
 	*x = WithdrawWorkflowResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[184]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13013,7 +13249,7 @@ func (x *WithdrawWorkflowResponse) String() string {
 func (*WithdrawWorkflowResponse) ProtoMessage() {}
 
 func (x *WithdrawWorkflowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[184]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13026,7 +13262,7 @@ func (x *WithdrawWorkflowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawWorkflowResponse.ProtoReflect.Descriptor instead.
 func (*WithdrawWorkflowResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{184}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *WithdrawWorkflowResponse) GetName() string {
@@ -13067,7 +13303,7 @@ type ReinstateWorkflowRequest struct {
 
 func (x *ReinstateWorkflowRequest) Reset() {
 	*x = ReinstateWorkflowRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[185]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13079,7 +13315,7 @@ func (x *ReinstateWorkflowRequest) String() string {
 func (*ReinstateWorkflowRequest) ProtoMessage() {}
 
 func (x *ReinstateWorkflowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[185]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13092,7 +13328,7 @@ func (x *ReinstateWorkflowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReinstateWorkflowRequest.ProtoReflect.Descriptor instead.
 func (*ReinstateWorkflowRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{185}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *ReinstateWorkflowRequest) GetName() string {
@@ -13120,7 +13356,7 @@ type ReinstateWorkflowResponse struct {
 
 func (x *ReinstateWorkflowResponse) Reset() {
 	*x = ReinstateWorkflowResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[186]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13132,7 +13368,7 @@ func (x *ReinstateWorkflowResponse) String() string {
 func (*ReinstateWorkflowResponse) ProtoMessage() {}
 
 func (x *ReinstateWorkflowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[186]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13145,7 +13381,7 @@ func (x *ReinstateWorkflowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReinstateWorkflowResponse.ProtoReflect.Descriptor instead.
 func (*ReinstateWorkflowResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{186}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *ReinstateWorkflowResponse) GetName() string {
@@ -13180,7 +13416,7 @@ type DiffWorkflowRequest struct {
 
 func (x *DiffWorkflowRequest) Reset() {
 	*x = DiffWorkflowRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[187]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13192,7 +13428,7 @@ func (x *DiffWorkflowRequest) String() string {
 func (*DiffWorkflowRequest) ProtoMessage() {}
 
 func (x *DiffWorkflowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[187]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13205,7 +13441,7 @@ func (x *DiffWorkflowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffWorkflowRequest.ProtoReflect.Descriptor instead.
 func (*DiffWorkflowRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{187}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *DiffWorkflowRequest) GetName() string {
@@ -13242,7 +13478,7 @@ type DiffWorkflowResponse struct {
 
 func (x *DiffWorkflowResponse) Reset() {
 	*x = DiffWorkflowResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[188]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13254,7 +13490,7 @@ func (x *DiffWorkflowResponse) String() string {
 func (*DiffWorkflowResponse) ProtoMessage() {}
 
 func (x *DiffWorkflowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[188]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13267,7 +13503,7 @@ func (x *DiffWorkflowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffWorkflowResponse.ProtoReflect.Descriptor instead.
 func (*DiffWorkflowResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{188}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *DiffWorkflowResponse) GetName() string {
@@ -13316,7 +13552,7 @@ type ComparedVersion struct {
 
 func (x *ComparedVersion) Reset() {
 	*x = ComparedVersion{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[189]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13328,7 +13564,7 @@ func (x *ComparedVersion) String() string {
 func (*ComparedVersion) ProtoMessage() {}
 
 func (x *ComparedVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[189]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13341,7 +13577,7 @@ func (x *ComparedVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ComparedVersion.ProtoReflect.Descriptor instead.
 func (*ComparedVersion) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{189}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *ComparedVersion) GetVersion() string {
@@ -13378,7 +13614,7 @@ type DefinitionChange struct {
 
 func (x *DefinitionChange) Reset() {
 	*x = DefinitionChange{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[190]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13390,7 +13626,7 @@ func (x *DefinitionChange) String() string {
 func (*DefinitionChange) ProtoMessage() {}
 
 func (x *DefinitionChange) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[190]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13403,7 +13639,7 @@ func (x *DefinitionChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DefinitionChange.ProtoReflect.Descriptor instead.
 func (*DefinitionChange) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{190}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *DefinitionChange) GetKind() string {
@@ -13454,7 +13690,7 @@ type BacktestWorkflowRequest struct {
 
 func (x *BacktestWorkflowRequest) Reset() {
 	*x = BacktestWorkflowRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[191]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13466,7 +13702,7 @@ func (x *BacktestWorkflowRequest) String() string {
 func (*BacktestWorkflowRequest) ProtoMessage() {}
 
 func (x *BacktestWorkflowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[191]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13479,7 +13715,7 @@ func (x *BacktestWorkflowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BacktestWorkflowRequest.ProtoReflect.Descriptor instead.
 func (*BacktestWorkflowRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{191}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *BacktestWorkflowRequest) GetSource() string {
@@ -13531,7 +13767,7 @@ type BacktestWorkflowResponse struct {
 
 func (x *BacktestWorkflowResponse) Reset() {
 	*x = BacktestWorkflowResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[192]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13543,7 +13779,7 @@ func (x *BacktestWorkflowResponse) String() string {
 func (*BacktestWorkflowResponse) ProtoMessage() {}
 
 func (x *BacktestWorkflowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[192]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13556,7 +13792,7 @@ func (x *BacktestWorkflowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BacktestWorkflowResponse.ProtoReflect.Descriptor instead.
 func (*BacktestWorkflowResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{192}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *BacktestWorkflowResponse) GetWorkflow() string {
@@ -13614,7 +13850,7 @@ type BacktestGroup struct {
 
 func (x *BacktestGroup) Reset() {
 	*x = BacktestGroup{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[193]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13626,7 +13862,7 @@ func (x *BacktestGroup) String() string {
 func (*BacktestGroup) ProtoMessage() {}
 
 func (x *BacktestGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[193]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13639,7 +13875,7 @@ func (x *BacktestGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BacktestGroup.ProtoReflect.Descriptor instead.
 func (*BacktestGroup) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{193}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *BacktestGroup) GetKind() string {
@@ -13687,7 +13923,7 @@ type BacktestExample struct {
 
 func (x *BacktestExample) Reset() {
 	*x = BacktestExample{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[194]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13699,7 +13935,7 @@ func (x *BacktestExample) String() string {
 func (*BacktestExample) ProtoMessage() {}
 
 func (x *BacktestExample) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[194]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13712,7 +13948,7 @@ func (x *BacktestExample) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BacktestExample.ProtoReflect.Descriptor instead.
 func (*BacktestExample) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{194}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *BacktestExample) GetExecutionId() string {
@@ -13752,7 +13988,7 @@ type LimitSettings struct {
 
 func (x *LimitSettings) Reset() {
 	*x = LimitSettings{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[195]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13764,7 +14000,7 @@ func (x *LimitSettings) String() string {
 func (*LimitSettings) ProtoMessage() {}
 
 func (x *LimitSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[195]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13777,7 +14013,7 @@ func (x *LimitSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitSettings.ProtoReflect.Descriptor instead.
 func (*LimitSettings) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{195}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *LimitSettings) GetTask() string {
@@ -13896,7 +14132,7 @@ type LimitOverride struct {
 
 func (x *LimitOverride) Reset() {
 	*x = LimitOverride{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[196]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13908,7 +14144,7 @@ func (x *LimitOverride) String() string {
 func (*LimitOverride) ProtoMessage() {}
 
 func (x *LimitOverride) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[196]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13921,7 +14157,7 @@ func (x *LimitOverride) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitOverride.ProtoReflect.Descriptor instead.
 func (*LimitOverride) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{196}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *LimitOverride) GetConcurrency() uint32 {
@@ -13959,7 +14195,7 @@ type Limit struct {
 
 func (x *Limit) Reset() {
 	*x = Limit{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[197]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13971,7 +14207,7 @@ func (x *Limit) String() string {
 func (*Limit) ProtoMessage() {}
 
 func (x *Limit) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[197]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13984,7 +14220,7 @@ func (x *Limit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Limit.ProtoReflect.Descriptor instead.
 func (*Limit) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{197}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *Limit) GetName() string {
@@ -14042,7 +14278,7 @@ type LimitUsage struct {
 
 func (x *LimitUsage) Reset() {
 	*x = LimitUsage{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[198]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14054,7 +14290,7 @@ func (x *LimitUsage) String() string {
 func (*LimitUsage) ProtoMessage() {}
 
 func (x *LimitUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[198]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14067,7 +14303,7 @@ func (x *LimitUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitUsage.ProtoReflect.Descriptor instead.
 func (*LimitUsage) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{198}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *LimitUsage) GetHeld() uint64 {
@@ -14117,7 +14353,7 @@ type SetLimitRequest struct {
 
 func (x *SetLimitRequest) Reset() {
 	*x = SetLimitRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[199]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14129,7 +14365,7 @@ func (x *SetLimitRequest) String() string {
 func (*SetLimitRequest) ProtoMessage() {}
 
 func (x *SetLimitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[199]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14142,7 +14378,7 @@ func (x *SetLimitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLimitRequest.ProtoReflect.Descriptor instead.
 func (*SetLimitRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{199}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{200}
 }
 
 func (x *SetLimitRequest) GetName() string {
@@ -14184,7 +14420,7 @@ type SetLimitResponse struct {
 
 func (x *SetLimitResponse) Reset() {
 	*x = SetLimitResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[200]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14196,7 +14432,7 @@ func (x *SetLimitResponse) String() string {
 func (*SetLimitResponse) ProtoMessage() {}
 
 func (x *SetLimitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[200]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14209,7 +14445,7 @@ func (x *SetLimitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLimitResponse.ProtoReflect.Descriptor instead.
 func (*SetLimitResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{200}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *SetLimitResponse) GetLimit() *Limit {
@@ -14241,7 +14477,7 @@ type ListLimitsRequest struct {
 
 func (x *ListLimitsRequest) Reset() {
 	*x = ListLimitsRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[201]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14253,7 +14489,7 @@ func (x *ListLimitsRequest) String() string {
 func (*ListLimitsRequest) ProtoMessage() {}
 
 func (x *ListLimitsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[201]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14266,7 +14502,7 @@ func (x *ListLimitsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLimitsRequest.ProtoReflect.Descriptor instead.
 func (*ListLimitsRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{201}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{202}
 }
 
 type ListLimitsResponse struct {
@@ -14278,7 +14514,7 @@ type ListLimitsResponse struct {
 
 func (x *ListLimitsResponse) Reset() {
 	*x = ListLimitsResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[202]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14290,7 +14526,7 @@ func (x *ListLimitsResponse) String() string {
 func (*ListLimitsResponse) ProtoMessage() {}
 
 func (x *ListLimitsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[202]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14303,7 +14539,7 @@ func (x *ListLimitsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLimitsResponse.ProtoReflect.Descriptor instead.
 func (*ListLimitsResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{202}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{203}
 }
 
 func (x *ListLimitsResponse) GetLimits() []*Limit {
@@ -14323,7 +14559,7 @@ type GetLimitRequest struct {
 
 func (x *GetLimitRequest) Reset() {
 	*x = GetLimitRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[203]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14335,7 +14571,7 @@ func (x *GetLimitRequest) String() string {
 func (*GetLimitRequest) ProtoMessage() {}
 
 func (x *GetLimitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[203]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14348,7 +14584,7 @@ func (x *GetLimitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLimitRequest.ProtoReflect.Descriptor instead.
 func (*GetLimitRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{203}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{204}
 }
 
 func (x *GetLimitRequest) GetName() string {
@@ -14376,7 +14612,7 @@ type GetLimitResponse struct {
 
 func (x *GetLimitResponse) Reset() {
 	*x = GetLimitResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[204]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14388,7 +14624,7 @@ func (x *GetLimitResponse) String() string {
 func (*GetLimitResponse) ProtoMessage() {}
 
 func (x *GetLimitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[204]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14401,7 +14637,7 @@ func (x *GetLimitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLimitResponse.ProtoReflect.Descriptor instead.
 func (*GetLimitResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{204}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{205}
 }
 
 func (x *GetLimitResponse) GetLimit() *Limit {
@@ -14441,7 +14677,7 @@ type LimitKey struct {
 
 func (x *LimitKey) Reset() {
 	*x = LimitKey{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[205]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[206]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14453,7 +14689,7 @@ func (x *LimitKey) String() string {
 func (*LimitKey) ProtoMessage() {}
 
 func (x *LimitKey) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[205]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[206]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14466,7 +14702,7 @@ func (x *LimitKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitKey.ProtoReflect.Descriptor instead.
 func (*LimitKey) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{205}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{206}
 }
 
 func (x *LimitKey) GetKey() string {
@@ -14537,7 +14773,7 @@ type Permit struct {
 
 func (x *Permit) Reset() {
 	*x = Permit{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[206]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[207]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14549,7 +14785,7 @@ func (x *Permit) String() string {
 func (*Permit) ProtoMessage() {}
 
 func (x *Permit) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[206]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[207]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14562,7 +14798,7 @@ func (x *Permit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Permit.ProtoReflect.Descriptor instead.
 func (*Permit) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{206}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{207}
 }
 
 func (x *Permit) GetExecutionId() string {
@@ -14602,7 +14838,7 @@ type DeleteLimitRequest struct {
 
 func (x *DeleteLimitRequest) Reset() {
 	*x = DeleteLimitRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[207]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[208]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14614,7 +14850,7 @@ func (x *DeleteLimitRequest) String() string {
 func (*DeleteLimitRequest) ProtoMessage() {}
 
 func (x *DeleteLimitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[207]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[208]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14627,7 +14863,7 @@ func (x *DeleteLimitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteLimitRequest.ProtoReflect.Descriptor instead.
 func (*DeleteLimitRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{207}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{208}
 }
 
 func (x *DeleteLimitRequest) GetName() string {
@@ -14646,7 +14882,7 @@ type DeleteLimitResponse struct {
 
 func (x *DeleteLimitResponse) Reset() {
 	*x = DeleteLimitResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[208]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[209]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14658,7 +14894,7 @@ func (x *DeleteLimitResponse) String() string {
 func (*DeleteLimitResponse) ProtoMessage() {}
 
 func (x *DeleteLimitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[208]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[209]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14671,7 +14907,7 @@ func (x *DeleteLimitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteLimitResponse.ProtoReflect.Descriptor instead.
 func (*DeleteLimitResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{208}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{209}
 }
 
 func (x *DeleteLimitResponse) GetName() string {
@@ -14693,7 +14929,7 @@ type LimitWait struct {
 
 func (x *LimitWait) Reset() {
 	*x = LimitWait{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[209]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[210]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14705,7 +14941,7 @@ func (x *LimitWait) String() string {
 func (*LimitWait) ProtoMessage() {}
 
 func (x *LimitWait) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[209]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[210]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14718,7 +14954,7 @@ func (x *LimitWait) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitWait.ProtoReflect.Descriptor instead.
 func (*LimitWait) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{209}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{210}
 }
 
 func (x *LimitWait) GetName() string {
@@ -14763,7 +14999,7 @@ type SignalByKeyRequest struct {
 
 func (x *SignalByKeyRequest) Reset() {
 	*x = SignalByKeyRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[210]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[211]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14775,7 +15011,7 @@ func (x *SignalByKeyRequest) String() string {
 func (*SignalByKeyRequest) ProtoMessage() {}
 
 func (x *SignalByKeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[210]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[211]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14788,7 +15024,7 @@ func (x *SignalByKeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignalByKeyRequest.ProtoReflect.Descriptor instead.
 func (*SignalByKeyRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{210}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{211}
 }
 
 func (x *SignalByKeyRequest) GetWorkflow() string {
@@ -14846,7 +15082,7 @@ type SignalByKeyResponse struct {
 
 func (x *SignalByKeyResponse) Reset() {
 	*x = SignalByKeyResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[211]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[212]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14858,7 +15094,7 @@ func (x *SignalByKeyResponse) String() string {
 func (*SignalByKeyResponse) ProtoMessage() {}
 
 func (x *SignalByKeyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[211]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[212]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14871,7 +15107,7 @@ func (x *SignalByKeyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignalByKeyResponse.ProtoReflect.Descriptor instead.
 func (*SignalByKeyResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{211}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{212}
 }
 
 func (x *SignalByKeyResponse) GetAccepted() bool {
@@ -14920,7 +15156,7 @@ type ListKeyedSignalsRequest struct {
 
 func (x *ListKeyedSignalsRequest) Reset() {
 	*x = ListKeyedSignalsRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[212]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[213]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14932,7 +15168,7 @@ func (x *ListKeyedSignalsRequest) String() string {
 func (*ListKeyedSignalsRequest) ProtoMessage() {}
 
 func (x *ListKeyedSignalsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[212]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[213]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14945,7 +15181,7 @@ func (x *ListKeyedSignalsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKeyedSignalsRequest.ProtoReflect.Descriptor instead.
 func (*ListKeyedSignalsRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{212}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{213}
 }
 
 func (x *ListKeyedSignalsRequest) GetWorkflow() string {
@@ -14980,7 +15216,7 @@ type ListKeyedSignalsResponse struct {
 
 func (x *ListKeyedSignalsResponse) Reset() {
 	*x = ListKeyedSignalsResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[213]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[214]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14992,7 +15228,7 @@ func (x *ListKeyedSignalsResponse) String() string {
 func (*ListKeyedSignalsResponse) ProtoMessage() {}
 
 func (x *ListKeyedSignalsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[213]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[214]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15005,7 +15241,7 @@ func (x *ListKeyedSignalsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKeyedSignalsResponse.ProtoReflect.Descriptor instead.
 func (*ListKeyedSignalsResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{213}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{214}
 }
 
 func (x *ListKeyedSignalsResponse) GetSignals() []*KeyedSignal {
@@ -15045,7 +15281,7 @@ type KeyedSignal struct {
 
 func (x *KeyedSignal) Reset() {
 	*x = KeyedSignal{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[214]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[215]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15057,7 +15293,7 @@ func (x *KeyedSignal) String() string {
 func (*KeyedSignal) ProtoMessage() {}
 
 func (x *KeyedSignal) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[214]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[215]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15070,7 +15306,7 @@ func (x *KeyedSignal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyedSignal.ProtoReflect.Descriptor instead.
 func (*KeyedSignal) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{214}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{215}
 }
 
 func (x *KeyedSignal) GetSignal() string {
@@ -15142,7 +15378,7 @@ type KeyedWait struct {
 
 func (x *KeyedWait) Reset() {
 	*x = KeyedWait{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[215]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[216]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15154,7 +15390,7 @@ func (x *KeyedWait) String() string {
 func (*KeyedWait) ProtoMessage() {}
 
 func (x *KeyedWait) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[215]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[216]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15167,7 +15403,7 @@ func (x *KeyedWait) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyedWait.ProtoReflect.Descriptor instead.
 func (*KeyedWait) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{215}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{216}
 }
 
 func (x *KeyedWait) GetExecutionId() string {
@@ -15215,7 +15451,7 @@ type DeleteKeyedSignalsRequest struct {
 
 func (x *DeleteKeyedSignalsRequest) Reset() {
 	*x = DeleteKeyedSignalsRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[216]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[217]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15227,7 +15463,7 @@ func (x *DeleteKeyedSignalsRequest) String() string {
 func (*DeleteKeyedSignalsRequest) ProtoMessage() {}
 
 func (x *DeleteKeyedSignalsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[216]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[217]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15240,7 +15476,7 @@ func (x *DeleteKeyedSignalsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteKeyedSignalsRequest.ProtoReflect.Descriptor instead.
 func (*DeleteKeyedSignalsRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{216}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{217}
 }
 
 func (x *DeleteKeyedSignalsRequest) GetWorkflow() string {
@@ -15267,7 +15503,7 @@ type DeleteKeyedSignalsResponse struct {
 
 func (x *DeleteKeyedSignalsResponse) Reset() {
 	*x = DeleteKeyedSignalsResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[217]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[218]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15279,7 +15515,7 @@ func (x *DeleteKeyedSignalsResponse) String() string {
 func (*DeleteKeyedSignalsResponse) ProtoMessage() {}
 
 func (x *DeleteKeyedSignalsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[217]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[218]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15292,7 +15528,7 @@ func (x *DeleteKeyedSignalsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteKeyedSignalsResponse.ProtoReflect.Descriptor instead.
 func (*DeleteKeyedSignalsResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{217}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{218}
 }
 
 func (x *DeleteKeyedSignalsResponse) GetDeleted() uint64 {
@@ -15319,7 +15555,7 @@ type CompleteDeferredRequest struct {
 
 func (x *CompleteDeferredRequest) Reset() {
 	*x = CompleteDeferredRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[218]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[219]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15331,7 +15567,7 @@ func (x *CompleteDeferredRequest) String() string {
 func (*CompleteDeferredRequest) ProtoMessage() {}
 
 func (x *CompleteDeferredRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[218]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[219]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15344,7 +15580,7 @@ func (x *CompleteDeferredRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompleteDeferredRequest.ProtoReflect.Descriptor instead.
 func (*CompleteDeferredRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{218}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{219}
 }
 
 func (x *CompleteDeferredRequest) GetToken() string {
@@ -15375,7 +15611,7 @@ type FailDeferredRequest struct {
 
 func (x *FailDeferredRequest) Reset() {
 	*x = FailDeferredRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[219]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[220]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15387,7 +15623,7 @@ func (x *FailDeferredRequest) String() string {
 func (*FailDeferredRequest) ProtoMessage() {}
 
 func (x *FailDeferredRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[219]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[220]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15400,7 +15636,7 @@ func (x *FailDeferredRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailDeferredRequest.ProtoReflect.Descriptor instead.
 func (*FailDeferredRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{219}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{220}
 }
 
 func (x *FailDeferredRequest) GetToken() string {
@@ -15455,7 +15691,7 @@ type DeferredResultResponse struct {
 
 func (x *DeferredResultResponse) Reset() {
 	*x = DeferredResultResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[220]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[221]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15467,7 +15703,7 @@ func (x *DeferredResultResponse) String() string {
 func (*DeferredResultResponse) ProtoMessage() {}
 
 func (x *DeferredResultResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[220]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[221]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15480,7 +15716,7 @@ func (x *DeferredResultResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeferredResultResponse.ProtoReflect.Descriptor instead.
 func (*DeferredResultResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{220}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{221}
 }
 
 func (x *DeferredResultResponse) GetAccepted() bool {
@@ -15509,7 +15745,7 @@ type StreamExecutionRequest struct {
 
 func (x *StreamExecutionRequest) Reset() {
 	*x = StreamExecutionRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[221]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[222]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15521,7 +15757,7 @@ func (x *StreamExecutionRequest) String() string {
 func (*StreamExecutionRequest) ProtoMessage() {}
 
 func (x *StreamExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[221]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[222]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15534,7 +15770,7 @@ func (x *StreamExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StreamExecutionRequest.ProtoReflect.Descriptor instead.
 func (*StreamExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{221}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{222}
 }
 
 func (x *StreamExecutionRequest) GetExecutionId() string {
@@ -15580,7 +15816,7 @@ type ExecutionUpdate struct {
 
 func (x *ExecutionUpdate) Reset() {
 	*x = ExecutionUpdate{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[222]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[223]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15592,7 +15828,7 @@ func (x *ExecutionUpdate) String() string {
 func (*ExecutionUpdate) ProtoMessage() {}
 
 func (x *ExecutionUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[222]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[223]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15605,7 +15841,7 @@ func (x *ExecutionUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecutionUpdate.ProtoReflect.Descriptor instead.
 func (*ExecutionUpdate) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{222}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{223}
 }
 
 func (x *ExecutionUpdate) GetKind() string {
@@ -15680,7 +15916,7 @@ type WebhookSettings struct {
 
 func (x *WebhookSettings) Reset() {
 	*x = WebhookSettings{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[223]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[224]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15692,7 +15928,7 @@ func (x *WebhookSettings) String() string {
 func (*WebhookSettings) ProtoMessage() {}
 
 func (x *WebhookSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[223]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[224]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15705,7 +15941,7 @@ func (x *WebhookSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookSettings.ProtoReflect.Descriptor instead.
 func (*WebhookSettings) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{223}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{224}
 }
 
 func (x *WebhookSettings) GetWorkflow() string {
@@ -15826,7 +16062,7 @@ type HmacSettings struct {
 
 func (x *HmacSettings) Reset() {
 	*x = HmacSettings{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[224]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[225]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15838,7 +16074,7 @@ func (x *HmacSettings) String() string {
 func (*HmacSettings) ProtoMessage() {}
 
 func (x *HmacSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[224]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[225]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15851,7 +16087,7 @@ func (x *HmacSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HmacSettings.ProtoReflect.Descriptor instead.
 func (*HmacSettings) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{224}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{225}
 }
 
 func (x *HmacSettings) GetHeader() string {
@@ -15906,7 +16142,7 @@ type Webhook struct {
 
 func (x *Webhook) Reset() {
 	*x = Webhook{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[225]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[226]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15918,7 +16154,7 @@ func (x *Webhook) String() string {
 func (*Webhook) ProtoMessage() {}
 
 func (x *Webhook) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[225]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[226]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15931,7 +16167,7 @@ func (x *Webhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Webhook.ProtoReflect.Descriptor instead.
 func (*Webhook) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{225}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{226}
 }
 
 func (x *Webhook) GetName() string {
@@ -16008,7 +16244,7 @@ type CreateWebhookRequest struct {
 
 func (x *CreateWebhookRequest) Reset() {
 	*x = CreateWebhookRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[226]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[227]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16020,7 +16256,7 @@ func (x *CreateWebhookRequest) String() string {
 func (*CreateWebhookRequest) ProtoMessage() {}
 
 func (x *CreateWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[226]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[227]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16033,7 +16269,7 @@ func (x *CreateWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateWebhookRequest.ProtoReflect.Descriptor instead.
 func (*CreateWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{226}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{227}
 }
 
 func (x *CreateWebhookRequest) GetName() string {
@@ -16066,7 +16302,7 @@ type ListWebhooksRequest struct {
 
 func (x *ListWebhooksRequest) Reset() {
 	*x = ListWebhooksRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[227]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[228]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16078,7 +16314,7 @@ func (x *ListWebhooksRequest) String() string {
 func (*ListWebhooksRequest) ProtoMessage() {}
 
 func (x *ListWebhooksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[227]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[228]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16091,7 +16327,7 @@ func (x *ListWebhooksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWebhooksRequest.ProtoReflect.Descriptor instead.
 func (*ListWebhooksRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{227}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{228}
 }
 
 func (x *ListWebhooksRequest) GetWorkflow() string {
@@ -16110,7 +16346,7 @@ type ListWebhooksResponse struct {
 
 func (x *ListWebhooksResponse) Reset() {
 	*x = ListWebhooksResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[228]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[229]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16122,7 +16358,7 @@ func (x *ListWebhooksResponse) String() string {
 func (*ListWebhooksResponse) ProtoMessage() {}
 
 func (x *ListWebhooksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[228]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[229]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16135,7 +16371,7 @@ func (x *ListWebhooksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWebhooksResponse.ProtoReflect.Descriptor instead.
 func (*ListWebhooksResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{228}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{229}
 }
 
 func (x *ListWebhooksResponse) GetWebhooks() []*Webhook {
@@ -16154,7 +16390,7 @@ type GetWebhookRequest struct {
 
 func (x *GetWebhookRequest) Reset() {
 	*x = GetWebhookRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[229]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[230]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16166,7 +16402,7 @@ func (x *GetWebhookRequest) String() string {
 func (*GetWebhookRequest) ProtoMessage() {}
 
 func (x *GetWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[229]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[230]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16179,7 +16415,7 @@ func (x *GetWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetWebhookRequest.ProtoReflect.Descriptor instead.
 func (*GetWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{229}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{230}
 }
 
 func (x *GetWebhookRequest) GetName() string {
@@ -16200,7 +16436,7 @@ type UpdateWebhookRequest struct {
 
 func (x *UpdateWebhookRequest) Reset() {
 	*x = UpdateWebhookRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[230]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[231]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16212,7 +16448,7 @@ func (x *UpdateWebhookRequest) String() string {
 func (*UpdateWebhookRequest) ProtoMessage() {}
 
 func (x *UpdateWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[230]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[231]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16225,7 +16461,7 @@ func (x *UpdateWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateWebhookRequest.ProtoReflect.Descriptor instead.
 func (*UpdateWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{230}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{231}
 }
 
 func (x *UpdateWebhookRequest) GetName() string {
@@ -16260,7 +16496,7 @@ type RotateWebhookSecretRequest struct {
 
 func (x *RotateWebhookSecretRequest) Reset() {
 	*x = RotateWebhookSecretRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[231]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[232]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16272,7 +16508,7 @@ func (x *RotateWebhookSecretRequest) String() string {
 func (*RotateWebhookSecretRequest) ProtoMessage() {}
 
 func (x *RotateWebhookSecretRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[231]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[232]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16285,7 +16521,7 @@ func (x *RotateWebhookSecretRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateWebhookSecretRequest.ProtoReflect.Descriptor instead.
 func (*RotateWebhookSecretRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{231}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{232}
 }
 
 func (x *RotateWebhookSecretRequest) GetName() string {
@@ -16318,7 +16554,7 @@ type DeleteWebhookRequest struct {
 
 func (x *DeleteWebhookRequest) Reset() {
 	*x = DeleteWebhookRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[232]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[233]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16330,7 +16566,7 @@ func (x *DeleteWebhookRequest) String() string {
 func (*DeleteWebhookRequest) ProtoMessage() {}
 
 func (x *DeleteWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[232]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[233]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16343,7 +16579,7 @@ func (x *DeleteWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteWebhookRequest.ProtoReflect.Descriptor instead.
 func (*DeleteWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{232}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{233}
 }
 
 func (x *DeleteWebhookRequest) GetName() string {
@@ -16362,7 +16598,7 @@ type DeleteWebhookResponse struct {
 
 func (x *DeleteWebhookResponse) Reset() {
 	*x = DeleteWebhookResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[233]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[234]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16374,7 +16610,7 @@ func (x *DeleteWebhookResponse) String() string {
 func (*DeleteWebhookResponse) ProtoMessage() {}
 
 func (x *DeleteWebhookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[233]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[234]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16387,7 +16623,7 @@ func (x *DeleteWebhookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteWebhookResponse.ProtoReflect.Descriptor instead.
 func (*DeleteWebhookResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{233}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{234}
 }
 
 func (x *DeleteWebhookResponse) GetName() string {
@@ -16407,7 +16643,7 @@ type ListWebhookDeliveriesRequest struct {
 
 func (x *ListWebhookDeliveriesRequest) Reset() {
 	*x = ListWebhookDeliveriesRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[234]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[235]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16419,7 +16655,7 @@ func (x *ListWebhookDeliveriesRequest) String() string {
 func (*ListWebhookDeliveriesRequest) ProtoMessage() {}
 
 func (x *ListWebhookDeliveriesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[234]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[235]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16432,7 +16668,7 @@ func (x *ListWebhookDeliveriesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWebhookDeliveriesRequest.ProtoReflect.Descriptor instead.
 func (*ListWebhookDeliveriesRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{234}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{235}
 }
 
 func (x *ListWebhookDeliveriesRequest) GetName() string {
@@ -16458,7 +16694,7 @@ type ListWebhookDeliveriesResponse struct {
 
 func (x *ListWebhookDeliveriesResponse) Reset() {
 	*x = ListWebhookDeliveriesResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[235]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[236]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16470,7 +16706,7 @@ func (x *ListWebhookDeliveriesResponse) String() string {
 func (*ListWebhookDeliveriesResponse) ProtoMessage() {}
 
 func (x *ListWebhookDeliveriesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[235]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[236]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16483,7 +16719,7 @@ func (x *ListWebhookDeliveriesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWebhookDeliveriesResponse.ProtoReflect.Descriptor instead.
 func (*ListWebhookDeliveriesResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{235}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{236}
 }
 
 func (x *ListWebhookDeliveriesResponse) GetDeliveries() []*WebhookDelivery {
@@ -16508,7 +16744,7 @@ type WebhookDelivery struct {
 
 func (x *WebhookDelivery) Reset() {
 	*x = WebhookDelivery{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[236]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[237]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16520,7 +16756,7 @@ func (x *WebhookDelivery) String() string {
 func (*WebhookDelivery) ProtoMessage() {}
 
 func (x *WebhookDelivery) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[236]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[237]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16533,7 +16769,7 @@ func (x *WebhookDelivery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookDelivery.ProtoReflect.Descriptor instead.
 func (*WebhookDelivery) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{236}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{237}
 }
 
 func (x *WebhookDelivery) GetReceivedAtMs() uint64 {
@@ -16583,6 +16819,738 @@ func (x *WebhookDelivery) GetErrorMessage() string {
 		return *x.ErrorMessage
 	}
 	return ""
+}
+
+type ForecastChange struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	ExecutionId   string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
+	Change        string                 `protobuf:"bytes,2,opt,name=change,proto3" json:"change,omitempty"`
+	Units         []string               `protobuf:"bytes,3,rep,name=units,proto3" json:"units,omitempty"`
+	UnitsOmitted  uint64                 `protobuf:"varint,4,opt,name=units_omitted,json=unitsOmitted,proto3" json:"units_omitted,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ForecastChange) Reset() {
+	*x = ForecastChange{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[238]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ForecastChange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ForecastChange) ProtoMessage() {}
+
+func (x *ForecastChange) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[238]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ForecastChange.ProtoReflect.Descriptor instead.
+func (*ForecastChange) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{238}
+}
+
+func (x *ForecastChange) GetExecutionId() string {
+	if x != nil {
+		return x.ExecutionId
+	}
+	return ""
+}
+
+func (x *ForecastChange) GetChange() string {
+	if x != nil {
+		return x.Change
+	}
+	return ""
+}
+
+func (x *ForecastChange) GetUnits() []string {
+	if x != nil {
+		return x.Units
+	}
+	return nil
+}
+
+func (x *ForecastChange) GetUnitsOmitted() uint64 {
+	if x != nil {
+		return x.UnitsOmitted
+	}
+	return 0
+}
+
+type GetEffectsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	ExecutionId   string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
+	OpenOnly      bool                   `protobuf:"varint,2,opt,name=open_only,json=openOnly,proto3" json:"open_only,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetEffectsRequest) Reset() {
+	*x = GetEffectsRequest{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[239]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetEffectsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetEffectsRequest) ProtoMessage() {}
+
+func (x *GetEffectsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[239]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetEffectsRequest.ProtoReflect.Descriptor instead.
+func (*GetEffectsRequest) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{239}
+}
+
+func (x *GetEffectsRequest) GetExecutionId() string {
+	if x != nil {
+		return x.ExecutionId
+	}
+	return ""
+}
+
+func (x *GetEffectsRequest) GetOpenOnly() bool {
+	if x != nil {
+		return x.OpenOnly
+	}
+	return false
+}
+
+type GetEffectsResponse struct {
+	state                   protoimpl.MessageState `protogen:"open.v1"`
+	Ledgers                 []*RunLedger           `protobuf:"bytes,1,rep,name=ledgers,proto3" json:"ledgers,omitempty"`
+	Truncated               bool                   `protobuf:"varint,2,opt,name=truncated,proto3" json:"truncated,omitempty"`
+	UnavailableExecutionIds []string               `protobuf:"bytes,3,rep,name=unavailable_execution_ids,json=unavailableExecutionIds,proto3" json:"unavailable_execution_ids,omitempty"`
+	unknownFields           protoimpl.UnknownFields
+	sizeCache               protoimpl.SizeCache
+}
+
+func (x *GetEffectsResponse) Reset() {
+	*x = GetEffectsResponse{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[240]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetEffectsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetEffectsResponse) ProtoMessage() {}
+
+func (x *GetEffectsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[240]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetEffectsResponse.ProtoReflect.Descriptor instead.
+func (*GetEffectsResponse) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{240}
+}
+
+func (x *GetEffectsResponse) GetLedgers() []*RunLedger {
+	if x != nil {
+		return x.Ledgers
+	}
+	return nil
+}
+
+func (x *GetEffectsResponse) GetTruncated() bool {
+	if x != nil {
+		return x.Truncated
+	}
+	return false
+}
+
+func (x *GetEffectsResponse) GetUnavailableExecutionIds() []string {
+	if x != nil {
+		return x.UnavailableExecutionIds
+	}
+	return nil
+}
+
+type RunLedger struct {
+	state             protoimpl.MessageState `protogen:"open.v1"`
+	ExecutionId       string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
+	Run               uint32                 `protobuf:"varint,2,opt,name=run,proto3" json:"run,omitempty"`
+	Workflow          string                 `protobuf:"bytes,3,opt,name=workflow,proto3" json:"workflow,omitempty"`
+	Status            string                 `protobuf:"bytes,4,opt,name=status,proto3" json:"status,omitempty"`
+	ParentExecutionId *string                `protobuf:"bytes,5,opt,name=parent_execution_id,json=parentExecutionId,proto3,oneof" json:"parent_execution_id,omitempty"`
+	ParentUnit        *string                `protobuf:"bytes,6,opt,name=parent_unit,json=parentUnit,proto3,oneof" json:"parent_unit,omitempty"`
+	Effects           []*LedgerEffect        `protobuf:"bytes,7,rep,name=effects,proto3" json:"effects,omitempty"`
+	EffectsOmitted    uint64                 `protobuf:"varint,8,opt,name=effects_omitted,json=effectsOmitted,proto3" json:"effects_omitted,omitempty"`
+	Signals           []*LedgerSignal        `protobuf:"bytes,9,rep,name=signals,proto3" json:"signals,omitempty"`
+	SignalsOmitted    uint64                 `protobuf:"varint,10,opt,name=signals_omitted,json=signalsOmitted,proto3" json:"signals_omitted,omitempty"`
+	OpenItems         []*LedgerItem          `protobuf:"bytes,11,rep,name=open_items,json=openItems,proto3" json:"open_items,omitempty"`
+	ClosedItems       []*LedgerItem          `protobuf:"bytes,12,rep,name=closed_items,json=closedItems,proto3" json:"closed_items,omitempty"`
+	ItemsOmitted      uint64                 `protobuf:"varint,13,opt,name=items_omitted,json=itemsOmitted,proto3" json:"items_omitted,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *RunLedger) Reset() {
+	*x = RunLedger{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[241]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RunLedger) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RunLedger) ProtoMessage() {}
+
+func (x *RunLedger) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[241]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RunLedger.ProtoReflect.Descriptor instead.
+func (*RunLedger) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{241}
+}
+
+func (x *RunLedger) GetExecutionId() string {
+	if x != nil {
+		return x.ExecutionId
+	}
+	return ""
+}
+
+func (x *RunLedger) GetRun() uint32 {
+	if x != nil {
+		return x.Run
+	}
+	return 0
+}
+
+func (x *RunLedger) GetWorkflow() string {
+	if x != nil {
+		return x.Workflow
+	}
+	return ""
+}
+
+func (x *RunLedger) GetStatus() string {
+	if x != nil {
+		return x.Status
+	}
+	return ""
+}
+
+func (x *RunLedger) GetParentExecutionId() string {
+	if x != nil && x.ParentExecutionId != nil {
+		return *x.ParentExecutionId
+	}
+	return ""
+}
+
+func (x *RunLedger) GetParentUnit() string {
+	if x != nil && x.ParentUnit != nil {
+		return *x.ParentUnit
+	}
+	return ""
+}
+
+func (x *RunLedger) GetEffects() []*LedgerEffect {
+	if x != nil {
+		return x.Effects
+	}
+	return nil
+}
+
+func (x *RunLedger) GetEffectsOmitted() uint64 {
+	if x != nil {
+		return x.EffectsOmitted
+	}
+	return 0
+}
+
+func (x *RunLedger) GetSignals() []*LedgerSignal {
+	if x != nil {
+		return x.Signals
+	}
+	return nil
+}
+
+func (x *RunLedger) GetSignalsOmitted() uint64 {
+	if x != nil {
+		return x.SignalsOmitted
+	}
+	return 0
+}
+
+func (x *RunLedger) GetOpenItems() []*LedgerItem {
+	if x != nil {
+		return x.OpenItems
+	}
+	return nil
+}
+
+func (x *RunLedger) GetClosedItems() []*LedgerItem {
+	if x != nil {
+		return x.ClosedItems
+	}
+	return nil
+}
+
+func (x *RunLedger) GetItemsOmitted() uint64 {
+	if x != nil {
+		return x.ItemsOmitted
+	}
+	return 0
+}
+
+type LedgerEffect struct {
+	state            protoimpl.MessageState `protogen:"open.v1"`
+	Unit             string                 `protobuf:"bytes,1,opt,name=unit,proto3" json:"unit,omitempty"`
+	Kind             string                 `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`
+	IdempotencyKey   string                 `protobuf:"bytes,3,opt,name=idempotency_key,json=idempotencyKey,proto3" json:"idempotency_key,omitempty"`
+	State            string                 `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"`
+	TaskName         *string                `protobuf:"bytes,5,opt,name=task_name,json=taskName,proto3,oneof" json:"task_name,omitempty"`
+	ExecutionIds     []string               `protobuf:"bytes,6,rep,name=execution_ids,json=executionIds,proto3" json:"execution_ids,omitempty"`
+	OwnerExecutionId *string                `protobuf:"bytes,7,opt,name=owner_execution_id,json=ownerExecutionId,proto3,oneof" json:"owner_execution_id,omitempty"`
+	UpdatedAtMs      uint64                 `protobuf:"varint,8,opt,name=updated_at_ms,json=updatedAtMs,proto3" json:"updated_at_ms,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
+}
+
+func (x *LedgerEffect) Reset() {
+	*x = LedgerEffect{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[242]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LedgerEffect) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LedgerEffect) ProtoMessage() {}
+
+func (x *LedgerEffect) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[242]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LedgerEffect.ProtoReflect.Descriptor instead.
+func (*LedgerEffect) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{242}
+}
+
+func (x *LedgerEffect) GetUnit() string {
+	if x != nil {
+		return x.Unit
+	}
+	return ""
+}
+
+func (x *LedgerEffect) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *LedgerEffect) GetIdempotencyKey() string {
+	if x != nil {
+		return x.IdempotencyKey
+	}
+	return ""
+}
+
+func (x *LedgerEffect) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+func (x *LedgerEffect) GetTaskName() string {
+	if x != nil && x.TaskName != nil {
+		return *x.TaskName
+	}
+	return ""
+}
+
+func (x *LedgerEffect) GetExecutionIds() []string {
+	if x != nil {
+		return x.ExecutionIds
+	}
+	return nil
+}
+
+func (x *LedgerEffect) GetOwnerExecutionId() string {
+	if x != nil && x.OwnerExecutionId != nil {
+		return *x.OwnerExecutionId
+	}
+	return ""
+}
+
+func (x *LedgerEffect) GetUpdatedAtMs() uint64 {
+	if x != nil {
+		return x.UpdatedAtMs
+	}
+	return 0
+}
+
+type LedgerSignal struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Seq           uint64                 `protobuf:"varint,1,opt,name=seq,proto3" json:"seq,omitempty"`
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	State         string                 `protobuf:"bytes,3,opt,name=state,proto3" json:"state,omitempty"`
+	Unit          *string                `protobuf:"bytes,4,opt,name=unit,proto3,oneof" json:"unit,omitempty"`
+	ReceivedAtMs  uint64                 `protobuf:"varint,5,opt,name=received_at_ms,json=receivedAtMs,proto3" json:"received_at_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LedgerSignal) Reset() {
+	*x = LedgerSignal{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[243]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LedgerSignal) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LedgerSignal) ProtoMessage() {}
+
+func (x *LedgerSignal) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[243]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LedgerSignal.ProtoReflect.Descriptor instead.
+func (*LedgerSignal) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{243}
+}
+
+func (x *LedgerSignal) GetSeq() uint64 {
+	if x != nil {
+		return x.Seq
+	}
+	return 0
+}
+
+func (x *LedgerSignal) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *LedgerSignal) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+func (x *LedgerSignal) GetUnit() string {
+	if x != nil && x.Unit != nil {
+		return *x.Unit
+	}
+	return ""
+}
+
+func (x *LedgerSignal) GetReceivedAtMs() uint64 {
+	if x != nil {
+		return x.ReceivedAtMs
+	}
+	return 0
+}
+
+type LedgerItem struct {
+	state            protoimpl.MessageState `protogen:"open.v1"`
+	Id               string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Kind             string                 `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`
+	Unit             *string                `protobuf:"bytes,3,opt,name=unit,proto3,oneof" json:"unit,omitempty"`
+	Message          string                 `protobuf:"bytes,4,opt,name=message,proto3" json:"message,omitempty"`
+	SinceMs          uint64                 `protobuf:"varint,5,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`
+	State            string                 `protobuf:"bytes,6,opt,name=state,proto3" json:"state,omitempty"`
+	Reason           *string                `protobuf:"bytes,7,opt,name=reason,proto3,oneof" json:"reason,omitempty"`
+	SettledBy        *string                `protobuf:"bytes,8,opt,name=settled_by,json=settledBy,proto3,oneof" json:"settled_by,omitempty"`
+	SettledAtMs      *uint64                `protobuf:"varint,9,opt,name=settled_at_ms,json=settledAtMs,proto3,oneof" json:"settled_at_ms,omitempty"`
+	OwnerExecutionId *string                `protobuf:"bytes,10,opt,name=owner_execution_id,json=ownerExecutionId,proto3,oneof" json:"owner_execution_id,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
+}
+
+func (x *LedgerItem) Reset() {
+	*x = LedgerItem{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[244]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LedgerItem) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LedgerItem) ProtoMessage() {}
+
+func (x *LedgerItem) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[244]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LedgerItem.ProtoReflect.Descriptor instead.
+func (*LedgerItem) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{244}
+}
+
+func (x *LedgerItem) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *LedgerItem) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *LedgerItem) GetUnit() string {
+	if x != nil && x.Unit != nil {
+		return *x.Unit
+	}
+	return ""
+}
+
+func (x *LedgerItem) GetMessage() string {
+	if x != nil {
+		return x.Message
+	}
+	return ""
+}
+
+func (x *LedgerItem) GetSinceMs() uint64 {
+	if x != nil {
+		return x.SinceMs
+	}
+	return 0
+}
+
+func (x *LedgerItem) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+func (x *LedgerItem) GetReason() string {
+	if x != nil && x.Reason != nil {
+		return *x.Reason
+	}
+	return ""
+}
+
+func (x *LedgerItem) GetSettledBy() string {
+	if x != nil && x.SettledBy != nil {
+		return *x.SettledBy
+	}
+	return ""
+}
+
+func (x *LedgerItem) GetSettledAtMs() uint64 {
+	if x != nil && x.SettledAtMs != nil {
+		return *x.SettledAtMs
+	}
+	return 0
+}
+
+func (x *LedgerItem) GetOwnerExecutionId() string {
+	if x != nil && x.OwnerExecutionId != nil {
+		return *x.OwnerExecutionId
+	}
+	return ""
+}
+
+type SettleItemsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	ExecutionId   string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
+	ItemIds       []string               `protobuf:"bytes,2,rep,name=item_ids,json=itemIds,proto3" json:"item_ids,omitempty"`
+	Reason        string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	HasItemIds    bool                   `protobuf:"varint,4,opt,name=has_item_ids,json=hasItemIds,proto3" json:"has_item_ids,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SettleItemsRequest) Reset() {
+	*x = SettleItemsRequest{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[245]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SettleItemsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SettleItemsRequest) ProtoMessage() {}
+
+func (x *SettleItemsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[245]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SettleItemsRequest.ProtoReflect.Descriptor instead.
+func (*SettleItemsRequest) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{245}
+}
+
+func (x *SettleItemsRequest) GetExecutionId() string {
+	if x != nil {
+		return x.ExecutionId
+	}
+	return ""
+}
+
+func (x *SettleItemsRequest) GetItemIds() []string {
+	if x != nil {
+		return x.ItemIds
+	}
+	return nil
+}
+
+func (x *SettleItemsRequest) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *SettleItemsRequest) GetHasItemIds() bool {
+	if x != nil {
+		return x.HasItemIds
+	}
+	return false
+}
+
+type SettleItemsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	ExecutionId   string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
+	ItemIds       []string               `protobuf:"bytes,2,rep,name=item_ids,json=itemIds,proto3" json:"item_ids,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SettleItemsResponse) Reset() {
+	*x = SettleItemsResponse{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[246]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SettleItemsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SettleItemsResponse) ProtoMessage() {}
+
+func (x *SettleItemsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[246]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SettleItemsResponse.ProtoReflect.Descriptor instead.
+func (*SettleItemsResponse) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{246}
+}
+
+func (x *SettleItemsResponse) GetExecutionId() string {
+	if x != nil {
+		return x.ExecutionId
+	}
+	return ""
+}
+
+func (x *SettleItemsResponse) GetItemIds() []string {
+	if x != nil {
+		return x.ItemIds
+	}
+	return nil
 }
 
 var File_orbit_api_v1_orbit_proto protoreflect.FileDescriptor
@@ -16664,7 +17632,7 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\x03run\x18\x02 \x01(\rR\x03run\x12\x18\n" +
 	"\acreated\x18\x03 \x01(\bR\acreated\x127\n" +
 	"\x05state\x18\x04 \x01(\v2\x1c.orbit.api.v1.ExecutionStateH\x00R\x05state\x88\x01\x01B\b\n" +
-	"\x06_state\"\xae\x06\n" +
+	"\x06_state\"\xc8\x06\n" +
 	"\x15ListExecutionsRequest\x12\x1b\n" +
 	"\x06status\x18\x01 \x01(\tH\x00R\x06status\x88\x01\x01\x12\x1f\n" +
 	"\bworkflow\x18\x02 \x01(\tH\x01R\bworkflow\x88\x01\x01\x12\x19\n" +
@@ -16687,7 +17655,8 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"R\x06parent\x88\x01\x01\x12 \n" +
 	"\tid_prefix\x18\x0f \x01(\tH\vR\bidPrefix\x88\x01\x01\x12!\n" +
 	"\foldest_first\x18\x10 \x01(\bR\voldestFirst\x12\x18\n" +
-	"\aexplain\x18\x11 \x01(\bR\aexplain\x1a=\n" +
+	"\aexplain\x18\x11 \x01(\bR\aexplain\x12\x18\n" +
+	"\apartial\x18( \x01(\bR\apartial\x1a=\n" +
 	"\x0fAttributesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\t\n" +
@@ -16705,14 +17674,15 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\v_error_codeB\t\n" +
 	"\a_parentB\f\n" +
 	"\n" +
-	"_id_prefix\"\xa8\x01\n" +
+	"_id_prefix\"\xd7\x01\n" +
 	"\x16ListExecutionsResponse\x12>\n" +
 	"\n" +
 	"executions\x18\x01 \x03(\v2\x1e.orbit.api.v1.ExecutionSummaryR\n" +
 	"executions\x12$\n" +
 	"\vnext_cursor\x18\x02 \x01(\tH\x00R\n" +
 	"nextCursor\x88\x01\x01\x12\x18\n" +
-	"\bas_of_ms\x18\x03 \x01(\x04R\x06asOfMsB\x0e\n" +
+	"\bas_of_ms\x18\x03 \x01(\x04R\x06asOfMs\x12-\n" +
+	"\x12unavailable_shards\x18( \x03(\rR\x11unavailableShardsB\x0e\n" +
 	"\f_next_cursor\"\xcd\x04\n" +
 	"\x10ExecutionSummary\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x10\n" +
@@ -16845,7 +17815,7 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\x15PauseExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\";\n" +
 	"\x16ResumeExecutionRequest\x12!\n" +
-	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\"\x92\x03\n" +
+	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\"\xbc\x03\n" +
 	"\x17RedriveExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x14\n" +
 	"\x05steps\x18\x02 \x03(\tR\x05steps\x12\x1b\n" +
@@ -16858,12 +17828,15 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\x14change_compensations\x18\t \x01(\bR\x13changeCompensations\x12\x1f\n" +
 	"\vend_attempt\x18\n" +
 	" \x01(\bR\n" +
-	"endAttemptB\t\n" +
+	"endAttempt\x12\x1c\n" +
+	"\aitem_id\x18\v \x01(\tH\x04R\x06itemId\x88\x01\x01B\t\n" +
 	"\a_actionB\t\n" +
 	"\a_outputB\n" +
 	"\n" +
 	"\b_versionB\b\n" +
-	"\x06_input\"`\n" +
+	"\x06_inputB\n" +
+	"\n" +
+	"\b_item_id\"`\n" +
 	"\x16DeleteExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12#\n" +
 	"\rwith_children\x18\x02 \x01(\bR\fwithChildren\"\x19\n" +
@@ -16901,7 +17874,7 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\v_error_codeB\t\n" +
 	"\a_parentB\f\n" +
 	"\n" +
-	"_id_prefix\"\x91\a\n" +
+	"_id_prefix\"\xc1\a\n" +
 	"\x11StartBatchRequest\x125\n" +
 	"\x06filter\x18\x01 \x01(\v2\x1d.orbit.api.v1.ExecutionFilterR\x06filter\x12\x16\n" +
 	"\x06action\x18\x02 \x01(\tR\x06action\x12\x17\n" +
@@ -16926,7 +17899,8 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\thas_steps\x18\x13 \x01(\bR\bhasSteps\x12#\n" +
 	"\rwith_children\x18\x14 \x01(\bR\fwithChildren\x12 \n" +
 	"\tfrom_step\x18\x15 \x01(\tH\vR\bfromStep\x88\x01\x01\x12\x18\n" +
-	"\apredict\x18\x16 \x01(\bR\apredictB\t\n" +
+	"\apredict\x18\x16 \x01(\bR\apredict\x12 \n" +
+	"\ton_repeat\x18( \x01(\tH\fR\bonRepeat\x88\x01\x01B\t\n" +
 	"\a_reasonB\b\n" +
 	"\x06_forceB\x11\n" +
 	"\x0f_redrive_actionB\t\n" +
@@ -16941,7 +17915,9 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\x13_drop_compensationsB\x16\n" +
 	"\x14_update_queued_tasksB\f\n" +
 	"\n" +
-	"_from_step\"\xea\x01\n" +
+	"_from_stepB\f\n" +
+	"\n" +
+	"_on_repeat\"\xea\x01\n" +
 	"\x12StartBatchResponse\x12\x1e\n" +
 	"\bbatch_id\x18\x01 \x01(\tH\x00R\abatchId\x88\x01\x01\x12\x14\n" +
 	"\x05total\x18\x02 \x01(\x04R\x05total\x12\x19\n" +
@@ -16951,10 +17927,11 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"prediction\x18\x05 \x01(\v2\x1d.orbit.api.v1.BatchPredictionH\x01R\n" +
 	"prediction\x88\x01\x01B\v\n" +
 	"\t_batch_idB\r\n" +
-	"\v_prediction\"e\n" +
+	"\v_prediction\"\xaa\x01\n" +
 	"\x0fBatchPrediction\x12\x16\n" +
 	"\x06tested\x18\x01 \x01(\rR\x06tested\x12:\n" +
-	"\brefusals\x18\x02 \x03(\v2\x1e.orbit.api.v1.PredictedRefusalR\brefusals\"\xbb\x01\n" +
+	"\brefusals\x18\x02 \x03(\v2\x1e.orbit.api.v1.PredictedRefusalR\brefusals\x12C\n" +
+	"\rneeds_consent\x18( \x03(\v2\x1e.orbit.api.v1.PredictedConsentR\fneedsConsent\"\xbb\x01\n" +
 	"\x10PredictedRefusal\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12#\n" +
@@ -16962,11 +17939,14 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\valternative\x18\x04 \x01(\tH\x00R\valternative\x88\x01\x01\x12\x1d\n" +
 	"\n" +
 	"parent_ids\x18\x05 \x03(\tR\tparentIdsB\x0e\n" +
-	"\f_alternative\",\n" +
+	"\f_alternative\"Q\n" +
+	"\x10PredictedConsent\x12\x18\n" +
+	"\amessage\x18\x01 \x01(\tR\amessage\x12#\n" +
+	"\rexecution_ids\x18\x02 \x03(\tR\fexecutionIds\",\n" +
 	"\x0fGetBatchRequest\x12\x19\n" +
 	"\bbatch_id\x18\x01 \x01(\tR\abatchId\"-\n" +
 	"\x10StopBatchRequest\x12\x19\n" +
-	"\bbatch_id\x18\x01 \x01(\tR\abatchId\"\xde\x03\n" +
+	"\bbatch_id\x18\x01 \x01(\tR\abatchId\"\x9f\x04\n" +
 	"\x05Batch\x12\x19\n" +
 	"\bbatch_id\x18\x01 \x01(\tR\abatchId\x12\x16\n" +
 	"\x06action\x18\x02 \x01(\tR\x06action\x12\x16\n" +
@@ -16983,7 +17963,9 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\x04note\x18\f \x01(\tH\x01R\x04note\x88\x01\x01\x12\x1d\n" +
 	"\aversion\x18\r \x01(\tH\x02R\aversion\x88\x01\x01\x12\x1a\n" +
 	"\bwarnings\x18\x0e \x03(\tR\bwarnings\x12\x16\n" +
-	"\x06warned\x18\x0f \x01(\x04R\x06warnedB\x11\n" +
+	"\x06warned\x18\x0f \x01(\x04R\x06warned\x12\x18\n" +
+	"\askipped\x18( \x01(\x04R\askipped\x12%\n" +
+	"\x0eneeded_consent\x18) \x01(\x04R\rneededConsentB\x11\n" +
 	"\x0f_finished_at_msB\a\n" +
 	"\x05_noteB\n" +
 	"\n" +
@@ -17175,15 +18157,17 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\x04open\x18\x03 \x01(\x04R\x04open\x12!\n" +
 	"\fqueued_tasks\x18\x04 \x01(\x04R\vqueuedTasks\x12!\n" +
 	"\fstored_bytes\x18\x05 \x01(\x04R\vstoredBytes\x12\x1c\n" +
-	"\testimated\x18\x06 \x01(\bR\testimated\"\x86\x01\n" +
+	"\testimated\x18\x06 \x01(\bR\testimated\"\xa0\x01\n" +
 	"\x16CountExecutionsRequest\x125\n" +
 	"\x06filter\x18\x01 \x01(\v2\x1d.orbit.api.v1.ExecutionFilterR\x06filter\x12\x1a\n" +
 	"\bstatuses\x18\x02 \x03(\tR\bstatuses\x12\x19\n" +
-	"\bgroup_by\x18\x03 \x03(\tR\agroupBy\"\x80\x01\n" +
+	"\bgroup_by\x18\x03 \x03(\tR\agroupBy\x12\x18\n" +
+	"\apartial\x18( \x01(\bR\apartial\"\xaf\x01\n" +
 	"\x17CountExecutionsResponse\x12\x14\n" +
 	"\x05count\x18\x01 \x01(\x04R\x05count\x12\x19\n" +
 	"\bat_least\x18\x02 \x01(\bR\aatLeast\x124\n" +
-	"\x06groups\x18\x03 \x03(\v2\x1c.orbit.api.v1.ExecutionCountR\x06groups\"\x94\x01\n" +
+	"\x06groups\x18\x03 \x03(\v2\x1c.orbit.api.v1.ExecutionCountR\x06groups\x12-\n" +
+	"\x12unavailable_shards\x18( \x03(\rR\x11unavailableShards\"\x94\x01\n" +
 	"\x10ListUnitsRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x15\n" +
 	"\x03run\x18\x02 \x01(\rH\x00R\x03run\x88\x01\x01\x12\x16\n" +
@@ -17241,11 +18225,13 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\bwarnings\x18\x04 \x03(\tR\bwarnings\"X\n" +
 	"\x0eWorkerContract\x12\x1b\n" +
 	"\ttask_name\x18\x01 \x01(\tR\btaskName\x12)\n" +
-	"\x10contract_version\x18\x02 \x01(\tR\x0fcontractVersion\"\x13\n" +
-	"\x11ListQueuesRequest\"u\n" +
+	"\x10contract_version\x18\x02 \x01(\tR\x0fcontractVersion\"-\n" +
+	"\x11ListQueuesRequest\x12\x18\n" +
+	"\apartial\x18( \x01(\bR\apartial\"\xa4\x01\n" +
 	"\x12ListQueuesResponse\x122\n" +
 	"\x06queues\x18\x01 \x03(\v2\x1a.orbit.api.v1.QueueSummaryR\x06queues\x12+\n" +
-	"\x11unreachable_nodes\x18\x02 \x03(\x04R\x10unreachableNodes\"\xbc\x03\n" +
+	"\x11unreachable_nodes\x18\x02 \x03(\x04R\x10unreachableNodes\x12-\n" +
+	"\x12unavailable_shards\x18( \x03(\rR\x11unavailableShards\"\xbc\x03\n" +
 	"\fQueueSummary\x12\x1b\n" +
 	"\ttask_name\x18\x01 \x01(\tR\btaskName\x12.\n" +
 	"\x10contract_version\x18\x02 \x01(\tH\x00R\x0fcontractVersion\x88\x01\x01\x12\x1f\n" +
@@ -17558,18 +18544,21 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\x17PreviewScheduleResponse\x12\x1c\n" +
 	"\n" +
 	"next_at_ms\x18\x01 \x03(\x04R\bnextAtMs\x12\x1a\n" +
-	"\bwarnings\x18\x02 \x03(\tR\bwarnings\"\x84\x01\n" +
+	"\bwarnings\x18\x02 \x03(\tR\bwarnings\"\x9e\x01\n" +
 	"\x13ListProblemsRequest\x12\x1f\n" +
 	"\bworkflow\x18\x01 \x01(\tH\x00R\bworkflow\x88\x01\x01\x12+\n" +
-	"\x0ffailed_since_ms\x18\x02 \x01(\x04H\x01R\rfailedSinceMs\x88\x01\x01B\v\n" +
+	"\x0ffailed_since_ms\x18\x02 \x01(\x04H\x01R\rfailedSinceMs\x88\x01\x01\x12\x18\n" +
+	"\apartial\x18( \x01(\bR\apartialB\v\n" +
 	"\t_workflowB\x12\n" +
-	"\x10_failed_since_ms\"\x92\x02\n" +
+	"\x10_failed_since_ms\"\xeb\x02\n" +
 	"\x14ListProblemsResponse\x122\n" +
 	"\x06groups\x18\x01 \x03(\v2\x1a.orbit.api.v1.ProblemGroupR\x06groups\x12+\n" +
 	"\x11unreachable_nodes\x18\x02 \x03(\x04R\x10unreachableNodes\x12\x18\n" +
 	"\bas_of_ms\x18\x03 \x01(\x04R\x06asOfMs\x12<\n" +
 	"\fother_stalls\x18\x04 \x03(\v2\x19.orbit.api.v1.StalledWorkR\votherStalls\x12A\n" +
-	"\x0elimit_backlogs\x18\x05 \x03(\v2\x1a.orbit.api.v1.LimitBacklogR\rlimitBacklogs\"\xaf\x01\n" +
+	"\x0elimit_backlogs\x18\x05 \x03(\v2\x1a.orbit.api.v1.LimitBacklogR\rlimitBacklogs\x12-\n" +
+	"\x12unavailable_shards\x18( \x03(\rR\x11unavailableShards\x12(\n" +
+	"\x10read_only_shards\x18) \x03(\rR\x0ereadOnlyShards\"\xaf\x01\n" +
 	"\fLimitBacklog\x12\x14\n" +
 	"\x05limit\x18\x01 \x01(\tR\x05limit\x12\x1a\n" +
 	"\bworkflow\x18\x02 \x01(\tR\bworkflow\x12\x14\n" +
@@ -17604,12 +18593,14 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\x0foldest_since_ms\x18\x05 \x01(\x04H\x01R\roldestSinceMs\x88\x01\x01\x122\n" +
 	"\x06causes\x18\x06 \x03(\v2\x1a.orbit.api.v1.ProblemCauseR\x06causesB\x16\n" +
 	"\x14_oldest_execution_idB\x12\n" +
-	"\x10_oldest_since_ms\"\x94\x01\n" +
+	"\x10_oldest_since_ms\"\xbc\x01\n" +
 	"\fProblemCause\x12\x1a\n" +
 	"\bworkflow\x18\x01 \x01(\tR\bworkflow\x12\x14\n" +
 	"\x05count\x18\x02 \x01(\x04R\x05count\x12!\n" +
 	"\fexecution_id\x18\x03 \x01(\tR\vexecutionId\x12/\n" +
-	"\aproblem\x18\x04 \x01(\v2\x15.orbit.api.v1.ProblemR\aproblem\"\xb2\x01\n" +
+	"\aproblem\x18\x04 \x01(\v2\x15.orbit.api.v1.ProblemR\aproblem\x12\x1b\n" +
+	"\x06advice\x18\x05 \x01(\tH\x00R\x06advice\x88\x01\x01B\t\n" +
+	"\a_advice\"\xb2\x01\n" +
 	"\x0eExecutionCount\x12\x1f\n" +
 	"\bworkflow\x18\x01 \x01(\tH\x00R\bworkflow\x88\x01\x01\x12\x1d\n" +
 	"\aversion\x18\x02 \x01(\tH\x01R\aversion\x88\x01\x01\x12\"\n" +
@@ -17619,16 +18610,18 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\t_workflowB\n" +
 	"\n" +
 	"\b_versionB\r\n" +
-	"\v_error_code\"a\n" +
+	"\v_error_code\"{\n" +
 	"\x12ListBatchesRequest\x12\x19\n" +
 	"\x05limit\x18\x01 \x01(\rH\x00R\x05limit\x88\x01\x01\x12\x1b\n" +
-	"\x06cursor\x18\x02 \x01(\tH\x01R\x06cursor\x88\x01\x01B\b\n" +
+	"\x06cursor\x18\x02 \x01(\tH\x01R\x06cursor\x88\x01\x01\x12\x18\n" +
+	"\apartial\x18( \x01(\bR\apartialB\b\n" +
 	"\x06_limitB\t\n" +
-	"\a_cursor\"z\n" +
+	"\a_cursor\"\xa9\x01\n" +
 	"\x13ListBatchesResponse\x12-\n" +
 	"\abatches\x18\x01 \x03(\v2\x13.orbit.api.v1.BatchR\abatches\x12$\n" +
 	"\vnext_cursor\x18\x02 \x01(\tH\x00R\n" +
-	"nextCursor\x88\x01\x01B\x0e\n" +
+	"nextCursor\x88\x01\x01\x12-\n" +
+	"\x12unavailable_shards\x18( \x03(\rR\x11unavailableShardsB\x0e\n" +
 	"\f_next_cursor\"[\n" +
 	"\x17ExplainExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x15\n" +
@@ -17768,16 +18761,18 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"expression\x18\x02 \x01(\tR\n" +
 	"expression\"2\n" +
 	"\x1aEvaluateExpressionResponse\x12\x14\n" +
-	"\x05value\x18\x01 \x01(\fR\x05value\"A\n" +
+	"\x05value\x18\x01 \x01(\fR\x05value\"[\n" +
 	"\x11CountStepsRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
-	"\aversion\x18\x02 \x01(\tR\aversion\"~\n" +
+	"\aversion\x18\x02 \x01(\tR\aversion\x12\x18\n" +
+	"\apartial\x18( \x01(\bR\apartial\"\xad\x01\n" +
 	"\x12CountStepsResponse\x12-\n" +
 	"\x05steps\x18\x01 \x03(\v2\x17.orbit.api.v1.StepCountR\x05steps\x12\x1e\n" +
 	"\n" +
 	"executions\x18\x02 \x01(\x04R\n" +
 	"executions\x12\x19\n" +
-	"\bat_least\x18\x03 \x01(\bR\aatLeast\"U\n" +
+	"\bat_least\x18\x03 \x01(\bR\aatLeast\x12-\n" +
+	"\x12unavailable_shards\x18( \x03(\rR\x11unavailableShards\"U\n" +
 	"\tStepCount\x12\x12\n" +
 	"\x04step\x18\x01 \x01(\tR\x04step\x12\x1e\n" +
 	"\n" +
@@ -17922,7 +18917,7 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\n" +
 	"\b_versionB\x13\n" +
 	"\x11_new_execution_idB\b\n" +
-	"\x06_input\"\x87\x02\n" +
+	"\x06_input\"\xff\x02\n" +
 	"\x16RerunExecutionResponse\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x18\n" +
@@ -17931,7 +18926,10 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"kept_steps\x18\x04 \x03(\tR\tkeptSteps\x12%\n" +
 	"\x0erepeated_steps\x18\x05 \x03(\tR\rrepeatedSteps\x12\x1a\n" +
 	"\bwarnings\x18\x06 \x03(\tR\bwarnings\x124\n" +
-	"\arepeats\x18\a \x03(\v2\x1a.orbit.api.v1.RepeatedWorkR\arepeats\"l\n" +
+	"\arepeats\x18\a \x03(\v2\x1a.orbit.api.v1.RepeatedWorkR\arepeats\x12=\n" +
+	"\vif_succeeds\x18\b \x03(\v2\x1c.orbit.api.v1.ForecastChangeR\n" +
+	"ifSucceeds\x127\n" +
+	"\bif_fails\x18\t \x03(\v2\x1c.orbit.api.v1.ForecastChangeR\aifFails\"l\n" +
 	"\fRepeatedWork\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x14\n" +
 	"\x05units\x18\x02 \x03(\tR\x05units\x12#\n" +
@@ -17964,7 +18962,7 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\b_payloadB\b\n" +
 	"\x06_inputB\x17\n" +
 	"\x15_change_compensationsB\x0e\n" +
-	"\f_end_attempt\"\x9f\x03\n" +
+	"\f_end_attempt\"\x97\x04\n" +
 	"\x16PreviewCommandResponse\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x10\n" +
 	"\x03run\x18\x02 \x01(\rR\x03run\x12\x16\n" +
@@ -17978,7 +18976,10 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\arepeats\x18\t \x03(\v2\x1a.orbit.api.v1.RepeatedWorkR\arepeats\x12(\n" +
 	"\rsuperseded_by\x18\n" +
 	" \x01(\tH\x00R\fsupersededBy\x88\x01\x01\x12#\n" +
-	"\ralso_redriven\x18\v \x03(\tR\falsoRedrivenB\x10\n" +
+	"\ralso_redriven\x18\v \x03(\tR\falsoRedriven\x12=\n" +
+	"\vif_succeeds\x18\f \x03(\v2\x1c.orbit.api.v1.ForecastChangeR\n" +
+	"ifSucceeds\x127\n" +
+	"\bif_fails\x18\r \x03(\v2\x1c.orbit.api.v1.ForecastChangeR\aifFailsB\x10\n" +
 	"\x0e_superseded_by\"n\n" +
 	"\x06Effect\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x17\n" +
@@ -18367,7 +19368,85 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\r_execution_idB\x06\n" +
 	"\x04_keyB\r\n" +
 	"\v_error_codeB\x10\n" +
-	"\x0e_error_message2\xc4>\n" +
+	"\x0e_error_message\"\x86\x01\n" +
+	"\x0eForecastChange\x12!\n" +
+	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x16\n" +
+	"\x06change\x18\x02 \x01(\tR\x06change\x12\x14\n" +
+	"\x05units\x18\x03 \x03(\tR\x05units\x12#\n" +
+	"\runits_omitted\x18\x04 \x01(\x04R\funitsOmitted\"S\n" +
+	"\x11GetEffectsRequest\x12!\n" +
+	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x1b\n" +
+	"\topen_only\x18\x02 \x01(\bR\bopenOnly\"\xa1\x01\n" +
+	"\x12GetEffectsResponse\x121\n" +
+	"\aledgers\x18\x01 \x03(\v2\x17.orbit.api.v1.RunLedgerR\aledgers\x12\x1c\n" +
+	"\ttruncated\x18\x02 \x01(\bR\ttruncated\x12:\n" +
+	"\x19unavailable_execution_ids\x18\x03 \x03(\tR\x17unavailableExecutionIds\"\xd0\x04\n" +
+	"\tRunLedger\x12!\n" +
+	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x10\n" +
+	"\x03run\x18\x02 \x01(\rR\x03run\x12\x1a\n" +
+	"\bworkflow\x18\x03 \x01(\tR\bworkflow\x12\x16\n" +
+	"\x06status\x18\x04 \x01(\tR\x06status\x123\n" +
+	"\x13parent_execution_id\x18\x05 \x01(\tH\x00R\x11parentExecutionId\x88\x01\x01\x12$\n" +
+	"\vparent_unit\x18\x06 \x01(\tH\x01R\n" +
+	"parentUnit\x88\x01\x01\x124\n" +
+	"\aeffects\x18\a \x03(\v2\x1a.orbit.api.v1.LedgerEffectR\aeffects\x12'\n" +
+	"\x0feffects_omitted\x18\b \x01(\x04R\x0eeffectsOmitted\x124\n" +
+	"\asignals\x18\t \x03(\v2\x1a.orbit.api.v1.LedgerSignalR\asignals\x12'\n" +
+	"\x0fsignals_omitted\x18\n" +
+	" \x01(\x04R\x0esignalsOmitted\x127\n" +
+	"\n" +
+	"open_items\x18\v \x03(\v2\x18.orbit.api.v1.LedgerItemR\topenItems\x12;\n" +
+	"\fclosed_items\x18\f \x03(\v2\x18.orbit.api.v1.LedgerItemR\vclosedItems\x12#\n" +
+	"\ritems_omitted\x18\r \x01(\x04R\fitemsOmittedB\x16\n" +
+	"\x14_parent_execution_idB\x0e\n" +
+	"\f_parent_unit\"\xb8\x02\n" +
+	"\fLedgerEffect\x12\x12\n" +
+	"\x04unit\x18\x01 \x01(\tR\x04unit\x12\x12\n" +
+	"\x04kind\x18\x02 \x01(\tR\x04kind\x12'\n" +
+	"\x0fidempotency_key\x18\x03 \x01(\tR\x0eidempotencyKey\x12\x14\n" +
+	"\x05state\x18\x04 \x01(\tR\x05state\x12 \n" +
+	"\ttask_name\x18\x05 \x01(\tH\x00R\btaskName\x88\x01\x01\x12#\n" +
+	"\rexecution_ids\x18\x06 \x03(\tR\fexecutionIds\x121\n" +
+	"\x12owner_execution_id\x18\a \x01(\tH\x01R\x10ownerExecutionId\x88\x01\x01\x12\"\n" +
+	"\rupdated_at_ms\x18\b \x01(\x04R\vupdatedAtMsB\f\n" +
+	"\n" +
+	"_task_nameB\x15\n" +
+	"\x13_owner_execution_id\"\x92\x01\n" +
+	"\fLedgerSignal\x12\x10\n" +
+	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
+	"\x05state\x18\x03 \x01(\tR\x05state\x12\x17\n" +
+	"\x04unit\x18\x04 \x01(\tH\x00R\x04unit\x88\x01\x01\x12$\n" +
+	"\x0ereceived_at_ms\x18\x05 \x01(\x04R\freceivedAtMsB\a\n" +
+	"\x05_unit\"\xfd\x02\n" +
+	"\n" +
+	"LedgerItem\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
+	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x17\n" +
+	"\x04unit\x18\x03 \x01(\tH\x00R\x04unit\x88\x01\x01\x12\x18\n" +
+	"\amessage\x18\x04 \x01(\tR\amessage\x12\x19\n" +
+	"\bsince_ms\x18\x05 \x01(\x04R\asinceMs\x12\x14\n" +
+	"\x05state\x18\x06 \x01(\tR\x05state\x12\x1b\n" +
+	"\x06reason\x18\a \x01(\tH\x01R\x06reason\x88\x01\x01\x12\"\n" +
+	"\n" +
+	"settled_by\x18\b \x01(\tH\x02R\tsettledBy\x88\x01\x01\x12'\n" +
+	"\rsettled_at_ms\x18\t \x01(\x04H\x03R\vsettledAtMs\x88\x01\x01\x121\n" +
+	"\x12owner_execution_id\x18\n" +
+	" \x01(\tH\x04R\x10ownerExecutionId\x88\x01\x01B\a\n" +
+	"\x05_unitB\t\n" +
+	"\a_reasonB\r\n" +
+	"\v_settled_byB\x10\n" +
+	"\x0e_settled_at_msB\x15\n" +
+	"\x13_owner_execution_id\"\x8c\x01\n" +
+	"\x12SettleItemsRequest\x12!\n" +
+	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x19\n" +
+	"\bitem_ids\x18\x02 \x03(\tR\aitemIds\x12\x16\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\x12 \n" +
+	"\fhas_item_ids\x18\x04 \x01(\bR\n" +
+	"hasItemIds\"S\n" +
+	"\x13SettleItemsResponse\x12!\n" +
+	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x19\n" +
+	"\bitem_ids\x18\x02 \x03(\tR\aitemIds2\xe9?\n" +
 	"\fOrbitService\x12d\n" +
 	"\x11RegisterWorkflows\x12&.orbit.api.v1.RegisterWorkflowsRequest\x1a'.orbit.api.v1.RegisterWorkflowsResponse\x12X\n" +
 	"\rListWorkflows\x12\".orbit.api.v1.ListWorkflowsRequest\x1a#.orbit.api.v1.ListWorkflowsResponse\x12R\n" +
@@ -18449,7 +19528,10 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\x10MigrateExecution\x12%.orbit.api.v1.MigrateExecutionRequest\x1a&.orbit.api.v1.MigrateExecutionResponse\x12[\n" +
 	"\x0eCheckMigration\x12#.orbit.api.v1.CheckMigrationRequest\x1a$.orbit.api.v1.CheckMigrationResponse\x12[\n" +
 	"\x0eRerunExecution\x12#.orbit.api.v1.RerunExecutionRequest\x1a$.orbit.api.v1.RerunExecutionResponse\x12[\n" +
-	"\x0ePreviewCommand\x12#.orbit.api.v1.PreviewCommandRequest\x1a$.orbit.api.v1.PreviewCommandResponse\x12a\n" +
+	"\x0ePreviewCommand\x12#.orbit.api.v1.PreviewCommandRequest\x1a$.orbit.api.v1.PreviewCommandResponse\x12O\n" +
+	"\n" +
+	"GetEffects\x12\x1f.orbit.api.v1.GetEffectsRequest\x1a .orbit.api.v1.GetEffectsResponse\x12R\n" +
+	"\vSettleItems\x12 .orbit.api.v1.SettleItemsRequest\x1a!.orbit.api.v1.SettleItemsResponse\x12a\n" +
 	"\x10WithdrawWorkflow\x12%.orbit.api.v1.WithdrawWorkflowRequest\x1a&.orbit.api.v1.WithdrawWorkflowResponse\x12d\n" +
 	"\x11ReinstateWorkflow\x12&.orbit.api.v1.ReinstateWorkflowRequest\x1a'.orbit.api.v1.ReinstateWorkflowResponse\x12U\n" +
 	"\fDiffWorkflow\x12!.orbit.api.v1.DiffWorkflowRequest\x1a\".orbit.api.v1.DiffWorkflowResponse\x12a\n" +
@@ -18489,7 +19571,7 @@ func file_orbit_api_v1_orbit_proto_rawDescGZIP() []byte {
 	return file_orbit_api_v1_orbit_proto_rawDescData
 }
 
-var file_orbit_api_v1_orbit_proto_msgTypes = make([]protoimpl.MessageInfo, 240)
+var file_orbit_api_v1_orbit_proto_msgTypes = make([]protoimpl.MessageInfo, 250)
 var file_orbit_api_v1_orbit_proto_goTypes = []any{
 	(*GetPayloadRequest)(nil),             // 0: orbit.api.v1.GetPayloadRequest
 	(*GetPayloadResponse)(nil),            // 1: orbit.api.v1.GetPayloadResponse
@@ -18531,508 +19613,532 @@ var file_orbit_api_v1_orbit_proto_goTypes = []any{
 	(*StartBatchResponse)(nil),            // 37: orbit.api.v1.StartBatchResponse
 	(*BatchPrediction)(nil),               // 38: orbit.api.v1.BatchPrediction
 	(*PredictedRefusal)(nil),              // 39: orbit.api.v1.PredictedRefusal
-	(*GetBatchRequest)(nil),               // 40: orbit.api.v1.GetBatchRequest
-	(*StopBatchRequest)(nil),              // 41: orbit.api.v1.StopBatchRequest
-	(*Batch)(nil),                         // 42: orbit.api.v1.Batch
-	(*BatchFault)(nil),                    // 43: orbit.api.v1.BatchFault
-	(*GetClusterRequest)(nil),             // 44: orbit.api.v1.GetClusterRequest
-	(*Cluster)(nil),                       // 45: orbit.api.v1.Cluster
-	(*ClusterNode)(nil),                   // 46: orbit.api.v1.ClusterNode
-	(*NodeCondition)(nil),                 // 47: orbit.api.v1.NodeCondition
-	(*GetClusterPlanRequest)(nil),         // 48: orbit.api.v1.GetClusterPlanRequest
-	(*ClusterPlan)(nil),                   // 49: orbit.api.v1.ClusterPlan
-	(*PlannedMove)(nil),                   // 50: orbit.api.v1.PlannedMove
-	(*HeldLeadership)(nil),                // 51: orbit.api.v1.HeldLeadership
-	(*GetClusterPlacementRequest)(nil),    // 52: orbit.api.v1.GetClusterPlacementRequest
-	(*SetClusterReplicasRequest)(nil),     // 53: orbit.api.v1.SetClusterReplicasRequest
-	(*ClusterPlacement)(nil),              // 54: orbit.api.v1.ClusterPlacement
-	(*NodePlacement)(nil),                 // 55: orbit.api.v1.NodePlacement
-	(*ShardReplicas)(nil),                 // 56: orbit.api.v1.ShardReplicas
-	(*ShardReplica)(nil),                  // 57: orbit.api.v1.ShardReplica
-	(*TransferLeadershipRequest)(nil),     // 58: orbit.api.v1.TransferLeadershipRequest
-	(*TransferLeadershipResponse)(nil),    // 59: orbit.api.v1.TransferLeadershipResponse
-	(*RaiseClusterRequest)(nil),           // 60: orbit.api.v1.RaiseClusterRequest
-	(*RaiseClusterResponse)(nil),          // 61: orbit.api.v1.RaiseClusterResponse
-	(*LeaveClusterRequest)(nil),           // 62: orbit.api.v1.LeaveClusterRequest
-	(*DrainNodeRequest)(nil),              // 63: orbit.api.v1.DrainNodeRequest
-	(*DrainNodeResponse)(nil),             // 64: orbit.api.v1.DrainNodeResponse
-	(*CheckClusterRequest)(nil),           // 65: orbit.api.v1.CheckClusterRequest
-	(*CheckReport)(nil),                   // 66: orbit.api.v1.CheckReport
-	(*ShardCheck)(nil),                    // 67: orbit.api.v1.ShardCheck
-	(*Finding)(nil),                       // 68: orbit.api.v1.Finding
-	(*ReplicaCheck)(nil),                  // 69: orbit.api.v1.ReplicaCheck
-	(*StartErasureRequest)(nil),           // 70: orbit.api.v1.StartErasureRequest
-	(*GetErasureRequest)(nil),             // 71: orbit.api.v1.GetErasureRequest
-	(*Erasure)(nil),                       // 72: orbit.api.v1.Erasure
-	(*NodeErasure)(nil),                   // 73: orbit.api.v1.NodeErasure
-	(*GetUsageRequest)(nil),               // 74: orbit.api.v1.GetUsageRequest
-	(*Usage)(nil),                         // 75: orbit.api.v1.Usage
-	(*WorkflowUsage)(nil),                 // 76: orbit.api.v1.WorkflowUsage
-	(*CountExecutionsRequest)(nil),        // 77: orbit.api.v1.CountExecutionsRequest
-	(*CountExecutionsResponse)(nil),       // 78: orbit.api.v1.CountExecutionsResponse
-	(*ListUnitsRequest)(nil),              // 79: orbit.api.v1.ListUnitsRequest
-	(*ListUnitsResponse)(nil),             // 80: orbit.api.v1.ListUnitsResponse
-	(*ListRunsRequest)(nil),               // 81: orbit.api.v1.ListRunsRequest
-	(*ListRunsResponse)(nil),              // 82: orbit.api.v1.ListRunsResponse
-	(*RunSummary)(nil),                    // 83: orbit.api.v1.RunSummary
-	(*ListWorkersRequest)(nil),            // 84: orbit.api.v1.ListWorkersRequest
-	(*ListWorkersResponse)(nil),           // 85: orbit.api.v1.ListWorkersResponse
-	(*WorkerSummary)(nil),                 // 86: orbit.api.v1.WorkerSummary
-	(*DrainWorkerRequest)(nil),            // 87: orbit.api.v1.DrainWorkerRequest
-	(*DrainWorkerResponse)(nil),           // 88: orbit.api.v1.DrainWorkerResponse
-	(*WorkerContract)(nil),                // 89: orbit.api.v1.WorkerContract
-	(*ListQueuesRequest)(nil),             // 90: orbit.api.v1.ListQueuesRequest
-	(*ListQueuesResponse)(nil),            // 91: orbit.api.v1.ListQueuesResponse
-	(*QueueSummary)(nil),                  // 92: orbit.api.v1.QueueSummary
-	(*InitClusterRequest)(nil),            // 93: orbit.api.v1.InitClusterRequest
-	(*InitClusterResponse)(nil),           // 94: orbit.api.v1.InitClusterResponse
-	(*JoinClusterRequest)(nil),            // 95: orbit.api.v1.JoinClusterRequest
-	(*JoinClusterResponse)(nil),           // 96: orbit.api.v1.JoinClusterResponse
-	(*SetLogLevelRequest)(nil),            // 97: orbit.api.v1.SetLogLevelRequest
-	(*SetLogLevelResponse)(nil),           // 98: orbit.api.v1.SetLogLevelResponse
-	(*GetMetricsRequest)(nil),             // 99: orbit.api.v1.GetMetricsRequest
-	(*GetMetricsResponse)(nil),            // 100: orbit.api.v1.GetMetricsResponse
-	(*CreateBackupRequest)(nil),           // 101: orbit.api.v1.CreateBackupRequest
-	(*Backup)(nil),                        // 102: orbit.api.v1.Backup
-	(*ListBackupsRequest)(nil),            // 103: orbit.api.v1.ListBackupsRequest
-	(*ListBackupsResponse)(nil),           // 104: orbit.api.v1.ListBackupsResponse
-	(*GetBackupRequest)(nil),              // 105: orbit.api.v1.GetBackupRequest
-	(*VerifyBackupRequest)(nil),           // 106: orbit.api.v1.VerifyBackupRequest
-	(*VerifyBackupResponse)(nil),          // 107: orbit.api.v1.VerifyBackupResponse
-	(*PruneBackupsRequest)(nil),           // 108: orbit.api.v1.PruneBackupsRequest
-	(*PruneBackupsResponse)(nil),          // 109: orbit.api.v1.PruneBackupsResponse
-	(*RestoreClusterRequest)(nil),         // 110: orbit.api.v1.RestoreClusterRequest
-	(*GetRestoreRequest)(nil),             // 111: orbit.api.v1.GetRestoreRequest
-	(*Restore)(nil),                       // 112: orbit.api.v1.Restore
-	(*ResumeClusterRequest)(nil),          // 113: orbit.api.v1.ResumeClusterRequest
-	(*ResumeClusterResponse)(nil),         // 114: orbit.api.v1.ResumeClusterResponse
-	(*PendingWork)(nil),                   // 115: orbit.api.v1.PendingWork
-	(*CreateScheduleRequest)(nil),         // 116: orbit.api.v1.CreateScheduleRequest
-	(*Schedule)(nil),                      // 117: orbit.api.v1.Schedule
-	(*ScheduleBacklog)(nil),               // 118: orbit.api.v1.ScheduleBacklog
-	(*ScheduleOccurrence)(nil),            // 119: orbit.api.v1.ScheduleOccurrence
-	(*ListSchedulesRequest)(nil),          // 120: orbit.api.v1.ListSchedulesRequest
-	(*ListSchedulesResponse)(nil),         // 121: orbit.api.v1.ListSchedulesResponse
-	(*GetScheduleRequest)(nil),            // 122: orbit.api.v1.GetScheduleRequest
-	(*UpdateScheduleRequest)(nil),         // 123: orbit.api.v1.UpdateScheduleRequest
-	(*DeleteScheduleRequest)(nil),         // 124: orbit.api.v1.DeleteScheduleRequest
-	(*DeleteScheduleResponse)(nil),        // 125: orbit.api.v1.DeleteScheduleResponse
-	(*PauseScheduleRequest)(nil),          // 126: orbit.api.v1.PauseScheduleRequest
-	(*ResumeScheduleRequest)(nil),         // 127: orbit.api.v1.ResumeScheduleRequest
-	(*TriggerScheduleRequest)(nil),        // 128: orbit.api.v1.TriggerScheduleRequest
-	(*TriggerScheduleResponse)(nil),       // 129: orbit.api.v1.TriggerScheduleResponse
-	(*BackfillScheduleRequest)(nil),       // 130: orbit.api.v1.BackfillScheduleRequest
-	(*BackfillScheduleResponse)(nil),      // 131: orbit.api.v1.BackfillScheduleResponse
-	(*PreviewScheduleRequest)(nil),        // 132: orbit.api.v1.PreviewScheduleRequest
-	(*PreviewScheduleResponse)(nil),       // 133: orbit.api.v1.PreviewScheduleResponse
-	(*ListProblemsRequest)(nil),           // 134: orbit.api.v1.ListProblemsRequest
-	(*ListProblemsResponse)(nil),          // 135: orbit.api.v1.ListProblemsResponse
-	(*LimitBacklog)(nil),                  // 136: orbit.api.v1.LimitBacklog
-	(*StalledWork)(nil),                   // 137: orbit.api.v1.StalledWork
-	(*Problem)(nil),                       // 138: orbit.api.v1.Problem
-	(*ProblemGroup)(nil),                  // 139: orbit.api.v1.ProblemGroup
-	(*ProblemCause)(nil),                  // 140: orbit.api.v1.ProblemCause
-	(*ExecutionCount)(nil),                // 141: orbit.api.v1.ExecutionCount
-	(*ListBatchesRequest)(nil),            // 142: orbit.api.v1.ListBatchesRequest
-	(*ListBatchesResponse)(nil),           // 143: orbit.api.v1.ListBatchesResponse
-	(*ExplainExecutionRequest)(nil),       // 144: orbit.api.v1.ExplainExecutionRequest
-	(*Explanation)(nil),                   // 145: orbit.api.v1.Explanation
-	(*RootCause)(nil),                     // 146: orbit.api.v1.RootCause
-	(*StepSummary)(nil),                   // 147: orbit.api.v1.StepSummary
-	(*StatusCount)(nil),                   // 148: orbit.api.v1.StatusCount
-	(*UnitSummary)(nil),                   // 149: orbit.api.v1.UnitSummary
-	(*Wait)(nil),                          // 150: orbit.api.v1.Wait
-	(*BufferedSignal)(nil),                // 151: orbit.api.v1.BufferedSignal
-	(*SearchUnitsRequest)(nil),            // 152: orbit.api.v1.SearchUnitsRequest
-	(*SearchUnitsResponse)(nil),           // 153: orbit.api.v1.SearchUnitsResponse
-	(*GetUnitRequest)(nil),                // 154: orbit.api.v1.GetUnitRequest
-	(*Unit)(nil),                          // 155: orbit.api.v1.Unit
-	(*EvaluateExpressionRequest)(nil),     // 156: orbit.api.v1.EvaluateExpressionRequest
-	(*EvaluateExpressionResponse)(nil),    // 157: orbit.api.v1.EvaluateExpressionResponse
-	(*CountStepsRequest)(nil),             // 158: orbit.api.v1.CountStepsRequest
-	(*CountStepsResponse)(nil),            // 159: orbit.api.v1.CountStepsResponse
-	(*StepCount)(nil),                     // 160: orbit.api.v1.StepCount
-	(*GetActivityRequest)(nil),            // 161: orbit.api.v1.GetActivityRequest
-	(*GetActivityResponse)(nil),           // 162: orbit.api.v1.GetActivityResponse
-	(*ActivityInterval)(nil),              // 163: orbit.api.v1.ActivityInterval
-	(*Deployment)(nil),                    // 164: orbit.api.v1.Deployment
-	(*ListPinsRequest)(nil),               // 165: orbit.api.v1.ListPinsRequest
-	(*ListPinsResponse)(nil),              // 166: orbit.api.v1.ListPinsResponse
-	(*ChildPin)(nil),                      // 167: orbit.api.v1.ChildPin
-	(*GetCallerRequest)(nil),              // 168: orbit.api.v1.GetCallerRequest
-	(*Caller)(nil),                        // 169: orbit.api.v1.Caller
-	(*Annotation)(nil),                    // 170: orbit.api.v1.Annotation
-	(*MigrateExecutionRequest)(nil),       // 171: orbit.api.v1.MigrateExecutionRequest
-	(*MigrateExecutionResponse)(nil),      // 172: orbit.api.v1.MigrateExecutionResponse
-	(*MigrationFinding)(nil),              // 173: orbit.api.v1.MigrationFinding
-	(*CheckMigrationRequest)(nil),         // 174: orbit.api.v1.CheckMigrationRequest
-	(*CheckMigrationResponse)(nil),        // 175: orbit.api.v1.CheckMigrationResponse
-	(*FindingGroup)(nil),                  // 176: orbit.api.v1.FindingGroup
-	(*RerunExecutionRequest)(nil),         // 177: orbit.api.v1.RerunExecutionRequest
-	(*RerunExecutionResponse)(nil),        // 178: orbit.api.v1.RerunExecutionResponse
-	(*RepeatedWork)(nil),                  // 179: orbit.api.v1.RepeatedWork
-	(*PreviewCommandRequest)(nil),         // 180: orbit.api.v1.PreviewCommandRequest
-	(*PreviewCommandResponse)(nil),        // 181: orbit.api.v1.PreviewCommandResponse
-	(*Effect)(nil),                        // 182: orbit.api.v1.Effect
-	(*WithdrawWorkflowRequest)(nil),       // 183: orbit.api.v1.WithdrawWorkflowRequest
-	(*WithdrawWorkflowResponse)(nil),      // 184: orbit.api.v1.WithdrawWorkflowResponse
-	(*ReinstateWorkflowRequest)(nil),      // 185: orbit.api.v1.ReinstateWorkflowRequest
-	(*ReinstateWorkflowResponse)(nil),     // 186: orbit.api.v1.ReinstateWorkflowResponse
-	(*DiffWorkflowRequest)(nil),           // 187: orbit.api.v1.DiffWorkflowRequest
-	(*DiffWorkflowResponse)(nil),          // 188: orbit.api.v1.DiffWorkflowResponse
-	(*ComparedVersion)(nil),               // 189: orbit.api.v1.ComparedVersion
-	(*DefinitionChange)(nil),              // 190: orbit.api.v1.DefinitionChange
-	(*BacktestWorkflowRequest)(nil),       // 191: orbit.api.v1.BacktestWorkflowRequest
-	(*BacktestWorkflowResponse)(nil),      // 192: orbit.api.v1.BacktestWorkflowResponse
-	(*BacktestGroup)(nil),                 // 193: orbit.api.v1.BacktestGroup
-	(*BacktestExample)(nil),               // 194: orbit.api.v1.BacktestExample
-	(*LimitSettings)(nil),                 // 195: orbit.api.v1.LimitSettings
-	(*LimitOverride)(nil),                 // 196: orbit.api.v1.LimitOverride
-	(*Limit)(nil),                         // 197: orbit.api.v1.Limit
-	(*LimitUsage)(nil),                    // 198: orbit.api.v1.LimitUsage
-	(*SetLimitRequest)(nil),               // 199: orbit.api.v1.SetLimitRequest
-	(*SetLimitResponse)(nil),              // 200: orbit.api.v1.SetLimitResponse
-	(*ListLimitsRequest)(nil),             // 201: orbit.api.v1.ListLimitsRequest
-	(*ListLimitsResponse)(nil),            // 202: orbit.api.v1.ListLimitsResponse
-	(*GetLimitRequest)(nil),               // 203: orbit.api.v1.GetLimitRequest
-	(*GetLimitResponse)(nil),              // 204: orbit.api.v1.GetLimitResponse
-	(*LimitKey)(nil),                      // 205: orbit.api.v1.LimitKey
-	(*Permit)(nil),                        // 206: orbit.api.v1.Permit
-	(*DeleteLimitRequest)(nil),            // 207: orbit.api.v1.DeleteLimitRequest
-	(*DeleteLimitResponse)(nil),           // 208: orbit.api.v1.DeleteLimitResponse
-	(*LimitWait)(nil),                     // 209: orbit.api.v1.LimitWait
-	(*SignalByKeyRequest)(nil),            // 210: orbit.api.v1.SignalByKeyRequest
-	(*SignalByKeyResponse)(nil),           // 211: orbit.api.v1.SignalByKeyResponse
-	(*ListKeyedSignalsRequest)(nil),       // 212: orbit.api.v1.ListKeyedSignalsRequest
-	(*ListKeyedSignalsResponse)(nil),      // 213: orbit.api.v1.ListKeyedSignalsResponse
-	(*KeyedSignal)(nil),                   // 214: orbit.api.v1.KeyedSignal
-	(*KeyedWait)(nil),                     // 215: orbit.api.v1.KeyedWait
-	(*DeleteKeyedSignalsRequest)(nil),     // 216: orbit.api.v1.DeleteKeyedSignalsRequest
-	(*DeleteKeyedSignalsResponse)(nil),    // 217: orbit.api.v1.DeleteKeyedSignalsResponse
-	(*CompleteDeferredRequest)(nil),       // 218: orbit.api.v1.CompleteDeferredRequest
-	(*FailDeferredRequest)(nil),           // 219: orbit.api.v1.FailDeferredRequest
-	(*DeferredResultResponse)(nil),        // 220: orbit.api.v1.DeferredResultResponse
-	(*StreamExecutionRequest)(nil),        // 221: orbit.api.v1.StreamExecutionRequest
-	(*ExecutionUpdate)(nil),               // 222: orbit.api.v1.ExecutionUpdate
-	(*WebhookSettings)(nil),               // 223: orbit.api.v1.WebhookSettings
-	(*HmacSettings)(nil),                  // 224: orbit.api.v1.HmacSettings
-	(*Webhook)(nil),                       // 225: orbit.api.v1.Webhook
-	(*CreateWebhookRequest)(nil),          // 226: orbit.api.v1.CreateWebhookRequest
-	(*ListWebhooksRequest)(nil),           // 227: orbit.api.v1.ListWebhooksRequest
-	(*ListWebhooksResponse)(nil),          // 228: orbit.api.v1.ListWebhooksResponse
-	(*GetWebhookRequest)(nil),             // 229: orbit.api.v1.GetWebhookRequest
-	(*UpdateWebhookRequest)(nil),          // 230: orbit.api.v1.UpdateWebhookRequest
-	(*RotateWebhookSecretRequest)(nil),    // 231: orbit.api.v1.RotateWebhookSecretRequest
-	(*DeleteWebhookRequest)(nil),          // 232: orbit.api.v1.DeleteWebhookRequest
-	(*DeleteWebhookResponse)(nil),         // 233: orbit.api.v1.DeleteWebhookResponse
-	(*ListWebhookDeliveriesRequest)(nil),  // 234: orbit.api.v1.ListWebhookDeliveriesRequest
-	(*ListWebhookDeliveriesResponse)(nil), // 235: orbit.api.v1.ListWebhookDeliveriesResponse
-	(*WebhookDelivery)(nil),               // 236: orbit.api.v1.WebhookDelivery
-	nil,                                   // 237: orbit.api.v1.ListExecutionsRequest.AttributesEntry
-	nil,                                   // 238: orbit.api.v1.ExecutionFilter.AttributesEntry
-	nil,                                   // 239: orbit.api.v1.LimitSettings.OverridesEntry
+	(*PredictedConsent)(nil),              // 40: orbit.api.v1.PredictedConsent
+	(*GetBatchRequest)(nil),               // 41: orbit.api.v1.GetBatchRequest
+	(*StopBatchRequest)(nil),              // 42: orbit.api.v1.StopBatchRequest
+	(*Batch)(nil),                         // 43: orbit.api.v1.Batch
+	(*BatchFault)(nil),                    // 44: orbit.api.v1.BatchFault
+	(*GetClusterRequest)(nil),             // 45: orbit.api.v1.GetClusterRequest
+	(*Cluster)(nil),                       // 46: orbit.api.v1.Cluster
+	(*ClusterNode)(nil),                   // 47: orbit.api.v1.ClusterNode
+	(*NodeCondition)(nil),                 // 48: orbit.api.v1.NodeCondition
+	(*GetClusterPlanRequest)(nil),         // 49: orbit.api.v1.GetClusterPlanRequest
+	(*ClusterPlan)(nil),                   // 50: orbit.api.v1.ClusterPlan
+	(*PlannedMove)(nil),                   // 51: orbit.api.v1.PlannedMove
+	(*HeldLeadership)(nil),                // 52: orbit.api.v1.HeldLeadership
+	(*GetClusterPlacementRequest)(nil),    // 53: orbit.api.v1.GetClusterPlacementRequest
+	(*SetClusterReplicasRequest)(nil),     // 54: orbit.api.v1.SetClusterReplicasRequest
+	(*ClusterPlacement)(nil),              // 55: orbit.api.v1.ClusterPlacement
+	(*NodePlacement)(nil),                 // 56: orbit.api.v1.NodePlacement
+	(*ShardReplicas)(nil),                 // 57: orbit.api.v1.ShardReplicas
+	(*ShardReplica)(nil),                  // 58: orbit.api.v1.ShardReplica
+	(*TransferLeadershipRequest)(nil),     // 59: orbit.api.v1.TransferLeadershipRequest
+	(*TransferLeadershipResponse)(nil),    // 60: orbit.api.v1.TransferLeadershipResponse
+	(*RaiseClusterRequest)(nil),           // 61: orbit.api.v1.RaiseClusterRequest
+	(*RaiseClusterResponse)(nil),          // 62: orbit.api.v1.RaiseClusterResponse
+	(*LeaveClusterRequest)(nil),           // 63: orbit.api.v1.LeaveClusterRequest
+	(*DrainNodeRequest)(nil),              // 64: orbit.api.v1.DrainNodeRequest
+	(*DrainNodeResponse)(nil),             // 65: orbit.api.v1.DrainNodeResponse
+	(*CheckClusterRequest)(nil),           // 66: orbit.api.v1.CheckClusterRequest
+	(*CheckReport)(nil),                   // 67: orbit.api.v1.CheckReport
+	(*ShardCheck)(nil),                    // 68: orbit.api.v1.ShardCheck
+	(*Finding)(nil),                       // 69: orbit.api.v1.Finding
+	(*ReplicaCheck)(nil),                  // 70: orbit.api.v1.ReplicaCheck
+	(*StartErasureRequest)(nil),           // 71: orbit.api.v1.StartErasureRequest
+	(*GetErasureRequest)(nil),             // 72: orbit.api.v1.GetErasureRequest
+	(*Erasure)(nil),                       // 73: orbit.api.v1.Erasure
+	(*NodeErasure)(nil),                   // 74: orbit.api.v1.NodeErasure
+	(*GetUsageRequest)(nil),               // 75: orbit.api.v1.GetUsageRequest
+	(*Usage)(nil),                         // 76: orbit.api.v1.Usage
+	(*WorkflowUsage)(nil),                 // 77: orbit.api.v1.WorkflowUsage
+	(*CountExecutionsRequest)(nil),        // 78: orbit.api.v1.CountExecutionsRequest
+	(*CountExecutionsResponse)(nil),       // 79: orbit.api.v1.CountExecutionsResponse
+	(*ListUnitsRequest)(nil),              // 80: orbit.api.v1.ListUnitsRequest
+	(*ListUnitsResponse)(nil),             // 81: orbit.api.v1.ListUnitsResponse
+	(*ListRunsRequest)(nil),               // 82: orbit.api.v1.ListRunsRequest
+	(*ListRunsResponse)(nil),              // 83: orbit.api.v1.ListRunsResponse
+	(*RunSummary)(nil),                    // 84: orbit.api.v1.RunSummary
+	(*ListWorkersRequest)(nil),            // 85: orbit.api.v1.ListWorkersRequest
+	(*ListWorkersResponse)(nil),           // 86: orbit.api.v1.ListWorkersResponse
+	(*WorkerSummary)(nil),                 // 87: orbit.api.v1.WorkerSummary
+	(*DrainWorkerRequest)(nil),            // 88: orbit.api.v1.DrainWorkerRequest
+	(*DrainWorkerResponse)(nil),           // 89: orbit.api.v1.DrainWorkerResponse
+	(*WorkerContract)(nil),                // 90: orbit.api.v1.WorkerContract
+	(*ListQueuesRequest)(nil),             // 91: orbit.api.v1.ListQueuesRequest
+	(*ListQueuesResponse)(nil),            // 92: orbit.api.v1.ListQueuesResponse
+	(*QueueSummary)(nil),                  // 93: orbit.api.v1.QueueSummary
+	(*InitClusterRequest)(nil),            // 94: orbit.api.v1.InitClusterRequest
+	(*InitClusterResponse)(nil),           // 95: orbit.api.v1.InitClusterResponse
+	(*JoinClusterRequest)(nil),            // 96: orbit.api.v1.JoinClusterRequest
+	(*JoinClusterResponse)(nil),           // 97: orbit.api.v1.JoinClusterResponse
+	(*SetLogLevelRequest)(nil),            // 98: orbit.api.v1.SetLogLevelRequest
+	(*SetLogLevelResponse)(nil),           // 99: orbit.api.v1.SetLogLevelResponse
+	(*GetMetricsRequest)(nil),             // 100: orbit.api.v1.GetMetricsRequest
+	(*GetMetricsResponse)(nil),            // 101: orbit.api.v1.GetMetricsResponse
+	(*CreateBackupRequest)(nil),           // 102: orbit.api.v1.CreateBackupRequest
+	(*Backup)(nil),                        // 103: orbit.api.v1.Backup
+	(*ListBackupsRequest)(nil),            // 104: orbit.api.v1.ListBackupsRequest
+	(*ListBackupsResponse)(nil),           // 105: orbit.api.v1.ListBackupsResponse
+	(*GetBackupRequest)(nil),              // 106: orbit.api.v1.GetBackupRequest
+	(*VerifyBackupRequest)(nil),           // 107: orbit.api.v1.VerifyBackupRequest
+	(*VerifyBackupResponse)(nil),          // 108: orbit.api.v1.VerifyBackupResponse
+	(*PruneBackupsRequest)(nil),           // 109: orbit.api.v1.PruneBackupsRequest
+	(*PruneBackupsResponse)(nil),          // 110: orbit.api.v1.PruneBackupsResponse
+	(*RestoreClusterRequest)(nil),         // 111: orbit.api.v1.RestoreClusterRequest
+	(*GetRestoreRequest)(nil),             // 112: orbit.api.v1.GetRestoreRequest
+	(*Restore)(nil),                       // 113: orbit.api.v1.Restore
+	(*ResumeClusterRequest)(nil),          // 114: orbit.api.v1.ResumeClusterRequest
+	(*ResumeClusterResponse)(nil),         // 115: orbit.api.v1.ResumeClusterResponse
+	(*PendingWork)(nil),                   // 116: orbit.api.v1.PendingWork
+	(*CreateScheduleRequest)(nil),         // 117: orbit.api.v1.CreateScheduleRequest
+	(*Schedule)(nil),                      // 118: orbit.api.v1.Schedule
+	(*ScheduleBacklog)(nil),               // 119: orbit.api.v1.ScheduleBacklog
+	(*ScheduleOccurrence)(nil),            // 120: orbit.api.v1.ScheduleOccurrence
+	(*ListSchedulesRequest)(nil),          // 121: orbit.api.v1.ListSchedulesRequest
+	(*ListSchedulesResponse)(nil),         // 122: orbit.api.v1.ListSchedulesResponse
+	(*GetScheduleRequest)(nil),            // 123: orbit.api.v1.GetScheduleRequest
+	(*UpdateScheduleRequest)(nil),         // 124: orbit.api.v1.UpdateScheduleRequest
+	(*DeleteScheduleRequest)(nil),         // 125: orbit.api.v1.DeleteScheduleRequest
+	(*DeleteScheduleResponse)(nil),        // 126: orbit.api.v1.DeleteScheduleResponse
+	(*PauseScheduleRequest)(nil),          // 127: orbit.api.v1.PauseScheduleRequest
+	(*ResumeScheduleRequest)(nil),         // 128: orbit.api.v1.ResumeScheduleRequest
+	(*TriggerScheduleRequest)(nil),        // 129: orbit.api.v1.TriggerScheduleRequest
+	(*TriggerScheduleResponse)(nil),       // 130: orbit.api.v1.TriggerScheduleResponse
+	(*BackfillScheduleRequest)(nil),       // 131: orbit.api.v1.BackfillScheduleRequest
+	(*BackfillScheduleResponse)(nil),      // 132: orbit.api.v1.BackfillScheduleResponse
+	(*PreviewScheduleRequest)(nil),        // 133: orbit.api.v1.PreviewScheduleRequest
+	(*PreviewScheduleResponse)(nil),       // 134: orbit.api.v1.PreviewScheduleResponse
+	(*ListProblemsRequest)(nil),           // 135: orbit.api.v1.ListProblemsRequest
+	(*ListProblemsResponse)(nil),          // 136: orbit.api.v1.ListProblemsResponse
+	(*LimitBacklog)(nil),                  // 137: orbit.api.v1.LimitBacklog
+	(*StalledWork)(nil),                   // 138: orbit.api.v1.StalledWork
+	(*Problem)(nil),                       // 139: orbit.api.v1.Problem
+	(*ProblemGroup)(nil),                  // 140: orbit.api.v1.ProblemGroup
+	(*ProblemCause)(nil),                  // 141: orbit.api.v1.ProblemCause
+	(*ExecutionCount)(nil),                // 142: orbit.api.v1.ExecutionCount
+	(*ListBatchesRequest)(nil),            // 143: orbit.api.v1.ListBatchesRequest
+	(*ListBatchesResponse)(nil),           // 144: orbit.api.v1.ListBatchesResponse
+	(*ExplainExecutionRequest)(nil),       // 145: orbit.api.v1.ExplainExecutionRequest
+	(*Explanation)(nil),                   // 146: orbit.api.v1.Explanation
+	(*RootCause)(nil),                     // 147: orbit.api.v1.RootCause
+	(*StepSummary)(nil),                   // 148: orbit.api.v1.StepSummary
+	(*StatusCount)(nil),                   // 149: orbit.api.v1.StatusCount
+	(*UnitSummary)(nil),                   // 150: orbit.api.v1.UnitSummary
+	(*Wait)(nil),                          // 151: orbit.api.v1.Wait
+	(*BufferedSignal)(nil),                // 152: orbit.api.v1.BufferedSignal
+	(*SearchUnitsRequest)(nil),            // 153: orbit.api.v1.SearchUnitsRequest
+	(*SearchUnitsResponse)(nil),           // 154: orbit.api.v1.SearchUnitsResponse
+	(*GetUnitRequest)(nil),                // 155: orbit.api.v1.GetUnitRequest
+	(*Unit)(nil),                          // 156: orbit.api.v1.Unit
+	(*EvaluateExpressionRequest)(nil),     // 157: orbit.api.v1.EvaluateExpressionRequest
+	(*EvaluateExpressionResponse)(nil),    // 158: orbit.api.v1.EvaluateExpressionResponse
+	(*CountStepsRequest)(nil),             // 159: orbit.api.v1.CountStepsRequest
+	(*CountStepsResponse)(nil),            // 160: orbit.api.v1.CountStepsResponse
+	(*StepCount)(nil),                     // 161: orbit.api.v1.StepCount
+	(*GetActivityRequest)(nil),            // 162: orbit.api.v1.GetActivityRequest
+	(*GetActivityResponse)(nil),           // 163: orbit.api.v1.GetActivityResponse
+	(*ActivityInterval)(nil),              // 164: orbit.api.v1.ActivityInterval
+	(*Deployment)(nil),                    // 165: orbit.api.v1.Deployment
+	(*ListPinsRequest)(nil),               // 166: orbit.api.v1.ListPinsRequest
+	(*ListPinsResponse)(nil),              // 167: orbit.api.v1.ListPinsResponse
+	(*ChildPin)(nil),                      // 168: orbit.api.v1.ChildPin
+	(*GetCallerRequest)(nil),              // 169: orbit.api.v1.GetCallerRequest
+	(*Caller)(nil),                        // 170: orbit.api.v1.Caller
+	(*Annotation)(nil),                    // 171: orbit.api.v1.Annotation
+	(*MigrateExecutionRequest)(nil),       // 172: orbit.api.v1.MigrateExecutionRequest
+	(*MigrateExecutionResponse)(nil),      // 173: orbit.api.v1.MigrateExecutionResponse
+	(*MigrationFinding)(nil),              // 174: orbit.api.v1.MigrationFinding
+	(*CheckMigrationRequest)(nil),         // 175: orbit.api.v1.CheckMigrationRequest
+	(*CheckMigrationResponse)(nil),        // 176: orbit.api.v1.CheckMigrationResponse
+	(*FindingGroup)(nil),                  // 177: orbit.api.v1.FindingGroup
+	(*RerunExecutionRequest)(nil),         // 178: orbit.api.v1.RerunExecutionRequest
+	(*RerunExecutionResponse)(nil),        // 179: orbit.api.v1.RerunExecutionResponse
+	(*RepeatedWork)(nil),                  // 180: orbit.api.v1.RepeatedWork
+	(*PreviewCommandRequest)(nil),         // 181: orbit.api.v1.PreviewCommandRequest
+	(*PreviewCommandResponse)(nil),        // 182: orbit.api.v1.PreviewCommandResponse
+	(*Effect)(nil),                        // 183: orbit.api.v1.Effect
+	(*WithdrawWorkflowRequest)(nil),       // 184: orbit.api.v1.WithdrawWorkflowRequest
+	(*WithdrawWorkflowResponse)(nil),      // 185: orbit.api.v1.WithdrawWorkflowResponse
+	(*ReinstateWorkflowRequest)(nil),      // 186: orbit.api.v1.ReinstateWorkflowRequest
+	(*ReinstateWorkflowResponse)(nil),     // 187: orbit.api.v1.ReinstateWorkflowResponse
+	(*DiffWorkflowRequest)(nil),           // 188: orbit.api.v1.DiffWorkflowRequest
+	(*DiffWorkflowResponse)(nil),          // 189: orbit.api.v1.DiffWorkflowResponse
+	(*ComparedVersion)(nil),               // 190: orbit.api.v1.ComparedVersion
+	(*DefinitionChange)(nil),              // 191: orbit.api.v1.DefinitionChange
+	(*BacktestWorkflowRequest)(nil),       // 192: orbit.api.v1.BacktestWorkflowRequest
+	(*BacktestWorkflowResponse)(nil),      // 193: orbit.api.v1.BacktestWorkflowResponse
+	(*BacktestGroup)(nil),                 // 194: orbit.api.v1.BacktestGroup
+	(*BacktestExample)(nil),               // 195: orbit.api.v1.BacktestExample
+	(*LimitSettings)(nil),                 // 196: orbit.api.v1.LimitSettings
+	(*LimitOverride)(nil),                 // 197: orbit.api.v1.LimitOverride
+	(*Limit)(nil),                         // 198: orbit.api.v1.Limit
+	(*LimitUsage)(nil),                    // 199: orbit.api.v1.LimitUsage
+	(*SetLimitRequest)(nil),               // 200: orbit.api.v1.SetLimitRequest
+	(*SetLimitResponse)(nil),              // 201: orbit.api.v1.SetLimitResponse
+	(*ListLimitsRequest)(nil),             // 202: orbit.api.v1.ListLimitsRequest
+	(*ListLimitsResponse)(nil),            // 203: orbit.api.v1.ListLimitsResponse
+	(*GetLimitRequest)(nil),               // 204: orbit.api.v1.GetLimitRequest
+	(*GetLimitResponse)(nil),              // 205: orbit.api.v1.GetLimitResponse
+	(*LimitKey)(nil),                      // 206: orbit.api.v1.LimitKey
+	(*Permit)(nil),                        // 207: orbit.api.v1.Permit
+	(*DeleteLimitRequest)(nil),            // 208: orbit.api.v1.DeleteLimitRequest
+	(*DeleteLimitResponse)(nil),           // 209: orbit.api.v1.DeleteLimitResponse
+	(*LimitWait)(nil),                     // 210: orbit.api.v1.LimitWait
+	(*SignalByKeyRequest)(nil),            // 211: orbit.api.v1.SignalByKeyRequest
+	(*SignalByKeyResponse)(nil),           // 212: orbit.api.v1.SignalByKeyResponse
+	(*ListKeyedSignalsRequest)(nil),       // 213: orbit.api.v1.ListKeyedSignalsRequest
+	(*ListKeyedSignalsResponse)(nil),      // 214: orbit.api.v1.ListKeyedSignalsResponse
+	(*KeyedSignal)(nil),                   // 215: orbit.api.v1.KeyedSignal
+	(*KeyedWait)(nil),                     // 216: orbit.api.v1.KeyedWait
+	(*DeleteKeyedSignalsRequest)(nil),     // 217: orbit.api.v1.DeleteKeyedSignalsRequest
+	(*DeleteKeyedSignalsResponse)(nil),    // 218: orbit.api.v1.DeleteKeyedSignalsResponse
+	(*CompleteDeferredRequest)(nil),       // 219: orbit.api.v1.CompleteDeferredRequest
+	(*FailDeferredRequest)(nil),           // 220: orbit.api.v1.FailDeferredRequest
+	(*DeferredResultResponse)(nil),        // 221: orbit.api.v1.DeferredResultResponse
+	(*StreamExecutionRequest)(nil),        // 222: orbit.api.v1.StreamExecutionRequest
+	(*ExecutionUpdate)(nil),               // 223: orbit.api.v1.ExecutionUpdate
+	(*WebhookSettings)(nil),               // 224: orbit.api.v1.WebhookSettings
+	(*HmacSettings)(nil),                  // 225: orbit.api.v1.HmacSettings
+	(*Webhook)(nil),                       // 226: orbit.api.v1.Webhook
+	(*CreateWebhookRequest)(nil),          // 227: orbit.api.v1.CreateWebhookRequest
+	(*ListWebhooksRequest)(nil),           // 228: orbit.api.v1.ListWebhooksRequest
+	(*ListWebhooksResponse)(nil),          // 229: orbit.api.v1.ListWebhooksResponse
+	(*GetWebhookRequest)(nil),             // 230: orbit.api.v1.GetWebhookRequest
+	(*UpdateWebhookRequest)(nil),          // 231: orbit.api.v1.UpdateWebhookRequest
+	(*RotateWebhookSecretRequest)(nil),    // 232: orbit.api.v1.RotateWebhookSecretRequest
+	(*DeleteWebhookRequest)(nil),          // 233: orbit.api.v1.DeleteWebhookRequest
+	(*DeleteWebhookResponse)(nil),         // 234: orbit.api.v1.DeleteWebhookResponse
+	(*ListWebhookDeliveriesRequest)(nil),  // 235: orbit.api.v1.ListWebhookDeliveriesRequest
+	(*ListWebhookDeliveriesResponse)(nil), // 236: orbit.api.v1.ListWebhookDeliveriesResponse
+	(*WebhookDelivery)(nil),               // 237: orbit.api.v1.WebhookDelivery
+	(*ForecastChange)(nil),                // 238: orbit.api.v1.ForecastChange
+	(*GetEffectsRequest)(nil),             // 239: orbit.api.v1.GetEffectsRequest
+	(*GetEffectsResponse)(nil),            // 240: orbit.api.v1.GetEffectsResponse
+	(*RunLedger)(nil),                     // 241: orbit.api.v1.RunLedger
+	(*LedgerEffect)(nil),                  // 242: orbit.api.v1.LedgerEffect
+	(*LedgerSignal)(nil),                  // 243: orbit.api.v1.LedgerSignal
+	(*LedgerItem)(nil),                    // 244: orbit.api.v1.LedgerItem
+	(*SettleItemsRequest)(nil),            // 245: orbit.api.v1.SettleItemsRequest
+	(*SettleItemsResponse)(nil),           // 246: orbit.api.v1.SettleItemsResponse
+	nil,                                   // 247: orbit.api.v1.ListExecutionsRequest.AttributesEntry
+	nil,                                   // 248: orbit.api.v1.ExecutionFilter.AttributesEntry
+	nil,                                   // 249: orbit.api.v1.LimitSettings.OverridesEntry
 }
 var file_orbit_api_v1_orbit_proto_depIdxs = []int32{
 	4,   // 0: orbit.api.v1.RegisterWorkflowsResponse.workflows:type_name -> orbit.api.v1.RegisteredWorkflow
 	7,   // 1: orbit.api.v1.ListWorkflowsResponse.workflows:type_name -> orbit.api.v1.WorkflowSummary
 	18,  // 2: orbit.api.v1.StartExecutionResponse.state:type_name -> orbit.api.v1.ExecutionState
-	237, // 3: orbit.api.v1.ListExecutionsRequest.attributes:type_name -> orbit.api.v1.ListExecutionsRequest.AttributesEntry
+	247, // 3: orbit.api.v1.ListExecutionsRequest.attributes:type_name -> orbit.api.v1.ListExecutionsRequest.AttributesEntry
 	14,  // 4: orbit.api.v1.ListExecutionsResponse.executions:type_name -> orbit.api.v1.ExecutionSummary
 	16,  // 5: orbit.api.v1.ExecutionSummary.error:type_name -> orbit.api.v1.Error
-	138, // 6: orbit.api.v1.ExecutionSummary.problems:type_name -> orbit.api.v1.Problem
+	139, // 6: orbit.api.v1.ExecutionSummary.problems:type_name -> orbit.api.v1.Problem
 	15,  // 7: orbit.api.v1.ExecutionSummary.parent:type_name -> orbit.api.v1.ExecutionParent
 	14,  // 8: orbit.api.v1.ExecutionState.summary:type_name -> orbit.api.v1.ExecutionSummary
-	170, // 9: orbit.api.v1.GetHistoryResponse.annotations:type_name -> orbit.api.v1.Annotation
+	171, // 9: orbit.api.v1.GetHistoryResponse.annotations:type_name -> orbit.api.v1.Annotation
 	24,  // 10: orbit.api.v1.SignalExecutionRequest.start:type_name -> orbit.api.v1.SignalStart
-	238, // 11: orbit.api.v1.ExecutionFilter.attributes:type_name -> orbit.api.v1.ExecutionFilter.AttributesEntry
+	248, // 11: orbit.api.v1.ExecutionFilter.attributes:type_name -> orbit.api.v1.ExecutionFilter.AttributesEntry
 	35,  // 12: orbit.api.v1.StartBatchRequest.filter:type_name -> orbit.api.v1.ExecutionFilter
 	38,  // 13: orbit.api.v1.StartBatchResponse.prediction:type_name -> orbit.api.v1.BatchPrediction
 	39,  // 14: orbit.api.v1.BatchPrediction.refusals:type_name -> orbit.api.v1.PredictedRefusal
-	43,  // 15: orbit.api.v1.Batch.errors:type_name -> orbit.api.v1.BatchFault
-	46,  // 16: orbit.api.v1.Cluster.nodes:type_name -> orbit.api.v1.ClusterNode
-	47,  // 17: orbit.api.v1.ClusterNode.condition:type_name -> orbit.api.v1.NodeCondition
-	50,  // 18: orbit.api.v1.ClusterPlan.moves:type_name -> orbit.api.v1.PlannedMove
-	51,  // 19: orbit.api.v1.ClusterPlan.held:type_name -> orbit.api.v1.HeldLeadership
-	55,  // 20: orbit.api.v1.ClusterPlacement.nodes:type_name -> orbit.api.v1.NodePlacement
-	56,  // 21: orbit.api.v1.ClusterPlacement.shards:type_name -> orbit.api.v1.ShardReplicas
-	57,  // 22: orbit.api.v1.ShardReplicas.replicas:type_name -> orbit.api.v1.ShardReplica
-	67,  // 23: orbit.api.v1.CheckReport.shards:type_name -> orbit.api.v1.ShardCheck
-	68,  // 24: orbit.api.v1.ShardCheck.findings:type_name -> orbit.api.v1.Finding
-	69,  // 25: orbit.api.v1.ShardCheck.replicas:type_name -> orbit.api.v1.ReplicaCheck
-	73,  // 26: orbit.api.v1.Erasure.nodes:type_name -> orbit.api.v1.NodeErasure
-	76,  // 27: orbit.api.v1.Usage.workflows:type_name -> orbit.api.v1.WorkflowUsage
-	35,  // 28: orbit.api.v1.CountExecutionsRequest.filter:type_name -> orbit.api.v1.ExecutionFilter
-	141, // 29: orbit.api.v1.CountExecutionsResponse.groups:type_name -> orbit.api.v1.ExecutionCount
-	83,  // 30: orbit.api.v1.ListRunsResponse.runs:type_name -> orbit.api.v1.RunSummary
-	86,  // 31: orbit.api.v1.ListWorkersResponse.workers:type_name -> orbit.api.v1.WorkerSummary
-	89,  // 32: orbit.api.v1.WorkerSummary.contracts:type_name -> orbit.api.v1.WorkerContract
-	92,  // 33: orbit.api.v1.ListQueuesResponse.queues:type_name -> orbit.api.v1.QueueSummary
-	102, // 34: orbit.api.v1.ListBackupsResponse.backups:type_name -> orbit.api.v1.Backup
-	114, // 35: orbit.api.v1.Restore.resume:type_name -> orbit.api.v1.ResumeClusterResponse
-	115, // 36: orbit.api.v1.ResumeClusterResponse.overdue_timers:type_name -> orbit.api.v1.PendingWork
-	115, // 37: orbit.api.v1.ResumeClusterResponse.overdue_timeouts:type_name -> orbit.api.v1.PendingWork
-	115, // 38: orbit.api.v1.ResumeClusterResponse.tasks_in_flight:type_name -> orbit.api.v1.PendingWork
-	115, // 39: orbit.api.v1.ResumeClusterResponse.overdue_schedules:type_name -> orbit.api.v1.PendingWork
-	118, // 40: orbit.api.v1.Schedule.backlog:type_name -> orbit.api.v1.ScheduleBacklog
-	119, // 41: orbit.api.v1.Schedule.recent:type_name -> orbit.api.v1.ScheduleOccurrence
-	117, // 42: orbit.api.v1.ListSchedulesResponse.schedules:type_name -> orbit.api.v1.Schedule
-	139, // 43: orbit.api.v1.ListProblemsResponse.groups:type_name -> orbit.api.v1.ProblemGroup
-	137, // 44: orbit.api.v1.ListProblemsResponse.other_stalls:type_name -> orbit.api.v1.StalledWork
-	136, // 45: orbit.api.v1.ListProblemsResponse.limit_backlogs:type_name -> orbit.api.v1.LimitBacklog
-	140, // 46: orbit.api.v1.ProblemGroup.causes:type_name -> orbit.api.v1.ProblemCause
-	138, // 47: orbit.api.v1.ProblemCause.problem:type_name -> orbit.api.v1.Problem
-	42,  // 48: orbit.api.v1.ListBatchesResponse.batches:type_name -> orbit.api.v1.Batch
-	14,  // 49: orbit.api.v1.Explanation.summary:type_name -> orbit.api.v1.ExecutionSummary
-	149, // 50: orbit.api.v1.Explanation.units:type_name -> orbit.api.v1.UnitSummary
-	146, // 51: orbit.api.v1.Explanation.root_cause:type_name -> orbit.api.v1.RootCause
-	147, // 52: orbit.api.v1.Explanation.steps:type_name -> orbit.api.v1.StepSummary
-	16,  // 53: orbit.api.v1.Explanation.internal_error:type_name -> orbit.api.v1.Error
-	170, // 54: orbit.api.v1.Explanation.annotations:type_name -> orbit.api.v1.Annotation
-	209, // 55: orbit.api.v1.Explanation.limit:type_name -> orbit.api.v1.LimitWait
-	148, // 56: orbit.api.v1.StepSummary.counts:type_name -> orbit.api.v1.StatusCount
-	149, // 57: orbit.api.v1.StepSummary.unit:type_name -> orbit.api.v1.UnitSummary
-	16,  // 58: orbit.api.v1.UnitSummary.error:type_name -> orbit.api.v1.Error
-	150, // 59: orbit.api.v1.UnitSummary.wait:type_name -> orbit.api.v1.Wait
-	151, // 60: orbit.api.v1.Wait.unmatched:type_name -> orbit.api.v1.BufferedSignal
-	209, // 61: orbit.api.v1.Wait.limit:type_name -> orbit.api.v1.LimitWait
-	149, // 62: orbit.api.v1.SearchUnitsResponse.units:type_name -> orbit.api.v1.UnitSummary
-	149, // 63: orbit.api.v1.Unit.summary:type_name -> orbit.api.v1.UnitSummary
-	160, // 64: orbit.api.v1.CountStepsResponse.steps:type_name -> orbit.api.v1.StepCount
-	163, // 65: orbit.api.v1.GetActivityResponse.intervals:type_name -> orbit.api.v1.ActivityInterval
-	164, // 66: orbit.api.v1.GetActivityResponse.deployments:type_name -> orbit.api.v1.Deployment
-	167, // 67: orbit.api.v1.ListPinsResponse.pins:type_name -> orbit.api.v1.ChildPin
-	173, // 68: orbit.api.v1.MigrateExecutionResponse.obstacles:type_name -> orbit.api.v1.MigrationFinding
-	173, // 69: orbit.api.v1.MigrateExecutionResponse.warnings:type_name -> orbit.api.v1.MigrationFinding
-	182, // 70: orbit.api.v1.MigrateExecutionResponse.effects:type_name -> orbit.api.v1.Effect
-	35,  // 71: orbit.api.v1.CheckMigrationRequest.filter:type_name -> orbit.api.v1.ExecutionFilter
-	176, // 72: orbit.api.v1.CheckMigrationResponse.obstacles:type_name -> orbit.api.v1.FindingGroup
-	176, // 73: orbit.api.v1.CheckMigrationResponse.warnings:type_name -> orbit.api.v1.FindingGroup
-	179, // 74: orbit.api.v1.RerunExecutionResponse.repeats:type_name -> orbit.api.v1.RepeatedWork
-	182, // 75: orbit.api.v1.PreviewCommandResponse.effects:type_name -> orbit.api.v1.Effect
-	179, // 76: orbit.api.v1.PreviewCommandResponse.repeats:type_name -> orbit.api.v1.RepeatedWork
-	189, // 77: orbit.api.v1.DiffWorkflowResponse.from:type_name -> orbit.api.v1.ComparedVersion
-	189, // 78: orbit.api.v1.DiffWorkflowResponse.to:type_name -> orbit.api.v1.ComparedVersion
-	190, // 79: orbit.api.v1.DiffWorkflowResponse.changes:type_name -> orbit.api.v1.DefinitionChange
-	35,  // 80: orbit.api.v1.BacktestWorkflowRequest.filter:type_name -> orbit.api.v1.ExecutionFilter
-	193, // 81: orbit.api.v1.BacktestWorkflowResponse.groups:type_name -> orbit.api.v1.BacktestGroup
-	194, // 82: orbit.api.v1.BacktestGroup.examples:type_name -> orbit.api.v1.BacktestExample
-	239, // 83: orbit.api.v1.LimitSettings.overrides:type_name -> orbit.api.v1.LimitSettings.OverridesEntry
-	195, // 84: orbit.api.v1.Limit.settings:type_name -> orbit.api.v1.LimitSettings
-	198, // 85: orbit.api.v1.Limit.usage:type_name -> orbit.api.v1.LimitUsage
-	195, // 86: orbit.api.v1.SetLimitRequest.settings:type_name -> orbit.api.v1.LimitSettings
-	197, // 87: orbit.api.v1.SetLimitResponse.limit:type_name -> orbit.api.v1.Limit
-	197, // 88: orbit.api.v1.ListLimitsResponse.limits:type_name -> orbit.api.v1.Limit
-	197, // 89: orbit.api.v1.GetLimitResponse.limit:type_name -> orbit.api.v1.Limit
-	205, // 90: orbit.api.v1.GetLimitResponse.keys:type_name -> orbit.api.v1.LimitKey
-	206, // 91: orbit.api.v1.LimitKey.holders:type_name -> orbit.api.v1.Permit
-	206, // 92: orbit.api.v1.LimitKey.waiters:type_name -> orbit.api.v1.Permit
-	205, // 93: orbit.api.v1.LimitWait.usage:type_name -> orbit.api.v1.LimitKey
-	214, // 94: orbit.api.v1.ListKeyedSignalsResponse.signals:type_name -> orbit.api.v1.KeyedSignal
-	215, // 95: orbit.api.v1.ListKeyedSignalsResponse.waits:type_name -> orbit.api.v1.KeyedWait
-	224, // 96: orbit.api.v1.WebhookSettings.hmac:type_name -> orbit.api.v1.HmacSettings
-	223, // 97: orbit.api.v1.Webhook.settings:type_name -> orbit.api.v1.WebhookSettings
-	223, // 98: orbit.api.v1.CreateWebhookRequest.settings:type_name -> orbit.api.v1.WebhookSettings
-	225, // 99: orbit.api.v1.ListWebhooksResponse.webhooks:type_name -> orbit.api.v1.Webhook
-	223, // 100: orbit.api.v1.UpdateWebhookRequest.settings:type_name -> orbit.api.v1.WebhookSettings
-	236, // 101: orbit.api.v1.ListWebhookDeliveriesResponse.deliveries:type_name -> orbit.api.v1.WebhookDelivery
-	196, // 102: orbit.api.v1.LimitSettings.OverridesEntry.value:type_name -> orbit.api.v1.LimitOverride
-	2,   // 103: orbit.api.v1.OrbitService.RegisterWorkflows:input_type -> orbit.api.v1.RegisterWorkflowsRequest
-	5,   // 104: orbit.api.v1.OrbitService.ListWorkflows:input_type -> orbit.api.v1.ListWorkflowsRequest
-	8,   // 105: orbit.api.v1.OrbitService.GetWorkflow:input_type -> orbit.api.v1.GetWorkflowRequest
-	10,  // 106: orbit.api.v1.OrbitService.StartExecution:input_type -> orbit.api.v1.StartExecutionRequest
-	12,  // 107: orbit.api.v1.OrbitService.ListExecutions:input_type -> orbit.api.v1.ListExecutionsRequest
-	17,  // 108: orbit.api.v1.OrbitService.GetExecution:input_type -> orbit.api.v1.GetExecutionRequest
-	19,  // 109: orbit.api.v1.OrbitService.GetHistory:input_type -> orbit.api.v1.GetHistoryRequest
-	21,  // 110: orbit.api.v1.OrbitService.WaitExecution:input_type -> orbit.api.v1.WaitExecutionRequest
-	22,  // 111: orbit.api.v1.OrbitService.CancelExecution:input_type -> orbit.api.v1.CancelExecutionRequest
-	23,  // 112: orbit.api.v1.OrbitService.SignalExecution:input_type -> orbit.api.v1.SignalExecutionRequest
-	26,  // 113: orbit.api.v1.OrbitService.WaitReply:input_type -> orbit.api.v1.WaitReplyRequest
-	28,  // 114: orbit.api.v1.OrbitService.QueryExecution:input_type -> orbit.api.v1.QueryExecutionRequest
-	30,  // 115: orbit.api.v1.OrbitService.PauseExecution:input_type -> orbit.api.v1.PauseExecutionRequest
-	31,  // 116: orbit.api.v1.OrbitService.ResumeExecution:input_type -> orbit.api.v1.ResumeExecutionRequest
-	32,  // 117: orbit.api.v1.OrbitService.RedriveExecution:input_type -> orbit.api.v1.RedriveExecutionRequest
-	33,  // 118: orbit.api.v1.OrbitService.DeleteExecution:input_type -> orbit.api.v1.DeleteExecutionRequest
-	36,  // 119: orbit.api.v1.OrbitService.StartBatch:input_type -> orbit.api.v1.StartBatchRequest
-	40,  // 120: orbit.api.v1.OrbitService.GetBatch:input_type -> orbit.api.v1.GetBatchRequest
-	41,  // 121: orbit.api.v1.OrbitService.StopBatch:input_type -> orbit.api.v1.StopBatchRequest
-	44,  // 122: orbit.api.v1.OrbitService.GetCluster:input_type -> orbit.api.v1.GetClusterRequest
-	48,  // 123: orbit.api.v1.OrbitService.GetClusterPlan:input_type -> orbit.api.v1.GetClusterPlanRequest
-	52,  // 124: orbit.api.v1.OrbitService.GetClusterPlacement:input_type -> orbit.api.v1.GetClusterPlacementRequest
-	53,  // 125: orbit.api.v1.OrbitService.SetClusterReplicas:input_type -> orbit.api.v1.SetClusterReplicasRequest
-	58,  // 126: orbit.api.v1.OrbitService.TransferLeadership:input_type -> orbit.api.v1.TransferLeadershipRequest
-	62,  // 127: orbit.api.v1.OrbitService.LeaveCluster:input_type -> orbit.api.v1.LeaveClusterRequest
-	60,  // 128: orbit.api.v1.OrbitService.RaiseCluster:input_type -> orbit.api.v1.RaiseClusterRequest
-	63,  // 129: orbit.api.v1.OrbitService.DrainNode:input_type -> orbit.api.v1.DrainNodeRequest
-	65,  // 130: orbit.api.v1.OrbitService.CheckCluster:input_type -> orbit.api.v1.CheckClusterRequest
-	70,  // 131: orbit.api.v1.OrbitService.StartErasure:input_type -> orbit.api.v1.StartErasureRequest
-	71,  // 132: orbit.api.v1.OrbitService.GetErasure:input_type -> orbit.api.v1.GetErasureRequest
-	74,  // 133: orbit.api.v1.OrbitService.GetUsage:input_type -> orbit.api.v1.GetUsageRequest
-	77,  // 134: orbit.api.v1.OrbitService.CountExecutions:input_type -> orbit.api.v1.CountExecutionsRequest
-	79,  // 135: orbit.api.v1.OrbitService.ListUnits:input_type -> orbit.api.v1.ListUnitsRequest
-	81,  // 136: orbit.api.v1.OrbitService.ListRuns:input_type -> orbit.api.v1.ListRunsRequest
-	84,  // 137: orbit.api.v1.OrbitService.ListWorkers:input_type -> orbit.api.v1.ListWorkersRequest
-	87,  // 138: orbit.api.v1.OrbitService.DrainWorker:input_type -> orbit.api.v1.DrainWorkerRequest
-	90,  // 139: orbit.api.v1.OrbitService.ListQueues:input_type -> orbit.api.v1.ListQueuesRequest
-	93,  // 140: orbit.api.v1.OrbitService.InitCluster:input_type -> orbit.api.v1.InitClusterRequest
-	95,  // 141: orbit.api.v1.OrbitService.JoinCluster:input_type -> orbit.api.v1.JoinClusterRequest
-	97,  // 142: orbit.api.v1.OrbitService.SetLogLevel:input_type -> orbit.api.v1.SetLogLevelRequest
-	99,  // 143: orbit.api.v1.OrbitService.GetMetrics:input_type -> orbit.api.v1.GetMetricsRequest
-	101, // 144: orbit.api.v1.OrbitService.CreateBackup:input_type -> orbit.api.v1.CreateBackupRequest
-	103, // 145: orbit.api.v1.OrbitService.ListBackups:input_type -> orbit.api.v1.ListBackupsRequest
-	105, // 146: orbit.api.v1.OrbitService.GetBackup:input_type -> orbit.api.v1.GetBackupRequest
-	106, // 147: orbit.api.v1.OrbitService.VerifyBackup:input_type -> orbit.api.v1.VerifyBackupRequest
-	108, // 148: orbit.api.v1.OrbitService.PruneBackups:input_type -> orbit.api.v1.PruneBackupsRequest
-	110, // 149: orbit.api.v1.OrbitService.RestoreCluster:input_type -> orbit.api.v1.RestoreClusterRequest
-	111, // 150: orbit.api.v1.OrbitService.GetRestore:input_type -> orbit.api.v1.GetRestoreRequest
-	113, // 151: orbit.api.v1.OrbitService.ResumeCluster:input_type -> orbit.api.v1.ResumeClusterRequest
-	116, // 152: orbit.api.v1.OrbitService.CreateSchedule:input_type -> orbit.api.v1.CreateScheduleRequest
-	120, // 153: orbit.api.v1.OrbitService.ListSchedules:input_type -> orbit.api.v1.ListSchedulesRequest
-	122, // 154: orbit.api.v1.OrbitService.GetSchedule:input_type -> orbit.api.v1.GetScheduleRequest
-	123, // 155: orbit.api.v1.OrbitService.UpdateSchedule:input_type -> orbit.api.v1.UpdateScheduleRequest
-	124, // 156: orbit.api.v1.OrbitService.DeleteSchedule:input_type -> orbit.api.v1.DeleteScheduleRequest
-	126, // 157: orbit.api.v1.OrbitService.PauseSchedule:input_type -> orbit.api.v1.PauseScheduleRequest
-	127, // 158: orbit.api.v1.OrbitService.ResumeSchedule:input_type -> orbit.api.v1.ResumeScheduleRequest
-	128, // 159: orbit.api.v1.OrbitService.TriggerSchedule:input_type -> orbit.api.v1.TriggerScheduleRequest
-	130, // 160: orbit.api.v1.OrbitService.BackfillSchedule:input_type -> orbit.api.v1.BackfillScheduleRequest
-	132, // 161: orbit.api.v1.OrbitService.PreviewSchedule:input_type -> orbit.api.v1.PreviewScheduleRequest
-	134, // 162: orbit.api.v1.OrbitService.ListProblems:input_type -> orbit.api.v1.ListProblemsRequest
-	142, // 163: orbit.api.v1.OrbitService.ListBatches:input_type -> orbit.api.v1.ListBatchesRequest
-	144, // 164: orbit.api.v1.OrbitService.ExplainExecution:input_type -> orbit.api.v1.ExplainExecutionRequest
-	152, // 165: orbit.api.v1.OrbitService.SearchUnits:input_type -> orbit.api.v1.SearchUnitsRequest
-	154, // 166: orbit.api.v1.OrbitService.GetUnit:input_type -> orbit.api.v1.GetUnitRequest
-	156, // 167: orbit.api.v1.OrbitService.EvaluateExpression:input_type -> orbit.api.v1.EvaluateExpressionRequest
-	158, // 168: orbit.api.v1.OrbitService.CountSteps:input_type -> orbit.api.v1.CountStepsRequest
-	161, // 169: orbit.api.v1.OrbitService.GetActivity:input_type -> orbit.api.v1.GetActivityRequest
-	165, // 170: orbit.api.v1.OrbitService.ListPins:input_type -> orbit.api.v1.ListPinsRequest
-	168, // 171: orbit.api.v1.OrbitService.GetCaller:input_type -> orbit.api.v1.GetCallerRequest
-	171, // 172: orbit.api.v1.OrbitService.MigrateExecution:input_type -> orbit.api.v1.MigrateExecutionRequest
-	174, // 173: orbit.api.v1.OrbitService.CheckMigration:input_type -> orbit.api.v1.CheckMigrationRequest
-	177, // 174: orbit.api.v1.OrbitService.RerunExecution:input_type -> orbit.api.v1.RerunExecutionRequest
-	180, // 175: orbit.api.v1.OrbitService.PreviewCommand:input_type -> orbit.api.v1.PreviewCommandRequest
-	183, // 176: orbit.api.v1.OrbitService.WithdrawWorkflow:input_type -> orbit.api.v1.WithdrawWorkflowRequest
-	185, // 177: orbit.api.v1.OrbitService.ReinstateWorkflow:input_type -> orbit.api.v1.ReinstateWorkflowRequest
-	187, // 178: orbit.api.v1.OrbitService.DiffWorkflow:input_type -> orbit.api.v1.DiffWorkflowRequest
-	191, // 179: orbit.api.v1.OrbitService.BacktestWorkflow:input_type -> orbit.api.v1.BacktestWorkflowRequest
-	199, // 180: orbit.api.v1.OrbitService.SetLimit:input_type -> orbit.api.v1.SetLimitRequest
-	201, // 181: orbit.api.v1.OrbitService.ListLimits:input_type -> orbit.api.v1.ListLimitsRequest
-	203, // 182: orbit.api.v1.OrbitService.GetLimit:input_type -> orbit.api.v1.GetLimitRequest
-	207, // 183: orbit.api.v1.OrbitService.DeleteLimit:input_type -> orbit.api.v1.DeleteLimitRequest
-	210, // 184: orbit.api.v1.OrbitService.SignalByKey:input_type -> orbit.api.v1.SignalByKeyRequest
-	212, // 185: orbit.api.v1.OrbitService.ListKeyedSignals:input_type -> orbit.api.v1.ListKeyedSignalsRequest
-	216, // 186: orbit.api.v1.OrbitService.DeleteKeyedSignals:input_type -> orbit.api.v1.DeleteKeyedSignalsRequest
-	218, // 187: orbit.api.v1.OrbitService.CompleteDeferred:input_type -> orbit.api.v1.CompleteDeferredRequest
-	219, // 188: orbit.api.v1.OrbitService.FailDeferred:input_type -> orbit.api.v1.FailDeferredRequest
-	221, // 189: orbit.api.v1.OrbitService.StreamExecution:input_type -> orbit.api.v1.StreamExecutionRequest
-	226, // 190: orbit.api.v1.OrbitService.CreateWebhook:input_type -> orbit.api.v1.CreateWebhookRequest
-	227, // 191: orbit.api.v1.OrbitService.ListWebhooks:input_type -> orbit.api.v1.ListWebhooksRequest
-	229, // 192: orbit.api.v1.OrbitService.GetWebhook:input_type -> orbit.api.v1.GetWebhookRequest
-	230, // 193: orbit.api.v1.OrbitService.UpdateWebhook:input_type -> orbit.api.v1.UpdateWebhookRequest
-	231, // 194: orbit.api.v1.OrbitService.RotateWebhookSecret:input_type -> orbit.api.v1.RotateWebhookSecretRequest
-	232, // 195: orbit.api.v1.OrbitService.DeleteWebhook:input_type -> orbit.api.v1.DeleteWebhookRequest
-	234, // 196: orbit.api.v1.OrbitService.ListWebhookDeliveries:input_type -> orbit.api.v1.ListWebhookDeliveriesRequest
-	0,   // 197: orbit.api.v1.PayloadService.GetInput:input_type -> orbit.api.v1.GetPayloadRequest
-	0,   // 198: orbit.api.v1.PayloadService.GetOutput:input_type -> orbit.api.v1.GetPayloadRequest
-	3,   // 199: orbit.api.v1.OrbitService.RegisterWorkflows:output_type -> orbit.api.v1.RegisterWorkflowsResponse
-	6,   // 200: orbit.api.v1.OrbitService.ListWorkflows:output_type -> orbit.api.v1.ListWorkflowsResponse
-	9,   // 201: orbit.api.v1.OrbitService.GetWorkflow:output_type -> orbit.api.v1.GetWorkflowResponse
-	11,  // 202: orbit.api.v1.OrbitService.StartExecution:output_type -> orbit.api.v1.StartExecutionResponse
-	13,  // 203: orbit.api.v1.OrbitService.ListExecutions:output_type -> orbit.api.v1.ListExecutionsResponse
-	18,  // 204: orbit.api.v1.OrbitService.GetExecution:output_type -> orbit.api.v1.ExecutionState
-	20,  // 205: orbit.api.v1.OrbitService.GetHistory:output_type -> orbit.api.v1.GetHistoryResponse
-	18,  // 206: orbit.api.v1.OrbitService.WaitExecution:output_type -> orbit.api.v1.ExecutionState
-	18,  // 207: orbit.api.v1.OrbitService.CancelExecution:output_type -> orbit.api.v1.ExecutionState
-	25,  // 208: orbit.api.v1.OrbitService.SignalExecution:output_type -> orbit.api.v1.SignalExecutionResponse
-	27,  // 209: orbit.api.v1.OrbitService.WaitReply:output_type -> orbit.api.v1.WaitReplyResponse
-	29,  // 210: orbit.api.v1.OrbitService.QueryExecution:output_type -> orbit.api.v1.QueryExecutionResponse
-	18,  // 211: orbit.api.v1.OrbitService.PauseExecution:output_type -> orbit.api.v1.ExecutionState
-	18,  // 212: orbit.api.v1.OrbitService.ResumeExecution:output_type -> orbit.api.v1.ExecutionState
-	18,  // 213: orbit.api.v1.OrbitService.RedriveExecution:output_type -> orbit.api.v1.ExecutionState
-	34,  // 214: orbit.api.v1.OrbitService.DeleteExecution:output_type -> orbit.api.v1.DeleteExecutionResponse
-	37,  // 215: orbit.api.v1.OrbitService.StartBatch:output_type -> orbit.api.v1.StartBatchResponse
-	42,  // 216: orbit.api.v1.OrbitService.GetBatch:output_type -> orbit.api.v1.Batch
-	42,  // 217: orbit.api.v1.OrbitService.StopBatch:output_type -> orbit.api.v1.Batch
-	45,  // 218: orbit.api.v1.OrbitService.GetCluster:output_type -> orbit.api.v1.Cluster
-	49,  // 219: orbit.api.v1.OrbitService.GetClusterPlan:output_type -> orbit.api.v1.ClusterPlan
-	54,  // 220: orbit.api.v1.OrbitService.GetClusterPlacement:output_type -> orbit.api.v1.ClusterPlacement
-	54,  // 221: orbit.api.v1.OrbitService.SetClusterReplicas:output_type -> orbit.api.v1.ClusterPlacement
-	59,  // 222: orbit.api.v1.OrbitService.TransferLeadership:output_type -> orbit.api.v1.TransferLeadershipResponse
-	45,  // 223: orbit.api.v1.OrbitService.LeaveCluster:output_type -> orbit.api.v1.Cluster
-	61,  // 224: orbit.api.v1.OrbitService.RaiseCluster:output_type -> orbit.api.v1.RaiseClusterResponse
-	64,  // 225: orbit.api.v1.OrbitService.DrainNode:output_type -> orbit.api.v1.DrainNodeResponse
-	66,  // 226: orbit.api.v1.OrbitService.CheckCluster:output_type -> orbit.api.v1.CheckReport
-	72,  // 227: orbit.api.v1.OrbitService.StartErasure:output_type -> orbit.api.v1.Erasure
-	72,  // 228: orbit.api.v1.OrbitService.GetErasure:output_type -> orbit.api.v1.Erasure
-	75,  // 229: orbit.api.v1.OrbitService.GetUsage:output_type -> orbit.api.v1.Usage
-	78,  // 230: orbit.api.v1.OrbitService.CountExecutions:output_type -> orbit.api.v1.CountExecutionsResponse
-	80,  // 231: orbit.api.v1.OrbitService.ListUnits:output_type -> orbit.api.v1.ListUnitsResponse
-	82,  // 232: orbit.api.v1.OrbitService.ListRuns:output_type -> orbit.api.v1.ListRunsResponse
-	85,  // 233: orbit.api.v1.OrbitService.ListWorkers:output_type -> orbit.api.v1.ListWorkersResponse
-	88,  // 234: orbit.api.v1.OrbitService.DrainWorker:output_type -> orbit.api.v1.DrainWorkerResponse
-	91,  // 235: orbit.api.v1.OrbitService.ListQueues:output_type -> orbit.api.v1.ListQueuesResponse
-	94,  // 236: orbit.api.v1.OrbitService.InitCluster:output_type -> orbit.api.v1.InitClusterResponse
-	96,  // 237: orbit.api.v1.OrbitService.JoinCluster:output_type -> orbit.api.v1.JoinClusterResponse
-	98,  // 238: orbit.api.v1.OrbitService.SetLogLevel:output_type -> orbit.api.v1.SetLogLevelResponse
-	100, // 239: orbit.api.v1.OrbitService.GetMetrics:output_type -> orbit.api.v1.GetMetricsResponse
-	102, // 240: orbit.api.v1.OrbitService.CreateBackup:output_type -> orbit.api.v1.Backup
-	104, // 241: orbit.api.v1.OrbitService.ListBackups:output_type -> orbit.api.v1.ListBackupsResponse
-	102, // 242: orbit.api.v1.OrbitService.GetBackup:output_type -> orbit.api.v1.Backup
-	107, // 243: orbit.api.v1.OrbitService.VerifyBackup:output_type -> orbit.api.v1.VerifyBackupResponse
-	109, // 244: orbit.api.v1.OrbitService.PruneBackups:output_type -> orbit.api.v1.PruneBackupsResponse
-	112, // 245: orbit.api.v1.OrbitService.RestoreCluster:output_type -> orbit.api.v1.Restore
-	112, // 246: orbit.api.v1.OrbitService.GetRestore:output_type -> orbit.api.v1.Restore
-	114, // 247: orbit.api.v1.OrbitService.ResumeCluster:output_type -> orbit.api.v1.ResumeClusterResponse
-	117, // 248: orbit.api.v1.OrbitService.CreateSchedule:output_type -> orbit.api.v1.Schedule
-	121, // 249: orbit.api.v1.OrbitService.ListSchedules:output_type -> orbit.api.v1.ListSchedulesResponse
-	117, // 250: orbit.api.v1.OrbitService.GetSchedule:output_type -> orbit.api.v1.Schedule
-	117, // 251: orbit.api.v1.OrbitService.UpdateSchedule:output_type -> orbit.api.v1.Schedule
-	125, // 252: orbit.api.v1.OrbitService.DeleteSchedule:output_type -> orbit.api.v1.DeleteScheduleResponse
-	117, // 253: orbit.api.v1.OrbitService.PauseSchedule:output_type -> orbit.api.v1.Schedule
-	117, // 254: orbit.api.v1.OrbitService.ResumeSchedule:output_type -> orbit.api.v1.Schedule
-	129, // 255: orbit.api.v1.OrbitService.TriggerSchedule:output_type -> orbit.api.v1.TriggerScheduleResponse
-	131, // 256: orbit.api.v1.OrbitService.BackfillSchedule:output_type -> orbit.api.v1.BackfillScheduleResponse
-	133, // 257: orbit.api.v1.OrbitService.PreviewSchedule:output_type -> orbit.api.v1.PreviewScheduleResponse
-	135, // 258: orbit.api.v1.OrbitService.ListProblems:output_type -> orbit.api.v1.ListProblemsResponse
-	143, // 259: orbit.api.v1.OrbitService.ListBatches:output_type -> orbit.api.v1.ListBatchesResponse
-	145, // 260: orbit.api.v1.OrbitService.ExplainExecution:output_type -> orbit.api.v1.Explanation
-	153, // 261: orbit.api.v1.OrbitService.SearchUnits:output_type -> orbit.api.v1.SearchUnitsResponse
-	155, // 262: orbit.api.v1.OrbitService.GetUnit:output_type -> orbit.api.v1.Unit
-	157, // 263: orbit.api.v1.OrbitService.EvaluateExpression:output_type -> orbit.api.v1.EvaluateExpressionResponse
-	159, // 264: orbit.api.v1.OrbitService.CountSteps:output_type -> orbit.api.v1.CountStepsResponse
-	162, // 265: orbit.api.v1.OrbitService.GetActivity:output_type -> orbit.api.v1.GetActivityResponse
-	166, // 266: orbit.api.v1.OrbitService.ListPins:output_type -> orbit.api.v1.ListPinsResponse
-	169, // 267: orbit.api.v1.OrbitService.GetCaller:output_type -> orbit.api.v1.Caller
-	172, // 268: orbit.api.v1.OrbitService.MigrateExecution:output_type -> orbit.api.v1.MigrateExecutionResponse
-	175, // 269: orbit.api.v1.OrbitService.CheckMigration:output_type -> orbit.api.v1.CheckMigrationResponse
-	178, // 270: orbit.api.v1.OrbitService.RerunExecution:output_type -> orbit.api.v1.RerunExecutionResponse
-	181, // 271: orbit.api.v1.OrbitService.PreviewCommand:output_type -> orbit.api.v1.PreviewCommandResponse
-	184, // 272: orbit.api.v1.OrbitService.WithdrawWorkflow:output_type -> orbit.api.v1.WithdrawWorkflowResponse
-	186, // 273: orbit.api.v1.OrbitService.ReinstateWorkflow:output_type -> orbit.api.v1.ReinstateWorkflowResponse
-	188, // 274: orbit.api.v1.OrbitService.DiffWorkflow:output_type -> orbit.api.v1.DiffWorkflowResponse
-	192, // 275: orbit.api.v1.OrbitService.BacktestWorkflow:output_type -> orbit.api.v1.BacktestWorkflowResponse
-	200, // 276: orbit.api.v1.OrbitService.SetLimit:output_type -> orbit.api.v1.SetLimitResponse
-	202, // 277: orbit.api.v1.OrbitService.ListLimits:output_type -> orbit.api.v1.ListLimitsResponse
-	204, // 278: orbit.api.v1.OrbitService.GetLimit:output_type -> orbit.api.v1.GetLimitResponse
-	208, // 279: orbit.api.v1.OrbitService.DeleteLimit:output_type -> orbit.api.v1.DeleteLimitResponse
-	211, // 280: orbit.api.v1.OrbitService.SignalByKey:output_type -> orbit.api.v1.SignalByKeyResponse
-	213, // 281: orbit.api.v1.OrbitService.ListKeyedSignals:output_type -> orbit.api.v1.ListKeyedSignalsResponse
-	217, // 282: orbit.api.v1.OrbitService.DeleteKeyedSignals:output_type -> orbit.api.v1.DeleteKeyedSignalsResponse
-	220, // 283: orbit.api.v1.OrbitService.CompleteDeferred:output_type -> orbit.api.v1.DeferredResultResponse
-	220, // 284: orbit.api.v1.OrbitService.FailDeferred:output_type -> orbit.api.v1.DeferredResultResponse
-	222, // 285: orbit.api.v1.OrbitService.StreamExecution:output_type -> orbit.api.v1.ExecutionUpdate
-	225, // 286: orbit.api.v1.OrbitService.CreateWebhook:output_type -> orbit.api.v1.Webhook
-	228, // 287: orbit.api.v1.OrbitService.ListWebhooks:output_type -> orbit.api.v1.ListWebhooksResponse
-	225, // 288: orbit.api.v1.OrbitService.GetWebhook:output_type -> orbit.api.v1.Webhook
-	225, // 289: orbit.api.v1.OrbitService.UpdateWebhook:output_type -> orbit.api.v1.Webhook
-	225, // 290: orbit.api.v1.OrbitService.RotateWebhookSecret:output_type -> orbit.api.v1.Webhook
-	233, // 291: orbit.api.v1.OrbitService.DeleteWebhook:output_type -> orbit.api.v1.DeleteWebhookResponse
-	235, // 292: orbit.api.v1.OrbitService.ListWebhookDeliveries:output_type -> orbit.api.v1.ListWebhookDeliveriesResponse
-	1,   // 293: orbit.api.v1.PayloadService.GetInput:output_type -> orbit.api.v1.GetPayloadResponse
-	1,   // 294: orbit.api.v1.PayloadService.GetOutput:output_type -> orbit.api.v1.GetPayloadResponse
-	199, // [199:295] is the sub-list for method output_type
-	103, // [103:199] is the sub-list for method input_type
-	103, // [103:103] is the sub-list for extension type_name
-	103, // [103:103] is the sub-list for extension extendee
-	0,   // [0:103] is the sub-list for field type_name
+	40,  // 15: orbit.api.v1.BatchPrediction.needs_consent:type_name -> orbit.api.v1.PredictedConsent
+	44,  // 16: orbit.api.v1.Batch.errors:type_name -> orbit.api.v1.BatchFault
+	47,  // 17: orbit.api.v1.Cluster.nodes:type_name -> orbit.api.v1.ClusterNode
+	48,  // 18: orbit.api.v1.ClusterNode.condition:type_name -> orbit.api.v1.NodeCondition
+	51,  // 19: orbit.api.v1.ClusterPlan.moves:type_name -> orbit.api.v1.PlannedMove
+	52,  // 20: orbit.api.v1.ClusterPlan.held:type_name -> orbit.api.v1.HeldLeadership
+	56,  // 21: orbit.api.v1.ClusterPlacement.nodes:type_name -> orbit.api.v1.NodePlacement
+	57,  // 22: orbit.api.v1.ClusterPlacement.shards:type_name -> orbit.api.v1.ShardReplicas
+	58,  // 23: orbit.api.v1.ShardReplicas.replicas:type_name -> orbit.api.v1.ShardReplica
+	68,  // 24: orbit.api.v1.CheckReport.shards:type_name -> orbit.api.v1.ShardCheck
+	69,  // 25: orbit.api.v1.ShardCheck.findings:type_name -> orbit.api.v1.Finding
+	70,  // 26: orbit.api.v1.ShardCheck.replicas:type_name -> orbit.api.v1.ReplicaCheck
+	74,  // 27: orbit.api.v1.Erasure.nodes:type_name -> orbit.api.v1.NodeErasure
+	77,  // 28: orbit.api.v1.Usage.workflows:type_name -> orbit.api.v1.WorkflowUsage
+	35,  // 29: orbit.api.v1.CountExecutionsRequest.filter:type_name -> orbit.api.v1.ExecutionFilter
+	142, // 30: orbit.api.v1.CountExecutionsResponse.groups:type_name -> orbit.api.v1.ExecutionCount
+	84,  // 31: orbit.api.v1.ListRunsResponse.runs:type_name -> orbit.api.v1.RunSummary
+	87,  // 32: orbit.api.v1.ListWorkersResponse.workers:type_name -> orbit.api.v1.WorkerSummary
+	90,  // 33: orbit.api.v1.WorkerSummary.contracts:type_name -> orbit.api.v1.WorkerContract
+	93,  // 34: orbit.api.v1.ListQueuesResponse.queues:type_name -> orbit.api.v1.QueueSummary
+	103, // 35: orbit.api.v1.ListBackupsResponse.backups:type_name -> orbit.api.v1.Backup
+	115, // 36: orbit.api.v1.Restore.resume:type_name -> orbit.api.v1.ResumeClusterResponse
+	116, // 37: orbit.api.v1.ResumeClusterResponse.overdue_timers:type_name -> orbit.api.v1.PendingWork
+	116, // 38: orbit.api.v1.ResumeClusterResponse.overdue_timeouts:type_name -> orbit.api.v1.PendingWork
+	116, // 39: orbit.api.v1.ResumeClusterResponse.tasks_in_flight:type_name -> orbit.api.v1.PendingWork
+	116, // 40: orbit.api.v1.ResumeClusterResponse.overdue_schedules:type_name -> orbit.api.v1.PendingWork
+	119, // 41: orbit.api.v1.Schedule.backlog:type_name -> orbit.api.v1.ScheduleBacklog
+	120, // 42: orbit.api.v1.Schedule.recent:type_name -> orbit.api.v1.ScheduleOccurrence
+	118, // 43: orbit.api.v1.ListSchedulesResponse.schedules:type_name -> orbit.api.v1.Schedule
+	140, // 44: orbit.api.v1.ListProblemsResponse.groups:type_name -> orbit.api.v1.ProblemGroup
+	138, // 45: orbit.api.v1.ListProblemsResponse.other_stalls:type_name -> orbit.api.v1.StalledWork
+	137, // 46: orbit.api.v1.ListProblemsResponse.limit_backlogs:type_name -> orbit.api.v1.LimitBacklog
+	141, // 47: orbit.api.v1.ProblemGroup.causes:type_name -> orbit.api.v1.ProblemCause
+	139, // 48: orbit.api.v1.ProblemCause.problem:type_name -> orbit.api.v1.Problem
+	43,  // 49: orbit.api.v1.ListBatchesResponse.batches:type_name -> orbit.api.v1.Batch
+	14,  // 50: orbit.api.v1.Explanation.summary:type_name -> orbit.api.v1.ExecutionSummary
+	150, // 51: orbit.api.v1.Explanation.units:type_name -> orbit.api.v1.UnitSummary
+	147, // 52: orbit.api.v1.Explanation.root_cause:type_name -> orbit.api.v1.RootCause
+	148, // 53: orbit.api.v1.Explanation.steps:type_name -> orbit.api.v1.StepSummary
+	16,  // 54: orbit.api.v1.Explanation.internal_error:type_name -> orbit.api.v1.Error
+	171, // 55: orbit.api.v1.Explanation.annotations:type_name -> orbit.api.v1.Annotation
+	210, // 56: orbit.api.v1.Explanation.limit:type_name -> orbit.api.v1.LimitWait
+	149, // 57: orbit.api.v1.StepSummary.counts:type_name -> orbit.api.v1.StatusCount
+	150, // 58: orbit.api.v1.StepSummary.unit:type_name -> orbit.api.v1.UnitSummary
+	16,  // 59: orbit.api.v1.UnitSummary.error:type_name -> orbit.api.v1.Error
+	151, // 60: orbit.api.v1.UnitSummary.wait:type_name -> orbit.api.v1.Wait
+	152, // 61: orbit.api.v1.Wait.unmatched:type_name -> orbit.api.v1.BufferedSignal
+	210, // 62: orbit.api.v1.Wait.limit:type_name -> orbit.api.v1.LimitWait
+	150, // 63: orbit.api.v1.SearchUnitsResponse.units:type_name -> orbit.api.v1.UnitSummary
+	150, // 64: orbit.api.v1.Unit.summary:type_name -> orbit.api.v1.UnitSummary
+	161, // 65: orbit.api.v1.CountStepsResponse.steps:type_name -> orbit.api.v1.StepCount
+	164, // 66: orbit.api.v1.GetActivityResponse.intervals:type_name -> orbit.api.v1.ActivityInterval
+	165, // 67: orbit.api.v1.GetActivityResponse.deployments:type_name -> orbit.api.v1.Deployment
+	168, // 68: orbit.api.v1.ListPinsResponse.pins:type_name -> orbit.api.v1.ChildPin
+	174, // 69: orbit.api.v1.MigrateExecutionResponse.obstacles:type_name -> orbit.api.v1.MigrationFinding
+	174, // 70: orbit.api.v1.MigrateExecutionResponse.warnings:type_name -> orbit.api.v1.MigrationFinding
+	183, // 71: orbit.api.v1.MigrateExecutionResponse.effects:type_name -> orbit.api.v1.Effect
+	35,  // 72: orbit.api.v1.CheckMigrationRequest.filter:type_name -> orbit.api.v1.ExecutionFilter
+	177, // 73: orbit.api.v1.CheckMigrationResponse.obstacles:type_name -> orbit.api.v1.FindingGroup
+	177, // 74: orbit.api.v1.CheckMigrationResponse.warnings:type_name -> orbit.api.v1.FindingGroup
+	180, // 75: orbit.api.v1.RerunExecutionResponse.repeats:type_name -> orbit.api.v1.RepeatedWork
+	238, // 76: orbit.api.v1.RerunExecutionResponse.if_succeeds:type_name -> orbit.api.v1.ForecastChange
+	238, // 77: orbit.api.v1.RerunExecutionResponse.if_fails:type_name -> orbit.api.v1.ForecastChange
+	183, // 78: orbit.api.v1.PreviewCommandResponse.effects:type_name -> orbit.api.v1.Effect
+	180, // 79: orbit.api.v1.PreviewCommandResponse.repeats:type_name -> orbit.api.v1.RepeatedWork
+	238, // 80: orbit.api.v1.PreviewCommandResponse.if_succeeds:type_name -> orbit.api.v1.ForecastChange
+	238, // 81: orbit.api.v1.PreviewCommandResponse.if_fails:type_name -> orbit.api.v1.ForecastChange
+	190, // 82: orbit.api.v1.DiffWorkflowResponse.from:type_name -> orbit.api.v1.ComparedVersion
+	190, // 83: orbit.api.v1.DiffWorkflowResponse.to:type_name -> orbit.api.v1.ComparedVersion
+	191, // 84: orbit.api.v1.DiffWorkflowResponse.changes:type_name -> orbit.api.v1.DefinitionChange
+	35,  // 85: orbit.api.v1.BacktestWorkflowRequest.filter:type_name -> orbit.api.v1.ExecutionFilter
+	194, // 86: orbit.api.v1.BacktestWorkflowResponse.groups:type_name -> orbit.api.v1.BacktestGroup
+	195, // 87: orbit.api.v1.BacktestGroup.examples:type_name -> orbit.api.v1.BacktestExample
+	249, // 88: orbit.api.v1.LimitSettings.overrides:type_name -> orbit.api.v1.LimitSettings.OverridesEntry
+	196, // 89: orbit.api.v1.Limit.settings:type_name -> orbit.api.v1.LimitSettings
+	199, // 90: orbit.api.v1.Limit.usage:type_name -> orbit.api.v1.LimitUsage
+	196, // 91: orbit.api.v1.SetLimitRequest.settings:type_name -> orbit.api.v1.LimitSettings
+	198, // 92: orbit.api.v1.SetLimitResponse.limit:type_name -> orbit.api.v1.Limit
+	198, // 93: orbit.api.v1.ListLimitsResponse.limits:type_name -> orbit.api.v1.Limit
+	198, // 94: orbit.api.v1.GetLimitResponse.limit:type_name -> orbit.api.v1.Limit
+	206, // 95: orbit.api.v1.GetLimitResponse.keys:type_name -> orbit.api.v1.LimitKey
+	207, // 96: orbit.api.v1.LimitKey.holders:type_name -> orbit.api.v1.Permit
+	207, // 97: orbit.api.v1.LimitKey.waiters:type_name -> orbit.api.v1.Permit
+	206, // 98: orbit.api.v1.LimitWait.usage:type_name -> orbit.api.v1.LimitKey
+	215, // 99: orbit.api.v1.ListKeyedSignalsResponse.signals:type_name -> orbit.api.v1.KeyedSignal
+	216, // 100: orbit.api.v1.ListKeyedSignalsResponse.waits:type_name -> orbit.api.v1.KeyedWait
+	225, // 101: orbit.api.v1.WebhookSettings.hmac:type_name -> orbit.api.v1.HmacSettings
+	224, // 102: orbit.api.v1.Webhook.settings:type_name -> orbit.api.v1.WebhookSettings
+	224, // 103: orbit.api.v1.CreateWebhookRequest.settings:type_name -> orbit.api.v1.WebhookSettings
+	226, // 104: orbit.api.v1.ListWebhooksResponse.webhooks:type_name -> orbit.api.v1.Webhook
+	224, // 105: orbit.api.v1.UpdateWebhookRequest.settings:type_name -> orbit.api.v1.WebhookSettings
+	237, // 106: orbit.api.v1.ListWebhookDeliveriesResponse.deliveries:type_name -> orbit.api.v1.WebhookDelivery
+	241, // 107: orbit.api.v1.GetEffectsResponse.ledgers:type_name -> orbit.api.v1.RunLedger
+	242, // 108: orbit.api.v1.RunLedger.effects:type_name -> orbit.api.v1.LedgerEffect
+	243, // 109: orbit.api.v1.RunLedger.signals:type_name -> orbit.api.v1.LedgerSignal
+	244, // 110: orbit.api.v1.RunLedger.open_items:type_name -> orbit.api.v1.LedgerItem
+	244, // 111: orbit.api.v1.RunLedger.closed_items:type_name -> orbit.api.v1.LedgerItem
+	197, // 112: orbit.api.v1.LimitSettings.OverridesEntry.value:type_name -> orbit.api.v1.LimitOverride
+	2,   // 113: orbit.api.v1.OrbitService.RegisterWorkflows:input_type -> orbit.api.v1.RegisterWorkflowsRequest
+	5,   // 114: orbit.api.v1.OrbitService.ListWorkflows:input_type -> orbit.api.v1.ListWorkflowsRequest
+	8,   // 115: orbit.api.v1.OrbitService.GetWorkflow:input_type -> orbit.api.v1.GetWorkflowRequest
+	10,  // 116: orbit.api.v1.OrbitService.StartExecution:input_type -> orbit.api.v1.StartExecutionRequest
+	12,  // 117: orbit.api.v1.OrbitService.ListExecutions:input_type -> orbit.api.v1.ListExecutionsRequest
+	17,  // 118: orbit.api.v1.OrbitService.GetExecution:input_type -> orbit.api.v1.GetExecutionRequest
+	19,  // 119: orbit.api.v1.OrbitService.GetHistory:input_type -> orbit.api.v1.GetHistoryRequest
+	21,  // 120: orbit.api.v1.OrbitService.WaitExecution:input_type -> orbit.api.v1.WaitExecutionRequest
+	22,  // 121: orbit.api.v1.OrbitService.CancelExecution:input_type -> orbit.api.v1.CancelExecutionRequest
+	23,  // 122: orbit.api.v1.OrbitService.SignalExecution:input_type -> orbit.api.v1.SignalExecutionRequest
+	26,  // 123: orbit.api.v1.OrbitService.WaitReply:input_type -> orbit.api.v1.WaitReplyRequest
+	28,  // 124: orbit.api.v1.OrbitService.QueryExecution:input_type -> orbit.api.v1.QueryExecutionRequest
+	30,  // 125: orbit.api.v1.OrbitService.PauseExecution:input_type -> orbit.api.v1.PauseExecutionRequest
+	31,  // 126: orbit.api.v1.OrbitService.ResumeExecution:input_type -> orbit.api.v1.ResumeExecutionRequest
+	32,  // 127: orbit.api.v1.OrbitService.RedriveExecution:input_type -> orbit.api.v1.RedriveExecutionRequest
+	33,  // 128: orbit.api.v1.OrbitService.DeleteExecution:input_type -> orbit.api.v1.DeleteExecutionRequest
+	36,  // 129: orbit.api.v1.OrbitService.StartBatch:input_type -> orbit.api.v1.StartBatchRequest
+	41,  // 130: orbit.api.v1.OrbitService.GetBatch:input_type -> orbit.api.v1.GetBatchRequest
+	42,  // 131: orbit.api.v1.OrbitService.StopBatch:input_type -> orbit.api.v1.StopBatchRequest
+	45,  // 132: orbit.api.v1.OrbitService.GetCluster:input_type -> orbit.api.v1.GetClusterRequest
+	49,  // 133: orbit.api.v1.OrbitService.GetClusterPlan:input_type -> orbit.api.v1.GetClusterPlanRequest
+	53,  // 134: orbit.api.v1.OrbitService.GetClusterPlacement:input_type -> orbit.api.v1.GetClusterPlacementRequest
+	54,  // 135: orbit.api.v1.OrbitService.SetClusterReplicas:input_type -> orbit.api.v1.SetClusterReplicasRequest
+	59,  // 136: orbit.api.v1.OrbitService.TransferLeadership:input_type -> orbit.api.v1.TransferLeadershipRequest
+	63,  // 137: orbit.api.v1.OrbitService.LeaveCluster:input_type -> orbit.api.v1.LeaveClusterRequest
+	61,  // 138: orbit.api.v1.OrbitService.RaiseCluster:input_type -> orbit.api.v1.RaiseClusterRequest
+	64,  // 139: orbit.api.v1.OrbitService.DrainNode:input_type -> orbit.api.v1.DrainNodeRequest
+	66,  // 140: orbit.api.v1.OrbitService.CheckCluster:input_type -> orbit.api.v1.CheckClusterRequest
+	71,  // 141: orbit.api.v1.OrbitService.StartErasure:input_type -> orbit.api.v1.StartErasureRequest
+	72,  // 142: orbit.api.v1.OrbitService.GetErasure:input_type -> orbit.api.v1.GetErasureRequest
+	75,  // 143: orbit.api.v1.OrbitService.GetUsage:input_type -> orbit.api.v1.GetUsageRequest
+	78,  // 144: orbit.api.v1.OrbitService.CountExecutions:input_type -> orbit.api.v1.CountExecutionsRequest
+	80,  // 145: orbit.api.v1.OrbitService.ListUnits:input_type -> orbit.api.v1.ListUnitsRequest
+	82,  // 146: orbit.api.v1.OrbitService.ListRuns:input_type -> orbit.api.v1.ListRunsRequest
+	85,  // 147: orbit.api.v1.OrbitService.ListWorkers:input_type -> orbit.api.v1.ListWorkersRequest
+	88,  // 148: orbit.api.v1.OrbitService.DrainWorker:input_type -> orbit.api.v1.DrainWorkerRequest
+	91,  // 149: orbit.api.v1.OrbitService.ListQueues:input_type -> orbit.api.v1.ListQueuesRequest
+	94,  // 150: orbit.api.v1.OrbitService.InitCluster:input_type -> orbit.api.v1.InitClusterRequest
+	96,  // 151: orbit.api.v1.OrbitService.JoinCluster:input_type -> orbit.api.v1.JoinClusterRequest
+	98,  // 152: orbit.api.v1.OrbitService.SetLogLevel:input_type -> orbit.api.v1.SetLogLevelRequest
+	100, // 153: orbit.api.v1.OrbitService.GetMetrics:input_type -> orbit.api.v1.GetMetricsRequest
+	102, // 154: orbit.api.v1.OrbitService.CreateBackup:input_type -> orbit.api.v1.CreateBackupRequest
+	104, // 155: orbit.api.v1.OrbitService.ListBackups:input_type -> orbit.api.v1.ListBackupsRequest
+	106, // 156: orbit.api.v1.OrbitService.GetBackup:input_type -> orbit.api.v1.GetBackupRequest
+	107, // 157: orbit.api.v1.OrbitService.VerifyBackup:input_type -> orbit.api.v1.VerifyBackupRequest
+	109, // 158: orbit.api.v1.OrbitService.PruneBackups:input_type -> orbit.api.v1.PruneBackupsRequest
+	111, // 159: orbit.api.v1.OrbitService.RestoreCluster:input_type -> orbit.api.v1.RestoreClusterRequest
+	112, // 160: orbit.api.v1.OrbitService.GetRestore:input_type -> orbit.api.v1.GetRestoreRequest
+	114, // 161: orbit.api.v1.OrbitService.ResumeCluster:input_type -> orbit.api.v1.ResumeClusterRequest
+	117, // 162: orbit.api.v1.OrbitService.CreateSchedule:input_type -> orbit.api.v1.CreateScheduleRequest
+	121, // 163: orbit.api.v1.OrbitService.ListSchedules:input_type -> orbit.api.v1.ListSchedulesRequest
+	123, // 164: orbit.api.v1.OrbitService.GetSchedule:input_type -> orbit.api.v1.GetScheduleRequest
+	124, // 165: orbit.api.v1.OrbitService.UpdateSchedule:input_type -> orbit.api.v1.UpdateScheduleRequest
+	125, // 166: orbit.api.v1.OrbitService.DeleteSchedule:input_type -> orbit.api.v1.DeleteScheduleRequest
+	127, // 167: orbit.api.v1.OrbitService.PauseSchedule:input_type -> orbit.api.v1.PauseScheduleRequest
+	128, // 168: orbit.api.v1.OrbitService.ResumeSchedule:input_type -> orbit.api.v1.ResumeScheduleRequest
+	129, // 169: orbit.api.v1.OrbitService.TriggerSchedule:input_type -> orbit.api.v1.TriggerScheduleRequest
+	131, // 170: orbit.api.v1.OrbitService.BackfillSchedule:input_type -> orbit.api.v1.BackfillScheduleRequest
+	133, // 171: orbit.api.v1.OrbitService.PreviewSchedule:input_type -> orbit.api.v1.PreviewScheduleRequest
+	135, // 172: orbit.api.v1.OrbitService.ListProblems:input_type -> orbit.api.v1.ListProblemsRequest
+	143, // 173: orbit.api.v1.OrbitService.ListBatches:input_type -> orbit.api.v1.ListBatchesRequest
+	145, // 174: orbit.api.v1.OrbitService.ExplainExecution:input_type -> orbit.api.v1.ExplainExecutionRequest
+	153, // 175: orbit.api.v1.OrbitService.SearchUnits:input_type -> orbit.api.v1.SearchUnitsRequest
+	155, // 176: orbit.api.v1.OrbitService.GetUnit:input_type -> orbit.api.v1.GetUnitRequest
+	157, // 177: orbit.api.v1.OrbitService.EvaluateExpression:input_type -> orbit.api.v1.EvaluateExpressionRequest
+	159, // 178: orbit.api.v1.OrbitService.CountSteps:input_type -> orbit.api.v1.CountStepsRequest
+	162, // 179: orbit.api.v1.OrbitService.GetActivity:input_type -> orbit.api.v1.GetActivityRequest
+	166, // 180: orbit.api.v1.OrbitService.ListPins:input_type -> orbit.api.v1.ListPinsRequest
+	169, // 181: orbit.api.v1.OrbitService.GetCaller:input_type -> orbit.api.v1.GetCallerRequest
+	172, // 182: orbit.api.v1.OrbitService.MigrateExecution:input_type -> orbit.api.v1.MigrateExecutionRequest
+	175, // 183: orbit.api.v1.OrbitService.CheckMigration:input_type -> orbit.api.v1.CheckMigrationRequest
+	178, // 184: orbit.api.v1.OrbitService.RerunExecution:input_type -> orbit.api.v1.RerunExecutionRequest
+	181, // 185: orbit.api.v1.OrbitService.PreviewCommand:input_type -> orbit.api.v1.PreviewCommandRequest
+	239, // 186: orbit.api.v1.OrbitService.GetEffects:input_type -> orbit.api.v1.GetEffectsRequest
+	245, // 187: orbit.api.v1.OrbitService.SettleItems:input_type -> orbit.api.v1.SettleItemsRequest
+	184, // 188: orbit.api.v1.OrbitService.WithdrawWorkflow:input_type -> orbit.api.v1.WithdrawWorkflowRequest
+	186, // 189: orbit.api.v1.OrbitService.ReinstateWorkflow:input_type -> orbit.api.v1.ReinstateWorkflowRequest
+	188, // 190: orbit.api.v1.OrbitService.DiffWorkflow:input_type -> orbit.api.v1.DiffWorkflowRequest
+	192, // 191: orbit.api.v1.OrbitService.BacktestWorkflow:input_type -> orbit.api.v1.BacktestWorkflowRequest
+	200, // 192: orbit.api.v1.OrbitService.SetLimit:input_type -> orbit.api.v1.SetLimitRequest
+	202, // 193: orbit.api.v1.OrbitService.ListLimits:input_type -> orbit.api.v1.ListLimitsRequest
+	204, // 194: orbit.api.v1.OrbitService.GetLimit:input_type -> orbit.api.v1.GetLimitRequest
+	208, // 195: orbit.api.v1.OrbitService.DeleteLimit:input_type -> orbit.api.v1.DeleteLimitRequest
+	211, // 196: orbit.api.v1.OrbitService.SignalByKey:input_type -> orbit.api.v1.SignalByKeyRequest
+	213, // 197: orbit.api.v1.OrbitService.ListKeyedSignals:input_type -> orbit.api.v1.ListKeyedSignalsRequest
+	217, // 198: orbit.api.v1.OrbitService.DeleteKeyedSignals:input_type -> orbit.api.v1.DeleteKeyedSignalsRequest
+	219, // 199: orbit.api.v1.OrbitService.CompleteDeferred:input_type -> orbit.api.v1.CompleteDeferredRequest
+	220, // 200: orbit.api.v1.OrbitService.FailDeferred:input_type -> orbit.api.v1.FailDeferredRequest
+	222, // 201: orbit.api.v1.OrbitService.StreamExecution:input_type -> orbit.api.v1.StreamExecutionRequest
+	227, // 202: orbit.api.v1.OrbitService.CreateWebhook:input_type -> orbit.api.v1.CreateWebhookRequest
+	228, // 203: orbit.api.v1.OrbitService.ListWebhooks:input_type -> orbit.api.v1.ListWebhooksRequest
+	230, // 204: orbit.api.v1.OrbitService.GetWebhook:input_type -> orbit.api.v1.GetWebhookRequest
+	231, // 205: orbit.api.v1.OrbitService.UpdateWebhook:input_type -> orbit.api.v1.UpdateWebhookRequest
+	232, // 206: orbit.api.v1.OrbitService.RotateWebhookSecret:input_type -> orbit.api.v1.RotateWebhookSecretRequest
+	233, // 207: orbit.api.v1.OrbitService.DeleteWebhook:input_type -> orbit.api.v1.DeleteWebhookRequest
+	235, // 208: orbit.api.v1.OrbitService.ListWebhookDeliveries:input_type -> orbit.api.v1.ListWebhookDeliveriesRequest
+	0,   // 209: orbit.api.v1.PayloadService.GetInput:input_type -> orbit.api.v1.GetPayloadRequest
+	0,   // 210: orbit.api.v1.PayloadService.GetOutput:input_type -> orbit.api.v1.GetPayloadRequest
+	3,   // 211: orbit.api.v1.OrbitService.RegisterWorkflows:output_type -> orbit.api.v1.RegisterWorkflowsResponse
+	6,   // 212: orbit.api.v1.OrbitService.ListWorkflows:output_type -> orbit.api.v1.ListWorkflowsResponse
+	9,   // 213: orbit.api.v1.OrbitService.GetWorkflow:output_type -> orbit.api.v1.GetWorkflowResponse
+	11,  // 214: orbit.api.v1.OrbitService.StartExecution:output_type -> orbit.api.v1.StartExecutionResponse
+	13,  // 215: orbit.api.v1.OrbitService.ListExecutions:output_type -> orbit.api.v1.ListExecutionsResponse
+	18,  // 216: orbit.api.v1.OrbitService.GetExecution:output_type -> orbit.api.v1.ExecutionState
+	20,  // 217: orbit.api.v1.OrbitService.GetHistory:output_type -> orbit.api.v1.GetHistoryResponse
+	18,  // 218: orbit.api.v1.OrbitService.WaitExecution:output_type -> orbit.api.v1.ExecutionState
+	18,  // 219: orbit.api.v1.OrbitService.CancelExecution:output_type -> orbit.api.v1.ExecutionState
+	25,  // 220: orbit.api.v1.OrbitService.SignalExecution:output_type -> orbit.api.v1.SignalExecutionResponse
+	27,  // 221: orbit.api.v1.OrbitService.WaitReply:output_type -> orbit.api.v1.WaitReplyResponse
+	29,  // 222: orbit.api.v1.OrbitService.QueryExecution:output_type -> orbit.api.v1.QueryExecutionResponse
+	18,  // 223: orbit.api.v1.OrbitService.PauseExecution:output_type -> orbit.api.v1.ExecutionState
+	18,  // 224: orbit.api.v1.OrbitService.ResumeExecution:output_type -> orbit.api.v1.ExecutionState
+	18,  // 225: orbit.api.v1.OrbitService.RedriveExecution:output_type -> orbit.api.v1.ExecutionState
+	34,  // 226: orbit.api.v1.OrbitService.DeleteExecution:output_type -> orbit.api.v1.DeleteExecutionResponse
+	37,  // 227: orbit.api.v1.OrbitService.StartBatch:output_type -> orbit.api.v1.StartBatchResponse
+	43,  // 228: orbit.api.v1.OrbitService.GetBatch:output_type -> orbit.api.v1.Batch
+	43,  // 229: orbit.api.v1.OrbitService.StopBatch:output_type -> orbit.api.v1.Batch
+	46,  // 230: orbit.api.v1.OrbitService.GetCluster:output_type -> orbit.api.v1.Cluster
+	50,  // 231: orbit.api.v1.OrbitService.GetClusterPlan:output_type -> orbit.api.v1.ClusterPlan
+	55,  // 232: orbit.api.v1.OrbitService.GetClusterPlacement:output_type -> orbit.api.v1.ClusterPlacement
+	55,  // 233: orbit.api.v1.OrbitService.SetClusterReplicas:output_type -> orbit.api.v1.ClusterPlacement
+	60,  // 234: orbit.api.v1.OrbitService.TransferLeadership:output_type -> orbit.api.v1.TransferLeadershipResponse
+	46,  // 235: orbit.api.v1.OrbitService.LeaveCluster:output_type -> orbit.api.v1.Cluster
+	62,  // 236: orbit.api.v1.OrbitService.RaiseCluster:output_type -> orbit.api.v1.RaiseClusterResponse
+	65,  // 237: orbit.api.v1.OrbitService.DrainNode:output_type -> orbit.api.v1.DrainNodeResponse
+	67,  // 238: orbit.api.v1.OrbitService.CheckCluster:output_type -> orbit.api.v1.CheckReport
+	73,  // 239: orbit.api.v1.OrbitService.StartErasure:output_type -> orbit.api.v1.Erasure
+	73,  // 240: orbit.api.v1.OrbitService.GetErasure:output_type -> orbit.api.v1.Erasure
+	76,  // 241: orbit.api.v1.OrbitService.GetUsage:output_type -> orbit.api.v1.Usage
+	79,  // 242: orbit.api.v1.OrbitService.CountExecutions:output_type -> orbit.api.v1.CountExecutionsResponse
+	81,  // 243: orbit.api.v1.OrbitService.ListUnits:output_type -> orbit.api.v1.ListUnitsResponse
+	83,  // 244: orbit.api.v1.OrbitService.ListRuns:output_type -> orbit.api.v1.ListRunsResponse
+	86,  // 245: orbit.api.v1.OrbitService.ListWorkers:output_type -> orbit.api.v1.ListWorkersResponse
+	89,  // 246: orbit.api.v1.OrbitService.DrainWorker:output_type -> orbit.api.v1.DrainWorkerResponse
+	92,  // 247: orbit.api.v1.OrbitService.ListQueues:output_type -> orbit.api.v1.ListQueuesResponse
+	95,  // 248: orbit.api.v1.OrbitService.InitCluster:output_type -> orbit.api.v1.InitClusterResponse
+	97,  // 249: orbit.api.v1.OrbitService.JoinCluster:output_type -> orbit.api.v1.JoinClusterResponse
+	99,  // 250: orbit.api.v1.OrbitService.SetLogLevel:output_type -> orbit.api.v1.SetLogLevelResponse
+	101, // 251: orbit.api.v1.OrbitService.GetMetrics:output_type -> orbit.api.v1.GetMetricsResponse
+	103, // 252: orbit.api.v1.OrbitService.CreateBackup:output_type -> orbit.api.v1.Backup
+	105, // 253: orbit.api.v1.OrbitService.ListBackups:output_type -> orbit.api.v1.ListBackupsResponse
+	103, // 254: orbit.api.v1.OrbitService.GetBackup:output_type -> orbit.api.v1.Backup
+	108, // 255: orbit.api.v1.OrbitService.VerifyBackup:output_type -> orbit.api.v1.VerifyBackupResponse
+	110, // 256: orbit.api.v1.OrbitService.PruneBackups:output_type -> orbit.api.v1.PruneBackupsResponse
+	113, // 257: orbit.api.v1.OrbitService.RestoreCluster:output_type -> orbit.api.v1.Restore
+	113, // 258: orbit.api.v1.OrbitService.GetRestore:output_type -> orbit.api.v1.Restore
+	115, // 259: orbit.api.v1.OrbitService.ResumeCluster:output_type -> orbit.api.v1.ResumeClusterResponse
+	118, // 260: orbit.api.v1.OrbitService.CreateSchedule:output_type -> orbit.api.v1.Schedule
+	122, // 261: orbit.api.v1.OrbitService.ListSchedules:output_type -> orbit.api.v1.ListSchedulesResponse
+	118, // 262: orbit.api.v1.OrbitService.GetSchedule:output_type -> orbit.api.v1.Schedule
+	118, // 263: orbit.api.v1.OrbitService.UpdateSchedule:output_type -> orbit.api.v1.Schedule
+	126, // 264: orbit.api.v1.OrbitService.DeleteSchedule:output_type -> orbit.api.v1.DeleteScheduleResponse
+	118, // 265: orbit.api.v1.OrbitService.PauseSchedule:output_type -> orbit.api.v1.Schedule
+	118, // 266: orbit.api.v1.OrbitService.ResumeSchedule:output_type -> orbit.api.v1.Schedule
+	130, // 267: orbit.api.v1.OrbitService.TriggerSchedule:output_type -> orbit.api.v1.TriggerScheduleResponse
+	132, // 268: orbit.api.v1.OrbitService.BackfillSchedule:output_type -> orbit.api.v1.BackfillScheduleResponse
+	134, // 269: orbit.api.v1.OrbitService.PreviewSchedule:output_type -> orbit.api.v1.PreviewScheduleResponse
+	136, // 270: orbit.api.v1.OrbitService.ListProblems:output_type -> orbit.api.v1.ListProblemsResponse
+	144, // 271: orbit.api.v1.OrbitService.ListBatches:output_type -> orbit.api.v1.ListBatchesResponse
+	146, // 272: orbit.api.v1.OrbitService.ExplainExecution:output_type -> orbit.api.v1.Explanation
+	154, // 273: orbit.api.v1.OrbitService.SearchUnits:output_type -> orbit.api.v1.SearchUnitsResponse
+	156, // 274: orbit.api.v1.OrbitService.GetUnit:output_type -> orbit.api.v1.Unit
+	158, // 275: orbit.api.v1.OrbitService.EvaluateExpression:output_type -> orbit.api.v1.EvaluateExpressionResponse
+	160, // 276: orbit.api.v1.OrbitService.CountSteps:output_type -> orbit.api.v1.CountStepsResponse
+	163, // 277: orbit.api.v1.OrbitService.GetActivity:output_type -> orbit.api.v1.GetActivityResponse
+	167, // 278: orbit.api.v1.OrbitService.ListPins:output_type -> orbit.api.v1.ListPinsResponse
+	170, // 279: orbit.api.v1.OrbitService.GetCaller:output_type -> orbit.api.v1.Caller
+	173, // 280: orbit.api.v1.OrbitService.MigrateExecution:output_type -> orbit.api.v1.MigrateExecutionResponse
+	176, // 281: orbit.api.v1.OrbitService.CheckMigration:output_type -> orbit.api.v1.CheckMigrationResponse
+	179, // 282: orbit.api.v1.OrbitService.RerunExecution:output_type -> orbit.api.v1.RerunExecutionResponse
+	182, // 283: orbit.api.v1.OrbitService.PreviewCommand:output_type -> orbit.api.v1.PreviewCommandResponse
+	240, // 284: orbit.api.v1.OrbitService.GetEffects:output_type -> orbit.api.v1.GetEffectsResponse
+	246, // 285: orbit.api.v1.OrbitService.SettleItems:output_type -> orbit.api.v1.SettleItemsResponse
+	185, // 286: orbit.api.v1.OrbitService.WithdrawWorkflow:output_type -> orbit.api.v1.WithdrawWorkflowResponse
+	187, // 287: orbit.api.v1.OrbitService.ReinstateWorkflow:output_type -> orbit.api.v1.ReinstateWorkflowResponse
+	189, // 288: orbit.api.v1.OrbitService.DiffWorkflow:output_type -> orbit.api.v1.DiffWorkflowResponse
+	193, // 289: orbit.api.v1.OrbitService.BacktestWorkflow:output_type -> orbit.api.v1.BacktestWorkflowResponse
+	201, // 290: orbit.api.v1.OrbitService.SetLimit:output_type -> orbit.api.v1.SetLimitResponse
+	203, // 291: orbit.api.v1.OrbitService.ListLimits:output_type -> orbit.api.v1.ListLimitsResponse
+	205, // 292: orbit.api.v1.OrbitService.GetLimit:output_type -> orbit.api.v1.GetLimitResponse
+	209, // 293: orbit.api.v1.OrbitService.DeleteLimit:output_type -> orbit.api.v1.DeleteLimitResponse
+	212, // 294: orbit.api.v1.OrbitService.SignalByKey:output_type -> orbit.api.v1.SignalByKeyResponse
+	214, // 295: orbit.api.v1.OrbitService.ListKeyedSignals:output_type -> orbit.api.v1.ListKeyedSignalsResponse
+	218, // 296: orbit.api.v1.OrbitService.DeleteKeyedSignals:output_type -> orbit.api.v1.DeleteKeyedSignalsResponse
+	221, // 297: orbit.api.v1.OrbitService.CompleteDeferred:output_type -> orbit.api.v1.DeferredResultResponse
+	221, // 298: orbit.api.v1.OrbitService.FailDeferred:output_type -> orbit.api.v1.DeferredResultResponse
+	223, // 299: orbit.api.v1.OrbitService.StreamExecution:output_type -> orbit.api.v1.ExecutionUpdate
+	226, // 300: orbit.api.v1.OrbitService.CreateWebhook:output_type -> orbit.api.v1.Webhook
+	229, // 301: orbit.api.v1.OrbitService.ListWebhooks:output_type -> orbit.api.v1.ListWebhooksResponse
+	226, // 302: orbit.api.v1.OrbitService.GetWebhook:output_type -> orbit.api.v1.Webhook
+	226, // 303: orbit.api.v1.OrbitService.UpdateWebhook:output_type -> orbit.api.v1.Webhook
+	226, // 304: orbit.api.v1.OrbitService.RotateWebhookSecret:output_type -> orbit.api.v1.Webhook
+	234, // 305: orbit.api.v1.OrbitService.DeleteWebhook:output_type -> orbit.api.v1.DeleteWebhookResponse
+	236, // 306: orbit.api.v1.OrbitService.ListWebhookDeliveries:output_type -> orbit.api.v1.ListWebhookDeliveriesResponse
+	1,   // 307: orbit.api.v1.PayloadService.GetInput:output_type -> orbit.api.v1.GetPayloadResponse
+	1,   // 308: orbit.api.v1.PayloadService.GetOutput:output_type -> orbit.api.v1.GetPayloadResponse
+	211, // [211:309] is the sub-list for method output_type
+	113, // [113:211] is the sub-list for method input_type
+	113, // [113:113] is the sub-list for extension type_name
+	113, // [113:113] is the sub-list for extension extendee
+	0,   // [0:113] is the sub-list for field type_name
 }
 
 func init() { file_orbit_api_v1_orbit_proto_init() }
@@ -19067,53 +20173,53 @@ func file_orbit_api_v1_orbit_proto_init() {
 	file_orbit_api_v1_orbit_proto_msgTypes[36].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[37].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[39].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[42].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[46].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[43].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[47].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[48].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[49].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[50].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[51].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[54].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[52].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[55].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[56].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[58].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[57].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[59].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[65].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[68].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[60].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[66].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[69].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[72].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[70].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[73].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[79].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[74].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[80].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[81].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[82].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[83].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[86].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[92].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[97].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[101].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[84].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[87].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[93].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[98].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[102].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[103].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[104].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[105].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[106].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[108].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[110].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[112].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[114].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[116].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[107].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[109].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[111].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[113].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[115].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[117].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[119].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[118].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[120].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[121].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[123].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[130].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[132].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[134].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[137].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[122].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[124].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[131].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[133].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[135].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[138].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[139].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[140].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[141].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[142].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[143].OneofWrappers = []any{}
@@ -19121,48 +20227,48 @@ func file_orbit_api_v1_orbit_proto_init() {
 	file_orbit_api_v1_orbit_proto_msgTypes[145].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[146].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[147].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[149].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[148].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[150].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[152].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[154].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[151].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[153].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[155].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[161].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[163].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[165].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[167].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[169].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[156].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[162].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[164].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[166].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[168].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[170].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[171].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[173].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[172].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[174].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[175].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[176].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[177].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[180].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[178].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[181].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[182].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[184].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[187].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[183].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[185].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[188].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[190].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[189].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[191].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[192].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[193].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[194].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[195].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[196].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[198].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[197].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[199].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[203].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[205].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[200].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[204].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[206].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[209].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[207].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[210].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[211].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[212].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[214].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[217].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[219].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[213].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[215].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[218].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[220].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[221].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[222].OneofWrappers = []any{}
@@ -19171,17 +20277,22 @@ func file_orbit_api_v1_orbit_proto_init() {
 	file_orbit_api_v1_orbit_proto_msgTypes[225].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[226].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[227].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[230].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[228].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[231].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[234].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[236].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[232].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[235].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[237].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[241].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[242].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[243].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[244].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_orbit_api_v1_orbit_proto_rawDesc), len(file_orbit_api_v1_orbit_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   240,
+			NumMessages:   250,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

@@ -92,6 +92,8 @@ const (
 	OrbitService_CheckMigration_FullMethodName        = "/orbit.api.v1.OrbitService/CheckMigration"
 	OrbitService_RerunExecution_FullMethodName        = "/orbit.api.v1.OrbitService/RerunExecution"
 	OrbitService_PreviewCommand_FullMethodName        = "/orbit.api.v1.OrbitService/PreviewCommand"
+	OrbitService_GetEffects_FullMethodName            = "/orbit.api.v1.OrbitService/GetEffects"
+	OrbitService_SettleItems_FullMethodName           = "/orbit.api.v1.OrbitService/SettleItems"
 	OrbitService_WithdrawWorkflow_FullMethodName      = "/orbit.api.v1.OrbitService/WithdrawWorkflow"
 	OrbitService_ReinstateWorkflow_FullMethodName     = "/orbit.api.v1.OrbitService/ReinstateWorkflow"
 	OrbitService_DiffWorkflow_FullMethodName          = "/orbit.api.v1.OrbitService/DiffWorkflow"
@@ -192,6 +194,8 @@ type OrbitServiceClient interface {
 	CheckMigration(ctx context.Context, in *CheckMigrationRequest, opts ...grpc.CallOption) (*CheckMigrationResponse, error)
 	RerunExecution(ctx context.Context, in *RerunExecutionRequest, opts ...grpc.CallOption) (*RerunExecutionResponse, error)
 	PreviewCommand(ctx context.Context, in *PreviewCommandRequest, opts ...grpc.CallOption) (*PreviewCommandResponse, error)
+	GetEffects(ctx context.Context, in *GetEffectsRequest, opts ...grpc.CallOption) (*GetEffectsResponse, error)
+	SettleItems(ctx context.Context, in *SettleItemsRequest, opts ...grpc.CallOption) (*SettleItemsResponse, error)
 	WithdrawWorkflow(ctx context.Context, in *WithdrawWorkflowRequest, opts ...grpc.CallOption) (*WithdrawWorkflowResponse, error)
 	ReinstateWorkflow(ctx context.Context, in *ReinstateWorkflowRequest, opts ...grpc.CallOption) (*ReinstateWorkflowResponse, error)
 	DiffWorkflow(ctx context.Context, in *DiffWorkflowRequest, opts ...grpc.CallOption) (*DiffWorkflowResponse, error)
@@ -953,6 +957,26 @@ func (c *orbitServiceClient) PreviewCommand(ctx context.Context, in *PreviewComm
 	return out, nil
 }
 
+func (c *orbitServiceClient) GetEffects(ctx context.Context, in *GetEffectsRequest, opts ...grpc.CallOption) (*GetEffectsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(GetEffectsResponse)
+	err := c.cc.Invoke(ctx, OrbitService_GetEffects_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *orbitServiceClient) SettleItems(ctx context.Context, in *SettleItemsRequest, opts ...grpc.CallOption) (*SettleItemsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(SettleItemsResponse)
+	err := c.cc.Invoke(ctx, OrbitService_SettleItems_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *orbitServiceClient) WithdrawWorkflow(ctx context.Context, in *WithdrawWorkflowRequest, opts ...grpc.CallOption) (*WithdrawWorkflowResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(WithdrawWorkflowResponse)
@@ -1249,6 +1273,8 @@ type OrbitServiceServer interface {
 	CheckMigration(context.Context, *CheckMigrationRequest) (*CheckMigrationResponse, error)
 	RerunExecution(context.Context, *RerunExecutionRequest) (*RerunExecutionResponse, error)
 	PreviewCommand(context.Context, *PreviewCommandRequest) (*PreviewCommandResponse, error)
+	GetEffects(context.Context, *GetEffectsRequest) (*GetEffectsResponse, error)
+	SettleItems(context.Context, *SettleItemsRequest) (*SettleItemsResponse, error)
 	WithdrawWorkflow(context.Context, *WithdrawWorkflowRequest) (*WithdrawWorkflowResponse, error)
 	ReinstateWorkflow(context.Context, *ReinstateWorkflowRequest) (*ReinstateWorkflowResponse, error)
 	DiffWorkflow(context.Context, *DiffWorkflowRequest) (*DiffWorkflowResponse, error)
@@ -1498,6 +1524,12 @@ func (UnimplementedOrbitServiceServer) RerunExecution(context.Context, *RerunExe
 }
 func (UnimplementedOrbitServiceServer) PreviewCommand(context.Context, *PreviewCommandRequest) (*PreviewCommandResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method PreviewCommand not implemented")
+}
+func (UnimplementedOrbitServiceServer) GetEffects(context.Context, *GetEffectsRequest) (*GetEffectsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method GetEffects not implemented")
+}
+func (UnimplementedOrbitServiceServer) SettleItems(context.Context, *SettleItemsRequest) (*SettleItemsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method SettleItems not implemented")
 }
 func (UnimplementedOrbitServiceServer) WithdrawWorkflow(context.Context, *WithdrawWorkflowRequest) (*WithdrawWorkflowResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method WithdrawWorkflow not implemented")
@@ -2897,6 +2929,42 @@ func _OrbitService_PreviewCommand_Handler(srv interface{}, ctx context.Context, 
 	return interceptor(ctx, in, info, handler)
 }
 
+func _OrbitService_GetEffects_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(GetEffectsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OrbitServiceServer).GetEffects(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: OrbitService_GetEffects_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OrbitServiceServer).GetEffects(ctx, req.(*GetEffectsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _OrbitService_SettleItems_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(SettleItemsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OrbitServiceServer).SettleItems(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: OrbitService_SettleItems_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OrbitServiceServer).SettleItems(ctx, req.(*SettleItemsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _OrbitService_WithdrawWorkflow_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(WithdrawWorkflowRequest)
 	if err := dec(in); err != nil {
@@ -3566,6 +3634,14 @@ var OrbitService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "PreviewCommand",
 			Handler:    _OrbitService_PreviewCommand_Handler,
+		},
+		{
+			MethodName: "GetEffects",
+			Handler:    _OrbitService_GetEffects_Handler,
+		},
+		{
+			MethodName: "SettleItems",
+			Handler:    _OrbitService_SettleItems_Handler,
 		},
 		{
 			MethodName: "WithdrawWorkflow",

@@ -140,7 +140,7 @@ class StartExecutionResponse(_message.Message):
     def __init__(self, execution_id: _Optional[str] = ..., run: _Optional[int] = ..., created: bool = ..., state: _Optional[_Union[ExecutionState, _Mapping]] = ...) -> None: ...
 
 class ListExecutionsRequest(_message.Message):
-    __slots__ = ("status", "workflow", "limit", "cursor", "version", "since_ms", "until_ms", "attention", "attributes", "statuses", "schedule", "problem", "error_code", "parent", "id_prefix", "oldest_first", "explain")
+    __slots__ = ("status", "workflow", "limit", "cursor", "version", "since_ms", "until_ms", "attention", "attributes", "statuses", "schedule", "problem", "error_code", "parent", "id_prefix", "oldest_first", "explain", "partial")
     class AttributesEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -165,6 +165,7 @@ class ListExecutionsRequest(_message.Message):
     ID_PREFIX_FIELD_NUMBER: _ClassVar[int]
     OLDEST_FIRST_FIELD_NUMBER: _ClassVar[int]
     EXPLAIN_FIELD_NUMBER: _ClassVar[int]
+    PARTIAL_FIELD_NUMBER: _ClassVar[int]
     status: str
     workflow: str
     limit: int
@@ -182,17 +183,20 @@ class ListExecutionsRequest(_message.Message):
     id_prefix: str
     oldest_first: bool
     explain: bool
-    def __init__(self, status: _Optional[str] = ..., workflow: _Optional[str] = ..., limit: _Optional[int] = ..., cursor: _Optional[str] = ..., version: _Optional[str] = ..., since_ms: _Optional[int] = ..., until_ms: _Optional[int] = ..., attention: bool = ..., attributes: _Optional[_Mapping[str, str]] = ..., statuses: _Optional[_Iterable[str]] = ..., schedule: _Optional[str] = ..., problem: _Optional[str] = ..., error_code: _Optional[str] = ..., parent: _Optional[str] = ..., id_prefix: _Optional[str] = ..., oldest_first: bool = ..., explain: bool = ...) -> None: ...
+    partial: bool
+    def __init__(self, status: _Optional[str] = ..., workflow: _Optional[str] = ..., limit: _Optional[int] = ..., cursor: _Optional[str] = ..., version: _Optional[str] = ..., since_ms: _Optional[int] = ..., until_ms: _Optional[int] = ..., attention: bool = ..., attributes: _Optional[_Mapping[str, str]] = ..., statuses: _Optional[_Iterable[str]] = ..., schedule: _Optional[str] = ..., problem: _Optional[str] = ..., error_code: _Optional[str] = ..., parent: _Optional[str] = ..., id_prefix: _Optional[str] = ..., oldest_first: bool = ..., explain: bool = ..., partial: bool = ...) -> None: ...
 
 class ListExecutionsResponse(_message.Message):
-    __slots__ = ("executions", "next_cursor", "as_of_ms")
+    __slots__ = ("executions", "next_cursor", "as_of_ms", "unavailable_shards")
     EXECUTIONS_FIELD_NUMBER: _ClassVar[int]
     NEXT_CURSOR_FIELD_NUMBER: _ClassVar[int]
     AS_OF_MS_FIELD_NUMBER: _ClassVar[int]
+    UNAVAILABLE_SHARDS_FIELD_NUMBER: _ClassVar[int]
     executions: _containers.RepeatedCompositeFieldContainer[ExecutionSummary]
     next_cursor: str
     as_of_ms: int
-    def __init__(self, executions: _Optional[_Iterable[_Union[ExecutionSummary, _Mapping]]] = ..., next_cursor: _Optional[str] = ..., as_of_ms: _Optional[int] = ...) -> None: ...
+    unavailable_shards: _containers.RepeatedScalarFieldContainer[int]
+    def __init__(self, executions: _Optional[_Iterable[_Union[ExecutionSummary, _Mapping]]] = ..., next_cursor: _Optional[str] = ..., as_of_ms: _Optional[int] = ..., unavailable_shards: _Optional[_Iterable[int]] = ...) -> None: ...
 
 class ExecutionSummary(_message.Message):
     __slots__ = ("execution_id", "run", "workflow", "version", "definition_hash", "status", "attention", "created_at_ms", "updated_at_ms", "finished_at_ms", "attributes", "error", "problems", "schedule_id", "parent")
@@ -430,7 +434,7 @@ class ResumeExecutionRequest(_message.Message):
     def __init__(self, execution_id: _Optional[str] = ...) -> None: ...
 
 class RedriveExecutionRequest(_message.Message):
-    __slots__ = ("execution_id", "steps", "action", "output", "version", "drop_compensations", "has_steps", "input", "change_compensations", "end_attempt")
+    __slots__ = ("execution_id", "steps", "action", "output", "version", "drop_compensations", "has_steps", "input", "change_compensations", "end_attempt", "item_id")
     EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
     STEPS_FIELD_NUMBER: _ClassVar[int]
     ACTION_FIELD_NUMBER: _ClassVar[int]
@@ -441,6 +445,7 @@ class RedriveExecutionRequest(_message.Message):
     INPUT_FIELD_NUMBER: _ClassVar[int]
     CHANGE_COMPENSATIONS_FIELD_NUMBER: _ClassVar[int]
     END_ATTEMPT_FIELD_NUMBER: _ClassVar[int]
+    ITEM_ID_FIELD_NUMBER: _ClassVar[int]
     execution_id: str
     steps: _containers.RepeatedScalarFieldContainer[str]
     action: str
@@ -451,7 +456,8 @@ class RedriveExecutionRequest(_message.Message):
     input: bytes
     change_compensations: bool
     end_attempt: bool
-    def __init__(self, execution_id: _Optional[str] = ..., steps: _Optional[_Iterable[str]] = ..., action: _Optional[str] = ..., output: _Optional[bytes] = ..., version: _Optional[str] = ..., drop_compensations: bool = ..., has_steps: bool = ..., input: _Optional[bytes] = ..., change_compensations: bool = ..., end_attempt: bool = ...) -> None: ...
+    item_id: str
+    def __init__(self, execution_id: _Optional[str] = ..., steps: _Optional[_Iterable[str]] = ..., action: _Optional[str] = ..., output: _Optional[bytes] = ..., version: _Optional[str] = ..., drop_compensations: bool = ..., has_steps: bool = ..., input: _Optional[bytes] = ..., change_compensations: bool = ..., end_attempt: bool = ..., item_id: _Optional[str] = ...) -> None: ...
 
 class DeleteExecutionRequest(_message.Message):
     __slots__ = ("execution_id", "with_children")
@@ -503,7 +509,7 @@ class ExecutionFilter(_message.Message):
     def __init__(self, status: _Optional[str] = ..., workflow: _Optional[str] = ..., version: _Optional[str] = ..., since_ms: _Optional[int] = ..., until_ms: _Optional[int] = ..., attention: bool = ..., attributes: _Optional[_Mapping[str, str]] = ..., schedule: _Optional[str] = ..., problem: _Optional[str] = ..., error_code: _Optional[str] = ..., parent: _Optional[str] = ..., id_prefix: _Optional[str] = ..., without_attention: bool = ...) -> None: ...
 
 class StartBatchRequest(_message.Message):
-    __slots__ = ("filter", "action", "dry_run", "reason", "force", "steps", "redrive_action", "output", "signal", "payload", "execution_ids", "list_ids", "note", "version", "at", "drop_compensations", "update_queued_tasks", "has_execution_ids", "has_steps", "with_children", "from_step", "predict")
+    __slots__ = ("filter", "action", "dry_run", "reason", "force", "steps", "redrive_action", "output", "signal", "payload", "execution_ids", "list_ids", "note", "version", "at", "drop_compensations", "update_queued_tasks", "has_execution_ids", "has_steps", "with_children", "from_step", "predict", "on_repeat")
     FILTER_FIELD_NUMBER: _ClassVar[int]
     ACTION_FIELD_NUMBER: _ClassVar[int]
     DRY_RUN_FIELD_NUMBER: _ClassVar[int]
@@ -526,6 +532,7 @@ class StartBatchRequest(_message.Message):
     WITH_CHILDREN_FIELD_NUMBER: _ClassVar[int]
     FROM_STEP_FIELD_NUMBER: _ClassVar[int]
     PREDICT_FIELD_NUMBER: _ClassVar[int]
+    ON_REPEAT_FIELD_NUMBER: _ClassVar[int]
     filter: ExecutionFilter
     action: str
     dry_run: bool
@@ -548,7 +555,8 @@ class StartBatchRequest(_message.Message):
     with_children: bool
     from_step: str
     predict: bool
-    def __init__(self, filter: _Optional[_Union[ExecutionFilter, _Mapping]] = ..., action: _Optional[str] = ..., dry_run: bool = ..., reason: _Optional[str] = ..., force: bool = ..., steps: _Optional[_Iterable[str]] = ..., redrive_action: _Optional[str] = ..., output: _Optional[bytes] = ..., signal: _Optional[str] = ..., payload: _Optional[bytes] = ..., execution_ids: _Optional[_Iterable[str]] = ..., list_ids: bool = ..., note: _Optional[str] = ..., version: _Optional[str] = ..., at: _Optional[str] = ..., drop_compensations: bool = ..., update_queued_tasks: bool = ..., has_execution_ids: bool = ..., has_steps: bool = ..., with_children: bool = ..., from_step: _Optional[str] = ..., predict: bool = ...) -> None: ...
+    on_repeat: str
+    def __init__(self, filter: _Optional[_Union[ExecutionFilter, _Mapping]] = ..., action: _Optional[str] = ..., dry_run: bool = ..., reason: _Optional[str] = ..., force: bool = ..., steps: _Optional[_Iterable[str]] = ..., redrive_action: _Optional[str] = ..., output: _Optional[bytes] = ..., signal: _Optional[str] = ..., payload: _Optional[bytes] = ..., execution_ids: _Optional[_Iterable[str]] = ..., list_ids: bool = ..., note: _Optional[str] = ..., version: _Optional[str] = ..., at: _Optional[str] = ..., drop_compensations: bool = ..., update_queued_tasks: bool = ..., has_execution_ids: bool = ..., has_steps: bool = ..., with_children: bool = ..., from_step: _Optional[str] = ..., predict: bool = ..., on_repeat: _Optional[str] = ...) -> None: ...
 
 class StartBatchResponse(_message.Message):
     __slots__ = ("batch_id", "total", "at_least", "execution_ids", "prediction")
@@ -565,12 +573,14 @@ class StartBatchResponse(_message.Message):
     def __init__(self, batch_id: _Optional[str] = ..., total: _Optional[int] = ..., at_least: bool = ..., execution_ids: _Optional[_Iterable[str]] = ..., prediction: _Optional[_Union[BatchPrediction, _Mapping]] = ...) -> None: ...
 
 class BatchPrediction(_message.Message):
-    __slots__ = ("tested", "refusals")
+    __slots__ = ("tested", "refusals", "needs_consent")
     TESTED_FIELD_NUMBER: _ClassVar[int]
     REFUSALS_FIELD_NUMBER: _ClassVar[int]
+    NEEDS_CONSENT_FIELD_NUMBER: _ClassVar[int]
     tested: int
     refusals: _containers.RepeatedCompositeFieldContainer[PredictedRefusal]
-    def __init__(self, tested: _Optional[int] = ..., refusals: _Optional[_Iterable[_Union[PredictedRefusal, _Mapping]]] = ...) -> None: ...
+    needs_consent: _containers.RepeatedCompositeFieldContainer[PredictedConsent]
+    def __init__(self, tested: _Optional[int] = ..., refusals: _Optional[_Iterable[_Union[PredictedRefusal, _Mapping]]] = ..., needs_consent: _Optional[_Iterable[_Union[PredictedConsent, _Mapping]]] = ...) -> None: ...
 
 class PredictedRefusal(_message.Message):
     __slots__ = ("code", "message", "execution_ids", "alternative", "parent_ids")
@@ -586,6 +596,14 @@ class PredictedRefusal(_message.Message):
     parent_ids: _containers.RepeatedScalarFieldContainer[str]
     def __init__(self, code: _Optional[str] = ..., message: _Optional[str] = ..., execution_ids: _Optional[_Iterable[str]] = ..., alternative: _Optional[str] = ..., parent_ids: _Optional[_Iterable[str]] = ...) -> None: ...
 
+class PredictedConsent(_message.Message):
+    __slots__ = ("message", "execution_ids")
+    MESSAGE_FIELD_NUMBER: _ClassVar[int]
+    EXECUTION_IDS_FIELD_NUMBER: _ClassVar[int]
+    message: str
+    execution_ids: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, message: _Optional[str] = ..., execution_ids: _Optional[_Iterable[str]] = ...) -> None: ...
+
 class GetBatchRequest(_message.Message):
     __slots__ = ("batch_id",)
     BATCH_ID_FIELD_NUMBER: _ClassVar[int]
@@ -599,7 +617,7 @@ class StopBatchRequest(_message.Message):
     def __init__(self, batch_id: _Optional[str] = ...) -> None: ...
 
 class Batch(_message.Message):
-    __slots__ = ("batch_id", "action", "status", "stopped", "total", "at_least", "done", "failed", "errors", "created_at_ms", "finished_at_ms", "note", "version", "warnings", "warned")
+    __slots__ = ("batch_id", "action", "status", "stopped", "total", "at_least", "done", "failed", "errors", "created_at_ms", "finished_at_ms", "note", "version", "warnings", "warned", "skipped", "needed_consent")
     BATCH_ID_FIELD_NUMBER: _ClassVar[int]
     ACTION_FIELD_NUMBER: _ClassVar[int]
     STATUS_FIELD_NUMBER: _ClassVar[int]
@@ -615,6 +633,8 @@ class Batch(_message.Message):
     VERSION_FIELD_NUMBER: _ClassVar[int]
     WARNINGS_FIELD_NUMBER: _ClassVar[int]
     WARNED_FIELD_NUMBER: _ClassVar[int]
+    SKIPPED_FIELD_NUMBER: _ClassVar[int]
+    NEEDED_CONSENT_FIELD_NUMBER: _ClassVar[int]
     batch_id: str
     action: str
     status: str
@@ -630,7 +650,9 @@ class Batch(_message.Message):
     version: str
     warnings: _containers.RepeatedScalarFieldContainer[str]
     warned: int
-    def __init__(self, batch_id: _Optional[str] = ..., action: _Optional[str] = ..., status: _Optional[str] = ..., stopped: bool = ..., total: _Optional[int] = ..., at_least: bool = ..., done: _Optional[int] = ..., failed: _Optional[int] = ..., errors: _Optional[_Iterable[_Union[BatchFault, _Mapping]]] = ..., created_at_ms: _Optional[int] = ..., finished_at_ms: _Optional[int] = ..., note: _Optional[str] = ..., version: _Optional[str] = ..., warnings: _Optional[_Iterable[str]] = ..., warned: _Optional[int] = ...) -> None: ...
+    skipped: int
+    needed_consent: int
+    def __init__(self, batch_id: _Optional[str] = ..., action: _Optional[str] = ..., status: _Optional[str] = ..., stopped: bool = ..., total: _Optional[int] = ..., at_least: bool = ..., done: _Optional[int] = ..., failed: _Optional[int] = ..., errors: _Optional[_Iterable[_Union[BatchFault, _Mapping]]] = ..., created_at_ms: _Optional[int] = ..., finished_at_ms: _Optional[int] = ..., note: _Optional[str] = ..., version: _Optional[str] = ..., warnings: _Optional[_Iterable[str]] = ..., warned: _Optional[int] = ..., skipped: _Optional[int] = ..., needed_consent: _Optional[int] = ...) -> None: ...
 
 class BatchFault(_message.Message):
     __slots__ = ("execution_id", "code", "message")
@@ -987,24 +1009,28 @@ class WorkflowUsage(_message.Message):
     def __init__(self, workflow: _Optional[str] = ..., executions: _Optional[int] = ..., open: _Optional[int] = ..., queued_tasks: _Optional[int] = ..., stored_bytes: _Optional[int] = ..., estimated: bool = ...) -> None: ...
 
 class CountExecutionsRequest(_message.Message):
-    __slots__ = ("filter", "statuses", "group_by")
+    __slots__ = ("filter", "statuses", "group_by", "partial")
     FILTER_FIELD_NUMBER: _ClassVar[int]
     STATUSES_FIELD_NUMBER: _ClassVar[int]
     GROUP_BY_FIELD_NUMBER: _ClassVar[int]
+    PARTIAL_FIELD_NUMBER: _ClassVar[int]
     filter: ExecutionFilter
     statuses: _containers.RepeatedScalarFieldContainer[str]
     group_by: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, filter: _Optional[_Union[ExecutionFilter, _Mapping]] = ..., statuses: _Optional[_Iterable[str]] = ..., group_by: _Optional[_Iterable[str]] = ...) -> None: ...
+    partial: bool
+    def __init__(self, filter: _Optional[_Union[ExecutionFilter, _Mapping]] = ..., statuses: _Optional[_Iterable[str]] = ..., group_by: _Optional[_Iterable[str]] = ..., partial: bool = ...) -> None: ...
 
 class CountExecutionsResponse(_message.Message):
-    __slots__ = ("count", "at_least", "groups")
+    __slots__ = ("count", "at_least", "groups", "unavailable_shards")
     COUNT_FIELD_NUMBER: _ClassVar[int]
     AT_LEAST_FIELD_NUMBER: _ClassVar[int]
     GROUPS_FIELD_NUMBER: _ClassVar[int]
+    UNAVAILABLE_SHARDS_FIELD_NUMBER: _ClassVar[int]
     count: int
     at_least: bool
     groups: _containers.RepeatedCompositeFieldContainer[ExecutionCount]
-    def __init__(self, count: _Optional[int] = ..., at_least: bool = ..., groups: _Optional[_Iterable[_Union[ExecutionCount, _Mapping]]] = ...) -> None: ...
+    unavailable_shards: _containers.RepeatedScalarFieldContainer[int]
+    def __init__(self, count: _Optional[int] = ..., at_least: bool = ..., groups: _Optional[_Iterable[_Union[ExecutionCount, _Mapping]]] = ..., unavailable_shards: _Optional[_Iterable[int]] = ...) -> None: ...
 
 class ListUnitsRequest(_message.Message):
     __slots__ = ("execution_id", "run", "prefix", "cursor")
@@ -1120,16 +1146,20 @@ class WorkerContract(_message.Message):
     def __init__(self, task_name: _Optional[str] = ..., contract_version: _Optional[str] = ...) -> None: ...
 
 class ListQueuesRequest(_message.Message):
-    __slots__ = ()
-    def __init__(self) -> None: ...
+    __slots__ = ("partial",)
+    PARTIAL_FIELD_NUMBER: _ClassVar[int]
+    partial: bool
+    def __init__(self, partial: bool = ...) -> None: ...
 
 class ListQueuesResponse(_message.Message):
-    __slots__ = ("queues", "unreachable_nodes")
+    __slots__ = ("queues", "unreachable_nodes", "unavailable_shards")
     QUEUES_FIELD_NUMBER: _ClassVar[int]
     UNREACHABLE_NODES_FIELD_NUMBER: _ClassVar[int]
+    UNAVAILABLE_SHARDS_FIELD_NUMBER: _ClassVar[int]
     queues: _containers.RepeatedCompositeFieldContainer[QueueSummary]
     unreachable_nodes: _containers.RepeatedScalarFieldContainer[int]
-    def __init__(self, queues: _Optional[_Iterable[_Union[QueueSummary, _Mapping]]] = ..., unreachable_nodes: _Optional[_Iterable[int]] = ...) -> None: ...
+    unavailable_shards: _containers.RepeatedScalarFieldContainer[int]
+    def __init__(self, queues: _Optional[_Iterable[_Union[QueueSummary, _Mapping]]] = ..., unreachable_nodes: _Optional[_Iterable[int]] = ..., unavailable_shards: _Optional[_Iterable[int]] = ...) -> None: ...
 
 class QueueSummary(_message.Message):
     __slots__ = ("task_name", "contract_version", "language", "backlog", "at_least", "oldest_age_ms", "workers", "free_slots", "running", "oldest_running_ms", "limited", "oldest_limited_ms")
@@ -1619,26 +1649,32 @@ class PreviewScheduleResponse(_message.Message):
     def __init__(self, next_at_ms: _Optional[_Iterable[int]] = ..., warnings: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class ListProblemsRequest(_message.Message):
-    __slots__ = ("workflow", "failed_since_ms")
+    __slots__ = ("workflow", "failed_since_ms", "partial")
     WORKFLOW_FIELD_NUMBER: _ClassVar[int]
     FAILED_SINCE_MS_FIELD_NUMBER: _ClassVar[int]
+    PARTIAL_FIELD_NUMBER: _ClassVar[int]
     workflow: str
     failed_since_ms: int
-    def __init__(self, workflow: _Optional[str] = ..., failed_since_ms: _Optional[int] = ...) -> None: ...
+    partial: bool
+    def __init__(self, workflow: _Optional[str] = ..., failed_since_ms: _Optional[int] = ..., partial: bool = ...) -> None: ...
 
 class ListProblemsResponse(_message.Message):
-    __slots__ = ("groups", "unreachable_nodes", "as_of_ms", "other_stalls", "limit_backlogs")
+    __slots__ = ("groups", "unreachable_nodes", "as_of_ms", "other_stalls", "limit_backlogs", "unavailable_shards", "read_only_shards")
     GROUPS_FIELD_NUMBER: _ClassVar[int]
     UNREACHABLE_NODES_FIELD_NUMBER: _ClassVar[int]
     AS_OF_MS_FIELD_NUMBER: _ClassVar[int]
     OTHER_STALLS_FIELD_NUMBER: _ClassVar[int]
     LIMIT_BACKLOGS_FIELD_NUMBER: _ClassVar[int]
+    UNAVAILABLE_SHARDS_FIELD_NUMBER: _ClassVar[int]
+    READ_ONLY_SHARDS_FIELD_NUMBER: _ClassVar[int]
     groups: _containers.RepeatedCompositeFieldContainer[ProblemGroup]
     unreachable_nodes: _containers.RepeatedScalarFieldContainer[int]
     as_of_ms: int
     other_stalls: _containers.RepeatedCompositeFieldContainer[StalledWork]
     limit_backlogs: _containers.RepeatedCompositeFieldContainer[LimitBacklog]
-    def __init__(self, groups: _Optional[_Iterable[_Union[ProblemGroup, _Mapping]]] = ..., unreachable_nodes: _Optional[_Iterable[int]] = ..., as_of_ms: _Optional[int] = ..., other_stalls: _Optional[_Iterable[_Union[StalledWork, _Mapping]]] = ..., limit_backlogs: _Optional[_Iterable[_Union[LimitBacklog, _Mapping]]] = ...) -> None: ...
+    unavailable_shards: _containers.RepeatedScalarFieldContainer[int]
+    read_only_shards: _containers.RepeatedScalarFieldContainer[int]
+    def __init__(self, groups: _Optional[_Iterable[_Union[ProblemGroup, _Mapping]]] = ..., unreachable_nodes: _Optional[_Iterable[int]] = ..., as_of_ms: _Optional[int] = ..., other_stalls: _Optional[_Iterable[_Union[StalledWork, _Mapping]]] = ..., limit_backlogs: _Optional[_Iterable[_Union[LimitBacklog, _Mapping]]] = ..., unavailable_shards: _Optional[_Iterable[int]] = ..., read_only_shards: _Optional[_Iterable[int]] = ...) -> None: ...
 
 class LimitBacklog(_message.Message):
     __slots__ = ("limit", "workflow", "count", "at_least", "execution_id", "since_ms")
@@ -1703,16 +1739,18 @@ class ProblemGroup(_message.Message):
     def __init__(self, kind: _Optional[str] = ..., count: _Optional[int] = ..., at_least: bool = ..., oldest_execution_id: _Optional[str] = ..., oldest_since_ms: _Optional[int] = ..., causes: _Optional[_Iterable[_Union[ProblemCause, _Mapping]]] = ...) -> None: ...
 
 class ProblemCause(_message.Message):
-    __slots__ = ("workflow", "count", "execution_id", "problem")
+    __slots__ = ("workflow", "count", "execution_id", "problem", "advice")
     WORKFLOW_FIELD_NUMBER: _ClassVar[int]
     COUNT_FIELD_NUMBER: _ClassVar[int]
     EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
     PROBLEM_FIELD_NUMBER: _ClassVar[int]
+    ADVICE_FIELD_NUMBER: _ClassVar[int]
     workflow: str
     count: int
     execution_id: str
     problem: Problem
-    def __init__(self, workflow: _Optional[str] = ..., count: _Optional[int] = ..., execution_id: _Optional[str] = ..., problem: _Optional[_Union[Problem, _Mapping]] = ...) -> None: ...
+    advice: str
+    def __init__(self, workflow: _Optional[str] = ..., count: _Optional[int] = ..., execution_id: _Optional[str] = ..., problem: _Optional[_Union[Problem, _Mapping]] = ..., advice: _Optional[str] = ...) -> None: ...
 
 class ExecutionCount(_message.Message):
     __slots__ = ("workflow", "version", "error_code", "count")
@@ -1727,20 +1765,24 @@ class ExecutionCount(_message.Message):
     def __init__(self, workflow: _Optional[str] = ..., version: _Optional[str] = ..., error_code: _Optional[str] = ..., count: _Optional[int] = ...) -> None: ...
 
 class ListBatchesRequest(_message.Message):
-    __slots__ = ("limit", "cursor")
+    __slots__ = ("limit", "cursor", "partial")
     LIMIT_FIELD_NUMBER: _ClassVar[int]
     CURSOR_FIELD_NUMBER: _ClassVar[int]
+    PARTIAL_FIELD_NUMBER: _ClassVar[int]
     limit: int
     cursor: str
-    def __init__(self, limit: _Optional[int] = ..., cursor: _Optional[str] = ...) -> None: ...
+    partial: bool
+    def __init__(self, limit: _Optional[int] = ..., cursor: _Optional[str] = ..., partial: bool = ...) -> None: ...
 
 class ListBatchesResponse(_message.Message):
-    __slots__ = ("batches", "next_cursor")
+    __slots__ = ("batches", "next_cursor", "unavailable_shards")
     BATCHES_FIELD_NUMBER: _ClassVar[int]
     NEXT_CURSOR_FIELD_NUMBER: _ClassVar[int]
+    UNAVAILABLE_SHARDS_FIELD_NUMBER: _ClassVar[int]
     batches: _containers.RepeatedCompositeFieldContainer[Batch]
     next_cursor: str
-    def __init__(self, batches: _Optional[_Iterable[_Union[Batch, _Mapping]]] = ..., next_cursor: _Optional[str] = ...) -> None: ...
+    unavailable_shards: _containers.RepeatedScalarFieldContainer[int]
+    def __init__(self, batches: _Optional[_Iterable[_Union[Batch, _Mapping]]] = ..., next_cursor: _Optional[str] = ..., unavailable_shards: _Optional[_Iterable[int]] = ...) -> None: ...
 
 class ExplainExecutionRequest(_message.Message):
     __slots__ = ("execution_id", "run")
@@ -1967,22 +2009,26 @@ class EvaluateExpressionResponse(_message.Message):
     def __init__(self, value: _Optional[bytes] = ...) -> None: ...
 
 class CountStepsRequest(_message.Message):
-    __slots__ = ("name", "version")
+    __slots__ = ("name", "version", "partial")
     NAME_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
+    PARTIAL_FIELD_NUMBER: _ClassVar[int]
     name: str
     version: str
-    def __init__(self, name: _Optional[str] = ..., version: _Optional[str] = ...) -> None: ...
+    partial: bool
+    def __init__(self, name: _Optional[str] = ..., version: _Optional[str] = ..., partial: bool = ...) -> None: ...
 
 class CountStepsResponse(_message.Message):
-    __slots__ = ("steps", "executions", "at_least")
+    __slots__ = ("steps", "executions", "at_least", "unavailable_shards")
     STEPS_FIELD_NUMBER: _ClassVar[int]
     EXECUTIONS_FIELD_NUMBER: _ClassVar[int]
     AT_LEAST_FIELD_NUMBER: _ClassVar[int]
+    UNAVAILABLE_SHARDS_FIELD_NUMBER: _ClassVar[int]
     steps: _containers.RepeatedCompositeFieldContainer[StepCount]
     executions: int
     at_least: bool
-    def __init__(self, steps: _Optional[_Iterable[_Union[StepCount, _Mapping]]] = ..., executions: _Optional[int] = ..., at_least: bool = ...) -> None: ...
+    unavailable_shards: _containers.RepeatedScalarFieldContainer[int]
+    def __init__(self, steps: _Optional[_Iterable[_Union[StepCount, _Mapping]]] = ..., executions: _Optional[int] = ..., at_least: bool = ..., unavailable_shards: _Optional[_Iterable[int]] = ...) -> None: ...
 
 class StepCount(_message.Message):
     __slots__ = ("step", "executions", "stuck")
@@ -2231,7 +2277,7 @@ class RerunExecutionRequest(_message.Message):
     def __init__(self, execution_id: _Optional[str] = ..., from_step: _Optional[str] = ..., version: _Optional[str] = ..., new_execution_id: _Optional[str] = ..., dry_run: bool = ..., input: _Optional[bytes] = ..., change_compensations: bool = ...) -> None: ...
 
 class RerunExecutionResponse(_message.Message):
-    __slots__ = ("execution_id", "version", "created", "kept_steps", "repeated_steps", "warnings", "repeats")
+    __slots__ = ("execution_id", "version", "created", "kept_steps", "repeated_steps", "warnings", "repeats", "if_succeeds", "if_fails")
     EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
     CREATED_FIELD_NUMBER: _ClassVar[int]
@@ -2239,6 +2285,8 @@ class RerunExecutionResponse(_message.Message):
     REPEATED_STEPS_FIELD_NUMBER: _ClassVar[int]
     WARNINGS_FIELD_NUMBER: _ClassVar[int]
     REPEATS_FIELD_NUMBER: _ClassVar[int]
+    IF_SUCCEEDS_FIELD_NUMBER: _ClassVar[int]
+    IF_FAILS_FIELD_NUMBER: _ClassVar[int]
     execution_id: str
     version: str
     created: bool
@@ -2246,7 +2294,9 @@ class RerunExecutionResponse(_message.Message):
     repeated_steps: _containers.RepeatedScalarFieldContainer[str]
     warnings: _containers.RepeatedScalarFieldContainer[str]
     repeats: _containers.RepeatedCompositeFieldContainer[RepeatedWork]
-    def __init__(self, execution_id: _Optional[str] = ..., version: _Optional[str] = ..., created: bool = ..., kept_steps: _Optional[_Iterable[str]] = ..., repeated_steps: _Optional[_Iterable[str]] = ..., warnings: _Optional[_Iterable[str]] = ..., repeats: _Optional[_Iterable[_Union[RepeatedWork, _Mapping]]] = ...) -> None: ...
+    if_succeeds: _containers.RepeatedCompositeFieldContainer[ForecastChange]
+    if_fails: _containers.RepeatedCompositeFieldContainer[ForecastChange]
+    def __init__(self, execution_id: _Optional[str] = ..., version: _Optional[str] = ..., created: bool = ..., kept_steps: _Optional[_Iterable[str]] = ..., repeated_steps: _Optional[_Iterable[str]] = ..., warnings: _Optional[_Iterable[str]] = ..., repeats: _Optional[_Iterable[_Union[RepeatedWork, _Mapping]]] = ..., if_succeeds: _Optional[_Iterable[_Union[ForecastChange, _Mapping]]] = ..., if_fails: _Optional[_Iterable[_Union[ForecastChange, _Mapping]]] = ...) -> None: ...
 
 class RepeatedWork(_message.Message):
     __slots__ = ("execution_id", "units", "units_omitted")
@@ -2291,7 +2341,7 @@ class PreviewCommandRequest(_message.Message):
     def __init__(self, execution_id: _Optional[str] = ..., action: _Optional[str] = ..., force: bool = ..., steps: _Optional[_Iterable[str]] = ..., redrive_action: _Optional[str] = ..., output: _Optional[bytes] = ..., version: _Optional[str] = ..., drop_compensations: bool = ..., signal: _Optional[str] = ..., payload: _Optional[bytes] = ..., has_steps: bool = ..., input: _Optional[bytes] = ..., change_compensations: bool = ..., end_attempt: bool = ...) -> None: ...
 
 class PreviewCommandResponse(_message.Message):
-    __slots__ = ("execution_id", "run", "status", "effects", "events", "event_count", "truncated", "warnings", "repeats", "superseded_by", "also_redriven")
+    __slots__ = ("execution_id", "run", "status", "effects", "events", "event_count", "truncated", "warnings", "repeats", "superseded_by", "also_redriven", "if_succeeds", "if_fails")
     EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
     RUN_FIELD_NUMBER: _ClassVar[int]
     STATUS_FIELD_NUMBER: _ClassVar[int]
@@ -2303,6 +2353,8 @@ class PreviewCommandResponse(_message.Message):
     REPEATS_FIELD_NUMBER: _ClassVar[int]
     SUPERSEDED_BY_FIELD_NUMBER: _ClassVar[int]
     ALSO_REDRIVEN_FIELD_NUMBER: _ClassVar[int]
+    IF_SUCCEEDS_FIELD_NUMBER: _ClassVar[int]
+    IF_FAILS_FIELD_NUMBER: _ClassVar[int]
     execution_id: str
     run: int
     status: str
@@ -2314,7 +2366,9 @@ class PreviewCommandResponse(_message.Message):
     repeats: _containers.RepeatedCompositeFieldContainer[RepeatedWork]
     superseded_by: str
     also_redriven: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, execution_id: _Optional[str] = ..., run: _Optional[int] = ..., status: _Optional[str] = ..., effects: _Optional[_Iterable[_Union[Effect, _Mapping]]] = ..., events: _Optional[_Iterable[bytes]] = ..., event_count: _Optional[int] = ..., truncated: bool = ..., warnings: _Optional[_Iterable[str]] = ..., repeats: _Optional[_Iterable[_Union[RepeatedWork, _Mapping]]] = ..., superseded_by: _Optional[str] = ..., also_redriven: _Optional[_Iterable[str]] = ...) -> None: ...
+    if_succeeds: _containers.RepeatedCompositeFieldContainer[ForecastChange]
+    if_fails: _containers.RepeatedCompositeFieldContainer[ForecastChange]
+    def __init__(self, execution_id: _Optional[str] = ..., run: _Optional[int] = ..., status: _Optional[str] = ..., effects: _Optional[_Iterable[_Union[Effect, _Mapping]]] = ..., events: _Optional[_Iterable[bytes]] = ..., event_count: _Optional[int] = ..., truncated: bool = ..., warnings: _Optional[_Iterable[str]] = ..., repeats: _Optional[_Iterable[_Union[RepeatedWork, _Mapping]]] = ..., superseded_by: _Optional[str] = ..., also_redriven: _Optional[_Iterable[str]] = ..., if_succeeds: _Optional[_Iterable[_Union[ForecastChange, _Mapping]]] = ..., if_fails: _Optional[_Iterable[_Union[ForecastChange, _Mapping]]] = ...) -> None: ...
 
 class Effect(_message.Message):
     __slots__ = ("kind", "step", "count", "message")
@@ -2973,3 +3027,141 @@ class WebhookDelivery(_message.Message):
     error_code: str
     error_message: str
     def __init__(self, received_at_ms: _Optional[int] = ..., outcome: _Optional[str] = ..., delivery_id: _Optional[str] = ..., execution_id: _Optional[str] = ..., key: _Optional[str] = ..., error_code: _Optional[str] = ..., error_message: _Optional[str] = ...) -> None: ...
+
+class ForecastChange(_message.Message):
+    __slots__ = ("execution_id", "change", "units", "units_omitted")
+    EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
+    CHANGE_FIELD_NUMBER: _ClassVar[int]
+    UNITS_FIELD_NUMBER: _ClassVar[int]
+    UNITS_OMITTED_FIELD_NUMBER: _ClassVar[int]
+    execution_id: str
+    change: str
+    units: _containers.RepeatedScalarFieldContainer[str]
+    units_omitted: int
+    def __init__(self, execution_id: _Optional[str] = ..., change: _Optional[str] = ..., units: _Optional[_Iterable[str]] = ..., units_omitted: _Optional[int] = ...) -> None: ...
+
+class GetEffectsRequest(_message.Message):
+    __slots__ = ("execution_id", "open_only")
+    EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
+    OPEN_ONLY_FIELD_NUMBER: _ClassVar[int]
+    execution_id: str
+    open_only: bool
+    def __init__(self, execution_id: _Optional[str] = ..., open_only: bool = ...) -> None: ...
+
+class GetEffectsResponse(_message.Message):
+    __slots__ = ("ledgers", "truncated", "unavailable_execution_ids")
+    LEDGERS_FIELD_NUMBER: _ClassVar[int]
+    TRUNCATED_FIELD_NUMBER: _ClassVar[int]
+    UNAVAILABLE_EXECUTION_IDS_FIELD_NUMBER: _ClassVar[int]
+    ledgers: _containers.RepeatedCompositeFieldContainer[RunLedger]
+    truncated: bool
+    unavailable_execution_ids: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, ledgers: _Optional[_Iterable[_Union[RunLedger, _Mapping]]] = ..., truncated: bool = ..., unavailable_execution_ids: _Optional[_Iterable[str]] = ...) -> None: ...
+
+class RunLedger(_message.Message):
+    __slots__ = ("execution_id", "run", "workflow", "status", "parent_execution_id", "parent_unit", "effects", "effects_omitted", "signals", "signals_omitted", "open_items", "closed_items", "items_omitted")
+    EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
+    RUN_FIELD_NUMBER: _ClassVar[int]
+    WORKFLOW_FIELD_NUMBER: _ClassVar[int]
+    STATUS_FIELD_NUMBER: _ClassVar[int]
+    PARENT_EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
+    PARENT_UNIT_FIELD_NUMBER: _ClassVar[int]
+    EFFECTS_FIELD_NUMBER: _ClassVar[int]
+    EFFECTS_OMITTED_FIELD_NUMBER: _ClassVar[int]
+    SIGNALS_FIELD_NUMBER: _ClassVar[int]
+    SIGNALS_OMITTED_FIELD_NUMBER: _ClassVar[int]
+    OPEN_ITEMS_FIELD_NUMBER: _ClassVar[int]
+    CLOSED_ITEMS_FIELD_NUMBER: _ClassVar[int]
+    ITEMS_OMITTED_FIELD_NUMBER: _ClassVar[int]
+    execution_id: str
+    run: int
+    workflow: str
+    status: str
+    parent_execution_id: str
+    parent_unit: str
+    effects: _containers.RepeatedCompositeFieldContainer[LedgerEffect]
+    effects_omitted: int
+    signals: _containers.RepeatedCompositeFieldContainer[LedgerSignal]
+    signals_omitted: int
+    open_items: _containers.RepeatedCompositeFieldContainer[LedgerItem]
+    closed_items: _containers.RepeatedCompositeFieldContainer[LedgerItem]
+    items_omitted: int
+    def __init__(self, execution_id: _Optional[str] = ..., run: _Optional[int] = ..., workflow: _Optional[str] = ..., status: _Optional[str] = ..., parent_execution_id: _Optional[str] = ..., parent_unit: _Optional[str] = ..., effects: _Optional[_Iterable[_Union[LedgerEffect, _Mapping]]] = ..., effects_omitted: _Optional[int] = ..., signals: _Optional[_Iterable[_Union[LedgerSignal, _Mapping]]] = ..., signals_omitted: _Optional[int] = ..., open_items: _Optional[_Iterable[_Union[LedgerItem, _Mapping]]] = ..., closed_items: _Optional[_Iterable[_Union[LedgerItem, _Mapping]]] = ..., items_omitted: _Optional[int] = ...) -> None: ...
+
+class LedgerEffect(_message.Message):
+    __slots__ = ("unit", "kind", "idempotency_key", "state", "task_name", "execution_ids", "owner_execution_id", "updated_at_ms")
+    UNIT_FIELD_NUMBER: _ClassVar[int]
+    KIND_FIELD_NUMBER: _ClassVar[int]
+    IDEMPOTENCY_KEY_FIELD_NUMBER: _ClassVar[int]
+    STATE_FIELD_NUMBER: _ClassVar[int]
+    TASK_NAME_FIELD_NUMBER: _ClassVar[int]
+    EXECUTION_IDS_FIELD_NUMBER: _ClassVar[int]
+    OWNER_EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
+    UPDATED_AT_MS_FIELD_NUMBER: _ClassVar[int]
+    unit: str
+    kind: str
+    idempotency_key: str
+    state: str
+    task_name: str
+    execution_ids: _containers.RepeatedScalarFieldContainer[str]
+    owner_execution_id: str
+    updated_at_ms: int
+    def __init__(self, unit: _Optional[str] = ..., kind: _Optional[str] = ..., idempotency_key: _Optional[str] = ..., state: _Optional[str] = ..., task_name: _Optional[str] = ..., execution_ids: _Optional[_Iterable[str]] = ..., owner_execution_id: _Optional[str] = ..., updated_at_ms: _Optional[int] = ...) -> None: ...
+
+class LedgerSignal(_message.Message):
+    __slots__ = ("seq", "name", "state", "unit", "received_at_ms")
+    SEQ_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    STATE_FIELD_NUMBER: _ClassVar[int]
+    UNIT_FIELD_NUMBER: _ClassVar[int]
+    RECEIVED_AT_MS_FIELD_NUMBER: _ClassVar[int]
+    seq: int
+    name: str
+    state: str
+    unit: str
+    received_at_ms: int
+    def __init__(self, seq: _Optional[int] = ..., name: _Optional[str] = ..., state: _Optional[str] = ..., unit: _Optional[str] = ..., received_at_ms: _Optional[int] = ...) -> None: ...
+
+class LedgerItem(_message.Message):
+    __slots__ = ("id", "kind", "unit", "message", "since_ms", "state", "reason", "settled_by", "settled_at_ms", "owner_execution_id")
+    ID_FIELD_NUMBER: _ClassVar[int]
+    KIND_FIELD_NUMBER: _ClassVar[int]
+    UNIT_FIELD_NUMBER: _ClassVar[int]
+    MESSAGE_FIELD_NUMBER: _ClassVar[int]
+    SINCE_MS_FIELD_NUMBER: _ClassVar[int]
+    STATE_FIELD_NUMBER: _ClassVar[int]
+    REASON_FIELD_NUMBER: _ClassVar[int]
+    SETTLED_BY_FIELD_NUMBER: _ClassVar[int]
+    SETTLED_AT_MS_FIELD_NUMBER: _ClassVar[int]
+    OWNER_EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
+    id: str
+    kind: str
+    unit: str
+    message: str
+    since_ms: int
+    state: str
+    reason: str
+    settled_by: str
+    settled_at_ms: int
+    owner_execution_id: str
+    def __init__(self, id: _Optional[str] = ..., kind: _Optional[str] = ..., unit: _Optional[str] = ..., message: _Optional[str] = ..., since_ms: _Optional[int] = ..., state: _Optional[str] = ..., reason: _Optional[str] = ..., settled_by: _Optional[str] = ..., settled_at_ms: _Optional[int] = ..., owner_execution_id: _Optional[str] = ...) -> None: ...
+
+class SettleItemsRequest(_message.Message):
+    __slots__ = ("execution_id", "item_ids", "reason", "has_item_ids")
+    EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
+    ITEM_IDS_FIELD_NUMBER: _ClassVar[int]
+    REASON_FIELD_NUMBER: _ClassVar[int]
+    HAS_ITEM_IDS_FIELD_NUMBER: _ClassVar[int]
+    execution_id: str
+    item_ids: _containers.RepeatedScalarFieldContainer[str]
+    reason: str
+    has_item_ids: bool
+    def __init__(self, execution_id: _Optional[str] = ..., item_ids: _Optional[_Iterable[str]] = ..., reason: _Optional[str] = ..., has_item_ids: bool = ...) -> None: ...
+
+class SettleItemsResponse(_message.Message):
+    __slots__ = ("execution_id", "item_ids")
+    EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
+    ITEM_IDS_FIELD_NUMBER: _ClassVar[int]
+    execution_id: str
+    item_ids: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, execution_id: _Optional[str] = ..., item_ids: _Optional[_Iterable[str]] = ...) -> None: ...
