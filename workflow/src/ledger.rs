@@ -19,6 +19,7 @@ use std::collections::BTreeSet;
 
 pub use fold::LedgerFold;
 pub use note::{Note, Resolution, is_failure_settled, stored_notes};
+pub(crate) use signals::REDELIVERED;
 pub use trigger::may_open_item;
 
 use crate::event::Seq;
@@ -128,7 +129,7 @@ named! {
     ItemKind {
         /// The run went on or ended without a request that took effect or may have.
         Doubt = "doubt",
-        /// A compensation failed, or a forced cancel abandoned it.
+        /// A compensation or an end handler failed, or a forced cancel abandoned a compensation.
         FailedUndo = "failed_undo",
         /// A success arrived after its compensation was sent.
         LateSuccess = "late_success",
@@ -163,6 +164,8 @@ pub struct Item {
     pub kind: ItemKind,
     /// The unit or block, or the wait or handler that took the signal. It is the root for a failure.
     pub unit: Key,
+    /// For a dropped signal, the outermost block or handler around `unit` that was stopped. Otherwise `unit`.
+    pub scope: Key,
     /// The sequence number of a dropped signal.
     pub signal: Option<Seq>,
     /// One sentence without payloads.

@@ -29,6 +29,8 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 struct Family {
     response: pb::GetEffectsResponse,
     has_undone_work: bool,
+    /// True if a rerun has taken over the work of any of them.
+    has_rerun: bool,
     rows: usize,
     /// The children to read, each with the id of its parent.
     pending: VecDeque<(String, String)>,
@@ -37,6 +39,7 @@ struct Family {
 impl Family {
     fn add(&mut self, id: &str, found: Ledgers) {
         self.has_undone_work |= found.has_undone_work;
+        self.has_rerun |= found.successor.is_some();
         self.response.truncated |= found.is_truncated;
         self.pending.extend(found.children.into_iter().map(|child| (child, id.to_owned())));
         for Proto(run) in found.runs {
@@ -115,12 +118,20 @@ impl EngineCore {
     pub async fn settle(&self, request: &pb::SettleItemsRequest, by: Option<&str>) -> Result<pb::SettleItemsResponse> {
         let (id, shard) = (&request.execution_id, self.shard(&request.execution_id)?);
         shard.require_format(format::LEDGER)?;
-        let find = FindItems { id: id.clone(), items: request.item_ids.iter().cloned().collect_tree() };
-        let mut item_ids = Vec::new();
+        let ids_of =
+            |found: &CloseItems| Vec::from_iter(found.items.keys().map(|name| format!("{}/{name}", found.run)));
+        let (by, mut sent) = (by.map(str::to_owned), BTreeSet::new());
+        let find =
+            FindItems { id: id.clone(), items: request.item_ids.iter().cloned().collect_tree(), settled_with: None };
         for Proto(found) in shard.read(find).await? {
-            item_ids.extend(found.items.keys().map(|name| format!("{}/{name}", found.run)));
-            let close = CloseItems { reason: request.reason.clone(), by: by.map(str::to_owned), ..found };
-            shard.close_items(id, close).await?;
+            sent.extend(ids_of(&found));
+            shard.close_items(id, CloseItems { reason: request.reason.clone(), by: by.clone(), ..found }).await?;
+        }
+        let mut item_ids = Vec::new();
+        if !sent.is_empty() {
+            // Another operator may have closed some of them first.
+            let own = FindItems { id: id.clone(), items: sent, settled_with: Some((by, request.reason.clone())) };
+            item_ids.extend(shard.read(own).await?.iter().flat_map(|found| ids_of(&found.0)));
         }
         Ok(pb::SettleItemsResponse { execution_id: id.clone(), item_ids })
     }
@@ -136,9 +147,12 @@ impl EngineCore {
         self.add_descendants(&mut family, true, &|_| true).await?;
         if family.has_undone_work {
             return Err(Error::new(Code::NotRedrivable, Redeliver::COMPENSATED));
-        } else if family.response.truncated || !family.response.unavailable_execution_ids.is_empty() {
+        } else if family.has_rerun {
             let message =
-                "a child of the signal's handler could not be checked; retry, or send a new signal and settle";
+                "a child of the signal's handler was rerun, and a new one would repeat that work; settle the item";
+            return Err(Error::new(Code::NotRedrivable, message));
+        } else if family.response.truncated || !family.response.unavailable_execution_ids.is_empty() {
+            let message = "a child of the signal's handler could not be checked; retry the request";
             return Err(Error::new(Code::NotRedrivable, message));
         }
         shard.close_items(id, request).await

@@ -229,6 +229,8 @@ fn run_of(id: &str, item: &str) -> Result<u32> {
 pub(crate) struct FindItems {
     pub(crate) id: String,
     pub(crate) items: BTreeSet<String>,
+    /// If set, it finds those that this caller has settled with this reason instead.
+    pub(crate) settled_with: Option<(Option<String>, String)>,
 }
 
 impl ShardRead for FindItems {
@@ -243,6 +245,13 @@ impl ShardRead for FindItems {
 }
 
 impl FindItems {
+    fn is_wanted(&self, item: &Item) -> bool {
+        match (&self.settled_with, &item.resolution) {
+            (Some(wanted), Some(Resolution::Settled { reason, by, .. })) => (&wanted.0, &wanted.1) == (by, reason),
+            (wanted, resolution) => wanted.is_none() && resolution.is_none(),
+        }
+    }
+
     fn read(&self, reader: &Reader<'_>, definitions: &Definitions) -> Result<Vec<Proto<CloseItems>>> {
         let newest = RunSnapshot::open(reader, &self.id, None)?;
         let numbers = match self.items.is_empty() {
@@ -254,7 +263,7 @@ impl FindItems {
             let head = run.head();
             let ledger = ledger::read(reader, Some(definitions), &run, &mut |_| {})?;
             let named = ledger.items.iter().filter(|item| unknown.remove(&item.id(head.run)) || self.items.is_empty());
-            let open = Vec::from_iter(named.filter(|item| item.resolution.is_none()));
+            let open = Vec::from_iter(named.filter(|item| self.is_wanted(item)));
             let items: BTreeMap<_, _> = open.iter().take(room).map(|item| (item.name(), item.revision)).collect_tree();
             room -= items.len();
             let request =
@@ -286,7 +295,7 @@ impl ShardRead for PrepareRedelivery {
 impl PrepareRedelivery {
     fn read(&self, reader: &Reader<'_>, definitions: &Definitions) -> Result<(Proto<CloseItems>, Vec<String>)> {
         let (id, number) = (&*self.id, run_of(&self.id, &self.item)?);
-        RunSnapshot::open(reader, id, None)?;
+        let current = definitions.of_run(RunSnapshot::open(reader, id, None)?.record())?;
         let snapshot = open_runs(reader, id, BTreeSet::from([number]))?.pop();
         let snapshot = snapshot.ok_or_else(|| unknown_item(id, &self.item))?;
         let ledger = ledger::read(reader, Some(definitions), &snapshot, &mut |_| {})?;
@@ -303,7 +312,8 @@ impl PrepareRedelivery {
         let seq = item.signal.unwrap_or(1);
         let received = read::history::events(reader, (id, number), seq..=seq)?.pop();
         let received = received.ok_or_else(|| of_storage("an event of the run is missing"))?;
-        let signal = Redeliver::new(&run, &ledger, item, &received).map_err(|refusal| of_command(refusal.into()))?.0;
+        let redeliver = Redeliver::new(&run, &ledger, item, &received, &current);
+        let signal = redeliver.map_err(|refusal| of_command(refusal.into()))?.0;
         let payload = signal.payload.as_str().to_owned().into();
         let request = CloseItems {
             run: number,

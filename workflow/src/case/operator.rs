@@ -118,7 +118,7 @@ impl World<'_> {
         let (at, item, ledger) = found.ok_or_else(unknown)?;
         let simulated = &self.runs[at.0];
         let received = &simulated.history[item.signal.map_or(0, |seq| seq as usize - 1)];
-        let command = Redeliver::new(&simulated.run, &ledger, &item, received)?;
+        let command = Redeliver::new(&simulated.run, &ledger, &item, received, self.runs[newest.0].run.definition())?;
         if Redeliver::work(&ledger, &item).any(|row| self.has_undone_child_work(row)) {
             return Err(Refusal::NotRedrivable(Redeliver::COMPENSATED).into());
         }

@@ -6,12 +6,11 @@ use std::collections::BTreeSet;
 use crate::collect::CollectTree;
 use crate::event::working::{Event, StepScheduled};
 use crate::key::{self, Key};
+use crate::ledger::REDELIVERED;
 use crate::state::{Execution, Table, Work};
 use crate::value::Payload;
 
 const EVENT_HANDLER: &str = "on:event:";
-/// Begins the `dedup_id` of a signal that is delivered again. The identity of its first delivery follows.
-pub(super) const REDELIVERED: &str = "orbit:redelivered:";
 
 /// The inputs of a run's keys that its state lacks.
 #[derive(Debug, Default)]

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, HashMap};
 
 use super::fold::{LedgerFold, Moment, Request, Undo};
+use super::scopes::Stop;
 use super::{EffectRow, EffectState, Handover, Item, ItemKind, Ledger, Receiver, Resolution};
 use crate::key::{self, COMPENSATE, Key};
 
@@ -61,6 +62,27 @@ impl LedgerFold {
             let item = Item::new(ItemKind::FailedUndo, &scope, since, format!("The compensation of {scope} {end}"));
             ledger.items.push(Item { resolution: owner.map(Resolution::HandedOver), ..item });
         }
+    }
+
+    /// An end handler may be a refund, so its failure counts as a failed undo while other work is in force.
+    pub(super) fn failed_handler_items(&self, ledger: &mut Ledger) -> Vec<Item> {
+        let is_exposed = |row: &EffectRow| row.may_be_in_force && row.is_in_rollback && row.compensated_as.is_none();
+        let handlers = self.failure_handlers[self.earlier_handlers..].iter();
+        let failed = Vec::from_iter(handlers.filter_map(|handler| Some((handler, self.scopes.stop_of(handler)?))));
+        ledger.is_pending |= !failed.is_empty() && !self.is_over();
+        if failed.is_empty() || !self.is_over() || !ledger.effects.iter().any(is_exposed) {
+            return Vec::new();
+        }
+        let item = |(handler, stop): (&Key, Stop)| {
+            let message = format!("The handler {handler} did not succeed, and earlier work may still be in effect");
+            Item::new(
+                ItemKind::FailedUndo,
+                handler,
+                Moment { seq: stop.seq, is_note: false, at_ms: stop.at_ms },
+                message,
+            )
+        };
+        failed.into_iter().map(item).collect()
     }
 
     fn has_failed(&self, undo: &Undo) -> bool {

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 use super::scopes::Scopes;
+use super::signals::is_redelivery;
 use super::stored_notes;
 use super::{Handover, Item, ItemKind, Ledger, Note, Receiver, Resolution};
 use crate::decide::facts::Facts;
@@ -67,6 +68,7 @@ pub(super) struct Signal {
     pub(super) name: String,
     pub(super) received_at_ms: u64,
     pub(super) receiver: Option<Key>,
+    pub(super) is_redelivery: bool,
 }
 
 /// The fold of one run. Apply its events in order, then [`finish`](Self::finish) it.
@@ -75,6 +77,8 @@ pub struct LedgerFold {
     pub(super) requests: Vec<Request>,
     /// The index of each unit's newest request.
     pub(super) by_unit: HashMap<Key, usize>,
+    /// The index of each request of an event handler, by its key. A signal that is delivered again repeats the key.
+    by_handler_key: HashMap<String, usize>,
     /// The index of the request of each dispatch, by its sequence number.
     by_dispatch: HashMap<Seq, usize>,
     pub(super) undos: BTreeMap<Key, Undo>,
@@ -82,6 +86,8 @@ pub struct LedgerFold {
     pub(super) scopes: Scopes,
     /// The end handlers that were started after a failure, a cancel or a timeout.
     pub(super) failure_handlers: Vec<Key>,
+    /// The number of those that ran before the last redrive of the whole run.
+    pub(super) earlier_handlers: usize,
     pub(super) has_started: bool,
     pub(super) is_forced: bool,
     is_rerun: bool,
@@ -121,11 +127,7 @@ impl LedgerFold {
 
     fn schedule(&mut self, event: &StepScheduled) {
         let is_same = |index: &usize| self.requests[*index].idempotency_key == event.idempotency_key;
-        let index = self.by_unit.get(&event.step).copied().filter(is_same).unwrap_or_else(|| {
-            self.by_unit.insert(event.step.clone(), self.requests.len());
-            self.requests.push(Request::new(event, self.last));
-            self.requests.len() - 1
-        });
+        let index = self.by_unit.get(&event.step).copied().filter(is_same).unwrap_or_else(|| self.add_unit(event));
         let request = &mut self.requests[index];
         request.last = self.last;
         request.has_left_work = false;
@@ -137,6 +139,20 @@ impl LedgerFold {
         if event.child.is_some() || event.signal.is_some() {
             request.send(self.last);
         }
+    }
+
+    /// Returns the index of the unit's request.
+    fn add_unit(&mut self, event: &StepScheduled) -> usize {
+        let mut index = self.requests.len();
+        if key::is_handler(&event.step) {
+            index = *self.by_handler_key.entry(event.idempotency_key.clone()).or_insert(index);
+        }
+        match self.requests.get_mut(index) {
+            Some(earlier) => (earlier.unit, earlier.ended) = (event.step.clone(), None),
+            None => self.requests.push(Request::new(event, self.last)),
+        }
+        self.by_unit.insert(event.step.clone(), index);
+        index
     }
 
     fn apply_to_request(&mut self, event: &Event) {
@@ -178,7 +194,12 @@ impl LedgerFold {
             Event::WorkflowContinuedAsNew(_) => self.status = RunStatus::Continued,
             Event::WorkflowRedriven(event) => self.redrive(&event.steps, event.action),
             Event::SignalReceived(event) => {
-                let signal = Signal { name: event.signal.clone(), received_at_ms: self.last.at_ms, receiver: None };
+                let signal = Signal {
+                    name: event.signal.clone(),
+                    received_at_ms: self.last.at_ms,
+                    receiver: None,
+                    is_redelivery: is_redelivery(event.dedup_id.as_deref()),
+                };
                 self.signals.insert(self.last.seq, signal);
             }
             Event::SignalConsumed(event) => self.take_signal(Some(event.signal_seq), &event.step),
@@ -213,6 +234,7 @@ impl LedgerFold {
     fn redrive(&mut self, steps: &[Key], action: RedriveAction) {
         if std::mem::take(&mut self.status) != RunStatus::Running {
             self.scopes.reopen_run();
+            self.earlier_handlers = self.failure_handlers.len();
         }
         for index in steps.iter().filter_map(|step| self.by_unit.get(step)) {
             self.requests[*index].ended = None;
@@ -253,7 +275,8 @@ impl LedgerFold {
         self.add_effects(&mut ledger, handover, has_compensation);
         self.add_signals(&mut ledger);
         let resolution = handover.map(|handover| Resolution::HandedOver(handover.to.clone()));
-        ledger.items.extend(self.outcome_item().map(|item| Item { resolution, ..item }));
+        let of_run = Vec::from_iter(self.failed_handler_items(&mut ledger).into_iter().chain(self.outcome_item()));
+        ledger.items.extend(of_run.into_iter().map(|item| Item { resolution: resolution.clone(), ..item }));
         for item in &mut ledger.items {
             let noted = closed.get(&(&*item.name(), item.revision)).map(|resolution| Resolution::clone(resolution));
             item.resolution = noted.or(item.resolution.take());
@@ -352,6 +375,7 @@ impl Item {
         Self {
             kind,
             unit: unit.clone(),
+            scope: unit.clone(),
             signal: None,
             message,
             since_ms: since.at_ms,

@@ -3,8 +3,15 @@
 use super::fold::{LedgerFold, Moment};
 use super::scopes::Stop;
 use super::{Item, ItemKind, Ledger, SignalRow, SignalState};
-use crate::key::{self, ROOT};
+use crate::key::{self, Key, ROOT};
 use crate::state::RunStatus;
+
+/// Begins the `dedup_id` of a signal that is delivered again. The identity of its first delivery follows.
+pub(crate) const REDELIVERED: &str = "orbit:redelivered:";
+
+pub(super) fn is_redelivery(dedup_id: Option<&str>) -> bool {
+    dedup_id.is_some_and(|id| id.starts_with(REDELIVERED))
+}
 
 impl LedgerFold {
     pub(super) fn add_signals(&self, ledger: &mut Ledger) {
@@ -23,10 +30,19 @@ impl LedgerFold {
                     let message = format!("The signal {} was dropped after {receiver} took it", signal.name);
                     let since = Moment { seq: stop_seq, is_note: false, at_ms };
                     let item = Item::new(ItemKind::DroppedSignal, receiver, since, message);
-                    ledger.items.push(Item { signal: Some(seq), ..item });
+                    let stopped = key::chain(receiver).filter(|at| *at != ROOT && self.scopes.stop_of(at).is_some());
+                    let scope = stopped.last().map_or_else(|| receiver.clone(), Key::from);
+                    ledger.items.push(Item { signal: Some(seq), scope, ..item });
                 }
                 // If the failure ends the run, that is reported instead.
                 Some(_) => ledger.is_pending |= !self.is_over(),
+                // Its delivery has closed an item, so it must not disappear in the buffer.
+                None if signal.is_redelivery && state == SignalState::Buffered => {
+                    let message = format!("The signal {} was delivered again, but nothing has taken it", signal.name);
+                    let since = Moment { seq, is_note: false, at_ms: signal.received_at_ms };
+                    let item = Item::new(ItemKind::DroppedSignal, &Key::root(), since, message);
+                    ledger.items.push(Item { signal: Some(seq), ..item });
+                }
                 None => {}
             }
             ledger.signals.push(SignalRow {

@@ -1,5 +1,6 @@
 //! The events after which a run may have an open item. A healthy run has none of them, so it is never folded.
 
+use super::signals::is_redelivery;
 use crate::decide::facts::Facts;
 use crate::event::working::Event;
 use crate::event::{CloseReason, ResultKind, TaskError};
@@ -26,7 +27,10 @@ pub fn may_open_item(event: &Event, facts: &Facts<'_>) -> bool {
             event.step().is_some_and(|step| has_doubt(step) || is_container(step) && has_signal(step))
         }
         Event::StepClosing(event) if event.reason == CloseReason::Deadline => !is_container(&event.step),
-        Event::StepClosing(event) => event.reason.is_bad() && has_signal(&event.step),
+        Event::StepClosing(event) => {
+            event.reason.is_bad() && (key::is_handler_path(&event.step) || has_signal(&event.step))
+        }
+        Event::SignalReceived(event) => is_redelivery(event.dedup_id.as_deref()),
         _ => false,
     }
 }

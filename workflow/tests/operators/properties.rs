@@ -116,8 +116,10 @@ impl<'o> Judge<'o> {
             if self.owner(call).state().head.status != RunStatus::Completed {
                 return require(!is_undoable || is_in_handler, || format!("{reference} stays after a rollback"));
             }
-            let is_acknowledged =
-                callers[0].0.run.state().unit(call.unit).is_some_and(|it| it.status == Status::Succeeded);
+            let mut with_same_key = self.seen.calls.iter().filter(|it| it.idempotency_key == call.idempotency_key);
+            let is_acknowledged = with_same_key.any(|it| {
+                self.seen.runs[it.run].run.state().unit(it.unit).is_some_and(|unit| unit.status == Status::Succeeded)
+            });
             require(is_acknowledged, || format!("{reference} is paid, but the workflow went on without it"))?;
             let is_met = |needed| self.bank.in_force().any(|it| it.reference == needed);
             require(text(call, "needs").is_none_or(is_met), || {
@@ -153,12 +155,13 @@ impl<'o> Judge<'o> {
     fn ledger_agrees(&self) -> Verdict {
         let is_payment =
             |key: &str| self.seen.calls.iter().any(|call| call.task == "pay" && call.idempotency_key == key);
-        let mut rows =
-            self.seen.runs.iter().flat_map(|run| &run.ledger.effects).filter(|row| is_payment(&row.idempotency_key));
-        rows.try_for_each(|row| {
+        let runs = self.seen.runs.iter().enumerate();
+        let rows = runs.flat_map(|(at, run)| run.ledger.effects.iter().map(move |row| (at, row)));
+        rows.filter(|(_, row)| is_payment(&row.idempotency_key)).try_for_each(|(at, row)| {
             let payment = self.bank.payments.get(&*row.idempotency_key);
             let agrees = match row.state {
-                EffectState::NotSent | EffectState::Refused => payment.is_none(),
+                // A signal that is delivered again may repeat the key in another run.
+                EffectState::NotSent | EffectState::Refused => payment.is_none_or(|it| it.call.run != at),
                 // A refund by prefix comes from another run, or from an end handler of one.
                 EffectState::InEffect => {
                     payment.is_some_and(|it| it.refund.is_none_or(|refund| self.may_be_missed(it, refund)))

@@ -163,7 +163,9 @@ fn item_row(item: &Item) -> Vec<String> {
 
 fn note_next_steps(output: &mut Output, ledgers: &[Ledger]) {
     let open = || ledgers.iter().flat_map(|run| run.open_items.iter().map(move |item| (&run.execution_id, item)));
-    if let Some((id, _)) = open().find(|(_, item)| item.kind == "dropped_signal") {
+    let is_open =
+        |id: &str| ledgers.iter().any(|run| run.execution_id == id && ["RUNNING", "PAUSED"].contains(&&*run.status));
+    if let Some((id, _)) = open().find(|(id, item)| item.kind == "dropped_signal" && is_open(id)) {
         output.note(format_args!("tip: `orbit redrive {id} --item ITEM` delivers a dropped signal again"));
     }
     if let Some((id, _)) = open().next() {
