@@ -7,7 +7,9 @@ use crate::command::run::Run;
 use crate::definition::extras::LoadedDefinition;
 use crate::event::Seq;
 use crate::key::{self, Key};
-use crate::ledger::{EffectRow, EffectState, Handover, ItemKind, Ledger, LedgerFold, SignalState};
+use crate::ledger::{EffectRow, EffectState, Handover, ItemKind, Ledger, LedgerFold, SignalRow, SignalState};
+
+const EXIT: &str = "on:exit";
 
 /// The changes in one run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -16,6 +18,10 @@ pub struct Forecast {
     pub repeated: Vec<Key>,
     /// If all further work succeeds: the units that count as done, although they may have been undone.
     pub kept_undone: Vec<Key>,
+    /// In either case: the units in force of the `exit` handler, which runs again under new keys.
+    pub repeated_at_exit: Vec<Key>,
+    /// If further work fails: the same for the other end handlers.
+    pub repeated_on_failure: Vec<Key>,
     /// In either case: the signals that are dropped, by sequence number and name.
     pub dropped_signals: Vec<(Seq, String)>,
     /// If further work fails: the units in force that are compensated. Those that are always released are left out.
@@ -51,7 +57,13 @@ impl Forecast {
             true => left_behind(&before, &restarted),
             false => newly_dropped(&before, &run.ledger(fold, None)),
         };
+        let is_of_end_handler = |row: &EffectRow, is_exit: bool| {
+            let handler = key::segments(&row.unit).next().filter(|top| key::is_handler(top) && !top.contains('@'));
+            run.state().is_over() && row.may_be_in_force && handler.is_some_and(|it| it.starts_with(EXIT) == is_exit)
+        };
         Self {
+            repeated_at_exit: units(&kept, &|row| is_of_end_handler(row, true)),
+            repeated_on_failure: units(&kept, &|row| is_of_end_handler(row, false)),
             repeated: units(&again, &|row| row.may_be_in_force),
             kept_undone: units(&kept, &|row| row.state == EffectState::PossiblyUndone),
             dropped_signals,
@@ -59,10 +71,11 @@ impl Forecast {
         }
     }
 
-    /// True if the command does harm even if all further work succeeds.
+    /// True if the command may repeat work, or does harm even if all further work succeeds.
     #[must_use]
     pub fn needs_consent(&self) -> bool {
-        !(self.repeated.is_empty() && self.kept_undone.is_empty() && self.dropped_signals.is_empty())
+        let lists = [&self.repeated, &self.repeated_at_exit, &self.repeated_on_failure, &self.kept_undone];
+        lists.iter().any(|units| !units.is_empty()) || !self.dropped_signals.is_empty()
     }
 }
 
@@ -76,11 +89,14 @@ fn newly_dropped(before: &Ledger, after: &Ledger) -> Vec<(Seq, String)> {
     after.signals.iter().filter(|row| new.contains(&row.seq)).map(|row| (row.seq, row.name.clone())).collect()
 }
 
-/// The signals that the run did not handle to the end, and that a rerun does not get. It keeps no event handler.
+/// The signals that the run did not handle to the end, and that a rerun does not get. It has no buffered signal and no
+/// event handler of its origin.
 fn left_behind(ledger: &Ledger, restarted: &HashSet<&Key>) -> Vec<(Seq, String)> {
     let reported = reported_signals(ledger);
-    let unhandled =
-        ledger.signals.iter().filter(|row| row.state == SignalState::Dropped && !reported.contains(&row.seq));
-    let is_lost = |unit: &Key| key::is_handler(unit) || restarted.contains(unit);
-    unhandled.filter(|row| row.receiver.as_ref().is_some_and(is_lost)).map(|row| (row.seq, row.name.clone())).collect()
+    let is_lost = |row: &&SignalRow| match &row.receiver {
+        _ if reported.contains(&row.seq) => false,
+        Some(unit) => row.state == SignalState::Dropped && (key::is_handler(unit) || restarted.contains(unit)),
+        None => true,
+    };
+    ledger.signals.iter().filter(is_lost).map(|row| (row.seq, row.name.clone())).collect()
 }

@@ -3,8 +3,8 @@
 use super::RecoveryReport;
 
 impl RecoveryReport {
-    /// True if the command harms earlier work even if it succeeds, could undo a success, or could not be previewed.
+    /// True if the command harms earlier work even if it succeeds, could do so by failing, or could not be previewed.
     pub(crate) fn needs_consent(&self) -> bool {
-        !self.if_succeeds.is_empty() || self.endangers_success
+        !self.if_succeeds.is_empty() || self.has_harmful_failure
     }
 }

@@ -44,6 +44,8 @@ impl Listed {
 #[derive(Default, Serialize, Deserialize)]
 pub(super) struct Harms {
     pub(super) kept_undone: Listed,
+    pub(super) repeated_at_exit: Listed,
+    pub(super) repeated_on_failure: Listed,
     pub(super) dropped_signals: Listed,
     pub(super) undone_on_failure: Listed,
     /// True if the run has completed, so that a failure would undo the work of a success.
@@ -54,6 +56,8 @@ impl Harms {
     pub(super) fn new(forecast: &Forecast, has_completed: bool) -> Self {
         Self {
             kept_undone: Listed::of(&forecast.kept_undone),
+            repeated_at_exit: Listed::of(&forecast.repeated_at_exit),
+            repeated_on_failure: Listed::of(&forecast.repeated_on_failure),
             dropped_signals: Listed::new(forecast.dropped_signals.iter().map(|(seq, name)| format!("{name}@{seq}"))),
             undone_on_failure: Listed::of(&forecast.undone_on_failure),
             has_completed,

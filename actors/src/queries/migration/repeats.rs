@@ -47,8 +47,8 @@ pub struct RecoveryReport {
     pub also_redriven: Vec<String>,
     pub if_succeeds: Vec<pb::ForecastChange>,
     pub if_fails: Vec<pb::ForecastChange>,
-    /// True if a failure would undo the work of an execution that has completed.
-    pub(super) endangers_success: bool,
+    /// True if a failure would repeat work, or undo that of an execution that has completed.
+    pub(super) has_harmful_failure: bool,
 }
 
 /// The findings in one execution.
@@ -73,6 +73,9 @@ pub(crate) struct Repeats {
     side_effects: SideEffects,
     #[serde(default)]
     harms: Harms,
+    /// The rerun of a child that starts again. All its work is repeated.
+    #[serde(default)]
+    successor: Option<String>,
 }
 
 /// The effects of a redrive that its request does not suggest.
@@ -170,7 +173,8 @@ impl Repeats {
                 let of_limit = context.definitions.limits()?.start_warning(&record.workflow, "the new child");
                 let notes = record.successor.iter().map(note).chain(of_limit).collect();
                 let has_earlier_runs = run.state().head.run > 1;
-                Self { restart: Some(reason), notes, has_earlier_runs, ..Self::new(context, run, all)? }
+                let successor = record.successor.as_ref().map(|next| next.execution_id.clone());
+                Self { restart: Some(reason), notes, has_earlier_runs, successor, ..Self::new(context, run, all)? }
             }
             Continuation::Redrive(definition, affected) => {
                 let mut found = Self::keeping(context, run, affected, &definition)?;
@@ -245,6 +249,7 @@ impl RecoveryReport {
     fn add(&mut self, id: &str, found: Repeats, may_read: bool) {
         let Repeats { restart, refusal, notes, has_earlier_runs, mut units, units_omitted, harms, .. } = found;
         self.add_harms(id, &harms, may_read);
+        found.successor.iter().for_each(|rerun| self.add_repeat(rerun, 0, Vec::new()));
         self.warnings.extend(refusal.map(|reason| match may_read {
             true => format!("child {id} cannot continue, because {reason}"),
             false => format!("child {id} cannot continue, so its step fails again"),
@@ -273,11 +278,22 @@ impl RecoveryReport {
     fn add_harms(&mut self, id: &str, harms: &Harms, may_read: bool) {
         self.if_succeeds.extend(harms.kept_undone.change(id, "keeps_undone", may_read));
         self.if_succeeds.extend(harms.dropped_signals.change(id, "drops_signal", may_read));
+        if let Some(repeat) = harms.repeated_at_exit.change(id, "repeats", may_read) {
+            let units = unit_names(&repeat.units, harms.repeated_at_exit.count()).join(", ");
+            self.warnings.push(format!("the exit handler of {id} runs again with new idempotency keys: {units}"));
+            self.add_repeat(id, repeat.units_omitted, repeat.units);
+        }
+        if let Some(repeat) = harms.repeated_on_failure.change(id, "repeats", may_read) {
+            let units = unit_names(&repeat.units, harms.repeated_on_failure.count()).join(", ");
+            self.warnings.push(format!("a new failure runs an end handler of {id} with new idempotency keys: {units}"));
+            self.if_fails.push(repeat);
+            self.has_harmful_failure = true;
+        }
         let Some(undone) = harms.undone_on_failure.change(id, "undoes", may_read) else { return };
         if harms.has_completed {
             let units = unit_names(&undone.units, harms.undone_on_failure.count()).join(", ");
             self.warnings.push(format!("{id} has completed, but a failure of the rerun undoes its work: {units}"));
-            self.endangers_success = true;
+            self.has_harmful_failure = true;
         }
         self.if_fails.extend((self.if_fails.len() < LISTED_MAX).then_some(undone));
     }

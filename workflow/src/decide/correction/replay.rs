@@ -99,11 +99,8 @@ fn subject(event: &Event) -> Option<&str> {
 impl Replay<'_> {
     fn compare(&mut self, key: &str, recorded: &Recorded) -> Result<(), String> {
         let [old, new] = both_inputs(self.facts, &self.state, recorded.timestamp_ms);
-        if (self.fate)(key) != Fate::Discarded && has_other_wait(&old, &new, key, &recorded.event) {
-            return Err(format!(
-                "`{key}` has waited with the old input, and would wait for another signal{}",
-                advice(key)
-            ));
+        if (self.fate)(key) != Fate::Discarded && has_hidden_change(&old, &new, key, &recorded.event) {
+            return Err(format!("`{key}` has a condition or a key that reads a corrected value{}", advice(key)));
         }
         let mut nodes = Vec::from_iter(key::chain(key).map(Node::of));
         nodes.dedup();
@@ -168,13 +165,11 @@ fn is_failure(event: &Event) -> bool {
     }
 }
 
-/// Two things about a wait are in no event of its run: its correlation key, and the signals of a wait that a rerun has
-/// kept. For the second, any change of the input that the wait reads counts.
-fn has_other_wait(old: &Facts<'_>, new: &Facts<'_>, key: &str, event: &Event) -> bool {
-    let Some(step) = new.lookup(key).filter(|_| matches!(event, Event::StepOpened(_)) && new.role(key) == Role::Await)
-    else {
-        return false;
-    };
+/// Some decisions are in no event of their run: the correlation key of a wait, and for a unit that a rerun has kept,
+/// its choice of signals and of a failure rule. For a kept unit, any change of the input that these read counts.
+fn has_hidden_change(old: &Facts<'_>, new: &Facts<'_>, key: &str, event: &Event) -> bool {
+    let Some(step) = new.lookup(key) else { return false };
+    let is_wait = matches!(event, Event::StepOpened(_)) && new.role(key) == Role::Await;
     let correlation_key = |facts: &Facts<'_>| {
         step.extras.correlation_key.as_ref().map(|template| facts.with_walk(|walk| walk.evaluate_key(key, template)))
     };
@@ -186,11 +181,14 @@ fn has_other_wait(old: &Facts<'_>, new: &Facts<'_>, key: &str, event: &Event) ->
             && (members.peek().is_none() || members.any(|name| member(old, name) != member(new, name)))
     };
     let is_kept = old.state.head.started_at_ms.is_none();
-    let has_changed_condition = match &step.step.kind {
-        Kind::Await(wait) => is_kept && wait.accept.iter().chain(&wait.until).any(reads_change),
+    let has_changed_condition = || match (&step.step.kind, event) {
+        (Kind::Await(wait), _) if is_wait => wait.accept.iter().chain(&wait.until).any(reads_change),
+        (_, Event::StepFailed(_)) => {
+            step.step.on_failure.iter().filter_map(|rule| rule.when.as_ref()).any(reads_change)
+        }
         _ => false,
     };
-    correlation_key(old) != correlation_key(new) || has_changed_condition
+    is_wait && correlation_key(old) != correlation_key(new) || is_kept && has_changed_condition()
 }
 
 fn refusal(key: &str, before: Option<&Event>, after: Option<&Event>) -> String {
@@ -206,6 +204,6 @@ fn refusal(key: &str, before: Option<&Event>, after: Option<&Event>) -> String {
 fn advice(key: &str) -> String {
     match key::last_segment(key).id {
         id if id.is_empty() || key::is_handler(key) => String::new(),
-        id => format!("; once the run has ended, rerun from `{id}` or earlier"),
+        id => format!("; rerun the finished execution from `{id}` or earlier"),
     }
 }
