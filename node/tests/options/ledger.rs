@@ -294,3 +294,109 @@ async fn settlement_with_bad_input_closes_nothing() {
     shop.fail("ship");
     assert_eq!(shop.ids("problem=failed"), ["o"]);
 }
+
+#[test]
+fn redelivery_ends_the_doubt_about_its_key() {
+    let shop = Shop::new(&[&document("account", HANDLER)]);
+    shop.start("account", "a");
+    shop.run("signal a go");
+    let lost = json!({"token": shop.poll()["token"], "error_code": "LOST", "retryable": false, "unknown": true});
+    shop.post("tasks/fail", lost);
+    assert_eq!(shop.problem_kinds().len(), 2);
+    shop.run("redrive a --item 1/dropped_signal:4");
+    shop.complete(shop.poll());
+    assert_eq!(column(&shop.effects("a")[0]["effects"], "state"), ["in_effect"]);
+    assert_eq!(shop.problem_kinds(), [""; 0]);
+}
+
+#[test]
+fn redelivery_is_refused_after_a_migration_that_gives_finished_work_new_keys() {
+    let steps = "[{id: pay, task: t}, {id: ship, task: t, after: [pay]}]";
+    let account =
+        document("account", &format!("steps: [{{id: open, sleep: 1h}}]\nhandlers: {{event: {{go: {steps}}}}}"));
+    let changes = [
+        (steps, format!("[{{id: order, steps: {steps}}}]"), "new idempotency keys"),
+        ("handlers", "# handlers".to_owned(), "no handler"),
+        ("id: ship", "id: send".to_owned(), "RUNNING"),
+    ];
+    for (from, to, answer) in changes {
+        let shop = Shop::new(&[&account, &fixed(&account, from, &to)]);
+        shop.start("account", "a");
+        shop.run("signal a go");
+        shop.complete(shop.poll());
+        shop.decline(shop.poll());
+        shop.run("migrate a --to 2.0.0");
+        assert_says(shop.send("executions/a/redrive", json!({"item_id": "1/dropped_signal:4"})).text(), answer);
+    }
+}
+
+#[test]
+fn child_that_was_rerun_by_hand_is_not_repeated_without_consent() {
+    let child = format!("[{{id: pay, {}}}]", calls("pay"));
+    let account =
+        document("account", &format!("steps: [{{id: open, sleep: 1h}}]\nhandlers: {{event: {{go: {child}}}}}"));
+    let order = document("order", &format!("steps: {child}"));
+    let shop = Shop::new(&[&document("pay", "steps: [{id: charge, task: t}]"), &account, &order]);
+    let fail_and_rerun = |parent: &str| {
+        let id = shop.fail("charge")["execution_id"].take();
+        eventually("the failure", || (!shop.effects(parent)[0]["open_items"][0].is_null()).then_some(()));
+        shop.post(&format!("executions/{}/rerun", id.as_str().unwrap()), json!({"from_step": "charge"}));
+        shop.succeed("charge");
+    };
+    shop.start("order", "o");
+    fail_and_rerun("o");
+    let batch = shop.batch(json!({"action": "rerun", "from_step": "pay", "execution_ids": ["o"], "on_repeat": "skip"}));
+    assert_eq!(pick(&batch, "done skipped"), json!([0, 1]));
+    shop.start("account", "a");
+    shop.run("signal a go");
+    fail_and_rerun("a");
+    assert_says(shop.send("executions/a/redrive", json!({"item_id": "1/dropped_signal:4"})).text(), "was rerun");
+}
+
+#[test]
+fn signal_that_nothing_takes_after_its_redelivery_stays_listed() {
+    let steps = "steps:
+  - {id: order, on_failure: continue, steps: [{id: wait, await: {signal: go}}, {id: pay, task: t, after: [wait]}]}
+  - {id: rest, sleep: 1h, after: [order]}";
+    let shop = Shop::new(&[&document("order", steps)]);
+    shop.start("order", "o");
+    shop.run("signal o go");
+    shop.fail("order.pay");
+    let redeliver = || shop.send("executions/o/redrive", json!({"item_id": shop.open_items("o")[0]}));
+    assert_eq!(redeliver().status, 200);
+    assert_eq!(shop.ids("problem=dropped_signal"), ["o"]);
+    assert_says(redeliver().text(), "is buffered");
+    shop.verify();
+}
+
+#[test]
+fn refund_that_fails_in_an_end_handler_is_an_open_item() {
+    let steps = "steps: [{id: charge, task: t}, {id: rest, sleep: 1h, after: [charge]}]
+handlers: {cancel: [{id: refund, task: t}], failure: [{id: mail, task: t}]}";
+    let shop = Shop::new(&[&document("order", steps)]);
+    shop.start("order", "charged");
+    shop.succeed("charge");
+    shop.run("cancel charged");
+    shop.fail("on:cancel.refund");
+    shop.start("order", "declined");
+    shop.fail("charge");
+    shop.fail("on:failure.mail");
+    shop.ends("declined", "FAILED");
+    assert_eq!(shop.ids("problem=compensation_failed"), ["charged"]);
+    shop.verify();
+}
+
+#[test]
+fn only_one_of_several_operators_is_told_that_it_has_settled_an_item() {
+    let shop = Shop::new(&[&document("order", "steps: [{id: ship, task: t}]")]);
+    for id in ["a", "b", "c", "d"] {
+        shop.start("order", id);
+        shop.fail("ship");
+        let (address, path) = (shop.node.http, format!("/v1/executions/{id}/settle"));
+        let settle = |reason| Ask::new("POST", &path).json(&json!({"reason": reason}).to_string()).send(address).json();
+        let settled = std::thread::scope(|scope| {
+            ["one", "two", "three"].map(|reason| scope.spawn(move || settle(reason))).map(|it| it.join().unwrap())
+        });
+        assert_eq!(settled.iter().filter(|response| response["item_ids"] != json!([])).count(), 1, "{settled:?}");
+    }
+}

@@ -109,7 +109,12 @@ fn errors_name_the_value_that_is_wrong() {
 fn correction_cannot_skip_a_review_mix_items_or_bypass_a_limit() {
     for (from, to, unit, message) in [
         ("steps:", "steps:\n  - {id: review, task: t, when: input.zip == 'new'}", "ship", "`review` was decided"),
-        ("steps:", "steps:\n  - {id: pack, for: {each: '[input.zip]'}, compute: item}", "ship", "`pack"),
+        (
+            "steps:",
+            "steps:\n  - {id: pack, for: {each: '[input.zip]'}, steps: [{id: n, compute: item}]}",
+            "ship",
+            "`pack",
+        ),
         ("steps:", "steps:\n  - {id: label, compute: input.zip}", "ship", "`label` was decided"),
         ("", "", "ship", "its key of the limit zip would change"),
     ] {

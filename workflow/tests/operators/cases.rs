@@ -10,6 +10,8 @@ use super::*;
 const HEAD: &str = "name: w\nversion: 1.0.0\nsignals: {ok: {}}\n\
                     tasks: {pay: {version: 1.0.0}, mail: {version: 1.0.0}, refund: {version: 1.0.0}}\n";
 const FAILS_ONCE: &str = "[{times: 1, error: {code: DOWN, retryable: false}}, {}]";
+const FAILS_TWICE: &str = "[{times: 2, error: {code: DOWN, retryable: false}}, {}]";
+const FAILS: &str = "{error: {code: DOWN, retryable: false}}";
 const PAY_ALL: &str = "steps: [{id: pay, task: pay, input: {to: '${item}'}, for: {each: input.to, concurrency: 1}}, \
                        {id: mail, after: [pay], task: mail}]";
 const TYPO: &str =
@@ -45,13 +47,14 @@ fn correction_is_refused_after_any_decision_that_would_differ() {
         ("steps: [{id: review, sleep: 1h}], done_when: input.cents < 500", ""),
         ("task: mail, repeat: {until: iteration * 100 >= input.cents, max: 3}", ""),
         ("compute: 1 / 0, on_failure: [{when: input.cents < 500, then: continue}]", ""),
+        ("task: refund, on_failure: [{when: input.cents < 500, then: continue}]", ""),
     ] {
         let body = format!(
             "steps: [{{id: check, {decision}}}, \
              {{id: pay, after: [check], task: pay, input: {{cents: '${{input.cents}}'}}}}]"
         );
         let case = format!(
-            "input: {{cents: 100}}, mocks: {{pay: {FAILS_ONCE}}}, \
+            "input: {{cents: 100}}, mocks: {{pay: {FAILS_TWICE}, refund: {FAILS}}}, \
              signals: [{{name: ok, {signal}payload: {{cents: 100}}}}]"
         );
         let refused = "expect: {status: failed, inputs: {pay: [{cents: 100}]}}";
@@ -67,21 +70,15 @@ fn correction_is_refused_after_any_decision_that_would_differ() {
         );
         assert_passes(
             &body,
-            &format!("{case}, redrive: [{{at: 1s, input: {{cents: 100, note: x}}}}], expect: {{status: completed}}"),
+            &format!(
+                "{case}, rerun: [{{at: 1s, from: pay}}], \
+                 redrive: [{{at: 2s, to: x-rerun, input: {{cents: 900000}}, refused: NOT_REDRIVABLE}}], \
+                 expect: {{status: failed, calls: {{pay: 2}}}}"
+            ),
         );
+        let harmless = "redrive: [{at: 1s, input: {cents: 100, note: x}}, {at: 2s}], expect: {status: completed}";
+        assert_passes(&body, &format!("{case}, {harmless}"));
     }
-}
-
-#[test]
-fn correction_of_a_rerun_is_refused_after_an_approval_in_its_origin() {
-    assert_passes(
-        "steps: [{id: check, await: {signal: ok, where: payload.cents == input.cents}}, \
-         {id: pay, after: [check], task: pay}]",
-        "input: {cents: 100}, mocks: {pay: {error: {code: NO, retryable: false}}}, \
-         signals: [{name: ok, payload: {cents: 100}}], rerun: [{at: 1s, from: pay}], \
-         redrive: [{at: 2s, to: x-rerun, input: {cents: 900000}, refused: NOT_REDRIVABLE}], \
-         expect: {status: failed, calls: {pay: 2}}",
-    );
 }
 
 #[test]
@@ -160,13 +157,12 @@ fn redrive_without_consent_skips_work_that_a_failure_handler_may_have_undone() {
 }
 
 #[test]
-fn explore_with_operators_finds_a_rerun_that_refunds_a_finished_order() {
+fn explore_with_operators_finds_a_rerun_that_charges_a_refunded_order() {
     let definitions = definitions(
         "steps: [{id: pay, task: pay, compensate: {task: refund}}, \
          {id: mail, after: [pay], task: mail, retry: {max_attempts: 1}}]",
     );
-    let cases = "- {name: it, harmless: [mail], took_effect: [], \
-                 invariants: {stays: \"status != 'failed' || effects.mail.all(m, m.output == null)\"}}";
+    let cases = "- {name: it, harmless: [mail], invariants: {once: size(effects.pay) <= 1}}";
     let errors = |operators| {
         let options = ExploreOptions { operators, ..ExploreOptions::default() };
         let found = explore(&definitions, Some(cases), &options, &mut |_| {}).unwrap();
@@ -174,5 +170,35 @@ fn explore_with_operators_finds_a_rerun_that_refunds_a_finished_order() {
     };
     assert_eq!(errors(false), [""; 0]);
     let found = errors(true);
-    assert!(found.iter().any(|it| it.starts_with("an operator reruns from mail, ")), "{found:?}");
+    assert!(found.iter().any(|it| it.contains("an operator reruns from")), "{found:?}");
+}
+
+#[test]
+fn signal_of_a_wait_is_not_delivered_again_if_that_would_repeat_a_payment() {
+    let body = "steps: [{id: round, repeat: {until: iteration >= 2, max: 2}, steps: [{id: order, on_failure: continue, \
+                steps: [{id: wait, await: {signal: ok}}, {id: pay, after: [wait], task: pay}, \
+                {id: mail, after: [pay], task: mail}]}]}]";
+    let redrive = "signals: [{name: ok, at: 1s}], redrive: [{at: 2s, item: '1/dropped_signal:7'";
+    let case = |failing: &str, rest: &str| format!("mocks: {{{failing}: {FAILS_ONCE}}}, {redrive}{rest}");
+    assert_passes(body, &case("mail", ", refused: NOT_REDRIVABLE}], expect: {status: running, calls: {pay: 1}}"));
+    assert_passes(body, &case("pay", "}], expect: {status: completed, calls: {pay: 2, mail: 1}}"));
+}
+
+#[test]
+fn recovery_without_consent_repeats_no_end_handler_and_drops_no_buffered_signal() {
+    let mail = format!("mocks: {{mail: {FAILS}}}");
+    for handler in ["exit", "failure"] {
+        let body = format!("steps: [{{id: mail, task: mail}}]\nhandlers: {{{handler}: [{{id: fee, task: pay}}]}}");
+        for request in ["redrive: [{", "rerun: [{from: mail, "] {
+            let expect = "expect: {status: failed, calls: {pay: 1}}";
+            assert_passes(&body, &format!("{mail}, {request}at: 1s, on_repeat: skip}}], {expect}"));
+        }
+    }
+    assert_passes(
+        "steps: [{id: mail, task: mail}, {id: wait, after: [mail], await: {signal: ok}}]",
+        &format!(
+            "{mail}, signals: [{{name: ok}}], rerun: [{{at: 1s, from: mail, on_repeat: skip}}], \
+             expect: {{status: failed, calls: {{mail: 1}}}}"
+        ),
+    );
 }
