@@ -313,8 +313,10 @@ async fn check_finds_inconsistencies_between_shards() {
     let dir = tempfile::tempdir().unwrap();
     let (node, state) = idle_node(dir.path()).await;
 
-    // Delete a child, so that its parent would wait forever.
-    let (key, value) = some_row(&state, POSITION, |key| contains(key, "f1."));
+    // Delete a running child, so that its parent would wait forever. One child, chosen by a race, has completed.
+    let is_running = node.show("f1.each.0", None).await.unwrap().summary.status == "RUNNING";
+    let child = if is_running { "f1.each.0" } else { "f1.each.1" };
+    let (key, value) = some_row(&state, POSITION, |key| contains(key, child));
     put(&state, &key, None);
     let report = check(&node).await;
     assert!(rules(&report).contains(&("awaited", Some("f1"))), "{}: {report:#?}", key.escape_ascii());
