@@ -24,7 +24,7 @@ async fn problem_kinds(node: &Node) -> BTreeSet<String> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn no_problem_is_lost_while_the_format_is_raised_and_older_items_appear() {
+async fn no_problem_is_lost_while_the_format_is_raised() {
     let dir = tempfile::tempdir().unwrap();
     let mut older = settings(2);
     older.knows.format = 5;
@@ -47,7 +47,7 @@ async fn no_problem_is_lost_while_the_format_is_raised_and_older_items_appear() 
         end(&node, id).await;
     }
     let before = problem_kinds(&node).await;
-    assert!(before.contains("uncertain_effects") && !before.contains("dropped_signal"), "{before:?}");
+    assert_eq!(Vec::from_iter(&before), ["compensation_failed", "dropped_signal", "uncertain_effects"]);
     let settle = |id: &str| SettleItemsRequest { execution_id: id.into(), reason: "ok".into(), ..Default::default() };
     assert_eq!(node.settle(&settle("forced"), None).await.unwrap_err().code, Code::ClusterFormat);
     close(node).await;
@@ -55,13 +55,11 @@ async fn no_problem_is_lost_while_the_format_is_raised_and_older_items_appear() 
     let node = open(dir.path(), settings(2)).await;
     assert_eq!(problem_kinds(&node).await, before);
     eventually("the upgrade", async || node.upgrade_format(UpgradeMode::Do).await.ok()).await;
-    eventually("the backfill", async || {
-        let kinds = problem_kinds(&node).await;
-        assert!(kinds.is_superset(&before), "{kinds:?}");
+    // The clock is simulated. The backfill begins within a minute of the upgrade.
+    for second in 0..120 {
+        assert_eq!(problem_kinds(&node).await, before, "after {second} s");
         tokio::time::sleep(std::time::Duration::from_secs(1)).await;
-        (kinds.contains("dropped_signal") && kinds.contains("compensation_failed")).then_some(())
-    })
-    .await;
+    }
     assert_eq!(node.check_cluster(None).await.unwrap().findings_total, 0);
     for id in ["forced", "dropped"] {
         node.settle(&settle(id), None).await.unwrap();
