@@ -1,5 +1,7 @@
 //! Compares the bank's entries with the outcomes of the orders, and with the reports that the operator got (I50–I54).
 
+mod effects;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
@@ -8,7 +10,7 @@ use super::document::Document;
 use super::execution::{Execution, Identity, is_within, items, root_id, text};
 use super::features::Feature;
 use super::ledger::{Bank, Call, Entry};
-use super::operator::RERUN;
+use super::operator::{RERUN, origin_id};
 use super::shop::Shop;
 
 /// Everything that Orbit has told a shop.
@@ -50,7 +52,7 @@ impl Evidence {
     /// True if the restore lost the call's top-level execution, and starting that again gives it new keys.
     fn has_lost_keys(&self, call: &Call) -> bool {
         // The keys of a rerun derive from those of its origin.
-        let root = root_id(&call.execution_id).split(RERUN).next().unwrap_or_default();
+        let root = origin_id(root_id(&call.execution_id));
         let is_occurrence = root.contains(':');
         let is_lost = |restored: &BTreeMap<_, _>| !restored.contains_key(&(root.to_owned(), call.order.clone()));
         self.is_forgotten(call) && !is_occurrence && self.restored.as_ref().is_some_and(is_lost)
@@ -129,7 +131,7 @@ impl Evidence {
             () if self.is_listed_as_uncertain(first) && !self.is_forgotten(first) => {
                 Some("repeated and listed as uncertain")
             }
-            () if is_retried && is_elsewhere && self.is_refund_abandoned(first) => {
+            () if is_retried && is_elsewhere && self.is_refund_abandoned(first) && self.has_item(first) => {
                 Some("repeated after a failed refund")
             }
             () if self.has_lost_keys(first) => Some("repeated by a start that a restore lost"),
@@ -174,6 +176,10 @@ impl Audit {
             let prefix = format!("{name}-");
             for (_, entries) in payments.iter().filter(|((order, _), _)| order.starts_with(&prefix)) {
                 audit.check_payment(entries, evidence, document);
+            }
+            let is_own = |entry: &Entry| entry.charges.first().is_some_and(|call| call.order.starts_with(&prefix));
+            for (key, entry) in bank.entries.iter().filter(|(_, entry)| is_own(entry)) {
+                audit.check_ledger(key, entry, evidence);
             }
             for root in evidence.executions.values().filter(|it| it.is_root()) {
                 audit.check_paid(root, &payments, evidence, document, skew_ms);
@@ -241,7 +247,10 @@ impl Audit {
             () if evidence.is_listed_as_uncertain(charge) => return "listed as uncertain",
             () if !evidence.has_succeeded(charge) => "has neither succeeded nor is listed as uncertain",
             () if !is_refund_due => return "charged once",
-            () if evidence.is_refund_abandoned(charge) => return "refund failed or waived",
+            () if evidence.is_refund_abandoned(charge) => {
+                self.check_item(charge, evidence);
+                return "refund failed or waived";
+            }
             () => "was not compensated",
         };
         self.faults.push(format!("I53 {order}: {path} is charged, but {execution_id} {unit} {fault}"));
@@ -260,7 +269,8 @@ impl Audit {
         let is_excused = |refund: &Call| {
             let refunder = evidence.execution(root_id(&refund.execution_id), &refund.order);
             let is_later = |rerun: &Execution| {
-                serial(rerun) > serial(root) && rerun.created_at_ms() + skew_ms >= root.number("finished_at_ms")
+                let follows = serial(rerun) > serial(root) || is_rerun_of(rerun, root);
+                follows && rerun.created_at_ms() + skew_ms >= root.number("finished_at_ms")
             };
             evidence.is_forgotten(refund) || refunder.is_some_and(is_later)
         };
@@ -291,9 +301,14 @@ impl Audit {
     }
 }
 
-/// The serial number of a rerun, or `None` for an order's first execution.
+/// The serial number of the last single rerun that led to an execution, if any.
 fn serial(root: &Execution) -> Option<u64> {
-    root.id().rsplit_once(RERUN)?.1.parse().ok()
+    root.id().rsplit_once(RERUN)?.1.split('-').next()?.parse().ok()
+}
+
+/// The id of a rerun begins with that of its origin.
+fn is_rerun_of(rerun: &Execution, origin: &Execution) -> bool {
+    rerun.id().strip_prefix(origin.id()).is_some_and(|rest| rest.starts_with(['-', '_']))
 }
 
 /// The payments of a completed execution: those of all its rounds, and of each event handler that succeeded.

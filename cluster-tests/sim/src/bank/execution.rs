@@ -18,11 +18,13 @@ pub(super) struct Execution {
     pub(super) runs: Vec<History>,
     /// The units that Orbit lists in `uncertain_effects`, each with its run.
     pub(super) uncertain_effects: Vec<(u64, String)>,
+    /// The ledger of each run, if they were read.
+    pub(super) ledgers: Vec<Value>,
 }
 
 impl Execution {
     pub(super) fn of(state: Value) -> Self {
-        Self { state, runs: Vec::new(), uncertain_effects: Vec::new() }
+        Self { state, runs: Vec::new(), uncertain_effects: Vec::new(), ledgers: Vec::new() }
     }
 
     pub(super) fn id(&self) -> &str {

@@ -14,7 +14,7 @@
 //! - `function`: the durable functions that make the payments of a [`function_plan`];
 //! - `shop`: the clients of one document, and `operator`: its operator;
 //! - `execution`: executions as the API shows them;
-//! - `audit`: the invariants I50–I54;
+//! - `audit`: the invariants I50–I54, I56 and I57;
 //! - [`features`]: the pairs of features that met in an order.
 
 use rand::rngs::SmallRng;

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use orbit_harness::Request;
+use orbit_harness::load::RetryingClient;
 use rand::Rng;
 use rand::seq::IndexedRandom;
 use serde_json::{Value, json};
@@ -20,6 +22,14 @@ const POLL_INTERVAL: Duration = Duration::from_millis(400);
 /// Separates the id of a rerun's origin from its serial number.
 pub(super) const RERUN: &str = "_rerun";
 
+/// The same for a rerun that a batch has started.
+const BULK_RERUN: &str = "-rerun-";
+
+/// The id of the first execution of a chain of reruns.
+pub(super) fn origin_id(id: &str) -> &str {
+    id.split(RERUN).next().and_then(|id| id.split(BULK_RERUN).next()).unwrap_or(id)
+}
+
 /// The actions for an execution. Those that are listed twice are twice as likely.
 fn actions(target: &Execution) -> &'static [Feature] {
     use Feature::{
@@ -30,6 +40,19 @@ fn actions(target: &Execution) -> &'static [Feature] {
         _ if target.is_open() => &[Pause, Cancel, ForcedCancel, Migrate, Redrive, Withdraw, LimitChange, Batch],
         "FAILED" | "TIMED_OUT" => &[Redrive, Redrive, Redrive, Resolve, Rerun, Rerun, Batch, Batch, ReusedId],
         _ => &[Rerun, Rerun, ReusedId],
+    }
+}
+
+/// Runs a batch to its end. Returns true if it has acted on an execution.
+async fn run_batch(mut client: RetryingClient, request: Value) -> bool {
+    let Some(response) = client.try_once(0, &post("executions:batch", request)).await else { return false };
+    let Some(id) = response.body["batch_id"].as_str() else { return false };
+    loop {
+        sleep(POLL_INTERVAL / 2).await;
+        let batch = client.call(&Request::get("get", id, &format!("/v1/batches/{id}"))).await.body;
+        if batch["status"] != "RUNNING" {
+            return batch["done"].as_u64() > Some(0);
+        }
     }
 }
 
@@ -187,7 +210,9 @@ impl Shop {
     async fn batch(&mut self, target: &Execution) -> bool {
         let mut filter = json!({"workflow": target.state["workflow"], "status": target.status()});
         let action = if target.is_open() { pick(&mut self.rng, &["cancel", "pause", "resume"]) } else { "redrive" };
-        if action == "redrive" {
+        if action == "redrive" && self.rng.random() {
+            return self.competing_batches(&filter).await;
+        } else if action == "redrive" {
             // A batch has no report for each execution, so it must select only those that the operator has previewed.
             let roots: Vec<_> = self.list().await.into_iter().filter(Execution::is_root).collect();
             let bound = |it: &Execution| it.number("created_at_ms");
@@ -202,21 +227,21 @@ impl Shop {
                 }
             }
         }
-        let request = post("executions:batch", json!({"filter": filter, "action": action}));
-        let Some(response) = self.client().try_once(0, &request).await else { return false };
-        let Some(id) = response.body["batch_id"].as_str() else { return false };
-        loop {
-            sleep(POLL_INTERVAL / 2).await;
-            let batch = self.get(&format!("batches/{id}")).await;
-            if batch["status"] != "RUNNING" {
-                return batch["done"].as_u64() > Some(0);
-            }
-        }
+        run_batch(self.client(), json!({"filter": filter, "action": action})).await
+    }
+
+    /// Two operators recover the same executions at once. Neither gives consent, so nothing excuses a second charge.
+    async fn competing_batches(&mut self, filter: &Value) -> bool {
+        let redrive = json!({"filter": filter, "action": "redrive", "on_repeat": "skip"});
+        let from_step = pick(&mut self.rng, &self.document.steps);
+        let rerun = json!({"filter": filter, "action": "rerun", "from_step": from_step, "on_repeat": "skip"});
+        let (one, other) = tokio::join!(run_batch(self.client(), redrive), run_batch(self.client(), rerun));
+        one || other
     }
 
     /// Deletes an execution and its finished descendants, and starts another order with its id.
     async fn reuse_id(&mut self, target: &Execution, all: &[Execution]) -> bool {
-        let is_own_id = !target.id().contains(':') && !target.id().contains(RERUN);
+        let is_own_id = !target.id().contains(':') && origin_id(target.id()) == target.id();
         if !is_own_id || !self.record(Repeatable::Deletion(target.identity())).await {
             return false;
         }

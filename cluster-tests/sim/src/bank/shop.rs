@@ -309,6 +309,9 @@ impl Shop {
             let units = items(&explanation["uncertain_effects"]).iter();
             execution.uncertain_effects.extend(units.map(|unit| (run, text(unit).to_owned())));
         }
+        let effects = self.get(&format!("executions/{}/effects", execution.id())).await;
+        let own = items(&effects["ledgers"]).iter().filter(|ledger| ledger["execution_id"] == execution.id());
+        execution.ledgers = own.cloned().collect();
         self.evidence.executions.insert(execution.identity(), execution);
     }
 

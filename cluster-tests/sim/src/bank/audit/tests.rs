@@ -31,6 +31,8 @@ fn violations(bank: &Bank, evidence: &Evidence) -> String {
     document.payments.insert("/pay".to_owned(), Payment { is_refundable: true, features: Vec::new() });
     let payments = audit.check_keys(bank);
     payments.values().for_each(|entries| audit.check_payment(entries, evidence, &document));
+    let with_ledgers = evidence.executions.values().any(|it| !it.ledgers.is_empty());
+    bank.entries.iter().filter(|_| with_ledgers).for_each(|(key, entry)| audit.check_ledger(key, entry, evidence));
     evidence.executions.values().for_each(|root| audit.check_paid(root, &payments, evidence, &document, 0));
     audit.faults.iter().map(|fault| &fault[..3]).collect()
 }
@@ -80,4 +82,30 @@ fn interrupted_charge_must_be_listed_as_uncertain() {
     assert_eq!(violations(&bank, &evidence), "I53");
     evidence.executions.values_mut().for_each(|it| it.uncertain_effects.push((1, "pay".to_owned())));
     assert_eq!(violations(&bank, &evidence), "");
+}
+
+fn set_ledger(evidence: &mut Evidence, state: &str, item_units: &[&str]) {
+    let items: Vec<_> = item_units.iter().map(|unit| json!({"unit": unit})).collect();
+    let ledger = json!({"effects": [{"unit": "pay", "idempotency_key": "a", "state": state}], "open_items": items});
+    evidence.executions.values_mut().for_each(|it| it.ledgers = vec![ledger.clone()]);
+}
+
+#[test]
+fn ledger_must_agree_with_the_bank() {
+    let (bank, mut evidence) = charged(&["a"], "COMPLETED", "StepSucceeded");
+    for (state, expected) in [("in_effect", ""), ("refused", "I56"), ("undone", "I56")] {
+        set_ledger(&mut evidence, state, &[]);
+        assert_eq!(violations(&bank, &evidence), expected, "{state}");
+    }
+}
+
+#[test]
+fn failed_refund_must_be_an_item() {
+    let (bank, mut evidence) = charged(&["a"], "FAILED", "StepSucceeded");
+    let failure = Event(json!({"type": "CompensationFailed", "step": "pay"}));
+    evidence.executions.values_mut().for_each(|it| it.runs[0].events.push(failure.clone()));
+    for (unit, expected) in [("pay", ""), ("pa", "I57")] {
+        set_ledger(&mut evidence, "undo_failed", &[unit]);
+        assert_eq!(violations(&bank, &evidence), expected, "{unit}");
+    }
 }
