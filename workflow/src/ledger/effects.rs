@@ -149,6 +149,7 @@ impl LedgerFold {
         }
         // A forced cancel leaves units in flight. A child among them reports its own items.
         let is_left = self.is_over() && !(request.is_child() && request.is_in_flight && !request.has_doubt);
+        *is_pending |= request.has_left_work && request.ended.is_none() && !self.is_over();
         let ended = request.ended.or(is_left.then_some(self.last))?;
         if request.is_accepted || !row.may_be_in_force || key::is_undo(unit) {
             return None;

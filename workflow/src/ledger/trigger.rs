@@ -3,15 +3,13 @@
 use super::signals::is_redelivery;
 use crate::decide::facts::Facts;
 use crate::event::working::Event;
-use crate::event::{CloseReason, ResultKind, TaskError};
+use crate::event::{CloseReason, ResultKind};
 use crate::key::{self, ROOT};
 
 /// True if this event may open an item, at once or when a closing ends. `facts` are those after its batch.
 #[must_use]
 pub fn may_open_item(event: &Event, facts: &Facts<'_>) -> bool {
-    let has_doubt = |key: &str| {
-        facts.unit(key).is_some_and(|unit| unit.unknown || unit.error.as_ref().is_some_and(TaskError::has_left_work))
-    };
+    let has_doubt = |key: &str| facts.unit(key).is_some_and(|unit| unit.unknown);
     let has_signal = |scope: &str| {
         let mut units = std::iter::once_with(|| facts.state.units.under(scope)).flatten();
         !facts.definition.signals.is_empty()
@@ -23,6 +21,7 @@ pub fn may_open_item(event: &Event, facts: &Facts<'_>) -> bool {
         Event::CompensationFailed(_) | Event::WorkflowRedriven(_) => true,
         Event::CancelRequested(event) => event.force,
         Event::StaleResultIgnored(event) => event.outcome == ResultKind::Success,
+        Event::StepAttemptFailed(event) => event.error.has_left_work(),
         Event::StepFailed(_) | Event::StepCancelled(_) => {
             event.step().is_some_and(|step| has_doubt(step) || is_container(step) && has_signal(step))
         }
