@@ -8,6 +8,9 @@
 //! | `refund` | `key` | Undoes the effect that was made under this idempotency key |
 //! | `refund` | `prefix` | Undoes every effect whose `ref` begins like this |
 //! | `lock`, `unlock` | | No money |
+//!
+//! A `ref` begins with `signal-` if a client's signal asks for the payment, with `transfer-` if another execution's
+//! signal does, and with `fee` in an end handler.
 
 use serde_json::{Value as Json, json};
 
@@ -49,15 +52,18 @@ struct Generator<'t> {
     ids: usize,
     children: Vec<Json>,
     signals: Vec<Json>,
+    /// The executions that run beside the order.
+    accounts: Vec<Json>,
 }
 
 /// Generates the business that `tape` determines.
 pub fn business(tape: &mut Tape) -> Business {
-    let mut generator = Generator { tape, ids: 0, children: Vec::new(), signals: Vec::new() };
+    let mut generator = Generator { tape, ids: 0, children: Vec::new(), signals: Vec::new(), accounts: Vec::new() };
     let place = Place { style: generator.style(), depth: 0, prefix: "r${execution.run}".to_owned(), is_main: true };
     let mut order = generator.workflow("order", &place);
     generator.add_handler(&mut order);
-    if generator.tape.chance(15) {
+    generator.add_fee(&mut order);
+    if generator.tape.chance(25) {
         order["timeout"] = json!("40s");
     }
     let mut next = order.clone();
@@ -69,9 +75,12 @@ pub fn business(tape: &mut Tape) -> Business {
     }
     let inputs = [(100, "c"), (900, "c"), (100, "typo")];
     let case = |(amount, payee): (u32, &str)| {
+        let input = json!({"amount": amount, "to": ["a", "b", payee]});
+        let order = json!({"id": "x", "input": input});
         json!({
             "name": format!("{amount} to {payee}"),
-            "input": {"amount": amount, "to": ["a", "b", payee]},
+            "input": input,
+            "starts": Vec::from_iter(generator.accounts.first().map(|_| &order).into_iter().chain(&generator.accounts)),
             "mocks": {
                 "pay": [{"when": "input.ref.contains('typo')", "error": {"code": "UNKNOWN", "retryable": false}}],
             },
@@ -112,7 +121,7 @@ impl Generator<'_> {
             "name": name,
             "version": "1.0.0",
             "tasks": {"pay": version, "refund": version, "lock": version, "unlock": version},
-            "signals": {"approve": {}, "keyed": {}, "order": {}},
+            "signals": {"approve": {}, "keyed": {}, "order": {}, "request": {}},
             "steps": self.steps(place, if place.is_main { 4 } else { 2 }),
         });
         if place.style == Style::Handler {
@@ -138,6 +147,15 @@ impl Generator<'_> {
         document["steps"].as_array_mut().into_iter().for_each(|steps| steps.insert(0, sleep.clone()));
     }
 
+    /// A payment in an end handler, which a recovery may not repeat.
+    fn add_fee(&mut self, document: &mut Json) {
+        let handler = self.tape.pick(&["exit", "failure"]);
+        if self.tape.chance(15) && document.pointer(&format!("/handlers/{handler}")).is_none() {
+            let place = Place { style: Style::Forward, depth: 2, prefix: "fee".to_owned(), is_main: false };
+            document["handlers"][handler] = json!([self.pay(&place, None)]);
+        }
+    }
+
     /// Steps in a sequence. Each payment relies on the one before it, unless that is optional.
     fn steps(&mut self, place: &Place, count_max: usize) -> Vec<Json> {
         let mut steps: Vec<Json> = Vec::new();
@@ -160,6 +178,13 @@ impl Generator<'_> {
     fn step(&mut self, place: &Place, needs: Option<&str>, before: &mut Vec<Json>) -> Json {
         let can_nest = place.depth < 2;
         let mut step = match self.tape.below(100) {
+            14..24 if !place.is_main => {
+                let delay = json!({"id": self.id(), "sleep": self.tape.pick(&["10s", "45s"])});
+                let payment = json!({"after": [delay["id"]]});
+                return json!({"id": self.id(), "steps": [delay, merged(self.pay(place, needs), payment)]});
+            }
+            24..30 if place.is_main && place.depth == 0 => return self.requests(),
+            30..40 if place.is_main && place.depth == 0 => return self.transfers(),
             40..52 if can_nest => self.block(place),
             52..62 if can_nest => self.child(place),
             62..70 if place.is_main && can_nest => self.fan_out(place),
@@ -176,6 +201,7 @@ impl Generator<'_> {
             1 if step["task"] == "pay" && step["for"].is_null() => step["on_failure"] = json!("continue"),
             2 if step["task"].is_null() && place.style == Style::Saga => step["on_failure"] = json!("continue"),
             3 => step["deadline"] = json!("30s"),
+            4 | 5 if step["workflow"].is_object() => step["deadline"] = json!("30s"),
             _ => {}
         }
         step
@@ -240,6 +266,46 @@ impl Generator<'_> {
         merged(self.pay(&place.inside("${iteration}"), None), json!({"repeat": {"until": until, "max": 2}}))
     }
 
+    /// A loop that pays for each of `count` signals, and goes on if that fails. Each `ref` begins with the payload's.
+    fn pay_per_signal(&mut self, signal: &str, count: u32, style: Style, timeout: &str) -> Json {
+        let wait = self.id();
+        let place = Place { style, depth: 2, prefix: format!("${{steps.{wait}.output.ref}}"), is_main: false };
+        let work = if signal == "request" { self.steps(&place, 2) } else { vec![self.pay(&place, None)] };
+        let steps = [
+            json!({"id": wait, "await": {"signal": signal, "timeout": timeout, "on_timeout": "continue"}}),
+            json!({"id": self.id(), "when": format!("steps.{wait}.output != null"), "steps": work}),
+        ];
+        let round = json!({"id": self.id(), "steps": steps, "on_failure": "continue"});
+        json!({"id": self.id(), "steps": [round], "repeat": {"until": format!("iteration >= {count}")}})
+    }
+
+    fn requests(&mut self) -> Json {
+        let id = self.id();
+        let payload = json!({"ref": format!("signal-{id}")});
+        self.signals.push(json!({"name": "request", "at": "2ms", "payload": payload, "dedup_id": id}));
+        let style = self.tape.pick(&[Style::Saga, Style::Forward]);
+        self.pay_per_signal("request", 2, style, "3s")
+    }
+
+    /// Signals to the accounts of the payees, which pay for each. A misspelled payee has none.
+    fn transfers(&mut self) -> Json {
+        if self.accounts.is_empty() {
+            let account = json!({
+                "name": "account",
+                "version": "1.0.0",
+                "tasks": {"pay": {"version": "1.0.0"}},
+                "signals": {"transfer": {}},
+                "steps": [self.pay_per_signal("transfer", 2, Style::Forward, "1h")],
+            });
+            self.children.push(account);
+            self.accounts.extend(["a", "b", "c"].map(|payee| json!({"id": payee, "workflow": "account"})));
+        }
+        let id = self.id();
+        let signal =
+            json!({"execution": "${item}", "name": "transfer", "payload": {"ref": format!("transfer-{id}-${{item}}")}});
+        json!({"id": id, "signal": signal, "for": {"each": self.tape.pick(&["input.to", "input.to.reverse()"])}})
+    }
+
     fn race(&mut self, place: &Place) -> Json {
         let rivals = [(); 2].map(|()| self.pay(place, None));
         let won =
@@ -253,7 +319,7 @@ impl Generator<'_> {
         let wait =
             |signal: &str, more| merged(json!({"signal": signal, "timeout": "10s", "on_timeout": "continue"}), more);
         let approval = json!({"name": "approve", "at": "1ms", "payload": {"amount": 100}});
-        let (decision, holds, signal) = match self.tape.below(6) {
+        let (decision, holds, signal) = match self.tape.below(7) {
             0 => return merged(self.pay(place, needs), json!({"when": "input.amount < 500"})),
             1 => (json!({"compute": "input.amount < 500"}), "", None),
             2 => (json!({"steps": [{"id": self.id(), "compute": "1"}], "result": "${input.amount < 500}"}), "", None),
@@ -265,6 +331,10 @@ impl Generator<'_> {
             4 => {
                 let until = json!({"until": "last.payload.amount >= input.amount", "on_timeout": "fail"});
                 (json!({"await": wait("approve", until)}), " != null", Some(approval))
+            }
+            5 => {
+                let rule = json!({"when": "input.amount < 500", "then": "continue"});
+                (json!({"compute": "1 / 0", "on_failure": [rule]}), " == null", None)
             }
             _ => {
                 let signal = json!({"name": "keyed", "at": "1ms", "key": format!("{id}-100"), "payload": {}});

@@ -28,8 +28,16 @@ impl World<'_> {
     pub(super) fn callers<'w>(&'w self, place: Place<'w>) -> impl Iterator<Item = Place<'w>> {
         std::iter::successors(Some(place), |(at, _)| {
             let parent = self.runs[at.0].run.state().head.parent.as_ref()?;
-            let runs = self.executions.get(&parent.execution_id)?;
-            Some((*runs.get((parent.run as usize).checked_sub(1)?)?, &*parent.step))
+            let is_parent = |at: &RunIndex| {
+                let run = &self.runs[at.0].run;
+                let head = &run.state().head;
+                (run.execution_id(), head.first_created_at_ms, head.run)
+                    == (&parent.execution_id, parent.created_at_ms, parent.run)
+            };
+            let listed = self.executions.get(&parent.execution_id).and_then(|runs| runs.get(parent.run as usize - 1));
+            // A deleted parent is no longer listed.
+            let found = listed.copied().into_iter().chain((0..at.0).map(RunIndex)).find(is_parent)?;
+            Some((found, &*parent.step))
         })
     }
 

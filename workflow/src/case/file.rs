@@ -46,6 +46,8 @@ pub struct Case {
     #[serde(default)]
     pub(super) migrate: Vec<MigrateStep>,
     #[serde(default)]
+    pub(super) restart: Moments<PlainStep>,
+    #[serde(default)]
     pub(super) queries: Vec<QueryStep>,
     #[serde(default)]
     pub(super) starts: Vec<StartStep>,

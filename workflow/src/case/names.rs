@@ -119,7 +119,7 @@ impl<'d> Names<'d> {
         for (number, label) in case.took_effect.iter().flatten().enumerate() {
             report(format!("{at}/took_effect/{number}"), label.rsplit('/').next().and_then(|key| self.step(key)));
         }
-        let triggers: [(&str, Vec<_>); 8] = [
+        let triggers: [(&str, Vec<_>); 9] = [
             ("starts", case.starts.iter().map(|step| &step.after_event).collect()),
             ("signals", case.signals.iter().map(|step| &step.after_event).collect()),
             ("cancel", case.cancel.0.iter().map(|step| &step.after_event).collect()),
@@ -128,6 +128,7 @@ impl<'d> Names<'d> {
             ("redrive", case.redrive.iter().map(|step| &step.after_event).collect()),
             ("rerun", case.rerun.iter().map(|step| &step.after_event).collect()),
             ("migrate", case.migrate.iter().map(|step| &step.after_event).collect()),
+            ("restart", case.restart.0.iter().map(|step| &step.after_event).collect()),
         ];
         for (field, triggers) in triggers {
             for (number, trigger) in triggers.into_iter().enumerate() {

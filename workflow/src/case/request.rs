@@ -67,7 +67,7 @@ steps! {
         #[serde(default)]
         force: bool,
     }
-    /// Pauses or resumes an execution.
+    /// Pauses, resumes or restarts an execution.
     PlainStep {
         #[serde(default)]
         to: Option<String>,

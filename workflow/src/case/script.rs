@@ -38,6 +38,7 @@ enum CallerAction {
     Redrive(RedriveStep),
     Rerun(RerunStep),
     Migrate(MigrateStep),
+    Restart(PlainStep),
     Query(QueryStep),
 }
 
@@ -75,6 +76,9 @@ impl Step {
         for step in &case.migrate {
             add(step.timing(), step.expected_reply(), CallerAction::Migrate(step.clone()));
         }
+        for step in &case.restart.0 {
+            add(step.timing(), step.expected_reply(), CallerAction::Restart(step.clone()));
+        }
         for step in &case.queries {
             add((step.at, None), ExpectedReply::default(), CallerAction::Query(step.clone()));
         }
@@ -92,6 +96,7 @@ impl Step {
             CallerAction::Redrive(_) => "redrive".to_owned(),
             CallerAction::Rerun(_) => "rerun".to_owned(),
             CallerAction::Migrate(_) => "migrate".to_owned(),
+            CallerAction::Restart(_) => "restart".to_owned(),
             CallerAction::Query(step) => format!("query {}", step.name),
         };
         match &self.trigger {
@@ -136,6 +141,7 @@ impl World<'_> {
             CallerAction::Redrive(redrive) => self.redrive(redrive),
             CallerAction::Rerun(rerun) => self.rerun(rerun),
             CallerAction::Migrate(migrate) => self.migrate(migrate),
+            CallerAction::Restart(restart) => self.restart(target(restart.to.as_ref())),
             CallerAction::Query(query) => return self.query(&step, query),
         };
         self.compare_answer(&step, answer);
@@ -176,6 +182,13 @@ impl World<'_> {
         // Treat null as an omitted input, because YAML reads `input:` without a value as null.
         let input = payload(step.input.as_ref().filter(|sent| !sent.0.is_null()));
         self.start_run(&step.id, &definition, StartRun::new(Start::with_input(input)), None).map(|()| Value::Null)
+    }
+
+    /// Deletes a finished execution, and repeats its start.
+    fn restart(&mut self, id: &str) -> Result<Value, Rejection> {
+        let start = self.case.all_starts().into_iter().find(|start| start.id == id).ok_or("NOT_FOUND")?;
+        self.delete(id)?;
+        self.start_by_name(&start)
     }
 
     fn send(&mut self, step: &SignalStep) -> Result<Value, Rejection> {

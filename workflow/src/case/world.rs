@@ -101,6 +101,8 @@ pub(super) struct World<'c> {
     pub(super) accepts_any_course: bool,
     /// The code of functions starts from the top at every result.
     pub(super) replays_code: bool,
+    /// Every decision has a commit per event, and a new leader continues it after each.
+    pub(super) splits_decisions: bool,
     pub(super) notes: Vec<String>,
     pub(super) trace: Trace,
     pub(super) recoveries: Vec<Recovered>,
@@ -136,6 +138,7 @@ impl<'c> World<'c> {
             triggers: Vec::new(),
             accepts_any_course: case.has_properties() && case.expect.status.is_none(),
             replays_code: false,
+            splits_decisions: false,
             notes: Vec::new(),
             trace: Trace::new(if case.has_properties() { Detail::Dispatches } else { Detail::Nothing }),
             recoveries: Vec::new(),
@@ -266,6 +269,9 @@ impl<'c> World<'c> {
                 self.stop(Difference::new("the end", "a command after which the execution comes to rest", actual));
                 break;
             }
+            if self.splits_decisions {
+                self.runs[at.0].run.rebuild_work_queue();
+            }
             batch = self.runs[at.0].run.proceed(now_ms);
         }
         self.subscribe(at, first_event);
@@ -310,6 +316,9 @@ impl<'c> World<'c> {
         let mut run = Run::new(Arc::clone(definition), id).with_key_seed(key_seed);
         run.set_keeps_ledger(true);
         run.set_continues_children(true);
+        if self.splits_decisions {
+            run.set_batch_events_max(1);
+        }
         if !definition.attributes.is_empty() {
             let (current, all) = (Arc::clone(definition), self.definitions.to_vec());
             run.set_next_definition(move || Some(NextVersions::default().after(&current, &all)));
@@ -320,6 +329,23 @@ impl<'c> World<'c> {
             self.stop(Difference::new("the end", "executions that end by themselves, or `until`", actual));
         }
         RunIndex(self.runs.len() - 1)
+    }
+
+    /// Deletes a finished execution and its descendants. Their runs stay, because their effects do.
+    pub(super) fn delete(&mut self, id: &str) -> Result<(), Rejection> {
+        self.newest(id).ok_or("NOT_FOUND")?;
+        let is_inside = |at: &RunIndex| self.runs[self.top_run(*at).0].run.execution_id() == id;
+        let deleted =
+            Vec::from_iter(self.executions.values().filter_map(|runs| runs.last().copied()).filter(is_inside));
+        if deleted.iter().any(|at| !self.runs[at.0].run.state().is_over()) {
+            return Err("EXECUTION_RUNNING".into());
+        }
+        for at in deleted {
+            let id = self.runs[at.0].run.execution_id();
+            self.executions.remove(id);
+            self.dedup.retain(|(receiver, ..), _| receiver != id);
+        }
+        Ok(())
     }
 
     /// Sends a command to the latest run of an execution.

@@ -193,12 +193,16 @@ impl Run {
     ) -> Self {
         let mut run = Self { state, results, ..Self::new(definition, execution_id) };
         if unfinished {
-            let now_ms = run.state.head.updated_at_ms;
-            let mut work_queue = WorkQueue::default();
-            work_queue.add_everything(&run.facts(now_ms));
-            run.work_queue = work_queue;
+            run.rebuild_work_queue();
         }
         run
+    }
+
+    /// Derives the rest of an unfinished decision from the state, as a new leader must.
+    pub(crate) fn rebuild_work_queue(&mut self) {
+        let mut work_queue = WorkQueue::default().with_revised_steps(self.work_queue.revised_steps().clone());
+        work_queue.add_everything(&self.facts(self.state.head.updated_at_ms));
+        self.work_queue = work_queue;
     }
 
     /// Loads a run from `rows`, or returns `None` if there is none. See [`stored`](Self::stored) for `unfinished`.

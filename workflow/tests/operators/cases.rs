@@ -1,9 +1,8 @@
 //! Corrections, redeliveries and `orbit explore --operators`, judged by the calls that workers get.
 
 use workflow::case::Checks;
-use workflow::document::Format;
 use workflow::internal::working::{parse_cases, run_case};
-use workflow::internal::{CompiledDocument, ExploreOptions, compile_documents, explore};
+use workflow::internal::{ExploreOptions, explore};
 
 use super::*;
 
@@ -18,9 +17,7 @@ const TYPO: &str =
     "input: {to: [a, b, typo, d]}, mocks: {pay: {when: input.to == 'typo', error: {code: NO, retryable: false}}}";
 
 fn definitions(body: &str) -> Vec<Arc<LoadedDefinition>> {
-    let compiled =
-        compile_documents(&format!("{HEAD}{body}"), Format::Yaml).unwrap_or_else(|faults| panic!("{faults}"));
-    compiled.into_iter().map(CompiledDocument::into_definition).collect()
+    compile(&format!("{HEAD}{body}"))
 }
 
 #[track_caller]

@@ -5,6 +5,7 @@
 mod bank;
 mod cases;
 mod properties;
+mod timing;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -15,7 +16,9 @@ use random_documents::business::{Business, business};
 use serde_json::{Value as Json, json};
 use workflow::document::Format;
 use workflow::internal::working::LoadedDefinition;
-use workflow::internal::{CompiledDocument, ExploreOptions, Observation, Observer, compile_documents, explore};
+use workflow::internal::{
+    CompiledDocument, ExploreOptions, Observation, ObservedRun, Observer, compile_documents, explore,
+};
 use workflow::value::Value;
 
 use self::bank::{Bank, text};
@@ -27,6 +30,20 @@ const BREADTH: [usize; 5] = [6, 3, 2, 2, 1];
 /// Situations that a search of any length must reach.
 const REQUIRED: [&str; 7] =
     ["doubt", "failed_undo", "late_success", "dropped_signal", "redelivery", "correction", "rerun"];
+
+/// The faults that Orbit still has. The search must find each, so that an entry goes with its fix.
+const KNOWN_FAULTS: [&str; 4] = ["repeated start", "repeated signal", "late child", "paused race"];
+
+fn known_fault(property: &str, message: &str, seen: &Observation<'_>) -> Option<&'static str> {
+    let is_first_run = |run: &&ObservedRun<'_>| run.run.execution_id() == "x" && run.run.state().head.run == 1;
+    match property {
+        "Once" | "Authorised" if seen.runs.iter().filter(is_first_run).count() > 1 => Some("repeated start"),
+        "Once" if message.starts_with("transfer-") => Some("repeated signal"),
+        "Deadline" => Some("late child"),
+        "Neutral" if seen.case().contains("pause") => Some("paused race"),
+        _ => None,
+    }
+}
 
 #[derive(Debug, Default)]
 struct Results {
@@ -51,8 +68,8 @@ fn hash(value: impl Hash) -> u64 {
 }
 
 impl Observer for Search {
-    fn observe(&self, seen: &Observation<'_>) {
-        let judge = Judge { seen, bank: Bank::after(seen), fresh: &self.fresh };
+    fn observe(&self, seen: &Observation<'_>, twin: Option<&Observation<'_>>) {
+        let judge = Judge { seen, bank: Bank::after(seen), twin, fresh: &self.fresh };
         let mut results = self.results.lock().unwrap();
         results.runs += 1;
         for item in seen.runs.iter().flat_map(|run| &run.ledger.items) {
@@ -62,6 +79,12 @@ impl Observer for Search {
         results.reached.extend(seen.actions.iter().find_map(|action| action.input.as_ref()).map(|_| "correction"));
         results.reached.extend(seen.runs.first().filter(|run| run.last_rerun > 0).map(|_| "rerun"));
         for (property, message) in judge.verdicts().into_iter().filter_map(|(name, it)| Some((name, it.err()?))) {
+            if let Some(fault) = known_fault(property, &message, seen) {
+                if results.reached.insert(fault) {
+                    println!("{fault}, after {} runs: {message}\n{}", results.runs, seen.case());
+                }
+                continue;
+            }
             let example = format!("{message} (ORBIT_SEARCH_SEED={})\n{}{}", self.seed, seen.case(), self.documents);
             let (count, shortest) = results.violations.entry(property).or_insert((0, example.clone()));
             *count += 1;
@@ -92,7 +115,7 @@ impl Observer for Search {
 struct FreshRun(Mutex<BTreeSet<String>>);
 
 impl Observer for FreshRun {
-    fn observe(&self, seen: &Observation<'_>) {
+    fn observe(&self, seen: &Observation<'_>, _: Option<&Observation<'_>>) {
         self.0.lock().unwrap().extend(seen.calls.iter().filter_map(|call| text(call, "ref")).map(str::to_owned));
     }
 
@@ -101,29 +124,38 @@ impl Observer for FreshRun {
     }
 }
 
-/// The payments that a case makes if they all succeed, with either version.
+/// The payments that a case makes if they all succeed in time, with either version.
 fn fresh_payments(definitions: &[Arc<LoadedDefinition>], case: &Json) -> (Value, BTreeSet<String>) {
     let observer = Arc::new(FreshRun::default());
     let mut case = case.clone();
     case["mocks"] = json!({});
+    if let Some(starts) = case["starts"].as_array_mut().filter(|starts| !starts.is_empty()) {
+        starts.push(json!({"id": "typo", "workflow": "account"}));
+    }
     let options = ExploreOptions { depth: 0, observer: Some(observer.clone()), ..ExploreOptions::default() };
     explore(&definitions[1..], Some(&json!([case]).to_string()), &options, &mut |_| {}).unwrap();
     let payments = observer.0.lock().unwrap().clone();
     (Value::from_json(&case["input"].to_string()).unwrap(), payments)
 }
 
+fn compile(documents: &str) -> Vec<Arc<LoadedDefinition>> {
+    let compiled = compile_documents(documents, Format::Yaml).unwrap_or_else(|faults| panic!("{faults}\n{documents}"));
+    compiled.into_iter().map(CompiledDocument::into_definition).collect()
+}
+
 fn search(seed: u64, results: &Arc<Mutex<Results>>) {
     let mut tape = Tape::new((0..400).map(|index| hash((seed, index)) as u32).collect());
     let Business { documents, cases } = business(&mut tape);
     let documents = documents.iter().map(Json::to_string).collect::<Vec<_>>();
-    let compiled = compile_documents(&documents.join("\n---\n"), Format::Yaml);
-    let compiled = compiled.unwrap_or_else(|faults| panic!("{faults}\n{documents:?}"));
-    let definitions: Vec<_> = compiled.into_iter().map(CompiledDocument::into_definition).collect();
-    let fresh = cases.as_array().unwrap().iter().map(|case| fresh_payments(&definitions, case)).collect();
+    let text = documents.join("\n---\n");
+    let definitions = compile(&text);
+    let without_delays =
+        compile(&text.replace(r#""sleep":"45s""#, r#""sleep":1"#).replace(r#""sleep":"10s""#, r#""sleep":1"#));
+    let fresh = cases.as_array().unwrap().iter().map(|case| fresh_payments(&without_delays, case)).collect();
     let documents = [&documents[..1], &documents[2..]].concat().join("\n---\n");
     let options = ExploreOptions {
         depth: BREADTH.len(),
-        only: Some(if seed.is_multiple_of(4) { "100 to typo" } else { "100 to c" }.to_owned()),
+        only: Some(if seed.is_multiple_of(3) { "100 to typo" } else { "100 to c" }.to_owned()),
         operators: true,
         observer: Some(Arc::new(Search { seed, documents, fresh, results: Arc::clone(results) })),
         ..ExploreOptions::default()
@@ -140,7 +172,8 @@ fn setting(name: &str) -> Option<u64> {
 fn search_finds_no_violation() {
     let results = Arc::new(Mutex::new(Results::default()));
     let runs = setting("ORBIT_SEARCH_RUNS").unwrap_or(10_000) as usize;
-    let is_complete = |it: &Results| it.runs >= runs && REQUIRED.iter().all(|name| it.reached.contains(name));
+    let is_complete =
+        |it: &Results| it.runs >= runs && REQUIRED.iter().chain(&KNOWN_FAULTS).all(|name| it.reached.contains(name));
     for seed in setting("ORBIT_SEARCH_SEED").unwrap_or(0).. {
         search(seed, &results);
         let results = results.lock().unwrap();

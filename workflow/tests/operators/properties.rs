@@ -4,28 +4,30 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use workflow::internal::ledger::{EffectState, ItemKind};
 use workflow::internal::working::{Event, Run};
-use workflow::internal::{Observation, ObservedCall, ObservedRun};
+use workflow::internal::{Observation, ObservedAction, ObservedCall, ObservedRun};
 use workflow::key;
 use workflow::state::{RunStatus, Status};
 use workflow::value::Value;
 
 use super::bank::{Bank, Payment, text};
+use super::timing;
 
-type Verdict = Result<(), String>;
+pub(super) type Verdict = Result<(), String>;
 
 pub(super) struct Judge<'o> {
     pub(super) seen: &'o Observation<'o>,
     pub(super) bank: Bank<'o>,
+    pub(super) twin: Option<&'o Observation<'o>>,
     /// For each input, the payments of a run that has it from the start.
     pub(super) fresh: &'o [(Value, BTreeSet<String>)],
 }
 
-fn require(holds: bool, otherwise: impl FnOnce() -> String) -> Verdict {
+pub(super) fn require(holds: bool, otherwise: impl FnOnce() -> String) -> Verdict {
     if holds { Ok(()) } else { Err(otherwise()) }
 }
 
 impl<'o> Judge<'o> {
-    pub(super) fn verdicts(&self) -> [(&'static str, Verdict); 9] {
+    pub(super) fn verdicts(&self) -> [(&'static str, Verdict); 11] {
         [
             ("Once", self.once()),
             ("Distinct", self.distinct()),
@@ -36,6 +38,8 @@ impl<'o> Judge<'o> {
             ("Ledger (marks)", self.items_are_marked()),
             ("Preview", self.previews_hold()),
             ("Authorised", self.authorised()),
+            ("Deadline", self.deadlines_hold()),
+            ("Neutral", self.twin.map_or(Ok(()), |twin| timing::is_neutral(self.seen, twin))),
         ]
     }
 
@@ -44,7 +48,9 @@ impl<'o> Judge<'o> {
         let parent = |(run, _): &(&'o ObservedRun<'o>, &'o str)| {
             let link = run.run.state().head.parent.as_ref()?;
             let is_it = |it: &&ObservedRun<'_>| {
-                it.run.execution_id() == link.execution_id && it.run.state().head.run == link.run
+                let head = &it.run.state().head;
+                (it.run.execution_id(), head.first_created_at_ms, head.run)
+                    == (&link.execution_id, link.created_at_ms, link.run)
             };
             Some((self.seen.runs.iter().find(is_it)?, &*link.step))
         };
@@ -53,13 +59,13 @@ impl<'o> Judge<'o> {
 
     /// True if an operator is pointed to the call or to a step around it, in its run or in a rerun that kept it.
     fn is_reported(&self, call: &'o ObservedCall<'o>) -> bool {
-        self.callers(call).into_iter().any(|(run, unit)| {
-            let rows = run.ledger.effects.iter().filter(|row| &*row.unit == unit);
-            rows.map(|row| &row.idempotency_key).any(|wanted| {
-                self.seen.runs.iter().any(|holder| {
-                    let mut rows = holder.ledger.effects.iter().filter(|row| row.idempotency_key == *wanted);
-                    rows.any(|row| holder.ledger.open_items().any(|item| key::is_under(&row.unit, &item.unit)))
-                })
+        let keys_above = self.callers(call).into_iter().skip(1).flat_map(|(run, unit)| {
+            run.ledger.effects.iter().filter(move |row| &*row.unit == unit).map(|row| &row.idempotency_key)
+        });
+        keys_above.chain([&call.idempotency_key]).any(|wanted| {
+            self.seen.runs.iter().any(|holder| {
+                let mut rows = holder.ledger.effects.iter().filter(|row| row.idempotency_key == *wanted);
+                rows.any(|row| holder.ledger.open_items().any(|item| key::is_under(&row.unit, &item.unit)))
             })
         })
     }
@@ -131,15 +137,19 @@ impl<'o> Judge<'o> {
     fn signals_are_accounted_for(&self) -> Verdict {
         let is_going_well = |run: &&ObservedRun<'_>| run.run.state().head.status == RunStatus::Completed;
         self.seen.runs.iter().filter(is_going_well).try_for_each(|run| {
-            let handlers = run.history.iter().filter_map(|recorded| match &recorded.event {
-                Event::HandlerFinished(finished) if finished.step.contains('@') => Some(finished),
+            let state = run.run.state();
+            let has_failed = |scope: &str| state.unit(scope).is_some_and(|unit| unit.status == Status::Failed);
+            let mut dropped = run.history.iter().filter_map(|recorded| match &recorded.event {
+                Event::HandlerFinished(it) if it.step.contains('@') => {
+                    state.closing(&it.step).filter(|closing| closing.reason.is_bad()).map(|_| &it.step)
+                }
+                Event::SignalConsumed(it) => key::chain(&it.step).any(has_failed).then_some(&it.step),
                 _ => None,
             });
-            let is_stopped = |step: &str| run.run.state().closing(step).is_some_and(|closing| closing.reason.is_bad());
-            handlers.filter(|it| is_stopped(&it.step)).try_for_each(|handler| {
+            dropped.try_for_each(|receiver| {
                 let is_item =
-                    run.ledger.items.iter().any(|it| it.kind == ItemKind::DroppedSignal && it.unit == handler.step);
-                require(is_item, || format!("the signal of {} is lost", handler.step))
+                    run.ledger.items.iter().any(|it| it.kind == ItemKind::DroppedSignal && it.unit == *receiver);
+                require(is_item, || format!("the signal of {receiver} is lost"))
             })
         })
     }
@@ -196,7 +206,12 @@ impl<'o> Judge<'o> {
             };
             let mut actions =
                 self.seen.actions.iter().filter(|it| finished(it.position) && it.position < refund.position);
-            let Some(action) = actions.next_back().filter(|it| it.had_ended) else { return Ok(()) };
+            let is_own = |action: &&ObservedAction| {
+                let top = &self.seen.runs[action.forecasts[0].0];
+                top.run.state().head.parent.is_some()
+                    || std::ptr::eq(self.seen.runs[top.last_rerun].run, self.owner(call))
+            };
+            let Some(action) = actions.rfind(is_own).filter(|it| it.had_ended) else { return Ok(()) };
             let is_forecast = self.callers(call).into_iter().any(|(run, unit)| {
                 let key = run.ledger.effects.iter().rfind(|row| &*row.unit == unit).map(|row| &row.idempotency_key);
                 action.forecasts.iter().any(|(at, forecast)| {
@@ -216,10 +231,21 @@ impl<'o> Judge<'o> {
             let mut same = self.seen.calls.iter().filter(|it| it.idempotency_key == call.idempotency_key);
             call.position > action.position && same.all(|it| it.position > action.position)
         };
-        let mut payments =
-            self.bank.payments.values().filter(|it| is_new(it.call) && !it.reference.starts_with("signal-"));
+        let follows_input = |it: &Payment<'_>| !["signal-", "fee"].iter().any(|other| it.reference.starts_with(other));
+        let mut payments = self.bank.payments.values().filter(|it| is_new(it.call) && follows_input(it));
         payments.try_for_each(|Payment { reference, .. }| {
             require(allowed.contains(*reference), || format!("{reference} is paid, which {input} does not authorise"))
+        })
+    }
+
+    /// Compensations and end handlers are exempt, and so is all work of their children.
+    fn deadlines_hold(&self) -> Verdict {
+        self.seen.calls.iter().try_for_each(|call| {
+            let is_forward =
+                |unit: &str| !key::is_undo(unit) && (!key::is_handler(unit) || unit.starts_with("on:event"));
+            let mut callers = self.callers(call).into_iter().take_while(|(_, unit)| is_forward(unit));
+            let is_late = callers.any(|(run, unit)| timing::is_past_deadline(run, unit, call.sent_at_ms));
+            require(!is_late, || format!("{} is sent after a deadline around it", call.input))
         })
     }
 }

@@ -71,7 +71,7 @@ impl<'d> Base<'d> {
         mut json: Json,
         options: &ExploreOptions,
     ) -> Result<Self, Refusal> {
-        let world = simulate(case, definitions, Detail::Dispatches, SIZE_MAX);
+        let world = simulate(World::new(case, definitions, Checks::Expectations), Detail::Dispatches, SIZE_MAX);
         if world.size > SIZE_MAX {
             return Err(format!(
                 "it has more than {SIZE_MAX} events or elements after {}; use three elements per fan-out, and end a \
@@ -133,17 +133,22 @@ impl<'d> Base<'d> {
     }
 
     pub(super) fn simulate<'c>(&'c self, case: &'c Case, detail: Detail) -> World<'c> {
-        simulate(case, self.definitions, detail, 4 * self.size + GROWTH_MAX)
+        simulate(self.world(case), detail, 4 * self.size + GROWTH_MAX)
+    }
+
+    /// Like [`simulate`](Self::simulate), with a failover after every event of a decision.
+    pub(super) fn simulate_split<'c>(&'c self, case: &'c Case) -> World<'c> {
+        let mut world = self.world(case);
+        world.splits_decisions = true;
+        simulate(world, Detail::Dispatches, 4 * self.size + GROWTH_MAX)
+    }
+
+    fn world<'c>(&'c self, case: &'c Case) -> World<'c> {
+        World::new(case, self.definitions, Checks::Expectations)
     }
 }
 
-fn simulate<'c>(
-    case: &'c Case,
-    definitions: &'c [Arc<LoadedDefinition>],
-    detail: Detail,
-    size_max: usize,
-) -> World<'c> {
-    let mut world = World::new(case, definitions, Checks::Expectations);
+fn simulate(mut world: World<'_>, detail: Detail, size_max: usize) -> World<'_> {
     (world.trace, world.size_max) = (Trace::new(detail), size_max);
     world.run();
     world
@@ -161,7 +166,7 @@ fn remove_expectations(case: &mut Json) {
     for (name, value) in fields {
         match name.as_str() {
             "mocks" => value.as_object_mut().into_iter().flatten().for_each(|(_, it)| *it = list(it.take()).into()),
-            "starts" | "signals" | "cancel" | "pause" | "resume" | "redrive" | "rerun" | "migrate" => {
+            "starts" | "signals" | "cancel" | "pause" | "resume" | "redrive" | "rerun" | "migrate" | "restart" => {
                 let mut requests = list(value.take());
                 requests.retain(|request| request["refused"].is_null());
                 requests.iter_mut().filter_map(Json::as_object_mut).for_each(|request| drop(request.remove("answer")));

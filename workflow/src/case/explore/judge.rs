@@ -6,8 +6,8 @@ use super::base::Base;
 use super::coverage::Coverage;
 use super::deviation::{self, Deviation};
 use super::findings::Candidate;
+use super::observation::{Observer, observe};
 use super::points::Points;
-use super::{Observation, Observer};
 use crate::case::ancestry::{bare, step_name};
 use crate::case::built_in::{self, Check, Violation};
 use crate::case::trace::{Detail, Dispatch};
@@ -39,7 +39,7 @@ pub(super) fn judge(base: &Base<'_>, path: &[Arc<Deviation>], detail: Detail) ->
         return aborted(format!("{}: expected {}, got {}", why.what, why.expected, why.came));
     }
     if let Some(observer) = &base.observer {
-        observer.observe(&Observation::new(&world, &json));
+        observe(base, &**observer, path, &json, &world);
         let next = if detail == Detail::Actions { Points::of(base, &case, &world, path).found } else { Vec::new() };
         return Verdict { next: selected(&**observer, path, next), ..Verdict::default() };
     }

@@ -1,11 +1,15 @@
 //! A run of the search as the outside world sees it, for a judge that knows nothing of the simulator.
 
 use std::fmt::Debug;
+use std::sync::Arc;
 
 use serde_json::Value as Json;
 
+use super::base::Base;
+use super::deviation::{self, Change, Deviation};
 use super::yaml;
 use crate::case::simulated_run::RunIndex;
+use crate::case::trace::Detail;
 use crate::case::worker::AFTER;
 use crate::case::world::World;
 use crate::command::run::Run;
@@ -14,10 +18,13 @@ use crate::forecast::Forecast;
 use crate::ledger::Ledger;
 use crate::value::{Payload, Value};
 
+/// A run with more deviations gets no twin with split decisions, which would double the cost of a search.
+const SPLIT_DEPTH_MAX: usize = 3;
+
 /// Replaces the built-in checks of a search, and steers it.
 pub trait Observer: Debug + Send + Sync {
-    /// Judges one run.
-    fn observe(&self, observation: &Observation<'_>);
+    /// Judges one run. Its `twin` lacks the pause that is its last deviation, or has its decisions split over commits.
+    fn observe(&self, observation: &Observation<'_>, twin: Option<&Observation<'_>>);
 
     /// The indexes of the deviations to try after `path`. Each is given as its description.
     fn select(&self, path: &[String], next: &[String]) -> Vec<usize>;
@@ -86,8 +93,20 @@ pub struct ObservedAction {
     pub forecasts: Vec<(usize, Forecast)>,
 }
 
+/// Shows the run of `case` to the observer, with its twin.
+pub(super) fn observe(base: &Base<'_>, observer: &dyn Observer, path: &[Arc<Deviation>], case: &Json, run: &World<'_>) {
+    let is_pause = |last: &Deviation| matches!(&last.change, Change::Requests(it) if it.list[0].0 == "pause");
+    let without_pause = path.split_last().filter(|(last, _)| is_pause(last));
+    let without_pause = without_pause.and_then(|(_, rest)| base.parse(&deviation::apply(&base.json, rest)).ok());
+    let twin = match &without_pause {
+        Some(case) => Some(base.simulate(case, Detail::Dispatches)),
+        None => (path.len() <= SPLIT_DEPTH_MAX).then(|| base.simulate_split(run.case)),
+    };
+    observer.observe(&Observation::new(run, case), twin.as_ref().map(|twin| Observation::new(twin, case)).as_ref());
+}
+
 impl<'w> Observation<'w> {
-    pub(super) fn new(world: &'w World<'_>, case: &'w Json) -> Self {
+    fn new(world: &'w World<'_>, case: &'w Json) -> Self {
         let calls = world.trace.dispatches.iter().map(|dispatch| {
             let sent_at_ms = world.timeline[dispatch.event].at_ms;
             let (chosen, outcome) = (&dispatch.chosen, &dispatch.chosen.outcome);

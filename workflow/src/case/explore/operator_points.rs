@@ -5,14 +5,15 @@ use serde_json::{Value as Json, json};
 use super::deviation::{Change, Requests};
 use super::points::Points;
 use crate::case::ancestry::step_name;
+use crate::case::duration;
 use crate::case::simulated_run::RunIndex;
 use crate::event::RedriveAction;
 use crate::event::working::Event;
-use crate::key::{self, ROOT};
+use crate::key::{self, DEADLINE, ROOT};
 use crate::state::Status;
 
-/// The length of a pause. Tasks of the default duration finish within it.
-const PAUSE: &str = "1s";
+/// The length of a short pause, ms. Tasks of the default duration finish within it.
+const PAUSE_MS: u64 = 1_000;
 
 /// An event after which an operator acts.
 #[derive(Clone, Copy)]
@@ -40,7 +41,9 @@ impl<'r> Points<'r> {
                 match event {
                     Event::StepSuspended(_) => self.add_redrives_of_unit(point),
                     Event::StepDispatched(_) => self.add_interruptions(point),
-                    Event::HandlerFinished(finished) if finished.error.is_some() => self.add_redelivery(point),
+                    Event::HandlerFinished(_) | Event::StepFailed(_) | Event::RetryScheduled(_) => {
+                        self.add_redeliveries(point);
+                    }
                     Event::WorkflowContinuedAsNew(_) => {}
                     end if end.is_terminal() => self.add_recoveries(point, end),
                     _ => {}
@@ -73,20 +76,46 @@ impl<'r> Points<'r> {
             format!("a forced cancel arrives while {unit} runs"),
             false,
         );
-        self.add_request(top, "pause", json!({}), format!("an operator pauses while {unit} runs"), false);
+        self.add_request(
+            top,
+            "pause",
+            json!({"for": PAUSE_MS}),
+            format!("an operator pauses while {unit} runs"),
+            false,
+        );
+        if let Some(ms) = self.time_to_last_deadline(top).filter(|ms| *ms > PAUSE_MS) {
+            let description = format!("a pause outlasts the deadlines, from when {unit} runs");
+            self.add_request(top, "pause", json!({"for": ms.saturating_add(PAUSE_MS)}), description, false);
+        }
         for version in self.other_versions(top.at) {
             let description = format!("an operator migrates to {version} while {unit} runs");
             self.add_request(top, "migrate", json!({"version": version}), description, false);
         }
     }
 
-    fn add_redelivery(&mut self, point: Point<'r>) {
-        let run = self.world.runs[point.at.0].run.state().head.run;
-        let signal = key::signal_of_handler(point.unit);
+    /// The time until the run's timeout and all deadlines that it starts have passed, ms.
+    fn time_to_last_deadline(&self, point: Point<'r>) -> Option<u64> {
+        let simulated = &self.world.runs[point.at.0];
+        let deadlines = simulated.history.iter().filter_map(|recorded| match &recorded.event {
+            Event::TimerStarted(timer) if timer.step.starts_with(DEADLINE) => Some(timer.fire_at_ms),
+            _ => None,
+        });
+        let last_ms = deadlines.chain(simulated.run.state().head.timeout_at_ms).max()?;
+        last_ms.checked_sub(self.world.timeline[point.index].at_ms)
+    }
+
+    /// Redelivers the signals that were dropped when the unit of this event ended.
+    fn add_redeliveries(&mut self, point: Point<'r>) {
+        let simulated = &self.world.runs[point.at.0];
+        if !simulated.is_marked || simulated.run.definition().signals.is_empty() {
+            return;
+        }
         let ledger = self.world.ledger(point.at);
-        if let Some(item) = ledger.items.iter().find(|item| signal.is_some() && item.signal == signal) {
-            let description = format!("an operator delivers the signal of {} again", point.unit);
-            self.add_request(point, "redrive", json!({"item": item.id(run)}), description, true);
+        for item in ledger.items.iter().filter(|item| item.signal.is_some() && key::unit_of(&item.scope) == point.unit)
+        {
+            let description = format!("an operator delivers the signal of {} again", item.unit);
+            let request = json!({"item": item.id(simulated.run.state().head.run)});
+            self.add_request(point, "redrive", request, description, true);
         }
     }
 
@@ -103,10 +132,14 @@ impl<'r> Points<'r> {
                 self.add_request(point, "redrive", json!({"version": version}), description, true);
             }
         }
+        if self.base.observer.is_some() {
+            let description = "the execution is deleted, and its start is repeated".to_owned();
+            self.add_request(point, "restart", json!({"at": duration(PAUSE_MS)}), description, true);
+        }
         let steps = run.definition().root.steps.iter().map(|step| &run.definition().step(*step).id);
         for from in steps.filter(|id| run.state().unit(id).is_none_or(|unit| unit.status != Status::Skipped)) {
             self.add_request(point, "rerun", json!({"from": from}), format!("an operator reruns from {from}"), true);
-            for input in self.other_inputs() {
+            for input in self.other_inputs(point.at) {
                 let description = format!("an operator reruns with the input {input} from {from}");
                 self.add_request(point, "rerun", json!({"from": from, "input": input}), description, true);
             }
@@ -115,15 +148,19 @@ impl<'r> Points<'r> {
 
     /// Redrives with the input of another case.
     fn add_corrections(&mut self, point: Point<'r>) {
-        for input in self.other_inputs().filter(|_| self.world.top_run(point.at) == point.at).collect::<Vec<_>>() {
+        for input in self.other_inputs(point.at) {
             let description = format!("an operator corrects the input to {input}");
             self.add_request(point, "redrive", json!({"input": input}), description, true);
         }
     }
 
-    fn other_inputs(&self) -> impl Iterator<Item = &'r String> + use<'r> {
-        let base = self.base;
-        base.inputs.iter().filter(move |input| base.operators && base.json["input"] != **input)
+    /// The inputs of the other cases, if the run is of the workflow that the case starts first, and is no child.
+    fn other_inputs(&self, at: RunIndex) -> impl Iterator<Item = &'r String> + use<'r> {
+        let (base, runs) = (self.base, &self.world.runs);
+        let applies = base.operators
+            && self.world.top_run(at) == at
+            && runs[at.0].run.definition().name == runs[0].run.definition().name;
+        base.inputs.iter().filter(move |input| applies && base.json["input"] != **input)
     }
 
     fn other_versions(&self, at: RunIndex) -> Vec<String> {
@@ -145,8 +182,9 @@ impl<'r> Points<'r> {
         if self.base.operators && ["redrive", "rerun"].contains(&field) {
             request["on_repeat"] = json!("skip");
         }
+        let pause_ms = request.as_object_mut().and_then(|request| request.remove("for")?.as_u64());
         let mut list = vec![(field, request)];
-        list.extend((field == "pause").then(|| ("resume", json!({"at": PAUSE}))));
+        list.extend(pause_ms.map(|ms| ("resume", json!({"at": duration(ms)}))));
         let to = self.world.runs[point.at.0].run.execution_id().to_owned();
         let requests = Requests { to, trigger, list, calls, description: text };
         self.add((point.end, 0), &step_name(point.unit), Change::Requests(Box::new(requests)));

@@ -8,7 +8,7 @@ use serde_json::value::RawValue;
 use crate::case::file::is_payload;
 
 /// The fields of a generated case, in order.
-const FIELDS: [&str; 17] = [
+const FIELDS: [&str; 18] = [
     "name",
     "workflow",
     "input",
@@ -21,6 +21,7 @@ const FIELDS: [&str; 17] = [
     "redrive",
     "rerun",
     "migrate",
+    "restart",
     "until",
     "took_effect",
     "harmless",
