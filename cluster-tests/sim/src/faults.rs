@@ -111,6 +111,8 @@ pub enum Fault {
         /// The duration of a sync.
         sync_us: u64,
     },
+    /// The disks of all nodes are too full for any write.
+    FullDisks,
     /// The wall clock is skewed.
     Clock {
         /// The node.

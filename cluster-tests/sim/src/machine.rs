@@ -9,6 +9,7 @@ use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto::Builder;
 use hyper_util::server::graceful::GracefulShutdown;
 use hyper_util::service::TowerToHyperService;
+use orbit_actors::disk::{DiskProbe, DiskSpace};
 use orbit_actors::engine::membership::{self, JoinResponse};
 use orbit_actors::engine::{Engine, Settings};
 use orbit_actors::format;
@@ -94,6 +95,7 @@ pub struct Machine {
     pub stop: Notify,
     /// If true, the next start runs a future version, which supports one more cluster format.
     pub newer: AtomicBool,
+    pub(crate) is_disk_full: Arc<AtomicBool>,
     /// The machine's connection to the backup target.
     pub(crate) store: Arc<MemoryStore>,
     plan: Plan,
@@ -123,6 +125,7 @@ impl Machine {
                 stop: Notify::new(),
                 // Spares run the future version, because the cluster format may be upgraded before they join.
                 newer: AtomicBool::new(index >= plan.nodes),
+                is_disk_full: Arc::default(),
                 store: Arc::new(store.connect(latency_max_ms, plan.seed ^ ((index as u64 + 1) << 48))),
                 plan: plan.clone(),
             })
@@ -173,6 +176,14 @@ impl Machine {
             progress: ProgressOptions { commit_bytes_max: self.plan.commit_bytes_max, ..ProgressOptions::default() },
             ..EngineOptions::default()
         }
+    }
+
+    fn disk_probe(&self) -> DiskProbe {
+        let is_full = Arc::clone(&self.is_disk_full);
+        DiskProbe(Arc::new(move || {
+            let used_bytes = if is_full.load(Ordering::Relaxed) { 99 } else { 0 };
+            Ok(DiskSpace { used_bytes, available_bytes: 100 - used_bytes })
+        }))
     }
 
     /// Locks the machine's disks.
@@ -263,6 +274,7 @@ impl Machine {
             node_name: self.name.clone(),
             address: Some(address.clone()),
             knows,
+            disk: self.disk_probe(),
             batch_rate: orbit_harness::load::migrations::BATCH_RATE,
             // With a small cache, an execution is loaded from its rows for each queued task.
             alive_max: if self.plan.seed % 2 == 1 { 15 } else { Settings::default().alive_max },

@@ -95,6 +95,10 @@ impl World {
         self.all_links(node).for_each(|(a, b)| self.sim.release(a, b));
     }
 
+    fn set_disks_full(&self, is_full: bool) {
+        self.machines.iter().for_each(|machine| machine.is_disk_full.store(is_full, Ordering::Relaxed));
+    }
+
     fn set_target_down(&self, node: usize, is_down: bool) {
         self.machines[node].store.is_down.store(is_down, Ordering::Relaxed);
     }
@@ -139,6 +143,7 @@ impl World {
             Fault::SlowDisk { node, sync_us } => {
                 self.machines[*node].disks().log.sync_us.store(*sync_us, Ordering::Relaxed);
             }
+            Fault::FullDisks => self.set_disks_full(true),
             Fault::Clock { node, ahead_ms } => self.machines[*node].clock.set_ahead_ms(*ahead_ms),
             Fault::Drift { node, gains_ppm } => self.machines[*node].clock.set_gain(self.sim.elapsed(), *gains_ppm),
             Fault::Restart { node } => self.machines[*node].stop.notify_one(),
@@ -194,6 +199,7 @@ impl World {
             Fault::SlowDisk { node, .. } => {
                 self.machines[*node].disks().log.sync_us.store(self.sync_us, Ordering::Relaxed);
             }
+            Fault::FullDisks => self.set_disks_full(false),
             Fault::Clock { node, .. } => self.machines[*node].clock.set_ahead_ms(0),
             Fault::Drift { node, .. } => self.machines[*node].clock.set_gain(self.sim.elapsed(), 0),
             Fault::Pause { node } => self.resume(*node),
@@ -214,6 +220,7 @@ impl World {
     pub(crate) fn heal(&mut self) {
         self.healed = true;
         self.operator = None;
+        self.set_disks_full(false);
         for node in 0..self.machines.len() {
             for (a, b) in self.peer_links(node) {
                 self.sim.repair(a, b);

@@ -1,4 +1,4 @@
-//! Compares the bank's entries with the outcomes of the orders, and with the reports that the operator got (I50–I54).
+//! Compares the bank's entries with the outcomes of the orders, and with the reports that the operator got (I50–I58).
 
 mod effects;
 
@@ -10,7 +10,7 @@ use super::document::Document;
 use super::execution::{Execution, Identity, is_within, items, root_id, text};
 use super::features::Feature;
 use super::ledger::{Bank, Call, Entry};
-use super::operator::{RERUN, origin_id};
+use super::operator::{ONLY_AT, RERUN, origin_id};
 use super::shop::Shop;
 
 /// Everything that Orbit has told a shop.
@@ -184,7 +184,10 @@ impl Audit {
             for root in evidence.executions.values().filter(|it| it.is_root()) {
                 audit.check_paid(root, &payments, evidence, document, skew_ms);
             }
-            evidence.executions.values().for_each(|execution| audit.check_entries_accepted(execution));
+            for execution in evidence.executions.values() {
+                audit.check_entries_accepted(execution);
+                audit.check_selected(execution);
+            }
             if limit["when_full"] == "cancel_running" {
                 audit.check_newest_survives(evidence);
             }
@@ -197,6 +200,19 @@ impl Audit {
         let errors = execution.events("StepAttemptFailed").map(|event| &event.0["error"]);
         let refusals = errors.filter(|error| error["code"] == "FUNCTION_INVALID");
         self.faults.extend(refusals.map(|error| format!("{} refused an entry: {}", execution.id(), error["message"])));
+    }
+
+    /// I58: a batch acts only on an execution that matches its filter at that moment.
+    fn check_selected(&mut self, execution: &Execution) {
+        for events in execution.runs.iter().map(|run| &run.events) {
+            for (position, cancel) in events.iter().enumerate().filter(|(_, it)| it.kind() == "CancelRequested") {
+                let Some(step) = cancel.text("reason").strip_prefix(ONLY_AT) else { continue };
+                let last = events[..position].iter().rfind(|it| it.step() == step && it.kind() != "StaleResultIgnored");
+                if last.is_none_or(|it| ["StepSucceeded", "StepSkipped"].contains(&it.kind())) {
+                    self.faults.push(format!("I58 {}: a batch cancelled it, but it was not at {step}", execution.id()));
+                }
+            }
+        }
     }
 
     /// I50: no two payments share a key.

@@ -34,7 +34,7 @@ features! {
     // Messages
     LateResult RepeatedMessage MessageBurst
     // The cluster
-    NodeFailure NetworkFault ReplicaMove ClockFault MixedVersions Restore
+    NodeFailure NetworkFault ReplicaMove ClockFault FullDisks MixedVersions Restore
     // Only with functions: their code
     Function WholeWorkflow RefundFunction InlineStep ChainedStep TaskCall ChildOfFunction ConcurrentScopes Repeat
     SentSignal LostRace ScopeDeadline CancelledScope EmptyOutput LargestOutput OversizedOutput PagedJournal
@@ -106,6 +106,7 @@ impl Feature {
             }
             Fault::Wipe { .. } | Fault::Leave { .. } => Self::ReplicaMove,
             Fault::Clock { .. } | Fault::Drift { .. } => Self::ClockFault,
+            Fault::FullDisks => Self::FullDisks,
             Fault::Upgrade { .. } => Self::MixedVersions,
             Fault::Transfer { .. } | Fault::SlowDisk { .. } => return None,
             _ => Self::NetworkFault,

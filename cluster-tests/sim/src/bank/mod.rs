@@ -14,7 +14,7 @@
 //! - `function`: the durable functions that make the payments of a [`function_plan`];
 //! - `shop`: the clients of one document, and `operator`: its operator;
 //! - `execution`: executions as the API shows them;
-//! - `audit`: the invariants I50–I54, I56 and I57;
+//! - `audit`: the invariants I50–I54 and I56–I59;
 //! - [`features`]: the pairs of features that met in an order.
 
 use rand::rngs::SmallRng;
@@ -102,9 +102,10 @@ fn faults(trouble_ms: u64, rng: &mut SmallRng) -> Vec<ScheduledFault> {
     let (mut faults, wrong_clock) = (Vec::new(), rng.random_range(0..NODES));
     for number in 0..rng.random_range(1..=4) {
         // As in other plans, at most one disk is lost and one clock is wrong.
-        let mut what = match rng.random_ratio(1, 20) {
-            true => Fault::Upgrade { node: rng.random_range(0..NODES) },
-            false => Fault::any(NODES, number == 0, rng),
+        let mut what = match rng.random_range(0..20) {
+            0 => Fault::Upgrade { node: rng.random_range(0..NODES) },
+            1 | 2 => Fault::FullDisks,
+            _ => Fault::any(NODES, number == 0, rng),
         };
         if let Fault::Clock { node, .. } | Fault::Drift { node, .. } = &mut what {
             *node = wrong_clock;

@@ -11,7 +11,7 @@ use tokio::time::sleep;
 use workflow::internal::working::is_activation;
 
 use super::document::VERSIONS;
-use super::execution::{Execution, is_added, is_within, text};
+use super::execution::{Execution, is_added, is_within, items, text};
 use super::features::Feature;
 use super::function::BUG_AT_END;
 use super::pick;
@@ -21,9 +21,14 @@ use crate::machine::lock;
 const POLL_INTERVAL: Duration = Duration::from_millis(400);
 /// Separates the id of a rerun's origin from its serial number.
 pub(super) const RERUN: &str = "_rerun";
-
 /// The same for a rerun that a batch has started.
 const BULK_RERUN: &str = "-rerun-";
+/// Begins the reason of a cancel that may act only on an execution at the step that follows.
+pub(super) const ONLY_AT: &str = "only at ";
+
+/// The problems that a settlement closes.
+const SETTLED_PROBLEMS: [&str; 6] =
+    ["failed", "uncertain_effects", "compensation_failed", "late_success", "dropped_signal", "cancelled_rerun"];
 
 /// The id of the first execution of a chain of reruns.
 pub(super) fn origin_id(id: &str) -> &str {
@@ -212,6 +217,8 @@ impl Shop {
         let action = if target.is_open() { pick(&mut self.rng, &["cancel", "pause", "resume"]) } else { "redrive" };
         if action == "redrive" && self.rng.random() {
             return self.competing_batches(&filter).await;
+        } else if action == "cancel" && self.rng.random() {
+            return self.cancel_at_step(target).await;
         } else if action == "redrive" {
             // A batch has no report for each execution, so it must select only those that the operator has previewed.
             let roots: Vec<_> = self.list().await.into_iter().filter(Execution::is_root).collect();
@@ -228,6 +235,18 @@ impl Shop {
             }
         }
         run_batch(self.client(), json!({"filter": filter, "action": action})).await
+    }
+
+    /// Cancels the open orders that are at the same step as the target. They go on while the batch runs.
+    async fn cancel_at_step(&mut self, target: &Execution) -> bool {
+        let state = self.state(target.id()).await;
+        let is_open = |step: &&String| state.state["units"].get(*step).is_some_and(|it| it["finished_at_ms"].is_null());
+        let Some(step) = self.document.steps.iter().find(is_open).cloned() else { return false };
+        let roots = self.list().await.into_iter().filter(|it| it.is_root() && it.is_open());
+        let ids: Vec<_> = roots.map(|it| it.id().to_owned()).collect();
+        let reason = format!("{ONLY_AT}{step}");
+        let request = json!({"execution_ids": ids, "filter": {"step": step}, "action": "cancel", "reason": reason});
+        run_batch(self.client(), request).await
     }
 
     /// Two operators recover the same executions at once. Neither gives consent, so nothing excuses a second charge.
@@ -263,7 +282,7 @@ impl Shop {
             // A list is no snapshot across shards, and a batch may still be running. Two equal lists settle both.
             let summaries: Vec<_> = all.iter().map(|it| it.state.clone()).collect();
             if summaries == archived {
-                return;
+                return self.settle(&all).await;
             }
             if all.iter().any(Execution::is_open) {
                 self.release(&all, if poll < 8 { "retry" } else { "fail" }).await;
@@ -276,6 +295,25 @@ impl Shop {
             }
             archived = summaries;
         }
+    }
+
+    /// I59: an operator can settle every problem of a finished execution.
+    async fn settle(&mut self, all: &[Execution]) {
+        let mut left = Vec::new();
+        // A late result or a released origin can open an item meanwhile.
+        for _ in 0..10 {
+            let report = self.get(&format!("problems?id_prefix={}-", self.name)).await;
+            let is_left = |group: &&Value| SETTLED_PROBLEMS.contains(&text(&group["kind"])) && group["count"] != 0;
+            left = items(&report["groups"]).iter().filter(is_left).cloned().collect();
+            if left.is_empty() {
+                return;
+            }
+            for execution in all {
+                self.call(&post(&format!("executions/{}/settle", execution.id()), json!({"reason": "seen"}))).await;
+            }
+            sleep(POLL_INTERVAL).await;
+        }
+        self.shared.surprise(format!("I59 {}: problems remain after settling: {left:?}", self.name));
     }
 
     async fn release(&mut self, all: &[Execution], action: &str) {
