@@ -29,6 +29,7 @@ mod ancestry;
 mod built_in;
 mod compare;
 mod correlation;
+mod deadline;
 mod effects;
 pub(crate) mod explore;
 pub(crate) mod file;

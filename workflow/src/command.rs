@@ -42,6 +42,7 @@ pub(crate) mod signal;
 pub(crate) mod start;
 mod timer;
 mod token;
+pub(crate) mod tombstone;
 mod uncertain;
 pub(crate) mod update_function;
 

@@ -341,6 +341,8 @@ list::events! {
     } + {
         /// The attempt of the parent's unit that continues this child.
         parent_attempt: u32,
+        /// The new due time of the run's timeout, if it does not follow from the first one.
+        timeout_at_ms: u64,
         /// The corrected input of the run.
         input: Payload,
     }

@@ -70,6 +70,7 @@ mod function;
 pub mod internal;
 pub mod key;
 mod ledger;
+mod limit_cancel;
 mod pattern;
 mod preview;
 mod released;

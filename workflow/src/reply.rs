@@ -56,6 +56,9 @@ pub struct Unanswered {
     pub reason: String,
     /// The code of the failure, if there was one.
     pub error_code: Option<String>,
+    /// Its message, which may quote payloads.
+    #[serde(default)]
+    pub error_message: Option<String>,
 }
 
 /// An event that ends the search in a run.
@@ -82,6 +85,15 @@ pub struct ReplySearch {
     later: u64,
 }
 
+impl Unanswered {
+    /// The reason, and the failure behind it.
+    #[must_use]
+    pub fn new(reason: String, error: Option<&TaskError>) -> Self {
+        let error_message = error.map(|error| error.message.clone()).filter(|message| !message.is_empty());
+        Self { reason, error_code: error.map(|error| error.code.clone()), error_message }
+    }
+}
+
 impl ReplySearch {
     /// A search for the reply to the signal at `seq`.
     #[must_use]
@@ -101,6 +113,12 @@ impl ReplySearch {
                 } else if self.encloses(&event.step) {
                     return self.give_up(&event.step, None);
                 }
+            }
+            // Neither a retry nor a redrive returns to an attempt of a block.
+            Event::StepClosing(event) if event.reason.is_bad() && self.encloses(&event.step) => {
+                let attempt = key::last_segment(&event.step).attempt?;
+                return self
+                    .give_up(&format!("attempt {attempt} of {}", key::unit_of(&event.step)), event.error.as_ref());
             }
             Event::StepFailed(event) if self.encloses(&event.step) && self.unanswered.is_none() => {
                 self.give_up(&event.step, Some(&event.error));
@@ -141,10 +159,9 @@ impl ReplySearch {
     /// Keeps the first reason, which is the most specific one.
     #[allow(clippy::unnecessary_wraps)] // the result of `advance`
     fn give_up(&mut self, subject: &str, error: Option<&TaskError>) -> Option<SearchEnd> {
-        let error_code = error.map(|error| error.code.clone());
-        let ended = error_code.as_ref().map_or_else(|| "ended".to_owned(), |code| format!("failed with {code}"));
+        let ended = error.map_or_else(|| "ended".to_owned(), |error| format!("failed with {}", error.code));
         let missed = if self.receiver.is_some() { "it replied" } else { "it took the signal" };
-        self.unanswered.get_or_insert(Unanswered { reason: format!("{subject} {ended} before {missed}"), error_code });
+        self.unanswered.get_or_insert(Unanswered::new(format!("{subject} {ended} before {missed}"), error));
         Some(SearchEnd::Unanswered)
     }
 }

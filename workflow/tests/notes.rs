@@ -13,6 +13,7 @@ const HEAD: &str = "name: a
 version: 1.0.0
 tasks: {t: {version: 1.0.0}}
 workflows: {kid: {version: 1.0.0}}
+stable_keys: false
 signals: {s: {}}
 queries: {q: '1'}
 ";

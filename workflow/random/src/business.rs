@@ -63,6 +63,7 @@ pub fn business(tape: &mut Tape) -> Business {
     let mut order = generator.workflow("order", &place);
     generator.add_handler(&mut order);
     generator.add_fee(&mut order);
+    order["stable_keys"] = json!(true);
     if generator.tape.chance(25) {
         order["timeout"] = json!("40s");
     }

@@ -133,7 +133,10 @@ impl<'a> Simulation<'a> {
             Some(attempt) => continue_child(&self.state, attempt).map(|event| vec![event]),
             None => redrive.events(&self.state),
         };
-        for event in events.unwrap_or_default() {
+        for mut event in events.unwrap_or_default() {
+            if let Event::WorkflowRedriven(redriven) = &mut event {
+                redriven.timeout_at_ms = self.facts_and_queue().0.timeout_of_later_redrive();
+            }
             self.emit(event);
         }
         if was_over {
@@ -164,7 +167,12 @@ impl<'a> Simulation<'a> {
         match contract
             .map_or(Ok(output.clone()), |contract| contract.with_rules(self.recording.created.rules).accept(output))
         {
-            Ok(output) => self.emit(StepSucceeded { step, attempt, output: Some(output), reply_to: None }.into()),
+            Ok(output) => {
+                if let Some(closing) = self.facts_and_queue().0.closing_before_success(&step) {
+                    self.emit(closing);
+                }
+                self.emit(StepSucceeded { step, attempt, output: Some(output), reply_to: None }.into());
+            }
             Err(faults) => {
                 let error = violation("OUTPUT_CONTRACT_VIOLATION", "the output", &faults);
                 self.emit(StepAttemptFailed { step, attempt, error, unknown: true }.into());

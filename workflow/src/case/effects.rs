@@ -103,7 +103,7 @@ impl World<'_> {
     /// Sends a unit's message (a child start or a signal), once per attempt. If the unit is a child workflow in a
     /// closing block, also asks the child to stop, once.
     pub(super) fn send_message(&mut self, at: RunIndex, key: &Key, unit: &Unit) {
-        let Some(message) = OutboxMessage::of(key, unit) else { return };
+        let Some(message) = OutboxMessage::of(key, unit, self.deadline_ms((at, key))) else { return };
         let simulated = &mut self.runs[at.0];
         let first = simulated.sent_messages.insert(MessageId::Delivery(key.clone(), unit.attempt));
         let state = simulated.run.state();

@@ -1,5 +1,5 @@
 //! The effects of a case's tasks on the outside world. A step's status does not show them: a cancelled or timed-out
-//! task may have done its work. A unit has one idempotency key, so it takes effect at most once.
+//! task may have done its work. An idempotency key takes effect at most once.
 
 use std::collections::HashSet;
 
@@ -77,7 +77,7 @@ pub(super) fn effects<'w>(case: &Case, world: &'w World<'_>) -> Vec<Effect<'w>> 
         let is_confirmed =
             unit.status == Status::Succeeded && closing.is_none_or(|it| it.reason != CloseReason::Deadline);
         let is_possible = is_confirmed || dispatch.chosen.may_take_effect() && is_allowed();
-        if !is_possible || !listed.insert(place) {
+        if !is_possible || !listed.insert(&dispatch.idempotency_key) {
             continue;
         }
         let mut scopes = world.scopes(place);

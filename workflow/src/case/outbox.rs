@@ -13,6 +13,7 @@ use crate::command::migration::check_next_run;
 use crate::command::recovery::Recovery;
 use crate::command::start::StartRun;
 use crate::command::{Cancel, DeliveryResult, undeliverable, unstartable};
+use crate::decide::deadline::not_sent;
 use crate::definition::extras::LoadedDefinition;
 use crate::event::{Parent, TaskError};
 use crate::key::Key;
@@ -29,20 +30,24 @@ pub(super) struct OutboxMessage {
     input: Payload,
     /// The seed of a child's idempotency keys.
     key_seed: Option<u64>,
+    deadline_ms: Option<u64>,
 }
 
 impl OutboxMessage {
-    pub(super) fn of(key: &Key, unit: &Unit) -> Option<Self> {
+    pub(super) fn of(key: &Key, unit: &Unit, deadline_ms: Option<u64>) -> Option<Self> {
         let work = unit.work.clone().filter(|work| !matches!(work, Work::Task(_)))?;
         let input = unit.input.clone().unwrap_or_default();
         let key_seed = unit.idempotency_key.as_ref().map(|key| child_key_seed(key, unit.attempt));
-        Some(Self { key: key.clone(), attempt: unit.attempt, work, input, key_seed })
+        Some(Self { key: key.clone(), attempt: unit.attempt, work, input, key_seed, deadline_ms })
     }
 }
 
 impl World<'_> {
     pub(super) fn deliver(&mut self, at: RunIndex, message: OutboxMessage) {
-        let OutboxMessage { key, attempt, work, input, key_seed } = message;
+        let OutboxMessage { key, attempt, work, input, key_seed, deadline_ms } = message;
+        if deadline_ms.is_some_and(|due_ms| due_ms < self.now_ms) {
+            return self.answer(at, &key, attempt, Err(not_sent()));
+        }
         match work {
             Work::Signal(target) => {
                 let input = if input.is_null() { Payload::from(Value::map::<&str>([])) } else { input };
@@ -194,7 +199,7 @@ impl World<'_> {
             let actual = format!("a refusal by version {}: {reason}", definition.version);
             return self.stop(Difference::new(format!("the next run of {id}"), "that it starts", actual));
         }
-        let next = self.add_run(&definition, &id, run.key_seed());
+        let next = self.add_run(&definition, &id, run.key_seed(), run.retired_keys().clone());
         self.executions.entry(id.clone()).or_default().push(next);
         if let Err(refusal) = self.send_to_run(next, command) {
             return self.stop(Difference::new(format!("the next run of {id}"), "that it starts", refusal.to_string()));

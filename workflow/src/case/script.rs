@@ -11,6 +11,7 @@ use super::trigger::Trigger;
 use super::world::World;
 use crate::command::Start;
 use crate::command::start::StartRun;
+use crate::command::tombstone::stable_key_seed;
 use crate::command::{Cancel, Pause, Resume};
 use crate::definition::correlation::is_keyed_signal;
 use crate::value::{Payload, Value};
@@ -156,7 +157,8 @@ impl World<'_> {
         };
         let expected = step.expected_reply.refused.as_deref();
         let is_untimely =
-            matches!(refused, Some("NOT_FOUND" | "EXECUTION_FINISHED" | "NOT_REDRIVABLE" | "NOT_MIGRATABLE"));
+            matches!(refused, Some("NOT_FOUND" | "EXECUTION_FINISHED" | "NOT_REDRIVABLE" | "NOT_MIGRATABLE"))
+                || refused.is_some() && matches!(step.what, CallerAction::Restart(_));
         if self.accepts_any_course && is_untimely && expected.is_none() && step.expected_reply.answer.is_none() {
             self.notes.push(format!("{} was {actual}", step.name()));
         } else if refused != expected && (expected.is_some() || step.must_succeed(refused)) {
@@ -181,7 +183,8 @@ impl World<'_> {
         })?;
         // Treat null as an omitted input, because YAML reads `input:` without a value as null.
         let input = payload(step.input.as_ref().filter(|sent| !sent.0.is_null()));
-        self.start_run(&step.id, &definition, StartRun::new(Start::with_input(input)), None).map(|()| Value::Null)
+        let key_seed = stable_key_seed(&definition, &input);
+        self.start_run(&step.id, &definition, StartRun::new(Start::with_input(input)), key_seed).map(|()| Value::Null)
     }
 
     /// Deletes a finished execution, and repeats its start.

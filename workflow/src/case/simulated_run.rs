@@ -72,6 +72,8 @@ pub(super) struct SimulatedRun {
     pub(super) handover: Option<Handover>,
     /// True after an event that may open an item.
     pub(super) is_marked: bool,
+    /// True while it is paused for the deadline of an ancestor.
+    pub(super) is_held: bool,
     /// Units named by events since the last scan for effects.
     touched: BTreeSet<Key>,
     /// Timers started since the last scan for effects.
@@ -99,6 +101,7 @@ impl SimulatedRun {
             deferred: Vec::new(),
             handover: None,
             is_marked: false,
+            is_held: false,
             touched: BTreeSet::new(),
             new_timers: Vec::new(),
             needs_full_scan: false,
@@ -120,7 +123,8 @@ impl SimulatedRun {
     /// Appends an event to the history, and records which units and timers the next scan for effects must cover.
     pub(super) fn record(&mut self, recorded: Recorded) {
         match &recorded.event {
-            Event::WorkflowResumed(_) | Event::StepClosing(_) => self.needs_full_scan = true,
+            Event::WorkflowResumed(_) => (self.needs_full_scan, self.is_held) = (true, false),
+            Event::StepClosing(_) => self.needs_full_scan = true,
             Event::WorkflowRedriven(e) => {
                 self.needs_full_scan = true;
                 self.touched.extend(e.steps.iter().cloned());

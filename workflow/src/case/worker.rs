@@ -11,6 +11,7 @@ use super::trace::Dispatch;
 use super::world::{Action, World};
 use crate::command::run::Run;
 use crate::command::{Complete, DispatchTask, Expire, Expiry, Fail, Token, Uncertain};
+use crate::decide::deadline::is_forward;
 use crate::event::{TaskError, UncertainReason};
 use crate::function::is_activation;
 use crate::key::Key;
@@ -165,6 +166,9 @@ fn default_output(unit: &Unit) -> Payload {
 impl World<'_> {
     /// Dispatches a queued task to a mock worker, unless the task is no longer waiting.
     pub(super) fn dispatch(&mut self, at: RunIndex, offer: &Offer) {
+        if is_forward(&offer.key) && self.runs[at.0].is_open(offer) {
+            self.hold_if_overdue(at);
+        }
         let simulated = &mut self.runs[at.0];
         if simulated.is_paused() {
             simulated.armed.remove(&Cause::Offer(offer.clone()));

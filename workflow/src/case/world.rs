@@ -1,6 +1,6 @@
 //! The simulation of a case: its executions, and one queue of scheduled actions.
 
-use std::collections::{BTreeMap, HashMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -20,6 +20,7 @@ use super::verify;
 use super::worker::{MockResult, Mocks};
 use crate::command::run::{CommandError, Run, RunCommand};
 use crate::command::start::StartRun;
+use crate::command::tombstone::Tombstone;
 use crate::command::{Accepted, Expire, Expiry, SendSignal, TimeoutDue, TimerDue, Token};
 use crate::definition::extras::LoadedDefinition;
 use crate::event::working::Event;
@@ -85,6 +86,8 @@ pub(super) struct World<'c> {
     /// Unmet expectations found during the simulation.
     pub(super) differences: Vec<Difference>,
     dedup: HashMap<(String, String, String), (Value, Accepted)>,
+    /// By the id and the key seed of the deleted execution.
+    tombstones: HashMap<(String, u64), Tombstone>,
     until_ms: u64,
     checks: Checks,
     /// A start was unexpectedly rejected.
@@ -129,6 +132,7 @@ impl<'c> World<'c> {
             calls: BTreeMap::new(),
             differences: Vec::new(),
             dedup: HashMap::new(),
+            tombstones: HashMap::new(),
             until_ms: case.until.map_or(UNTIL_MS, |until| until.0),
             checks,
             start_refused: false,
@@ -200,7 +204,10 @@ impl<'c> World<'c> {
 
     fn act(&mut self, act: Action) {
         match act {
-            Action::Caller(index) => self.send_request(index),
+            Action::Caller(index) => {
+                self.send_request(index);
+                self.release_held_runs();
+            }
             Action::Due { at, cause } => self.due(at, cause),
             Action::Dispatch { at, offer } => self.dispatch(at, &offer),
             Action::Activate { at, offer, queue } => self.activate(at, offer, queue),
@@ -215,6 +222,9 @@ impl<'c> World<'c> {
     }
 
     fn due(&mut self, at: RunIndex, cause: Cause) {
+        if self.runs[at.0].run.facts(0).has_only_forward_work() {
+            self.hold_if_overdue(at);
+        }
         let simulated = &mut self.runs[at.0];
         if simulated.is_paused() {
             // Drop the timer while the run is paused. It is scheduled again on resume (L10).
@@ -243,6 +253,9 @@ impl<'c> World<'c> {
 
     /// Sends a command to a run, and records all resulting events.
     pub(super) fn send_to_run<C: RunCommand>(&mut self, at: RunIndex, command: C) -> Result<C::Answer, CommandError> {
+        if self.runs[at.0].run.state().head.parent.is_some() && self.runs[at.0].run.facts(0).has_only_forward_work() {
+            self.hold_if_overdue(at);
+        }
         let (now_ms, first_event) = (self.now_ms, self.runs[at.0].history.len());
         let (answer, mut batch) = self.runs[at.0].run.handle(now_ms, command)?;
         let mut sizes = Vec::new();
@@ -302,7 +315,12 @@ impl<'c> World<'c> {
         if self.executions.contains_key(id) {
             return Err("EXECUTION_EXISTS".into());
         }
-        let at = self.add_run(definition, id, key_seed);
+        let tombstone = key_seed.and_then(|seed| self.tombstones.get(&(id.to_owned(), seed)));
+        let Tombstone { retired_keys, refuses_start } = tombstone.cloned().unwrap_or_default();
+        if refuses_start {
+            return Err(Rejection::because("EXECUTION_EXISTS", "work of the deleted execution may still be in effect"));
+        }
+        let at = self.add_run(definition, id, key_seed, retired_keys);
         if let Err(refusal) = self.send_to_run(at, command) {
             self.runs.pop();
             return Err(refusal.into());
@@ -312,8 +330,14 @@ impl<'c> World<'c> {
         Ok(())
     }
 
-    pub(super) fn add_run(&mut self, definition: &Arc<LoadedDefinition>, id: &str, key_seed: Option<u64>) -> RunIndex {
-        let mut run = Run::new(Arc::clone(definition), id).with_key_seed(key_seed);
+    pub(super) fn add_run(
+        &mut self,
+        definition: &Arc<LoadedDefinition>,
+        id: &str,
+        key_seed: Option<u64>,
+        retired_keys: BTreeSet<u64>,
+    ) -> RunIndex {
+        let mut run = Run::new(Arc::clone(definition), id).with_key_seed(key_seed).with_retired_keys(retired_keys);
         run.set_keeps_ledger(true);
         run.set_continues_children(true);
         if self.splits_decisions {
@@ -333,12 +357,17 @@ impl<'c> World<'c> {
 
     /// Deletes a finished execution and its descendants. Their runs stay, because their effects do.
     pub(super) fn delete(&mut self, id: &str) -> Result<(), Rejection> {
-        self.newest(id).ok_or("NOT_FOUND")?;
+        let top = self.newest(id).ok_or("NOT_FOUND")?;
         let is_inside = |at: &RunIndex| self.runs[self.top_run(*at).0].run.execution_id() == id;
         let deleted =
             Vec::from_iter(self.executions.values().filter_map(|runs| runs.last().copied()).filter(is_inside));
         if deleted.iter().any(|at| !self.runs[at.0].run.state().is_over()) {
             return Err("EXECUTION_RUNNING".into());
+        }
+        let simulated = &self.runs[top.0];
+        if let Some(seed) = simulated.run.key_seed() {
+            let tombstone = simulated.run.tombstone(&self.ledger(top), simulated.handover.is_some());
+            self.tombstones.entry((id.to_owned(), seed)).or_default().merge(tombstone);
         }
         for at in deleted {
             let id = self.runs[at.0].run.execution_id();

@@ -5,7 +5,6 @@
 
 use super::result::digest;
 use super::{Command, CommandContext, Refusal, ResultAnswer, Token};
-use crate::event::working::StepSucceeded;
 use crate::event::{ResultKind, TaskError};
 use crate::function::is_activation;
 use crate::key::Key;
@@ -45,7 +44,7 @@ impl CommandContext<'_> {
         }
         match self.accept_output(key, unit, output) {
             Ok(output) => {
-                self.emit(StepSucceeded { step: key.clone(), attempt, output: Some(output), reply_to: None });
+                self.succeed(key.clone(), attempt, output);
                 ResultAnswer::accepted()
             }
             Err(fault) if in_flight => {

@@ -7,9 +7,11 @@ use crate::decide::creation::NextDefinition;
 use crate::decide::facts::Facts;
 use crate::decide::work_queue::WorkQueue;
 use crate::definition::extras::LoadedDefinition;
-use crate::event::working::{Event, StepScheduled};
+use crate::event::working::{Event, StepScheduled, StepSucceeded};
+use crate::key::Key;
 use crate::state::InputRow;
 use crate::state::run_state::RunState;
+use crate::value::Payload;
 
 impl CommandContext<'_> {
     pub(crate) fn state(&self) -> &RunState {
@@ -40,7 +42,12 @@ impl CommandContext<'_> {
         }
         match &mut event {
             Event::StepSucceeded(event) => event.reply_to = self.run.facts(self.now_ms).reply_target(&event.step),
-            Event::WorkflowRedriven(event) if event.input.is_some() => self.run.input_row = InputRow::Absent,
+            Event::WorkflowRedriven(event) => {
+                event.timeout_at_ms = self.run.facts(self.now_ms).timeout_of_later_redrive();
+                if event.input.is_some() {
+                    self.run.input_row = InputRow::Absent;
+                }
+            }
             _ => {}
         }
         self.bytes += self.batch_bytes(&mut event);
@@ -48,6 +55,14 @@ impl CommandContext<'_> {
         let (facts, work_queue, _) = self.facts_and_queue();
         work_queue.note(&facts, &recorded);
         self.events.push(recorded);
+    }
+
+    /// Records the success of a task, child or signal.
+    pub(super) fn succeed(&mut self, step: Key, attempt: u32, output: Payload) {
+        if let Some(closing) = self.run.facts(self.now_ms).closing_before_success(&step) {
+            self.emit(closing);
+        }
+        self.emit(StepSucceeded { step, attempt, output: Some(output), reply_to: None });
     }
 
     fn facts_and_queue(&mut self) -> (Facts<'_>, &mut WorkQueue, Option<&NextDefinition>) {

@@ -2,7 +2,7 @@
 
 use super::{Command, CommandContext, Refusal};
 use crate::command::run::Run;
-use crate::event::working::{StepAttemptUncertain, StepSucceeded};
+use crate::event::working::StepAttemptUncertain;
 use crate::event::{Parent, TaskError, UncertainReason};
 use crate::key::Key;
 use crate::state::{RunStatus, Status};
@@ -80,7 +80,7 @@ impl Command for DeliveryResult<'_> {
             Ok(_) if context.state().closing(self.unit).is_some() => {
                 context.emit(StepAttemptUncertain { step, attempt, reason: UncertainReason::Stopped });
             }
-            Ok(output) => context.emit(StepSucceeded { step, attempt, output: Some(output), reply_to: None }),
+            Ok(output) => context.succeed(step, attempt, output),
         }
         Ok(())
     }

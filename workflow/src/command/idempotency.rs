@@ -21,6 +21,8 @@ pub(super) struct KeySource {
     /// A hash of the signal of each running event handler. Empty under rules 1.
     pub handlers: Table<String>,
     pub dispatched: DispatchedUnits,
+    /// Hashes of the keys that a deleted execution with the same seed has used and undone.
+    pub retired: BTreeSet<u64>,
 }
 
 /// The units that were ever dispatched. It reads all dispatches on first use, and is valid until the next dispatch.
@@ -70,7 +72,16 @@ impl KeySource {
         }
     }
 
-    fn key_of(&self, unit: &str, mut id: &str, state: &Execution) -> String {
+    /// The first key of a unit.
+    pub(super) fn key_of(&self, unit: &str, id: &str, state: &Execution) -> String {
+        let mut key = self.derived_key(unit, id, state);
+        while !self.retired.is_empty() && self.retired.contains(&key_hash(&key)) {
+            key = hex::encode(&key::digest([&key, "undone"])[..16]);
+        }
+        key
+    }
+
+    fn derived_key(&self, unit: &str, mut id: &str, state: &Execution) -> String {
         let head = &state.head;
         if self.rules >= 2 && self.seed.is_some() && head.parent.is_some() {
             // The rest of the id holds the position of a signal. The seed tells such children apart.
@@ -83,6 +94,10 @@ impl KeySource {
             None => key::idempotency_key(id, seed, head.run, unit),
         }
     }
+}
+
+pub(super) fn key_hash(key: &str) -> u64 {
+    key::child_key_seed(key, 0)
 }
 
 /// True for the event without a receiver that gives a rerun the key of its origin.

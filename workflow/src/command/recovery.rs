@@ -95,7 +95,7 @@ pub struct AffectedWork {
     pub events: Vec<Event>,
     /// Children that had not succeeded.
     pub children: Vec<AffectedChild>,
-    /// Tasks and signals that get a new key with their new input.
+    /// Tasks that get a new key with their new input.
     pub revised: Vec<Key>,
     /// Units that run again although the redrive names only others. Units that only contain others are left out.
     pub unnamed: Vec<Key>,
@@ -119,7 +119,8 @@ pub struct AffectedChild {
 }
 
 impl AffectedWork {
-    /// False if no redrive can affect earlier work: there is no handler, child, function or block with `retry`.
+    /// False if no redrive can affect earlier work: there is no handler, child, signal, function or block with
+    /// `retry`.
     #[must_use]
     pub fn is_possible(definition: &Definition) -> bool {
         let has_handlers =
@@ -128,7 +129,7 @@ impl AffectedWork {
             || definition.steps.iter().any(|step| {
                 let mut actions =
                     Action::of_step(step).into_iter().chain(step.compensate.as_ref().map(Action::of_undo));
-                actions.any(|action| matches!(action, Action::Workflow { .. }))
+                actions.any(|action| !matches!(action, Action::Task(_)))
                     || step.block().is_some_and(|block| step.retry.is_some() || block.steps.is_empty())
             })
     }
@@ -159,6 +160,9 @@ impl AffectedWork {
                     child.version = facts.revised_child_version(key, unit);
                 }
                 affected.children.push(child);
+            } else if matches!(unit.work, Some(Work::Signal(_))) {
+                // A wait takes a signal that is sent again for a new one.
+                affected.restarted.push(key.clone());
             } else if revised.contains(&step_name(key))
                 && facts.is_request_revised(key)
                 && (rules < 2 || dispatched.unused_key(key, facts.state).is_none())

@@ -10,7 +10,7 @@ use crate::event::working::{Event, Recorded};
 use crate::function::function_of;
 use crate::key::{self, Segment};
 use crate::ledger::{EffectRow, EffectState, Item, Ledger, REDELIVERED};
-use crate::state::Work;
+use crate::state::{RunStatus, Work};
 
 const NEW_KEYS: &str = "work that followed the signal would run again with new idempotency keys; check its effects, \
                         and settle the item";
@@ -37,6 +37,11 @@ impl Redeliver {
         };
         if is_keyed_signal(run.definition(), &signal.signal) {
             return Err(Refusal::NotRedrivable("the signal is awaited by key; send it again, and settle the item"));
+        }
+        if run.state().head.status == RunStatus::Cancelled {
+            return Err(Refusal::NotRedrivable(
+                "the execution was cancelled; send the signal anew, and settle the item",
+            ));
         }
         if item.unit.is_empty() {
             return Err(Refusal::NotRedrivable("the signal was already delivered again, and is buffered"));

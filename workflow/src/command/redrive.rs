@@ -46,7 +46,14 @@ impl Command for Redrive {
 
 impl WorkflowRedriven {
     pub(crate) fn retry(steps: Vec<Key>) -> Self {
-        Self { steps, action: RedriveAction::Retry, output: None, parent_attempt: None, input: None }
+        Self {
+            steps,
+            action: RedriveAction::Retry,
+            output: None,
+            parent_attempt: None,
+            timeout_at_ms: None,
+            input: None,
+        }
     }
 }
 

@@ -4,8 +4,8 @@
 //! StepClosing ─▶ stop open units ─▶ finish nested compensations ─▶ cancel the rest ─▶ compensate ─▶ end
 //! ```
 //!
-//! The stop stage waits for child workflows to end. It also waits for in-flight tasks and signals if they have a
-//! compensation.
+//! The stop stage waits for child workflows to end, and for the answers to signals. It also waits for in-flight tasks
+//! if they have a compensation.
 //!
 //! After each event, a full walk would examine all descendants of the closing unit in creation order. [`CloseProgress`]
 //! caches the findings, so that only changed units are examined again. It is rebuilt from the state when missing.
@@ -138,6 +138,9 @@ impl Walk<'_> {
             // Keep waiting until the runtime has cancelled the child workflow, so that the child is never orphaned.
             return Ok(Stop::Waiting);
         }
+        if self.awaits_answer(key) {
+            return Ok(Stop::Waiting);
+        }
         if unit.is_in_flight() && self.compensation(key).is_some() {
             if !self.grace_is_over(key) {
                 let name = format!("{GRACE}{top}");
@@ -183,6 +186,12 @@ impl Walk<'_> {
 }
 
 impl Facts<'_> {
+    /// True for a signal in flight. Every delivery is answered, and without the answer a redrive would send it again.
+    pub(super) fn awaits_answer(&self, key: &str) -> bool {
+        self.rules >= 3
+            && self.unit(key).is_some_and(|it| it.is_in_flight() && matches!(it.work, Some(Work::Signal(_))))
+    }
+
     /// True once the grace timer of any closing block around unit `key` has fired. The closing block then stops waiting
     /// for the unit (L16).
     fn grace_is_over(&self, key: &str) -> bool {

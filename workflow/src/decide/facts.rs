@@ -8,7 +8,7 @@ use crate::event::TaskError;
 use crate::expression::{Expression, Template};
 use crate::function::is_activation;
 use crate::function::spec::ACTIVATION;
-use crate::key::{self, DEADLINE, Key, ROOT};
+use crate::key::{self, Key};
 use crate::size_limit::SizeLimit;
 use crate::state::run_state::{NewerTables, RunState};
 use crate::state::{Execution, Unit};
@@ -16,9 +16,13 @@ use crate::value::{Payload, Value};
 
 use super::scope::StepScope;
 
-/// The version of the rules for new runs. In version 2, the keys of an event handler derive from its signal,
-/// and a task keeps its key until it is dispatched.
-pub const NEWEST_RULES: u32 = 2;
+/// The version of the rules for new runs.
+///
+/// | Version | Changes |
+/// |---|---|
+/// | 2 | The keys of an event handler derive from its signal, and a task keeps its key until it is dispatched. |
+/// | 3 | A sent signal is waited for, a race in a pause has one winner, and each redrive gets the same timeout. |
+pub const NEWEST_RULES: u32 = 3;
 
 /// Definition and state of one run at one moment. It borrows their parts separately, because the released functions
 /// own neither a [`LoadedDefinition`] nor a [`RunState`].
@@ -99,20 +103,6 @@ impl<'a> Facts<'a> {
     /// Like [`lookup`](Self::lookup), without the extras.
     pub(crate) fn step(&self, key: &str) -> Option<&'a Step> {
         self.lookup(key).map(|found| found.step)
-    }
-
-    /// The timers that are due and will close unit `key`, with their due times: the deadlines around it, and the run's
-    /// timeout, which has the root's key. No timer closes a compensation.
-    pub fn due_deadlines(&self, key: &str) -> impl Iterator<Item = (Key, u64)> {
-        let steps = key::chain(key).filter(|at| *at != ROOT && self.step(at).is_some_and(|it| it.deadline.is_some()));
-        let deadlines = steps.filter_map(|at| {
-            let name = Key::from(format!("{DEADLINE}{at}"));
-            Some((name.clone(), self.state.timers.get(&name)?.fire_at_ms?))
-        });
-        let timeout =
-            self.state.head.timeout_at_ms.filter(|at| *at <= self.now_ms && self.state.closing(ROOT).is_none());
-        let timers = deadlines.chain(timeout.map(|due_ms| (Key::root(), due_ms)));
-        timers.filter(move |(_, due_ms)| *due_ms <= self.now_ms && !key::is_undo(key))
     }
 
     /// The block whose open instance is at `path`.

@@ -136,7 +136,8 @@ impl Walk<'_> {
     /// Starts the step's deadline timer, or closes the step if that timer has fired (L6).
     fn deadline(&mut self, key: &Key, name: &str, step: &Step, spec: &Deadline) -> WalkResult {
         if self.state.timer_fired(name) {
-            return next(self.past_deadline(key, step, spec));
+            // The receiver refuses a late signal, so the answer decides.
+            return if self.awaits_answer(key) { Ok(()) } else { next(self.past_deadline(key, step, spec)) };
         }
         if !self.state.timer_runs(name) {
             let is_suspended = self.unit(key).is_some_and(|unit| unit.status == Status::Suspended);

@@ -15,7 +15,6 @@ mod ineffective;
 pub(super) mod interpolation;
 pub(super) mod ir_version;
 pub(super) mod kinds;
-mod last_step;
 pub(super) mod limits;
 pub(super) mod literals;
 pub(super) mod members;
@@ -23,6 +22,7 @@ pub(super) mod next_version;
 pub(super) mod numbers;
 mod progress;
 mod replies;
+mod saga;
 pub(super) mod schemas;
 pub(super) mod scope;
 pub(super) mod shape;
@@ -133,6 +133,6 @@ pub(super) fn check<'a>(document: &'a Marked, report: &mut Report) -> Option<Che
     let graph = graph::check(&outline, &uses, report);
     advice::check(&outline, &uses, report);
     ineffective::check(&outline, report);
-    last_step::check(&outline, &graph, report);
+    saga::check(document, &outline, &graph, report);
     Some(CheckedDocument { outline, graph, ir_version })
 }

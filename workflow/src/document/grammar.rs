@@ -158,6 +158,7 @@ pub(super) const DOCUMENT: Shape = Shape::Object(&[
     may("timeout", FIXED),
     may("retention", FIXED),
     may("retain_open_items", Shape::Boolean),
+    may("stable_keys", Shape::Boolean),
     may("input", Shape::Schema),
     may("output", Shape::Schema),
     may("check_formats", Shape::Boolean),

@@ -13,6 +13,7 @@ use crate::event::working::{Event, Recorded, StepScheduled};
 use crate::event::{RedriveAction, ResultKind, Seq};
 use crate::function::is_activation;
 use crate::key::{self, COMPENSATE, Key};
+use crate::limit_cancel::is_by_limit;
 use crate::state::RowError;
 use crate::state::RunStatus;
 use crate::state::rows::ReadRows;
@@ -90,6 +91,7 @@ pub struct LedgerFold {
     pub(super) earlier_handlers: usize,
     pub(super) has_started: bool,
     pub(super) is_forced: bool,
+    pub(super) is_cancelled_by_limit: bool,
     is_rerun: bool,
     pub(super) status: RunStatus,
     pub(super) last: Moment,
@@ -186,7 +188,10 @@ impl LedgerFold {
     fn apply_to_run(&mut self, event: &Event) {
         match event {
             Event::WorkflowStarted(_) => self.has_started = true,
-            Event::CancelRequested(event) => self.is_forced |= event.force,
+            Event::CancelRequested(event) => {
+                self.is_forced |= event.force;
+                self.is_cancelled_by_limit |= is_by_limit(&event.reason);
+            }
             Event::WorkflowCompleted(_) => self.status = RunStatus::Completed,
             Event::WorkflowFailed(_) => self.status = RunStatus::Failed,
             Event::WorkflowCancelled(_) => self.status = RunStatus::Cancelled,

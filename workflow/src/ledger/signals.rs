@@ -34,6 +34,16 @@ impl LedgerFold {
                     let scope = stopped.last().map_or_else(|| receiver.clone(), Key::from);
                     ledger.items.push(Item { signal: Some(seq), scope, ..item });
                 }
+                // Unlike an operator's cancel, nobody has decided on this one.
+                _ if self.is_cancelled_by_limit
+                    && self.status == RunStatus::Cancelled
+                    && state != SignalState::Handled =>
+                {
+                    let message = format!("The signal {} was dropped, because a limit cancelled the run", signal.name);
+                    let unit = signal.receiver.clone().unwrap_or_else(Key::root);
+                    let item = Item::new(ItemKind::DroppedSignal, &unit, self.last, message);
+                    ledger.items.push(Item { signal: Some(seq), ..item });
+                }
                 // If the failure ends the run, that is reported instead.
                 Some(_) => ledger.is_pending |= !self.is_over(),
                 // Its delivery has closed an item, so it must not disappear in the buffer.

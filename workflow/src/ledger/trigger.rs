@@ -5,6 +5,7 @@ use crate::decide::facts::Facts;
 use crate::event::working::Event;
 use crate::event::{CloseReason, ResultKind};
 use crate::key::{self, ROOT};
+use crate::limit_cancel::is_by_limit;
 
 /// True if this event may open an item, at once or when a closing ends. `facts` are those after its batch.
 #[must_use]
@@ -20,6 +21,9 @@ pub fn may_open_item(event: &Event, facts: &Facts<'_>) -> bool {
     match event {
         Event::CompensationFailed(_) | Event::WorkflowRedriven(_) => true,
         Event::CancelRequested(event) => event.force,
+        Event::WorkflowCancelled(_) => {
+            !facts.definition.signals.is_empty() && facts.state.head.cancel.as_deref().is_some_and(is_by_limit)
+        }
         Event::StaleResultIgnored(event) => event.outcome == ResultKind::Success,
         Event::StepAttemptFailed(event) => event.error.has_left_work(),
         Event::StepFailed(_) | Event::StepCancelled(_) => {

@@ -172,10 +172,8 @@ impl Effects {
         let waits = facts.unit(key).is_some_and(|unit| matches!(unit.status, Status::Waiting | Status::Open));
         let (kind, message) = match event {
             ended if is_ended_attempt(ended) => ("cancel", format!("ends the attempt of {name} as an unknown outcome")),
-            // The timer fires before the task is dispatched.
-            Event::StepScheduled(StepScheduled { queue: Some(_), .. }) if facts.due_deadlines(key).next().is_some() => {
-                return;
-            }
+            // The timer fires before the work is sent.
+            Event::StepScheduled(_) if facts.is_overdue(key) => return,
             Event::StepScheduled(StepScheduled { step, attempt: 2.., input: Some(_), .. }) => {
                 match self.dispatched.unused_key(step, facts.state) {
                     Some(_) => ("revise", format!("runs {name} with a new input")),

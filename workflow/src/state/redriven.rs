@@ -12,6 +12,7 @@ impl Execution {
     pub(super) fn redriven(&mut self, e: &WorkflowRedriven, at: EventPosition) {
         if matches!(self.head.status, RunStatus::Failed | RunStatus::TimedOut | RunStatus::Cancelled) {
             self.take_back_the_end(at);
+            self.head.timeout_at_ms = e.timeout_at_ms.or(self.head.timeout_at_ms);
         }
         if let Some((parent, attempt)) = self.head.parent.as_mut().zip(e.parent_attempt) {
             parent.attempt = attempt;

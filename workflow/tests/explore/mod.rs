@@ -20,7 +20,7 @@ const SAGA: &str = "[{id: a, task: pay, compensate: {task: undo}}, {id: b, after
 
 /// A workflow with these steps. Further lists of steps, after `---`, become the child `kid`.
 fn document(steps: &str) -> String {
-    let head = "version: 1.0.0\nsignals: {go: {}}\n\
+    let head = "version: 1.0.0\nstable_keys: false\nsignals: {go: {}}\n\
                 tasks: {pay: {version: 1.0.0}, send: {version: 1.0.0}, undo: {version: 1.0.0}}\nsteps:";
     format!("name: w\n{head} {}", steps.replace("---", &format!("\n---\nname: kid\n{head}")))
 }

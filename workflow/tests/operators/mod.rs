@@ -16,9 +16,7 @@ use random_documents::business::{Business, business};
 use serde_json::{Value as Json, json};
 use workflow::document::Format;
 use workflow::internal::working::LoadedDefinition;
-use workflow::internal::{
-    CompiledDocument, ExploreOptions, Observation, ObservedRun, Observer, compile_documents, explore,
-};
+use workflow::internal::{CompiledDocument, ExploreOptions, Observation, Observer, compile_documents, explore};
 use workflow::value::Value;
 
 use self::bank::{Bank, text};
@@ -30,20 +28,6 @@ const BREADTH: [usize; 5] = [6, 3, 2, 2, 1];
 /// Situations that a search of any length must reach.
 const REQUIRED: [&str; 7] =
     ["doubt", "failed_undo", "late_success", "dropped_signal", "redelivery", "correction", "rerun"];
-
-/// The faults that Orbit still has. The search must find each, so that an entry goes with its fix.
-const KNOWN_FAULTS: [&str; 4] = ["repeated start", "repeated signal", "late child", "paused race"];
-
-fn known_fault(property: &str, message: &str, seen: &Observation<'_>) -> Option<&'static str> {
-    let is_first_run = |run: &&ObservedRun<'_>| run.run.execution_id() == "x" && run.run.state().head.run == 1;
-    match property {
-        "Once" | "Authorised" if seen.runs.iter().filter(is_first_run).count() > 1 => Some("repeated start"),
-        "Once" if message.starts_with("transfer-") => Some("repeated signal"),
-        "Deadline" => Some("late child"),
-        "Neutral" if seen.case().contains("pause") => Some("paused race"),
-        _ => None,
-    }
-}
 
 #[derive(Debug, Default)]
 struct Results {
@@ -79,12 +63,6 @@ impl Observer for Search {
         results.reached.extend(seen.actions.iter().find_map(|action| action.input.as_ref()).map(|_| "correction"));
         results.reached.extend(seen.runs.first().filter(|run| run.last_rerun > 0).map(|_| "rerun"));
         for (property, message) in judge.verdicts().into_iter().filter_map(|(name, it)| Some((name, it.err()?))) {
-            if let Some(fault) = known_fault(property, &message, seen) {
-                if results.reached.insert(fault) {
-                    println!("{fault}, after {} runs: {message}\n{}", results.runs, seen.case());
-                }
-                continue;
-            }
             let example = format!("{message} (ORBIT_SEARCH_SEED={})\n{}{}", self.seed, seen.case(), self.documents);
             let (count, shortest) = results.violations.entry(property).or_insert((0, example.clone()));
             *count += 1;
@@ -172,8 +150,7 @@ fn setting(name: &str) -> Option<u64> {
 fn search_finds_no_violation() {
     let results = Arc::new(Mutex::new(Results::default()));
     let runs = setting("ORBIT_SEARCH_RUNS").unwrap_or(10_000) as usize;
-    let is_complete =
-        |it: &Results| it.runs >= runs && REQUIRED.iter().chain(&KNOWN_FAULTS).all(|name| it.reached.contains(name));
+    let is_complete = |it: &Results| it.runs >= runs && REQUIRED.iter().all(|name| it.reached.contains(name));
     for seed in setting("ORBIT_SEARCH_SEED").unwrap_or(0).. {
         search(seed, &results);
         let results = results.lock().unwrap();

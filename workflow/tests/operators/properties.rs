@@ -59,8 +59,13 @@ impl<'o> Judge<'o> {
 
     /// True if an operator is pointed to the call or to a step around it, in its run or in a rerun that kept it.
     fn is_reported(&self, call: &'o ObservedCall<'o>) -> bool {
-        let keys_above = self.callers(call).into_iter().skip(1).flat_map(|(run, unit)| {
-            run.ledger.effects.iter().filter(move |row| &*row.unit == unit).map(|row| &row.idempotency_key)
+        let callers = self.callers(call);
+        // The deliveries of one signal share a row, which has the newest unit and all of their children.
+        let keys_above = callers.iter().zip(&callers[1..]).flat_map(|((child, _), (run, unit))| {
+            let id = child.run.execution_id();
+            let rows = run.ledger.effects.iter();
+            let own = rows.filter(move |row| *row.unit == **unit || row.children().iter().any(|it| it == id));
+            own.map(|row| &row.idempotency_key)
         });
         keys_above.chain([&call.idempotency_key]).any(|wanted| {
             self.seen.runs.iter().any(|holder| {

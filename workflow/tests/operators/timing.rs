@@ -37,10 +37,14 @@ pub(super) fn is_past_deadline(run: &ObservedRun<'_>, unit: &str, at_ms: u64) ->
 
 /// Two runs that get the same inputs in the same order leave the same payments.
 pub(super) fn is_neutral(one: &Observation<'_>, other: &Observation<'_>) -> Verdict {
+    let has_pause = one.runs.iter().flat_map(|run| run.history).any(|it| matches!(it.event, Event::WorkflowPaused(_)));
     if inputs(one) != inputs(other) {
-        let has_pause =
-            one.runs.iter().flat_map(|run| run.history).any(|it| matches!(it.event, Event::WorkflowPaused(_)));
         return require(has_pause, || "a split decision changes the course of the run".to_owned());
+    }
+    // After a pause, a failure also rolls back work that would have ended just before it.
+    let has_failure = |run: &ObservedRun<'_>| run.run.state().closings.iter().any(|(_, it)| it.reason.is_bad());
+    if has_pause && one.runs.iter().any(has_failure) {
+        return Ok(());
     }
     let (kept, twin) = (kept_payments(one), kept_payments(other));
     require(kept == twin, || format!("{kept:?} stay, but its twin leaves {twin:?}"))

@@ -132,7 +132,7 @@ impl<'r> Points<'r> {
                 self.add_request(point, "redrive", json!({"version": version}), description, true);
             }
         }
-        if self.base.observer.is_some() {
+        if run.definition().extras.has_stable_keys && run.key_seed().is_some() {
             let description = "the execution is deleted, and its start is repeated".to_owned();
             self.add_request(point, "restart", json!({"at": duration(PAUSE_MS)}), description, true);
         }

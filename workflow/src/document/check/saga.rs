@@ -1,5 +1,4 @@
-//! A note about a saga whose last task has no compensation. If that task is stopped or its outcome is unknown, the
-//! earlier steps are undone and its own effect stays.
+//! Notes about a saga.
 
 use std::collections::BTreeSet;
 
@@ -9,10 +8,25 @@ use crate::collect::CollectTree;
 use crate::document::marked::{Marked, Tree};
 use crate::document::outline::{BlockOwner, Kind, Outline, StepNode};
 
-pub(super) fn check(outline: &Outline<'_>, graph: &Graph, report: &mut Report) {
+pub(super) fn check(document: &Marked, outline: &Outline<'_>, graph: &Graph, report: &mut Report) {
     if !report.faults.is_empty() {
         return;
     }
+    check_last_task(outline, graph, report);
+    if let Some(step) = outline.steps.iter().find(|step| is_rolled_back(step) && document.get("stable_keys").is_none())
+    {
+        let message = format!(
+            "a start that is repeated after a restore or a deletion runs `{}` again under a new idempotency key; set \
+             `stable_keys` to true, or to false if ids are reused for new work",
+            step.id
+        );
+        report.note(document.get("name").unwrap_or(document).place, "name", message);
+    }
+}
+
+/// If a last task without a compensation is stopped or its outcome is unknown, the earlier steps are undone and its own
+/// effect stays.
+fn check_last_task(outline: &Outline<'_>, graph: &Graph, report: &mut Report) {
     let acting = outline.steps.iter().zip(&graph.depends_on).filter(|(step, _)| step.kind != Some(Kind::Compute));
     let followed: BTreeSet<_> = acting.flat_map(|(_, earlier)| earlier).collect_tree();
     // For each step, a step with a compensation that it depends on, directly or not.

@@ -1,0 +1,90 @@
+//! What outlives a deleted execution whose keys a new start would derive again (L11).
+//!
+//! A key changes only if its effect is known to be undone. All others stay, so that their receivers ignore the repeat.
+
+use std::collections::BTreeSet;
+
+use super::idempotency::{KeySource, key_hash};
+use super::run::Run;
+use crate::decide::creation::accept_input;
+use crate::decide::facts::NEWEST_RULES;
+use crate::definition::extras::LoadedDefinition;
+use crate::key;
+use crate::ledger::{EffectRow, EffectState, Ledger};
+use crate::value::Payload;
+
+/// The knowledge that a repeated start needs.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Tombstone {
+    /// Hashes of the keys whose effects were undone, and of the keys of their compensations.
+    pub retired_keys: BTreeSet<u64>,
+    /// True if work may be in force. A new execution could repeat it on another path, or undo it by failing.
+    pub refuses_start: bool,
+}
+
+/// The seed of an execution that a client starts, if its document has `stable_keys`. A key also contains the id.
+#[must_use]
+pub fn stable_key_seed(definition: &LoadedDefinition, input: &Payload) -> Option<u64> {
+    let input =
+        definition.extras.has_stable_keys.then(|| accept_input(definition, NEWEST_RULES, input.clone()))?.ok()?;
+    Some(key_hash(&format!("{}\0{}", definition.name, input.value().to_json())))
+}
+
+impl Tombstone {
+    /// A tombstone is kept for this many days.
+    pub const RETENTION_DAYS: u64 = 400;
+    /// The same in ms.
+    pub const RETENTION_MS: u64 = Self::RETENTION_DAYS * 86_400_000;
+
+    /// Adds what another run has left.
+    pub fn merge(&mut self, other: Self) {
+        self.retired_keys.extend(other.retired_keys);
+        self.refuses_start |= other.refuses_start;
+    }
+}
+
+impl Run {
+    /// Gives the units with these keys a next one. The caller must store them, like the seed.
+    #[must_use]
+    pub fn with_retired_keys(self, retired: BTreeSet<u64>) -> Self {
+        Self { keys: KeySource { retired, ..self.keys }, ..self }
+    }
+
+    /// The hashes that were given to [`with_retired_keys`](Self::with_retired_keys).
+    #[must_use]
+    pub fn retired_keys(&self) -> &BTreeSet<u64> {
+        &self.keys.retired
+    }
+
+    /// False if the run leaves no tombstone, whatever its ledger says.
+    #[must_use]
+    pub fn may_leave_tombstone(&self) -> bool {
+        self.state.head.undo_total > 0 || self.is_started_by_client()
+    }
+
+    /// False for a child or an occurrence, whose start is never refused.
+    #[must_use]
+    pub fn is_started_by_client(&self) -> bool {
+        self.state.head.parent.is_none() && self.state.head.schedule_id.is_none()
+    }
+
+    /// The tombstone of this finished run, without the keys that it has inherited.
+    #[must_use]
+    pub fn tombstone(&self, ledger: &Ledger, has_successor: bool) -> Tombstone {
+        let is_retired = |row: &&EffectRow| match key::is_undo(&row.unit) {
+            true => row.state == EffectState::InEffect,
+            false => row.state == EffectState::Undone,
+        };
+        // A correction may have replaced the first key of a unit.
+        let first_key = |row: &EffectRow| self.keys.key_of(&row.unit, &self.execution_id, &self.state);
+        let keys = |row: &EffectRow| [key_hash(&row.idempotency_key), key_hash(&first_key(row))];
+        let retired_keys = BTreeSet::from_iter(ledger.effects.iter().filter(is_retired).flat_map(keys));
+        // Only the ledger of a child tells what it has left behind.
+        let may_stand = |row: &EffectRow| {
+            !key::is_undo(&row.unit)
+                && (row.may_be_in_force || !row.children().is_empty() && row.state != EffectState::Undone)
+        };
+        let has_work = has_successor || self.state.head.run > 1 || ledger.effects.iter().any(may_stand);
+        Tombstone { retired_keys, refuses_start: has_work && self.is_started_by_client() }
+    }
+}
